@@ -24,6 +24,7 @@ use log_format::event::{
     Capacity, EngineKind, HostCapabilities, Mac, Nic, PoolChange, PoolSite, Rate, Stop, StoreKind, VpsOption,
 };
 use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, VpsId};
+use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub use self::archives::{ArchiveRequest, ArchiveSession, HeldCopy, Holding};
@@ -335,6 +336,9 @@ pub enum EngineRequest {
     Wipe(Fence),
     /// Takes a read-only snapshot; a running server is frozen for that moment.
     Snapshot(Fence, PointId),
+    /// Asks whether a server's volume still has the data of this snapshot. The time names a round
+    /// of copies, for which the pool is flushed once. Answered by [`EngineResponse::Unchanged`].
+    IsUnchanged(Fence, PointId, Timestamp),
     /// Removes a snapshot from a pool, including a partly received copy of it.
     DropSnapshot {
         /// The virtual server that the snapshot belongs to.
@@ -509,6 +513,8 @@ pub enum EngineResponse {
     /// Whether a live move has brought a machine that has run here, with the milliseconds for which
     /// it stood still. If not, that move never starts it here.
     Arrived(Option<u32>),
+    /// Whether a volume is known to have the data of a snapshot.
+    Unchanged(bool),
 }
 
 /// A snapshot to be copied into another pool, mostly of another host.

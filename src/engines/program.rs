@@ -83,11 +83,6 @@ pub(crate) fn run_watched(
     output(command, context, watch).map(|output| text_of(&output))
 }
 
-/// The same as [`run`], for output that need not be text.
-pub(crate) fn run_raw(command: &mut Command, context: &CallContext) -> Result<Vec<u8>, Problem> {
-    output(command, context, || {}).map(|output| bytes_of(&output))
-}
-
 fn output(command: &mut Command, context: &CallContext, watch: impl FnMut()) -> Result<File, Problem> {
     let (output, theirs) = memory_file().map_err(failed("make room for a program's output"))?;
     RunningProgram::start(command.stdout(theirs))?.finish(context, watch).map(|()| output)

@@ -225,6 +225,12 @@ pub trait VolumeStore: Send + Sync {
         pause(&mut || self.snapshot(vps, point, None, context))
     }
 
+    /// Whether a volume still has the data of one of its snapshots; `false` if the store cannot
+    /// tell. Writes since the first question of the same `round` may be missed.
+    fn is_unchanged(&self, _vps: VpsId, _point: PointId, _round: Timestamp) -> Result<bool, Problem> {
+        Ok(false)
+    }
+
     /// Calls `read` with a snapshot's files, without copying them. Other calls for the same server
     /// may wait meanwhile, so `read` must be quick.
     fn read_snapshot(&self, vps: VpsId, point: PointId, read: ReadFolder<'_>) -> Result<(), Problem>;
@@ -250,6 +256,12 @@ pub trait VolumeStore: Send + Sync {
 
     /// Estimates the size of a stream, in bytes.
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem>;
+
+    /// The same where only the room at a target depends on it, so that it may spare a pass over all
+    /// files.
+    fn rough_estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
+        self.estimate(header, context)
+    }
 
     /// Why a snapshot had to read all data of its volume, and not only the changes.
     fn remark(&self, _vps: VpsId, _point: PointId) -> Option<String> {

@@ -84,6 +84,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::ReplaceVolume { .. }
         | EngineRequest::Wipe(_)
         | EngineRequest::Snapshot(..)
+        | EngineRequest::IsUnchanged(..)
         | EngineRequest::DropSnapshot { .. } => Ok(()),
     }
 }

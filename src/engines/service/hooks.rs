@@ -119,7 +119,7 @@ pub(super) fn is_hook_due(place: &InstanceDir) -> bool {
     place.folder.join(HOOK_STARTED_MARKER).exists()
 }
 
-fn container_with_hook(place: &InstanceDir) -> Option<RunningContainer> {
+pub(super) fn container_with_hook(place: &InstanceDir) -> Option<RunningContainer> {
     let container = RunningContainer::find(place).ok()??;
     container.files().ok()?.is_program(HOOK).then_some(container)
 }

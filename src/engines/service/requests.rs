@@ -8,11 +8,14 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, EngineResponse, Fence, RunConfig, Running, VERSION};
 use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode, Stop};
 use log_format::ids::{PointId, VpsId};
+use log_format::time::Timestamp;
 
 use super::images::Draft;
 use super::locks::{LockKind, ServerLock};
 use super::test_boot::{end_test_boot, is_test_boot};
-use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health, limits, migration, runs};
+use super::{
+    ENGINES, Service, checks, clean_up, engine, folder, guest, health, hooks, limits, migration, runs,
+};
 use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, VolumeSource};
 use crate::images::catalogue;
@@ -81,6 +84,9 @@ impl Service {
             EngineRequest::Isolate(rules) => self.filters.isolate(&rules).map(EngineResponse::Filtered),
             EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
+            EngineRequest::IsUnchanged(fence, point, round) => {
+                self.is_unchanged(fence, point, round).map(EngineResponse::Unchanged)
+            }
             EngineRequest::DropSnapshot { vps, pool, point } => {
                 self.pools.get(&pool)?.drop_snapshot(vps, point).map(done)
             }
@@ -335,6 +341,15 @@ impl Service {
         self.leases.forget_if_expired(vps);
         let _removed_at_the_next_renewal = self.deadlines.follow();
         self.fences.record_volume(fence, None).and(self.leases.save())
+    }
+
+    /// A server with a hook may have data in its memory, which only the hook writes.
+    fn is_unchanged(&self, fence: Fence, point: PointId, round: Timestamp) -> Result<bool, Problem> {
+        self.fences.admit(fence)?;
+        let found = self.pools.find_volume(fence.vps)?;
+        let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
+        Ok(hooks::container_with_hook(&self.places.of(fence.vps)).is_none()
+            && store.is_unchanged(fence.vps, point, round)?)
     }
 
     /// Takes a snapshot of a server's volume. After a takeover, the host wipes a volume if this

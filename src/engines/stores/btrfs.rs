@@ -1,11 +1,11 @@
 //! The store `btrfs`: volumes and snapshots are subvolumes.
 
 mod cache;
-mod identity;
+
 mod nested;
 mod quota;
 mod stream;
-mod survey;
+mod subvolumes;
 mod sysfs;
 
 use std::collections::BTreeSet;
@@ -13,14 +13,14 @@ use std::fs::File;
 use std::io::{self, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Mutex;
 
 use log_format::event::{Problem, StoreKind};
 use log_format::ids::{PointId, VpsId};
 use log_format::time::Timestamp;
 
-use self::identity::KnownSnapshots;
 use self::quota::Quotas;
-use self::survey::SubvolumeScan;
+use self::subvolumes::{describe, snapshot_read_only};
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
     Capacity, Content, CopyDisk, Guid, Inbox, Incoming, Pause, Quota, ReadFolder, Snapshot, StreamHeader,
@@ -29,6 +29,7 @@ use super::{
 use crate::context::CallContext;
 use crate::files::{self, failed};
 use crate::program::{self, command, run};
+use crate::records::held;
 
 /// The file system type that `statfs` returns for btrfs.
 const MAGIC: u32 = 0x9123_683e;
@@ -45,7 +46,8 @@ const DELETE_ACTION: [&str; 6] = ["-exec", "btrfs", "subvolume", "delete", "{}",
 pub(super) struct Btrfs {
     tree: Tree,
     quotas: Quotas,
-    known: KnownSnapshots,
+    /// The last round of copies for which the pool was flushed.
+    flushed_for: Mutex<Option<Timestamp>>,
 }
 
 /// Whether a folder is on btrfs.
@@ -55,14 +57,13 @@ pub(crate) fn is_on_btrfs(folder: &Path) -> bool {
 
 /// Whether the guest has subvolumes in its volume, which may be on any file system.
 pub(crate) fn has_subvolumes(volume: &Path) -> bool {
-    let list = || run(subvolume("list").arg("-o").arg(volume), &CallContext::default());
-    is_on_btrfs(volume) && list().is_ok_and(|children| !children.is_empty())
+    is_on_btrfs(volume) && subvolumes::has_children(volume) == Ok(true)
 }
 
 impl Btrfs {
     pub(super) fn open(home: &Path, records: &Path) -> Result<Self, Problem> {
         let (tree, quotas) = (Tree::open(home, records, delete)?, Quotas::new(home, records));
-        Ok(Self { tree, quotas, known: KnownSnapshots::default() })
+        Ok(Self { tree, quotas, flushed_for: Mutex::default() })
     }
 
     fn send_command(&self, header: &StreamHeader, options: &[&str]) -> Result<Command, Problem> {
@@ -77,17 +78,23 @@ impl Btrfs {
 
     /// Copies the base into the receiver's folder, so that the receiver needs nothing outside it,
     /// and the base can be dropped meanwhile. Returns the copy's UUID.
-    fn copy_base(
-        &self,
-        header: &StreamHeader,
-        folder: &Path,
-        context: &CallContext,
-    ) -> Result<Option<Guid>, Problem> {
+    fn copy_base(&self, header: &StreamHeader, folder: &Path) -> Result<Option<Guid>, Problem> {
         let Some(base) = header.base else { return Ok(None) };
         let copy = folder.join(stream::BASE_NAME);
-        snapshot_read_only(&self.tree.existing_point((header.vps, base.point))?, &copy, context)?;
+        snapshot_read_only(&self.tree.existing_point((header.vps, base.point))?, &copy)?;
         self.quotas.lift(&copy);
-        Ok(Some(identity::show(&copy)?.own))
+        Ok(Some(describe(&copy)?.uuid))
+    }
+
+    /// Writes what waits in the page cache, once for all servers of a round.
+    fn flush_for(&self, round: Timestamp) -> Result<(), Problem> {
+        let mut flushed_for = held(&self.flushed_for);
+        if *flushed_for != Some(round) {
+            let flushed = rustix::fs::syncfs(subvolumes::open(&self.tree.home)?);
+            flushed.map_err(io::Error::from).map_err(failed("flush the pool"))?;
+            *flushed_for = Some(round);
+        }
+        Ok(())
     }
 }
 
@@ -105,7 +112,7 @@ impl VolumeStore for Btrfs {
     }
 
     fn made_at(&self, vps: VpsId, point: PointId) -> Result<Timestamp, Problem> {
-        identity::made_at(&self.tree.existing_point((vps, point))?)
+        Ok(Timestamp::from_seconds(describe(&self.tree.existing_point((vps, point))?)?.made_at))
     }
 
     fn capacity(&self) -> Result<Capacity, Problem> {
@@ -128,18 +135,13 @@ impl VolumeStore for Btrfs {
         Ok(self.tree.volume(vps))
     }
 
-    fn draft(
-        &self,
-        vps: VpsId,
-        from: Option<(VpsId, PointId)>,
-        context: &CallContext,
-    ) -> Result<PathBuf, Problem> {
+    fn draft(&self, vps: VpsId, from: Option<(VpsId, PointId)>, _: &CallContext) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(vps)?;
         if let Some(key) = from {
-            run(subvolume("snapshot").arg(self.tree.existing_point(key)?).arg(&draft), context)?;
+            subvolumes::snapshot_writable(&self.tree.existing_point(key)?, &draft)?;
             self.quotas.lift(&draft);
         } else {
-            run(subvolume("create").arg(&draft), context)?;
+            subvolumes::create(&draft)?;
         }
         Ok(draft)
     }
@@ -156,7 +158,7 @@ impl VolumeStore for Btrfs {
         // pool.
         let (key, context) = ((vps, PointId::default()), CallContext::default());
         let _guard = self.inbox().locks().wait(key, &context)?;
-        self.tree.with_staging_path(key, |path| snapshot_read_only(&self.tree.draft(vps), path, &context))?;
+        self.tree.with_staging_path(key, |path| snapshot_read_only(&self.tree.draft(vps), path))?;
         self.tree.finish(vps, |_| Ok(()))
     }
 
@@ -197,16 +199,13 @@ impl VolumeStore for Btrfs {
         }
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
         self.tree.with_staging_path((vps, point), |folder| {
-            // A running guest can make this walk fail. It is then repeated while the guest is
-            // paused.
-            let (mut survey, mut parts) =
-                (SubvolumeScan::of(&volume, context).unwrap_or_default(), Vec::new());
+            let mut parts = Vec::new();
             pause(&mut || {
-                let paths = std::mem::take(&mut survey).confirm(&volume, context)?;
+                let paths = subvolumes::paths_in(&volume)?;
                 if paths.is_empty() {
-                    return snapshot_read_only(&volume, &path, context);
+                    return snapshot_read_only(&volume, &path);
                 }
-                nested::capture(&volume, paths, folder, context).map(|captured| parts = captured)
+                nested::capture(&volume, paths, folder).map(|captured| parts = captured)
             })?;
             if parts.is_empty() {
                 return Ok(());
@@ -214,8 +213,22 @@ impl VolumeStore for Btrfs {
             self.quotas.lift(&folder.join(nested::VOLUME_SNAPSHOT_NAME));
             self.quotas.with_slack(vps, || nested::reserve_inode_numbers(&volume, folder, context))?;
             nested::copy_into_snapshot(folder, &parts, context)?;
-            snapshot_read_only(&folder.join(nested::VOLUME_SNAPSHOT_NAME), &path, context)
+            snapshot_read_only(&folder.join(nested::VOLUME_SNAPSHOT_NAME), &path)
         })
+    }
+
+    fn is_unchanged(&self, vps: VpsId, point: PointId, round: Timestamp) -> Result<bool, Problem> {
+        let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
+        let snapshot = describe(&self.tree.existing_point((vps, point))?)?;
+        let is_same = || {
+            describe(&volume)
+                .map(|now| (Some(now.uuid), now.changed_in) == (snapshot.parent_uuid, snapshot.changed_in))
+        };
+        // The guest's own subvolumes count their changes themselves.
+        if !is_same()? || subvolumes::has_children(&volume)? {
+            return Ok(false);
+        }
+        self.flush_for(round).and_then(|()| is_same())
     }
 
     fn read_snapshot(&self, vps: VpsId, point: PointId, read: ReadFolder<'_>) -> Result<(), Problem> {
@@ -234,7 +247,20 @@ impl VolumeStore for Btrfs {
     }
 
     fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {
-        self.known.list(&self.tree, vps)
+        let mut found = Vec::new();
+        for point in self.tree.points(vps)? {
+            let path = self.tree.point((vps, point));
+            match describe(&path) {
+                Ok(own) if own.is_read_only => {
+                    found.push((own.id, Snapshot { point, guid: own.received_uuid.unwrap_or(own.uuid) }))
+                }
+                Err(problem) if path.exists() => return Err(problem),
+                // The snapshot was made writable by hand, or dropped just now.
+                Ok(_) | Err(_) => {}
+            }
+        }
+        found.sort_by_key(|(id, _)| *id);
+        Ok(found.into_iter().map(|(_, snapshot)| snapshot).collect())
     }
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
@@ -244,6 +270,12 @@ impl VolumeStore for Btrfs {
         });
         self.tree.remove_dropped_snapshots();
         result
+    }
+
+    fn rough_estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
+        let point = self.tree.existing_point((header.vps, header.snapshot.point))?;
+        let counted = header.base.is_none().then(|| self.quotas.referenced_by(&point)).flatten();
+        counted.map_or_else(|| self.estimate(header, context), Ok)
     }
 
     fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
@@ -268,8 +300,8 @@ impl VolumeStore for Btrfs {
     ) -> Result<(), Problem> {
         let key = (header.vps, header.snapshot.point);
         self.tree.with_staging_path(key, |folder| {
-            run(subvolume("create").arg(folder), context)?;
-            let base_copy = self.copy_base(header, folder, context)?;
+            subvolumes::create(folder)?;
+            let base_copy = self.copy_base(header, folder)?;
             let mut receive = command("unshare");
             receive
                 .args(["--mount", "--propagation", "slave", "sh", "-c", CONFINED_RECEIVE_SCRIPT, "sh"])
@@ -280,23 +312,22 @@ impl VolumeStore for Btrfs {
                 })
             })?;
             let arrived = folder.join(stream::NAME);
-            if identity::show(&arrived)?.received != Some(header.snapshot.guid) {
+            if describe(&arrived)?.received_uuid != Some(header.snapshot.guid) {
                 return Err(bad_stream("it holds another snapshot than was announced"));
             }
             input.approve()?;
             // A read-only subvolume cannot be moved, so take a snapshot of it, which keeps its
             // received UUID.
-            snapshot_read_only(&arrived, &self.tree.point(key), context)?;
-            // One call removes what is known to be there. After a failure `delete` searches.
-            let mut delete = subvolume("delete");
-            delete.args(base_copy.map(|_| folder.join(stream::BASE_NAME))).arg(arrived).arg(folder);
-            drop(run(&mut delete, &CallContext::default()));
+            snapshot_read_only(&arrived, &self.tree.point(key))?;
+            // This removes what is known to be there. After a failure `delete` searches.
+            let parts = base_copy.map(|_| folder.join(stream::BASE_NAME)).into_iter().chain([arrived]);
+            parts.for_each(|part| drop(btrfs_calls::delete(&part)));
             Ok(())
         })
     }
 
     fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
-        self.tree.remove_point((vps, point)).inspect(|()| self.known.forget((vps, point)))
+        self.tree.remove_point((vps, point))
     }
 
     fn sweep(&self) -> Result<(), Problem> {
@@ -317,21 +348,10 @@ impl VolumeStore for Btrfs {
     }
 }
 
-fn subvolume(verb: &str) -> Command {
-    let mut btrfs = command("btrfs");
-    btrfs.args(["subvolume", verb]);
-    btrfs
-}
-
-/// Takes a read-only snapshot. It is on the disk when this returns.
-fn snapshot_read_only(from: &Path, to: &Path, context: &CallContext) -> Result<(), Problem> {
-    run(subvolume("snapshot").arg("-r").arg(from).arg(to), context).map(drop)
-}
-
 /// Deletes a subvolume, and those in it: a container can make its own.
 fn delete(path: &Path) -> Result<(), Problem> {
     let context = CallContext::default();
-    if !path.exists() || run(subvolume("delete").arg(path), &context).is_ok() {
+    if !path.exists() || btrfs_calls::delete(path).is_ok() {
         return Ok(());
     }
     files::refuse_mounts(path)?;

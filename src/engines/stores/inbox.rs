@@ -2,7 +2,8 @@
 //! dropped and must be refused.
 
 use std::collections::VecDeque;
-use std::fs;
+use std::fs::{self, File};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -150,13 +151,23 @@ impl Inbox {
 
     fn record_dropped(&self, mark: [u8; 16]) -> Result<(), Problem> {
         let path = self.dropped.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut marks = files::read_or_empty(&path)?.as_chunks().0.to_vec();
+        let known = files::read_or_empty(&path)?;
+        let (marks, torn) = known.as_chunks();
         if marks.contains(&mark) {
             return Ok(());
         }
-        marks.insert(0, mark);
-        marks.truncate(MAX_DROPPED_SNAPSHOTS);
-        match files::replace(&path, marks.as_flattened()) {
+        // Every copy drops a snapshot, so the file is mostly appended to.
+        let written = if torn.is_empty() && (1..2 * MAX_DROPPED_SNAPSHOTS).contains(&marks.len()) {
+            let appended = File::options()
+                .append(true)
+                .open(&*path)
+                .and_then(|mut file| file.write_all(&mark).and_then(|()| file.sync_data()));
+            appended.map_err(files::failed("note a dropped snapshot"))
+        } else {
+            let kept = marks.split_at(marks.len().saturating_sub(MAX_DROPPED_SNAPSHOTS)).1;
+            files::replace(&path, &[kept.as_flattened(), &mark].concat())
+        };
+        match written {
             // A full disk must not prevent the drop, since dropping snapshots is what frees space.
             Err(problem) if problem.code == ProblemCode::NoSpace => Ok(()),
             result => result,

@@ -57,14 +57,14 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     let mut header = StreamHeader { vps, snapshot, base };
     let estimate = match base == Some(snapshot) {
         true => Ok(0),
-        false => part.store.estimate(&header, part.context),
+        false => part.store.rough_estimate(&header, part.context),
     };
     let estimate = estimate.or_else(|problem| {
         if base.is_none() || !retreat::is_store_failure(&problem) {
             return Err(problem);
         }
         (header.base, fallback) = (None, Some(retreat::reason(&problem)));
-        part.store.estimate(&header, part.context)
+        part.store.rough_estimate(&header, part.context)
     });
     let (base, estimate) =
         (header.base.map(|base| (base.point, base.guid)), estimate.map_err(io::Error::other)?);

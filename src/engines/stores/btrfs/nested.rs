@@ -14,14 +14,12 @@ use std::thread;
 use log_format::event::{Problem, ProblemCode};
 use rustix::fs::{AtFlags, IFlags, Mode, OFlags, ResolveFlags};
 
-use super::subvolume;
+use super::subvolumes::{self, MAX_NESTED};
 use crate::context::CallContext;
 use crate::files::{self, failed};
 use crate::problem::{self, quoted};
 use crate::program::{command, run};
 
-/// Maximum subvolumes in one volume.
-pub(super) const MAX_NESTED: usize = 1_024;
 /// How many snapshots are taken at once. They share a transaction, which keeps the pause short.
 const PARALLEL_SNAPSHOTS: usize = 16;
 /// The path of a program's standard input.
@@ -44,7 +42,6 @@ pub(super) fn capture(
     volume: &Path,
     paths: Vec<PathBuf>,
     folder: &Path,
-    context: &CallContext,
 ) -> Result<Vec<NestedSubvolume>, Problem> {
     let parts: Vec<_> =
         paths.into_iter().enumerate().map(|(number, path)| NestedSubvolume { number, path }).collect();
@@ -53,14 +50,14 @@ pub(super) fn capture(
             "the server has more than {MAX_NESTED} subvolumes"
         ))));
     }
-    run(subvolume("create").arg(folder), context)?;
+    subvolumes::create(folder)?;
     files::make_folder(&folder.join(NESTED_SNAPSHOTS_DIR))?;
-    run(subvolume("snapshot").arg(volume).arg(folder.join(VOLUME_SNAPSHOT_NAME)), context)?;
+    subvolumes::snapshot_writable(volume, &folder.join(VOLUME_SNAPSHOT_NAME))?;
     let top = &File::open(volume).map_err(failed("open the volume"))?;
     for batch in parts.chunks(PARALLEL_SNAPSHOTS) {
         thread::scope(|scope| {
             let threads: Vec<_> =
-                batch.iter().map(|part| scope.spawn(|| part.capture(top, folder, context))).collect();
+                batch.iter().map(|part| scope.spawn(|| part.capture(top, folder))).collect();
             batch.iter().zip(threads).try_for_each(|(part, thread)| {
                 let taken = thread.join().unwrap_or_else(|_| Err(problem::failed("its thread has failed")));
                 taken.map_err(|problem| part.error_with_path(&problem))
@@ -118,10 +115,9 @@ impl NestedSubvolume {
         folder.join(NESTED_SNAPSHOTS_DIR).join(self.number.to_string())
     }
 
-    fn capture(&self, volume: &File, folder: &Path, context: &CallContext) -> Result<(), Problem> {
+    fn capture(&self, volume: &File, folder: &Path) -> Result<(), Problem> {
         let open = open_beneath(volume, &self.path).map_err(failed("open it"))?;
-        run(subvolume("snapshot").args(["-r", INPUT]).arg(self.snapshot(folder)).stdin(open), context)
-            .map(drop)
+        btrfs_calls::snapshot(&open, &self.snapshot(folder), true).map_err(failed("take its snapshot"))
     }
 
     fn copy_into_snapshot(&self, whole: &File, folder: &Path, context: &CallContext) -> Result<(), Problem> {

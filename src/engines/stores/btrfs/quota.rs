@@ -13,11 +13,10 @@ use std::time::Duration;
 use log_format::event::Problem;
 use log_format::ids::VpsId;
 
-use super::identity::identity_of;
-use super::nested::MAX_NESTED;
-use super::survey::{self, Line};
+use super::subvolumes::{self, MAX_NESTED};
 use super::sysfs::{Qgroup, Sysfs};
 use crate::context::CallContext;
+use crate::files;
 use crate::problem::{IoContext, failed};
 use crate::process::wait_for;
 use crate::program::{command, run};
@@ -29,8 +28,6 @@ use crate::stores::shares::Quota;
 const FIRST_COUNT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The headroom that a full volume gets while the service makes temporary files in it.
 const SLACK_BYTES: u64 = 16 << 20;
-/// The part of a volume's path, as btrfs resolves it, that precedes the server's id.
-const VOLUMES_PATH: &str = "palisade/volumes/";
 
 pub(super) struct Quotas {
     home: PathBuf,
@@ -43,12 +40,8 @@ pub(super) struct Quotas {
 
 struct Subvolumes {
     folder: PathBuf,
-    /// The `f_fsid` of the folder. It differs for each subvolume, so it shows a replaced volume.
-    identity: u64,
     own: u64,
     nested: Vec<u64>,
-    /// The pool's newest subvolume at the time at which `nested` was listed.
-    listed_at: Option<u64>,
 }
 
 fn btrfs(arguments: &[&str], path: &Path) -> Result<String, Problem> {
@@ -72,10 +65,17 @@ impl Quotas {
     /// Debian 13's kernel charges the change to the path's subvolume, and refuses it in a full one.
     pub(super) fn lift(&self, subvolume: &Path) {
         if self.sysfs().map_or(true, Sysfs::has_quotas)
-            && let Some(id) = survey::id_of(subvolume, &CallContext::default())
+            && let Ok(found) = subvolumes::describe(subvolume)
         {
-            let _fails_without_quotas = btrfs(&["qgroup", "limit", "none", &format!("0/{id}")], &self.home);
+            let _fails_without_quotas = self.set_limit(found.id, None);
         }
+    }
+
+    /// The bytes that a snapshot refers to, if btrfs has counted them.
+    pub(super) fn referenced_by(&self, snapshot: &Path) -> Option<u64> {
+        let sysfs = self.sysfs().ok().filter(|sysfs| !sysfs.is_inconsistent())?;
+        let bytes = sysfs.qgroup(subvolumes::describe(snapshot).ok()?.id)?.used_bytes;
+        (0 < bytes && self.is_rescanning() == Ok(false)).then_some(bytes)
     }
 
     /// The quotas of these volumes. Quotas are switched on at the first call, so that a pool that
@@ -86,19 +86,12 @@ impl Quotas {
         }
         let mut volumes = held(&self.volumes);
         let sysfs = self.counted()?;
-        let is_current = |volume: &Subvolumes| identity_of(&volume.folder) == Some(volume.identity);
-        volumes.retain(|_, volume| is_current(volume));
-        let (newest, mut list, mut quotas) = (sysfs.newest_subvolume(), None, Vec::new());
+        volumes
+            .retain(|_, volume| subvolumes::describe(&volume.folder).is_ok_and(|now| now.id == volume.own));
+        let mut quotas = Vec::new();
         for (vps, folder) in wanted {
             // A volume that is being wiped has no id any more.
-            let Some(mut volume) = volumes.remove(&vps).or_else(|| Subvolumes::of(folder)) else { continue };
-            if volume.listed_at != newest {
-                let lines = list.get_or_insert_with(|| survey::list(&self.home, &CallContext::default()));
-                if let Some(lines) = lines {
-                    volume.nested = self.nested_in(vps, &volume, lines);
-                }
-                volume.listed_at = newest;
-            }
+            let Ok(volume) = Subvolumes::of(folder) else { continue };
             quotas.extend(sum_of(vps, &volume.qgroups(sysfs)));
             volumes.insert(vps, volume);
         }
@@ -110,7 +103,7 @@ impl Quotas {
         let volumes = held(&self.volumes);
         let Some(volume) = volumes.get(&vps) else { return Ok(()) };
         // A rescan starts from zero, so a limit that is derived from its figures would be too low.
-        if !btrfs(&["quota", "rescan", "-s"], &self.home)?.contains("no rescan") {
+        if self.is_rescanning()? {
             return Err(still_counting());
         }
         match volume.qgroups(self.sysfs()?).as_slice() {
@@ -148,7 +141,15 @@ impl Quotas {
 
     fn limit(&self, id: u64, bytes: u64) -> Result<(), Problem> {
         // To btrfs a limit of 0 is none.
-        btrfs(&["qgroup", "limit", &bytes.max(1).to_string(), &format!("0/{id}")], &self.home).map(drop)
+        self.set_limit(id, Some(bytes.max(1)))
+    }
+
+    fn set_limit(&self, id: u64, bytes: Option<u64>) -> Result<(), Problem> {
+        btrfs_calls::limit(&subvolumes::open(&self.home)?, id, bytes).map_err(files::failed("set a quota"))
+    }
+
+    fn is_rescanning(&self) -> Result<bool, Problem> {
+        btrfs_calls::is_rescanning(&subvolumes::open(&self.home)?).map_err(files::failed("read the quotas"))
     }
 
     /// Fails unless the figures of the groups are valid, and starts what makes them so.
@@ -168,27 +169,13 @@ impl Quotas {
         }
         Ok(sysfs)
     }
-
-    /// The subvolumes in a volume. A guest can forge lines of the list, so btrfs must confirm each
-    /// new one, or a neighbour could be charged for it.
-    fn nested_in(&self, vps: VpsId, volume: &Subvolumes, list: &[Line]) -> Vec<u64> {
-        let is_inside = |id: &u64| {
-            let path = btrfs(&["inspect-internal", "subvolid-resolve", &id.to_string()], &self.home);
-            let (path, own) = (path.unwrap_or_default(), format!("{vps}/"));
-            path.split_once(VOLUMES_PATH).is_some_and(|(_, rest)| rest.starts_with(&own))
-        };
-        let mut ids: Vec<_> = survey::below(list, volume.own).iter().map(|line| line.number).collect();
-        ids.sort_unstable();
-        ids.dedup();
-        ids.into_iter().take(MAX_NESTED).filter(|id| volume.nested.contains(id) || is_inside(id)).collect()
-    }
 }
 
 impl Subvolumes {
-    fn of(folder: PathBuf) -> Option<Self> {
-        let identity = identity_of(&folder)?;
-        let own = survey::id_of(&folder, &CallContext::default())?;
-        Some(Self { folder, identity, own, nested: Vec::new(), listed_at: None })
+    fn of(folder: PathBuf) -> Result<Self, Problem> {
+        let own = subvolumes::describe(&folder)?.id;
+        let nested = subvolumes::below(&subvolumes::open(&folder)?, own)?;
+        Ok(Self { folder, own, nested: nested.iter().take(MAX_NESTED).map(|(_, child)| child.id).collect() })
     }
 
     /// The groups of the volume's parts, its own first.

@@ -59,12 +59,6 @@ impl Sysfs {
         self.number("inconsistent") == Some(1)
     }
 
-    /// The id of the newest subvolume that has a quota group.
-    pub(super) fn newest_subvolume(&self) -> Option<u64> {
-        let entries = fs::read_dir(self.0.join("qgroups")).ok()?.flatten();
-        entries.filter_map(|entry| entry.file_name().to_str()?.strip_prefix("0_")?.parse().ok()).max()
-    }
-
     pub(super) fn qgroup(&self, id: u64) -> Option<Qgroup> {
         let number = |name| self.number(&format!("0_{id}/{name}"));
         // A commit moves bytes from the first figure to the second, so this order misses none.

@@ -6,6 +6,7 @@ use std::path::Path;
 use engines::stores::CallContext;
 use log_format::event::StoreKind;
 use log_format::ids::VpsId;
+use log_format::time::Timestamp;
 
 use crate::host::{Host, MIB, VPS, point, shipment};
 use crate::machine::{isolated, sh};
@@ -96,7 +97,32 @@ fn one_that_cannot_be_copied_fails_only_its_own_snapshot_and_is_named() {
         assert_eq!(sh(&format!("cat {}/own/file", b.restore(VPS, 3).display())), "kept");
         host.store.finish(neighbour).unwrap();
         let problem = host.store.snapshot(neighbour, point(2), None, &CallContext::default()).unwrap_err();
-        assert!(problem.detail.contains("the subvolume '/deep/000"), "{problem}");
+        assert!(problem.detail.contains("the subvolume '…/far'"), "{problem}");
         assert!(!host.contents().contains(&point(2).to_string()));
+    });
+}
+
+#[test]
+fn a_volume_is_unchanged_only_until_its_next_write() {
+    isolated(async {
+        let host = Host::serving("a", StoreKind::Btrfs).await;
+        host.create(MIB);
+        let inside = |script: &str| sh(&format!("cd {}; {script}", host.volume().display()));
+        inside("echo old > note; sync");
+        let writes = [
+            "echo new 1<> note",
+            "chmod 600 note",
+            "python3 -c 'import mmap; file = open(\"note\", \"r+b\"); mmap.mmap(file.fileno(), 0)[0] = 7'",
+            "rm note",
+            "btrfs subvolume create own",
+        ];
+        for (number, write) in (1..).zip(writes) {
+            host.snapshot(number);
+            let is_unchanged =
+                |round| host.store.is_unchanged(VPS, point(number), Timestamp::from_seconds(round)).unwrap();
+            assert!(is_unchanged(2 * u64::from(number)), "before {write}");
+            inside(write);
+            assert!(!is_unchanged(2 * u64::from(number) + 1), "after {write}");
+        }
     });
 }
