@@ -259,6 +259,10 @@ BUILD = $(if $(filter target/fast/palisade,$(PROGRAM)),fast)
 test-month: setup-test $(BUILD)
 	tests/faults/month.py --palisade $(PROGRAM) --seed $(or $(SEED),1)
 
+## six customers with every default, and each host's plug in turn: all phones ring, and one mail arrives
+test-plugs: setup-test $(BUILD)
+	tests/faults/plugs.py --palisade $(PROGRAM)
+
 ## breaks the way of a call at every link: the alert names the right side (LINKS='uplink disk': only these)
 test-links: setup-test $(BUILD)
 	tests/faults/links.py --palisade $(PROGRAM) $(LINKS)

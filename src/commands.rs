@@ -67,6 +67,8 @@ enum Command {
     Registrar,
     /// Show the hosts, what is dropped, and what needs attention
     Status(status::Arguments),
+    /// Show whether each host's death would be survived, backups are fresh and alerts reach a person
+    Readiness(compute::readiness::Arguments),
     /// List attacks, the newest first
     Attacks(attacks::Arguments),
     /// Show who attacks most, who is attacked most, and from where
@@ -265,6 +267,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Engines(arguments) => engines::run(&arguments),
         Command::Registrar => engines::registrar(),
         Command::Status(arguments) => status::run(&arguments),
+        Command::Readiness(arguments) => compute::readiness::run(&arguments),
         Command::Attacks(arguments) => attacks::run(&arguments),
         Command::Top(arguments) => top::run(&arguments),
         Command::History(arguments) => history::run(&arguments),

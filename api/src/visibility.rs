@@ -41,9 +41,8 @@ impl Viewer<'_> {
             }
             Topic::PartitionAttack { ref partition, .. }
             | Topic::PartitionSummary { ref partition, .. }
-            | Topic::ForgottenLines { ref partition, .. } => {
-                self.sees_partition(partition, message.queued_at)
-            }
+            | Topic::ForgottenLines { ref partition, .. }
+            | Topic::PartitionAlerts { ref partition } => self.sees_partition(partition, message.queued_at),
             Topic::Incident { .. } => message.to.is_none(),
             Topic::Attack { .. }
             | Topic::Summary { .. }
@@ -91,7 +90,7 @@ impl Viewer<'_> {
     fn is_about_people(self, event: &Event) -> bool {
         let Event::Mail(event) = event else { return matches!(event, Event::Access(_) | Event::Account(_)) };
         match &**event {
-            MailEvent::Chosen(_) | MailEvent::LoginOrdered(_) => true,
+            MailEvent::Chosen(_) | MailEvent::AlertMailsChosen(_) | MailEvent::LoginOrdered(_) => true,
             MailEvent::Queued(queued) => queued.topics.iter().any(|topic| {
                 is_account_mail(topic)
                     || matches!(
@@ -99,6 +98,7 @@ impl Viewer<'_> {
                         Topic::PartitionAttack { .. }
                             | Topic::PartitionSummary { .. }
                             | Topic::ForgottenLines { .. }
+                            | Topic::PartitionAlerts { .. }
                     )
             }),
             // The mail server's answer may quote the address.
@@ -111,6 +111,7 @@ impl Viewer<'_> {
             | MailEvent::AlertsEnded(_)
             | MailEvent::AlertSilenced(_)
             | MailEvent::AlertDismissed(_)
+            | MailEvent::Tested(_)
             | MailEvent::Retried(_) => false,
         }
     }
@@ -204,6 +205,8 @@ impl Viewer<'_> {
             E::DatasetDefined(_) | E::DatasetRemoved(_) | E::ImageUnpacked(_) | E::ImageRemoved(_) => true,
             E::ScheduleRemoved(_) | E::SlotsReset(_) | E::RunClaimed(_) | E::LinkJudged(_) => true,
             E::FailoverSet(_) | E::LeaseTermsSet(_) | E::DrainSet(_) => true,
+            E::DefaultsSet(_) | E::DefaultsFollowed(_) | E::RoundClaimed(_) => true,
+            E::RoutinesBegun(_) | E::RoutinesAdvanced(_) | E::SpentPointsRemoved(_) => true,
             E::PointMeasured(_) | E::GuestSetupSealed(_) => true,
         }
     }

@@ -89,6 +89,8 @@ kinds! {
     TrunksOff = "trunks-off", Warning, SET_UP, "Trunks Off";
     RepositoryFailing = "repository-failing", Warning, Some(2), "Repository Failing";
     CheckFailed = "check-failed", Warning, Some(0), "Check Failed";
+    WouldNotSurvive = "would-not-survive", Warning, SET_UP, "Servers Would Not Fail Over";
+    AlertsReachNobody = "alerts-reach-nobody", Warning, SET_UP, "Alerts Reach Nobody";
     LateCopy = "late-copy", Warning, Some(30), "Copy Late";
     NoCopy = "no-copy", Warning, SET_UP, "Server Without a Copy";
     SlowLink = "slow-link", Warning, Some(0), "Replication Transfer Rate Low";
@@ -111,6 +113,10 @@ kinds! {
     AlertsRationed = "alerts-rationed", Warning, Some(0), "Too Many Alerts of a Customer";
     MessagesFailed = "messages-failed", Warning, SET_UP, "Messages Not Sent";
     License = "license", Warning, SET_UP, "Licence Expiring";
+    NoDefaults = "no-defaults", Notice, SET_UP, "No Defaults for Safety";
+    SafetyOff = "safety-off", Notice, SET_UP, "Servers Without Failover";
+    BackupsLacking = "backups-lacking", Notice, SET_UP, "Backups Lacking";
+    Misplaced = "misplaced", Notice, SET_UP, "Servers on the Wrong Hosts";
     Countries = "countries", Notice, SET_UP, "Country Database Missing or Old";
     CountriesOnTrial = "countries-on-trial", Notice, SET_UP, "Countries on Trial";
     FilterObserved = "filter-observed", Notice, SET_UP, "Address Filter Only Observes";

@@ -16,6 +16,7 @@ mod hosts;
 mod list;
 mod own;
 mod phones;
+mod readiness;
 mod remotes;
 mod servers;
 mod tracker;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use log_format::event::HostRole;
 use log_format::ids::{ClusterId, HostId, LogIndex, Term};
 use log_format::time::Timestamp;
 
@@ -40,6 +41,8 @@ pub struct ClusterView {
     /// Provisional blocks in force on this host alone: its sensor acted, the cluster has not
     /// decided yet.
     pub provisional_blocks: u32,
+    /// The hosts that vote.
+    pub voters: Vec<HostId>,
     /// Every enrolled host, in order of its id.
     pub hosts: Vec<HostView>,
 }
@@ -66,6 +69,13 @@ impl ClusterView {
             tests: row.tests.clone(),
             exclusion: row.exclusion.clone(),
         };
+        // The log does not say who votes. Below three hosts only one does.
+        let capable = views
+            .hosts
+            .rows()
+            .filter(|row| row.state != HostState::Removed && row.role == HostRole::VoterCapable);
+        let mut voters = Vec::from_iter(capable.map(|row| row.host));
+        voters.truncate(if voters.len() < 3 { 1 } else { voters.len() });
         Self {
             is_from_log: true,
             cluster: ClusterId::new([0; 16]),
@@ -78,8 +88,17 @@ impl ClusterView {
             staleness: Duration::ZERO,
             authorities: Vec::new(),
             provisional_blocks: 0,
+            voters,
             hosts: views.hosts.rows().map(host).collect(),
         }
+    }
+
+    /// Whether the voters that answer would be a majority without some hosts.
+    pub fn keeps_majority_without(&self, is_out: impl Fn(HostId) -> bool) -> bool {
+        let answers = |own: &&HostView| {
+            !is_out(own.id) && own.presence != Presence::Inactive && self.voters.contains(&own.id)
+        };
+        self.voters.len() < 2 * self.hosts.iter().filter(answers).count()
     }
 
     /// The dangers that the hosts which answer have noticed, one for each host and kind.

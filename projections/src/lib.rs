@@ -44,6 +44,7 @@ pub mod plan;
 pub mod projection;
 mod ranked;
 pub mod read;
+pub mod readiness;
 mod samples;
 pub mod spans;
 pub mod times;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use simulation::sequences::{COMMANDS, draw, every_step, judge, shrink};
 
 #[test]
-fn the_six_rules_hold_in_any_order_of_commands() {
+fn the_eight_rules_hold_in_any_order_of_commands() {
     for seed in 1..=8 {
         let steps = draw(seed);
         if let Some((check, detail)) = judge(&steps).findings.pop_first() {
@@ -16,12 +16,14 @@ fn the_six_rules_hold_in_any_order_of_commands() {
 
 #[test]
 fn every_command_is_drawn_or_excused() {
-    let mut accepted = BTreeSet::new();
+    let (mut accepted, mut forecasts) = (BTreeSet::new(), 0);
     for steps in every_step() {
         let verdict = judge(&steps);
         assert!(verdict.findings.is_empty(), "{:?}\n{}", verdict.findings, verdict.lines.join("\n"));
         accepted.extend(verdict.accepted);
+        forecasts += verdict.forecasts;
     }
+    assert!(0 < forecasts, "no forecast was judged");
     let unexcused = COMMANDS.iter().filter(|(_, excuse)| excuse.is_none()).map(|(name, _)| *name);
     let missing = Vec::from_iter(unexcused.filter(|name| !accepted.contains(name)));
     assert!(missing.is_empty(), "no step makes a cluster accept {missing:?}");

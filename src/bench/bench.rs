@@ -8,6 +8,7 @@
     reason = "a benchmark is a shell: clocks, files, threads and sockets are its work"
 )]
 
+mod day;
 mod figure;
 mod flood;
 mod generator;
@@ -50,6 +51,18 @@ pub enum Command {
     Sensors(Sensors),
     /// Write a generated capture, and a file that says which of its sources attack
     Traffic(Traffic),
+    /// Write the data directory of a host whose cluster has copied many servers for a day
+    Day(Day),
+}
+
+#[derive(Args)]
+pub struct Day {
+    /// Number of virtual servers, each of which writes all the time
+    #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u16).range(1..=3_000))]
+    servers: u16,
+    /// New folder to write to
+    #[arg(long, value_name = "DIR")]
+    data: PathBuf,
 }
 
 #[derive(Args)]
@@ -175,6 +188,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Sensors(arguments) => Ok(sensors(arguments)?),
         Command::Traffic(arguments) => Ok(traffic(arguments)?),
+        Command::Day(Day { servers, data }) => Ok(day::run(*servers, data)?),
     }
 }
 

@@ -19,7 +19,7 @@ use projections::read::moment;
 use serde::Serialize;
 
 pub use self::membership::enrol;
-use super::compute::{drain, figures};
+use super::compute::{balance, drain, figures};
 use super::print::{or_dash, or_never};
 use super::table::Table;
 use super::{Failure, Format, Host, Received, ask, output, selftest};
@@ -57,6 +57,8 @@ pub enum Command {
     Drain(drain::Arguments),
     /// End the drain of a host, and move its virtual servers back between calls
     Undrain(drain::Arguments),
+    /// Propose moves that keep virtual servers apart or together and even out the hosts, or make them
+    Balance(balance::Arguments),
     /// Remove a host from the cluster, even if it does not answer. This cannot be undone
     Remove(membership::Remove),
 }
@@ -104,6 +106,7 @@ pub fn run(command: Command) -> Result<(), Failure> {
         Command::Include(arguments) => membership::include(&arguments),
         Command::Drain(arguments) => drain::drain(&arguments),
         Command::Undrain(arguments) => drain::undrain(&arguments),
+        Command::Balance(arguments) => balance::run(&arguments),
         Command::Remove(arguments) => membership::remove(&arguments),
     }
 }

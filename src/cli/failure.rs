@@ -25,7 +25,7 @@ pub enum Failure {
     /// The host was removed from the cluster.
     #[error("{}", node::REMOVED)]
     Removed,
-    /// A command in a virtual server has ended with this exit code, and has said why itself.
+    /// A command, such as one in a virtual server, ends with this exit code, and has said why itself.
     #[error("the command ended with the exit code {0}")]
     Command(u8),
 }

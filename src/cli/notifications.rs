@@ -60,6 +60,9 @@ pub struct Choose {
     /// E-mail address of the user [default: the owner of the API token]
     #[arg(long, value_name = "EMAIL", value_parser = named)]
     user: Option<String>,
+    /// Get mails about alerts; a customer gets those of his own servers
+    #[arg(long, value_name = "SWITCH")]
+    alerts: Option<Switch>,
     /// Get a mail for each attack
     #[arg(long, value_name = "SWITCH")]
     each_attack: Option<Switch>,
@@ -122,15 +125,16 @@ fn show(host: &Host) -> Result<(), Failure> {
     Ok(())
 }
 
-fn choose(Choose { user, each_attack, daily, host }: &Choose) -> Result<(), Failure> {
+fn choose(Choose { user, alerts, each_attack, daily, host }: &Choose) -> Result<(), Failure> {
     if user.is_none() && !host.is_remote() {
         return Err(Failure::Usage("name the user, as in --user ana@example.net".to_owned()));
     }
     let owner = user.as_ref().map_or_else(|| "/me".to_owned(), |user| format!("/users/{}", escaped(user)));
     let path = format!("{owner}/notifications");
     let mut choice: Received<MailChoiceShown> = ask::get(host, &path)?;
-    if each_attack.is_some() || daily.is_some() {
+    if alerts.is_some() || each_attack.is_some() || daily.is_some() {
         let body = MailChoice {
+            alerts: is_on(*alerts),
             each_attack: is_on(*each_attack).unwrap_or(choice.each_attack),
             daily_summary: is_on(*daily).unwrap_or(choice.daily_summary),
         };
@@ -141,6 +145,7 @@ fn choose(Choose { user, each_attack, daily, host }: &Choose) -> Result<(), Fail
     for (name, is_wanted, is_sent) in [
         ("each attack", choice.each_attack, choice.cluster_sends.each_attack),
         ("daily", choice.daily_summary, choice.cluster_sends.daily_summary),
+        ("alerts", choice.alerts, choice.cluster_sends.alerts),
     ] {
         let note = if is_wanted && !is_sent { " (but the cluster sends none)" } else { "" };
         println!("{name}: {}{note}", switch(is_wanted));

@@ -12,7 +12,8 @@ use log_format::ids::{HostId, LogIndex, Origin, OriginSequence, Term};
 use log_format::time::Timestamp;
 use log_format::wal::LogPosition;
 use projections::decide::{
-    self, Caller, Command, CommandBody, CommandPriority, ComputeCommand, Decision, HOUSEKEEPING, Model, Times,
+    self, Caller, Command, CommandBody, CommandPriority, ComputeCommand, Decision, HOUSEKEEPING, Model,
+    Report, Times,
 };
 use projections::host_status::DiskState;
 use projections::plan::lapses::Leader;
@@ -377,7 +378,8 @@ impl Node {
         let leader =
             Leader { host: self.identity.host, since: speculation.began.1, now: now.monotonic, log_now: at };
         let stalled = self.stalls.due(self.model.compute(), leader.since, leader.now);
-        let lapsed = self.lapses.due(self.model.compute(), leader).into_iter().chain(stalled);
+        let first = speculation.model.compute().awaits_defaults().then_some(Report::FirstDefaults);
+        let lapsed = self.lapses.due(self.model.compute(), leader).into_iter().chain(stalled).chain(first);
         bodies.extend(lapsed.map(|report| CommandBody::compute(ComputeCommand::Report(report))));
         let settings = speculation.model.settings();
         bodies.extend(settings.geo_to_restore(at).map(|geo| CommandBody::ChangeSettings {

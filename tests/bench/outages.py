@@ -9,6 +9,7 @@
     upgrade  stops Palisade on each host in turn; fails if a call is lost
     many     seconds from a host's death until the last of many registrars answers
     idle     seconds of a job's run over many servers that have not changed
+    writing  the source's processor time for many servers that each write a little, and are copied every minute
 
 Needs root. Each row has three new hosts with default settings, and prints one JSON object.
 """
@@ -17,6 +18,7 @@ import argparse
 import contextlib
 import json
 import math
+import os
 import signal
 import sys
 import time
@@ -29,8 +31,10 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "faults"))
 
 import templates
 from echo_calls import Caller
+from failover import stat
 from rack import (
     Failure,
+    Host,
     Rack,
     Row,
     SetupError,
@@ -38,6 +42,7 @@ from rack import (
     exit_on_signals,
     wait,
 )
+from replication import busy_seconds
 from switchboard import (
     PHONES,
     REFERENCE,
@@ -210,21 +215,49 @@ def drain(rack: Rack, options: argparse.Namespace) -> Row:
     return figures
 
 
+def create_copied(rack: Rack, count: int) -> None:
+    """Makes small servers on h1, and waits until the defaults have copied each."""
+    create_many(rack, count, "--template busybox --memory 32M")
+    wait("all servers are copied", lambda: len(rack.hosts[0].read("/readiness")["hosts"][0]["fail_over"]) == count, 900, pause=1)
+    rack.when_free("replication run default_copies")
+
+
 def idle(rack: Rack, options: argparse.Namespace) -> Row:
     first, seconds = rack.hosts[0], []
-    create_many(rack, options.servers, "--template busybox --memory 32M")
-    first.palisade(JOB.replace("1m", "24h"))
-    rack.when_free("replication run copy")
+    create_copied(rack, options.servers)
     for _ in range(options.rounds):
-        rack.when_free("replication run copy")
-        last = first.read("/schedules")["items"][0]["last_run"]
+        rack.when_free("replication run default_copies")
+        last = first.read("/schedules/default_copies")["last_run"]
         if last["completed"] != options.servers:
             raise Failure(f"the run has copied {last['completed']} of {options.servers} servers")
         seconds.append(last["duration_ms"] / 1000)
     return {"seconds": seconds}
 
 
-ROWS = {"death": death, "move": move, "many": many, "upgrade": upgrade, "drain": drain, "idle": idle}
+def processor_seconds(host: Host) -> float:
+    """Of a host's two services with the programs that they have run."""
+    services = [process for service in ("serve", "engines") for process in host.processes(service)]
+    return sum(int(ticks) for process in services for ticks in stat(process)[11:15]) / os.sysconf("SC_CLK_TCK")
+
+
+def writing(rack: Rack, options: argparse.Namespace) -> Row:
+    first = rack.hosts[0]
+    create_copied(rack, options.servers)
+    for name in rack.addresses:
+        first.inside(name, "sh", "-c", "while :; do head -c 4096 /dev/urandom >>/record; sleep 10; done </dev/null >/dev/null 2>&1 &")
+    first.palisade("readiness defaults --copy-every 1m")
+    time.sleep(60)
+    began, before, whole = time.monotonic(), processor_seconds(first), busy_seconds()
+    time.sleep(60 * options.rounds)
+    seconds = time.monotonic() - began
+    figures = {"cores": (processor_seconds(first) - before) / seconds, "cores_of_machine": (busy_seconds() - whole) / seconds}
+    runs = first.read("/schedules/default_copies/runs")["items"][1:options.rounds + 1]
+    if any(run["completed"] != options.servers or run["bytes"] < 4096 * options.servers for run in runs):
+        raise Failure(f"not every run has copied the writes of all servers: {runs}")
+    return figures | {"seconds": [run["duration_ms"] / 1000 for run in runs]}
+
+
+ROWS = {"death": death, "move": move, "many": many, "upgrade": upgrade, "drain": drain, "idle": idle, "writing": writing}
 
 
 def measure(row: str, options: argparse.Namespace) -> bool:
@@ -259,7 +292,7 @@ def main() -> int:
     parser.add_argument("--phones", type=some_of(PHONES), default=PHONES, help=f"in `death` and `move`: some of {','.join(PHONES)}")
     parser.add_argument("--patient-rounds", type=int, default=sys.maxsize, metavar="N",
                         help="only the first N rounds of `death` call baresip on TCP and TLS, which takes two minutes to return")
-    parser.add_argument("--servers", type=int, default=30, help="in the rows `many` and `idle`")
+    parser.add_argument("--servers", type=int, default=30, help="in the rows `many`, `idle` and `writing`")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, which selects the disk")
     options = parser.parse_args()
     for row in set(options.rows) - set(ROWS):

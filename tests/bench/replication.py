@@ -236,6 +236,7 @@ def measure(hosts: Hosts, options: argparse.Namespace) -> dict[str, object]:
     for host in hosts.folders:
         hosts.palisade(f"storage init --loop {4 * options.mib + 4096}M", host)
     hosts.palisade("network add LAN 10.9.0.0/24")
+    hosts.palisade("readiness defaults --copy-every off")
     hosts.palisade("vps create pbx --template registrar")
     run("dd", "if=/dev/urandom", f"of={hosts.volume('pbx')}/rootfs/data", "bs=1M", f"count={options.mib}")
     figures: dict[str, object] = {"large_file": compare(hosts, "pbx", options.rounds)}

@@ -6,7 +6,8 @@
 Needs root. After each step a call from the carrier must ring the right customer's phones, on UDP,
 TCP and TLS, and leave a voicemail. A server that is stopped or suspended must take none. A watcher on
 the wire checks that each address has one holder. At the end every voicemail must be in its server, or
-in data that an alert names as left behind. Exits with 1 if the product fails, and with 2 if the test cannot run.
+in data that an alert names as left behind. What `readiness` says before a host dies must come true.
+Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
 
 import argparse
@@ -72,7 +73,7 @@ class Month:
         self.snapshots: dict[str, str] = {}
         self.drained: Host | None = None
         self.copies: list[str] = []
-        self.count = 0
+        self.count = self.forecasts = 0
         for host, name in zip(self.hosts, list(CUSTOMERS)[:options.customers]):
             self.customers.append(Customer(rack, name, host, options.guest, ("udp", "tcp", "tls")))
         self.protect()
@@ -257,11 +258,15 @@ class Month:
         can_restore = dead.name != "h3" and not self.drained and not self.copies
         if not can_restore:
             self.settle()
+        answers = [self.forecast(dead)]
         dead.power_off()
+        # A copy may have ended between the question and the death.
+        answers.append(self.forecast(dead))
         self.settle()
         done = []
         for own in [own for own in lost if own.name not in self.at_site and own.name not in self.silent]:
             hold = self.await_failover(own.server, dead) if CUSTOMERS[own.name] == "automatic" else "manual"
+            self.compare(own.server, dead, [answer.get(own.server) for answer in answers])
             if can_restore and hold in ("manual", "no_target"):
                 self.do(f"vps delete {own.server} --yes")
                 self.do(f"backup restore {own.server}")
@@ -271,6 +276,21 @@ class Month:
                 self.do(f"vps takeover {own.server}")
                 done.append(f", {own.server} is taken over ({hold})")
         return dead.name + "".join(done)
+
+    def forecast(self, host: Host) -> dict[str, tuple[str, str | None]]:
+        """What `readiness` says of each server of a host: its fate, and the host to which it would fail over."""
+        other = next(own for own in self.hosts if own is not host)
+        [answer] = [own for own in other.read("/readiness")["hosts"] if own["name"] == host.name]
+        return {own["name"]: (own["fate"], own["to"]["name"] if own["fate"] == "fails_over" else None) for own in answer["servers"]}
+
+    def compare(self, server: str, dead: Host, said: list[tuple[str, str | None] | None]) -> None:
+        points = self.host.read(f"/vps/{server}/points?per=200")["items"]
+        has_copy = any(point["kind"] == "replica" and point["host"]["name"] != dead.name for point in points)
+        now = self.host_of(server)
+        fate = ("needs_person" if has_copy else "no_copy", None) if now is dead else ("fails_over", now.name)
+        if fate not in said:
+            raise Failure(f"`readiness` said {said[0]} of {server}, and it came to {fate}")
+        self.forecasts += 1
 
     def await_failover(self, server: str, dead: Host) -> str | None:
         """Why a failover waits for a person, as an alert must say: it would be the third of an
@@ -367,7 +387,7 @@ def play(rack: Rack, options: argparse.Namespace) -> None:
                 raise SetupError(f"step {number}, {name}, has nothing to do")
         print(f"{number:3} {time.monotonic() - began:5.0f} s  {name}: {done}", flush=True)
         month.check()
-    print(f"seed {options.seed} passed; {month.close()}; {month.watcher.frames:,} frames watched")
+    print(f"seed {options.seed} passed; {month.close()}; {month.forecasts} forecasts came true; {month.watcher.frames:,} frames watched")
 
 
 def main() -> int:

@@ -8,6 +8,7 @@ mod alerts;
 mod archives;
 mod copies;
 mod customers;
+mod defaults;
 mod failover;
 mod figures;
 mod inside;

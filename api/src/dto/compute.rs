@@ -8,6 +8,7 @@ mod image;
 mod network;
 mod point;
 mod quota;
+mod readiness;
 mod schedule;
 mod service;
 mod site;
@@ -28,6 +29,7 @@ pub(crate) use self::customer::{
     forgotten_line, partition_address, partition_block, partition_countries, partition_list_entry,
 };
 
+pub(crate) use self::readiness::sees;
 pub(crate) use self::site::takeover_change;
 pub(crate) use self::task::{transfer_rate, vps_created};
 pub(crate) use self::usage::with_rows;

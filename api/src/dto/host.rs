@@ -64,6 +64,7 @@ pub(crate) fn hosts(view: ClusterView, servers: ComputeView<'_>) -> Vec<Host> {
         commit,
         applied: _,
         staleness: _,
+        voters: _,
         is_removed: _,
         authorities: _,
         provisional_blocks: _,

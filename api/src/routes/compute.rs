@@ -20,6 +20,7 @@ mod options;
 pub(super) mod partition_protection;
 pub(super) mod phones;
 pub(super) mod quotas;
+pub(super) mod readiness;
 pub(super) mod repositories;
 pub(super) mod root_password;
 pub(super) mod schedules;
@@ -120,6 +121,16 @@ fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, ApiError> {
     let advice =
         || format!("{} is no host of the cluster; `palisade cluster status` shows them", quoted(typed));
     found.map(|row| row.host).ok_or_else(|| ApiError::invalid_field(field, advice()))
+}
+
+/// Whether a request leaves the choice of a host to the cluster. A host may have that name, too.
+fn is_auto(app: &App, typed: &str) -> bool {
+    typed == "auto" && find_host(app, "host", typed).is_err()
+}
+
+/// Lets the cluster choose the host of a new server, once all hosts know how to.
+fn anywhere(app: &App, command: ComputeCommand) -> ComputeCommand {
+    if app.ports.reads.views().compute.knows_defaults() { command.anywhere() } else { command }
 }
 
 /// Finds the named host, or returns the host that handles the request if no name is given.

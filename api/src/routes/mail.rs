@@ -5,7 +5,7 @@ use api_types::cluster::{
 };
 use http::StatusCode;
 use log_format::event::{
-    Encryption, LoginMailOrdered, MailOauth, MailServer, MailServerSet, OauthProvider, Privilege,
+    Encryption, LoginMailOrdered, MailOauth, MailServer, MailServerSet, MailTested, OauthProvider, Privilege,
 };
 use projections::decide::{Calendar, CommandBody, Day, Refused, check_address};
 use projections::mail_secret::GoogleSecret;
@@ -154,11 +154,20 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
     let server = stored_mail_server(&call).await?;
     let letter = render_example_mail(&call, example.as_deref().unwrap_or("test"))
         .map_err(|advice| ApiError::invalid_field("example", advice))?;
-    let listed = call.app.ports.reads.views().mail.notifications.recipients.first().cloned();
+    let listed = {
+        let views = call.app.ports.reads.views();
+        let others = views.mail.alert_addresses(&views.accounts, &views.compute);
+        views.mail.notifications.recipients.first().or(others.first()).cloned()
+    };
     let own = call.own_user().ok().map(|user| user.profile.email);
     let to = to.or(own).or(listed).unwrap_or_else(|| server.from.clone()).trim().to_owned();
     check_address("to", &to)?;
-    let trial = call.app.ports.post.try_mail(server, to.clone(), letter).await;
+    let (tested, app) = (MailTested { server: server.host.clone() }, call.app.clone());
+    let trial = app.ports.post.try_mail(server, to.clone(), letter).await;
+    if trial.error.is_none() && app.ports.reads.views().compute.knows_defaults() {
+        // The mail has left, whether or not the log hears of it.
+        drop(proofs::report(&app, CommandBody::mail(tested)).await);
+    }
     delivery_test_response(&to, &call.app.host_name, trial)
 }
 

@@ -75,7 +75,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 64] = [
+const RESOURCES: [&[Route]; 65] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -112,6 +112,7 @@ const RESOURCES: [&[Route]; 64] = [
     compute::images::ROUTES,
     compute::switch::ROUTES,
     compute::host_servers::ROUTES,
+    compute::readiness::ROUTES,
     compute::tasks::ROUTES,
     compute::storage::ROUTES,
     compute::quotas::ROUTES,

@@ -2,8 +2,10 @@
 
 use api_types::cluster::{self, ClusterSends, MailChoiceShown, PutNotifications};
 use http::StatusCode;
-use log_format::event::{MailChoice, MailChosen, Notifications, NotificationsSet, Privilege, WebhookForm};
-use projections::decide::{CommandBody, User, plain_email};
+use log_format::event::{
+    AlertMailsChosen, MailChoice, MailChosen, Notifications, NotificationsSet, Privilege, WebhookForm,
+};
+use projections::decide::{CommandBody, User, may_get_alerts, plain_email};
 use warp::reply::Response;
 
 use super::call::Call;
@@ -96,12 +98,16 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
     context.json(&context.view(|views| {
         let (choice, set) = (views.mail.choice_of(&user), &views.mail.notifications);
         let is_on = set.is_enabled && views.mail.server.is_some();
+        let may_choose_alerts = may_get_alerts(&views.accounts, &user);
         MailChoiceShown {
             each_attack: choice.each_attack,
             daily_summary: choice.daily_summary,
             has_mail_server: views.mail.server.is_some(),
             may_choose: views.accounts.rights_of(&user, None).need_in_own(Privilege::SipRead).is_ok(),
+            alerts: may_choose_alerts && views.mail.wants_alerts(&user, &views.compute),
+            may_choose_alerts,
             cluster_sends: ClusterSends {
+                alerts: is_on,
                 each_attack: is_on && set.each_attack,
                 daily_summary: is_on && set.daily_summary,
             },
@@ -111,7 +117,13 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
 
 async fn choose(mut call: Call, subject: Subject) -> Result<Response, ApiError> {
     let user = subject(&call)?.person();
-    let cluster::MailChoice { each_attack, daily_summary } = call.json().await?;
+    let cluster::MailChoice { each_attack, daily_summary, alerts } = call.json().await?;
+    if let Some(is_wanted) = alerts {
+        let (write, app) = (call.write()?.part(1), call.app.clone());
+        write
+            .submit(&app.ports, CommandBody::mail(AlertMailsChosen { user: user.clone(), is_wanted }))
+            .await?;
+    }
     let chosen = MailChosen { user, choice: MailChoice { each_attack, daily_summary } };
     respond::written(StatusCode::OK, call.submit(CommandBody::mail(chosen)).await?)
 }

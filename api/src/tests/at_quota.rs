@@ -56,6 +56,23 @@ const OTHER_RESOURCES: [&str; 29] = [
     "log",
 ];
 
+/// The first parts of the paths at which no customer changes anything.
+const OF_PROVIDER: [&str; 13] = [
+    "storage",
+    "datasets",
+    "schedules",
+    "links",
+    "images",
+    "networks",
+    "capacity",
+    "hosts",
+    "sites",
+    "site-invitations",
+    "readiness",
+    "balance",
+    "usage",
+];
+
 /// What a customer at his quota gets for a request with this body; `None`: the route only reads, or
 /// is not about servers.
 fn expected(route: &Route) -> Option<(Outcome, Value)> {
@@ -102,29 +119,15 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "POST /vps/{vps}/failback"
         | "POST /vps/{vps}/takeover"
         | "POST /vps/{vps}/drill"
+        | "POST /vps/{vps}/replicate"
+        | "POST /vps/{vps}/backup"
         | "DELETE /points/{point}"
         | "POST /partitions"
         | "PATCH /partitions/{partition}"
         | "DELETE /partitions/{partition}"
         | "POST /partitions/{partition}/suspend"
         | "POST /partitions/{partition}/resume" => (ProviderOnly, none),
-        _ if [
-            "storage",
-            "datasets",
-            "schedules",
-            "links",
-            "images",
-            "networks",
-            "capacity",
-            "hosts",
-            "sites",
-            "site-invitations",
-            "usage",
-        ]
-        .contains(&resource) =>
-        {
-            (ProviderOnly, none)
-        }
+        _ if OF_PROVIDER.contains(&resource) => (ProviderOnly, none),
         other => panic!("say what `{other}` does for a customer at his quota"),
     })
 }

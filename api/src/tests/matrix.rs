@@ -48,13 +48,13 @@ fn expected(route: &Route) -> (&'static str, bool) {
         }
         "vps" | "vps-tasks" | "points" => match route.path.rsplit('/').next().unwrap() {
             "start" | "stop" | "restart" | "cancel" => (OPERATE, false),
-            "move" | "failback" | "takeover" | "drill" | "{point}" => ("A", true),
+            "move" | "failback" | "takeover" | "drill" | "replicate" | "backup" | "{point}" => ("A", true),
             _ => ("AP", false),
         },
         "networks" | "storage" | "capacity" | "schedules" | "links" | "datasets" | "images" => {
             (by_method(VIEW, "A"), true)
         }
-        "license" => (by_method(VIEW, "A"), true),
+        "license" | "readiness" | "balance" => (by_method(VIEW, "A"), true),
         "setup" | "join-tokens" | "authorities" => ("A", true),
         "blocks" | "lists" | "partners" | "cluster" | "projections" | "selftest" => {
             (by_method(VIEW, OPERATE), true)
@@ -122,6 +122,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
     // These reach the servers of all partitions, and each token here has only one.
     let is_about_all = path.contains("/holdings")
         || path == "/usage/time-zone"
+        || (route.method == Method::PUT && path == "/readiness/defaults")
         || (route.method == Method::PATCH && path == "/datasets/{dataset}")
         || ([Method::PATCH, Method::DELETE].contains(&route.method) && path.starts_with("/sites/"));
     let is_too_narrow = via != Via::Session && is_about_all;

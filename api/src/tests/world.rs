@@ -453,6 +453,7 @@ impl Reads for World {
             is_removed: self.state().is_removed,
             authorities: vec![[1; 32], [2; 32]],
             provisional_blocks: 4,
+            voters: vec![HostId::new(1)],
             hosts: vec![
                 HostView { commit, exclusion: exclusion(1), ..leader },
                 HostView { exclusion: exclusion(2), ..other },

@@ -164,6 +164,7 @@ words! {
         NoRepository = "no_repository",
         InRepository = "in_repository",
         BridgeMissing = "bridge_missing",
+        NoJob = "no_job",
     }
 }
 

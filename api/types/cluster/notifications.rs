@@ -72,6 +72,10 @@ pub struct PutNotifications {
 pub struct MailChoice {
     pub each_attack: bool,
     pub daily_summary: bool,
+    /// Whether the user gets mails about alerts; a customer gets those of his own servers. If it is
+    /// left out, it stays.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub alerts: Option<bool>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -83,6 +87,10 @@ pub struct MailChoiceShown {
     pub has_mail_server: bool,
     /// Whether the user may know of attacks.
     pub may_choose: bool,
+    /// Whether the user gets mails about alerts.
+    pub alerts: bool,
+    /// Whether the user may know of alerts.
+    pub may_choose_alerts: bool,
     #[cfg_attr(feature = "schemas", schemars(with = "MailChoice"))]
     pub cluster_sends: ClusterSends,
 }
@@ -93,4 +101,5 @@ pub struct MailChoiceShown {
 pub struct ClusterSends {
     pub each_attack: bool,
     pub daily_summary: bool,
+    pub alerts: bool,
 }

@@ -128,12 +128,14 @@ pub struct PostFirstServer {
     /// partition.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub network: Option<String>,
+    /// Defaults to auto, the host that spreads servers best.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory_bytes: Option<u64>,
-    /// Whether the partition gets an hourly replication job and a daily backup job, unless other
-    /// jobs copy the server already. Defaults to true.
+    /// Whether the partition gets a replication job and a backup job that follow the defaults,
+    /// unless other jobs copy the server already. With false, the server is neither copied nor
+    /// backed up. Defaults to true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub jobs: Option<bool>,
 }

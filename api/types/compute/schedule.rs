@@ -13,7 +13,15 @@ use crate::cluster::HostName;
 pub struct Schedule {
     pub name: String,
     pub kind: ScheduleKind,
+    /// With `to_auto`: the host that gets the copies of all its servers, if there is only one.
     pub to: Option<HostName>,
+    /// Whether the cluster chooses the host for each server.
+    pub to_auto: bool,
+    /// Whether its cycle, failover and dataset are the cluster's defaults, and it copies the
+    /// servers that get those.
+    pub follows_defaults: bool,
+    /// Whether the cluster has made it for its defaults. Such a job can only be run and paused.
+    pub of_cluster: bool,
     /// The site that a replication job copies to, in place of a host.
     pub to_site: Option<String>,
     pub keep: Option<u16>,
@@ -144,7 +152,7 @@ pub struct PostSchedule {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(with = "String"))]
     pub name: Option<String>,
-    /// The host of a replication job.
+    /// The host of a replication job, or auto: the cluster chooses one for each server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(with = "String"))]
     pub to: Option<String>,

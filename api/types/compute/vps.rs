@@ -4,8 +4,8 @@ use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AddressFilter, FilteredPackets, OffNetwork, PoolKind, Service, Trunks, VpsBackup, VpsEndings,
-    VpsExposure, VpsFailover, VpsProblem,
+    AddressFilter, FilteredPackets, OffNetwork, PoolKind, ServerSurvival, Service, Trunks, VpsBackup,
+    VpsEndings, VpsExposure, VpsFailover, VpsProblem, VpsSafety,
 };
 use crate::Time;
 use crate::cluster::HostName;
@@ -96,6 +96,7 @@ pub struct Vps {
     pub rules: Vec<(String, RuleMode)>,
     pub bad_registrations_per_minute: Option<u32>,
     pub exclude_from_backup: BackupExclusion,
+    pub safety: VpsSafety,
     pub replication_jobs: Vec<String>,
     pub backup_jobs: Vec<String>,
     pub recovery: Option<VpsRecovery>,
@@ -173,6 +174,8 @@ pub struct VpsWithUsage {
     pub vps: Vps,
     pub storage: VpsStorage,
     pub load: Option<VpsLoad>,
+    /// What would become of it if its host died now. Null while a site runs it.
+    pub survival: Option<ServerSurvival>,
 }
 
 /// The pool and the disk usage of a server's volume.

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AddressFilter, BackupExclusion, EngineKind, Firmware, RuleMode, Trunks, given_or_null, is_false,
+    AddressFilter, BackupExclusion, EngineKind, Firmware, OwnFailover, RuleMode, Trunks, given_or_null,
+    is_false,
 };
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -45,8 +46,9 @@ pub struct PostVps {
     pub time_zone: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partition: Option<String>,
-    /// The host that runs the server, by name or id. Defaults to the host that handles the request
-    /// while that has memory and room to spare, and else to the host with the most.
+    /// The host that runs the server, by name or id, or auto for the one that spreads servers best.
+    /// Defaults to the host that handles the request while that has memory and room to spare, and
+    /// else to the host with the most.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -93,6 +95,21 @@ pub struct PostVps {
     /// comes first. Only the provider may raise it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub priority: Option<u32>,
+    /// How often the server is copied to another host: a time such as 5m, off, or default. This
+    /// member and the next four need the privilege replication.edit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy_every: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failover: Option<OwnFailover>,
+    /// Where the server is backed up every day: the name of a dataset, off, or default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<String>,
+    /// All servers with which it is to share no host, by name or id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub apart_from: Option<Vec<String>>,
+    /// All servers with which it is to share a host, by name or id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub together_with: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grace_seconds: Option<u32>,
     #[serde(default, skip_serializing_if = "is_false")]
@@ -158,6 +175,21 @@ pub struct PatchVps {
     /// comes first. Only the provider may raise it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub priority: Option<u32>,
+    /// How often the server is copied to another host: a time such as 5m, off, or default. This
+    /// member and the next four need the privilege replication.edit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy_every: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failover: Option<OwnFailover>,
+    /// Where the server is backed up every day: the name of a dataset, off, or default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<String>,
+    /// All servers with which it is to share no host, by name or id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub apart_from: Option<Vec<String>>,
+    /// All servers with which it is to share a host, by name or id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub together_with: Option<Vec<String>>,
     /// How a virtual machine boots from its next start on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub firmware: Option<Firmware>,

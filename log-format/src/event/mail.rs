@@ -238,6 +238,35 @@ impl MailChosen {
     }
 }
 
+/// A user chose whether to get mails about alerts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AlertMailsChosen {
+    /// The user.
+    pub user: Person,
+    /// Whether the user wants them.
+    pub is_wanted: bool,
+}
+
+impl AlertMailsChosen {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.user.list_fields(out);
+        out.word("alerts", self.is_wanted);
+    }
+}
+
+/// The mail server has accepted a test mail, its first mail since it was set or a mail has failed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MailTested {
+    /// The mail server's host name or IP address.
+    pub server: String,
+}
+
+impl MailTested {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("server", &self.server);
+    }
+}
+
 /// An administrator asked for log-in details to be mailed to a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoginMailOrdered {

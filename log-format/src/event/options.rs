@@ -7,8 +7,11 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::{AddressFilter, AllowedAddresses, ServiceCheck, Swap, Trunks, VpsSpec};
-use crate::ids::Level;
+use super::{
+    AddressFilter, AllowedAddresses, BackupTo, CopyEvery, OtherServers, OwnFailover, ServiceCheck, Swap,
+    Trunks, VpsSpec,
+};
+use crate::ids::{Level, VpsId};
 
 macro_rules! vps_options {
     ($( $(#[$about:meta])* $variant:ident($value:ty) = $name:ident, level $level:literal; )+) => {
@@ -87,6 +90,30 @@ vps_options! {
     Iso(String) = iso, level 14;
     /// Whether the server may begin SIP with others than its own phones.
     Trunks(Trunks) = trunks, level 16;
+    /// How often the server is copied to another host.
+    CopyEvery(CopyEvery) = copy_every, level 16;
+    /// Whether the server fails over.
+    Failover(OwnFailover) = failover, level 16;
+    /// Where the server is backed up.
+    Backup(BackupTo) = backup, level 16;
+    /// The servers with which it shares no host.
+    ApartFrom(OtherServers) = apart_from, level 16;
+    /// The servers with which it shares a host.
+    TogetherWith(OtherServers) = together_with, level 16;
+}
+
+impl VpsOption {
+    /// Whether it says how the server is copied, taken over or placed.
+    pub const fn is_about_safety(&self) -> bool {
+        matches!(
+            self,
+            Self::CopyEvery(_)
+                | Self::Failover(_)
+                | Self::Backup(_)
+                | Self::ApartFrom(_)
+                | Self::TogetherWith(_)
+        )
+    }
 }
 
 impl VpsSpec {
@@ -107,10 +134,36 @@ impl VpsSpec {
         VpsOption::trunks(&self.options).copied().unwrap_or_default()
     }
 
+    /// How often the server is copied to another host.
+    pub fn copy_every(&self) -> CopyEvery {
+        VpsOption::copy_every(&self.options).copied().unwrap_or_default()
+    }
+
+    /// Whether the server fails over.
+    pub fn failover(&self) -> OwnFailover {
+        VpsOption::failover(&self.options).copied().unwrap_or_default()
+    }
+
+    /// Where the server is backed up.
+    pub fn backup(&self) -> &BackupTo {
+        VpsOption::backup(&self.options).unwrap_or(&BackupTo::Default)
+    }
+
+    /// The servers that it names as those to stay apart from.
+    pub fn apart_from(&self) -> &[VpsId] {
+        VpsOption::apart_from(&self.options).map_or(&[], |others| &others.0)
+    }
+
+    /// The servers that it names as those to stay together with.
+    pub fn together_with(&self) -> &[VpsId] {
+        VpsOption::together_with(&self.options).map_or(&[], |others| &others.0)
+    }
+
     /// The options that the engine service applies. The host keeps the others to itself.
     pub fn engine_options(&self) -> impl Iterator<Item = &VpsOption> {
         let is_of_host = |option: &VpsOption| {
             matches!(option, VpsOption::Check(_) | VpsOption::RestartWhenSilent(_) | VpsOption::Priority(_))
+                || option.is_about_safety()
         };
         self.options.iter().filter(move |option| !is_of_host(option))
     }

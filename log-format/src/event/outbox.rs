@@ -130,6 +130,12 @@ pub enum Topic {
         /// The mail names the accounts whose first note of a day came at this time or later.
         since: Timestamp,
     },
+    /// Those alerts of the entry's first event that concern a customer's servers. This variant needs
+    /// log format level 16.
+    PartitionAlerts {
+        /// The customer's partition.
+        partition: String,
+    },
 }
 
 named! {
@@ -159,7 +165,7 @@ impl Topic {
             Self::Security { .. } => "security-change",
             Self::ReplicationFailed { .. } => "replication-failed",
             Self::ReplicationRecovered { .. } => "replication-recovered",
-            Self::Alerts { .. } => "alert",
+            Self::Alerts { .. } | Self::PartitionAlerts { .. } => "alert",
             Self::Incident { .. }
             | Self::FirewallFailing { .. }
             | Self::Abuse { .. }

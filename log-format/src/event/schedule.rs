@@ -146,6 +146,16 @@ pub enum Destination {
     /// Replicate to the site with this name, and ask it to keep this many recovery points of each
     /// server.
     Site(String, u16),
+    /// Replicate each server to a host that the cluster chooses, and keep this many recovery
+    /// points there.
+    AnyHost(u16),
+}
+
+impl Destination {
+    /// Whether copies go to hosts of the cluster, which can then take their servers over.
+    pub const fn is_host(&self) -> bool {
+        matches!(self, Self::Host(..) | Self::AnyHost(_))
+    }
 }
 
 /// Which virtual servers a schedule copies.
@@ -194,6 +204,10 @@ impl ScheduleDefined {
         match &schedule.destination {
             Destination::Host(host, keep) => {
                 out.word("to", host);
+                out.word("keep", keep);
+            }
+            Destination::AnyHost(keep) => {
+                out.word("to", "auto");
                 out.word("keep", keep);
             }
             Destination::Dataset(dataset) => out.string("dataset", dataset),

@@ -351,6 +351,10 @@ events! {
         0x0a0d Deferred(MessageDeferred), schema 1, Control, level 15;
         /// An administrator has dismissed an alert.
         0x0a0e AlertDismissed(AlertDismissed), schema 1, Audit, level 16;
+        /// A user wants mails about alerts, or none.
+        0x0a0f AlertMailsChosen(AlertMailsChosen), schema 1, Audit, level 16;
+        /// The mail server has accepted a test mail.
+        0x0a10 Tested(MailTested), schema 1, Control, level 16;
     }
     /// The cluster's licence.
     License(LicenseEvent) in Box {
@@ -515,5 +519,17 @@ events! {
         0x0c4c FaultObserved(FaultObserved), schema 1, Control, level 16;
         /// The phones of an interrupted server are back, or the wait for them is over.
         0x0c4d PhonesCounted(PhonesCounted), schema 1, Control, level 16;
+        /// The cluster has other defaults for copies, failover and backups.
+        0x0c4e DefaultsSet(DefaultsSet), schema 1, Audit, level 16;
+        /// A job follows the defaults, or no longer does.
+        0x0c4f DefaultsFollowed(DefaultsFollowed), schema 1, Control, level 16;
+        /// The jobs that follow the defaults begin their runs.
+        0x0c50 RoundClaimed(RoundClaimed), schema 1, Control, level 16;
+        /// Servers are copied without a task.
+        0x0c51 RoutinesBegun(RoutinesBegun), schema 1, Control, level 16;
+        /// Such copies have got on.
+        0x0c52 RoutinesAdvanced(RoutinesAdvanced), schema 1, Control, level 16;
+        /// A host has removed the snapshots that such copies displaced.
+        0x0c53 SpentPointsRemoved(SpentPointsRemoved), schema 1, Control, level 16;
     }
 }

@@ -50,6 +50,8 @@ pub enum Feature {
     MailsAboutPhones,
     /// The log records how many phones are back after a task.
     PhonesBack,
+    /// The cluster has defaults for copies, failover and backups, and chooses hosts for servers.
+    Defaults,
 }
 
 impl Feature {
@@ -66,7 +68,8 @@ impl Feature {
             | Self::HostFaults
             | Self::BlocksAtSystems
             | Self::MailsAboutPhones
-            | Self::PhonesBack => 16,
+            | Self::PhonesBack
+            | Self::Defaults => 16,
         };
         Level::new(first) <= level
     }
@@ -123,9 +126,11 @@ impl Event {
                     _ => None,
                 }),
                 ComputeEvent::JobStepFailed(failed) => Some(failed.step.level()),
-                ComputeEvent::ScheduleDefined(defined) => {
-                    matches!(defined.schedule.destination, Destination::Site(..)).then_some(Level::new(12))
-                }
+                ComputeEvent::ScheduleDefined(defined) => match defined.schedule.destination {
+                    Destination::Site(..) => Some(Level::new(12)),
+                    Destination::AnyHost(_) => Some(Level::new(16)),
+                    Destination::Host(..) | Destination::Dataset(_) => None,
+                },
                 ComputeEvent::VpsEntered(entered) => entered.access.level(),
                 _ => None,
             },
@@ -161,9 +166,9 @@ impl Topic {
             | Self::ReplicationRecovered { .. }
             | Self::Incident { .. }
             | Self::FirewallFailing { .. } => None,
-            Self::Abuse { kind: Abuse::TooManyPhones, .. } | Self::ForgottenLines { .. } => {
-                Some(Level::new(16))
-            }
+            Self::Abuse { kind: Abuse::TooManyPhones, .. }
+            | Self::ForgottenLines { .. }
+            | Self::PartitionAlerts { .. } => Some(Level::new(16)),
             Self::Abuse { .. } => Some(Level::new(6)),
             Self::Alerts { .. } => Some(Level::new(10)),
             Self::PartitionAttack { .. } | Self::PartitionSummary { .. } => Some(Level::new(13)),

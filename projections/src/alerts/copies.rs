@@ -39,7 +39,7 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
                 "its cycle is shorter than a run".to_owned(),
             ),
             (
-                shown.compute.is_without_servers(plan),
+                !plan.follows_defaults && shown.compute.is_without_servers(plan),
                 AlertKind::JobEmpty,
                 "it has no server to copy".to_owned(),
             ),
@@ -102,7 +102,7 @@ fn awaits_copy_after_takeover(shown: Hosting<'_>, vps: &Vps) -> bool {
 /// The host that gets a job's copies of a server.
 fn target_of(shown: Hosting<'_>, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
     match &plan.schedule.destination {
-        Destination::Host(..) => shown.compute.copy_host(plan, vps),
+        Destination::Host(..) | Destination::AnyHost(_) => shown.compute.copy_host(plan, vps),
         Destination::Site(..) => None,
         // A server's own host uploads its backups.
         Destination::Dataset(name) if shown.compute.repository(name).is_some() => None,
@@ -205,7 +205,7 @@ fn of_server(shown: Hosting<'_>, vps: &Vps, findings: &mut Findings) {
     } else if let Some(site) = site_with_late_copy(shown, vps) {
         let trouble = format!("its newest recovery point at the site {site} is too old");
         findings.add(alert(AlertKind::LateCopy, &trouble), is_explained);
-    } else if has_late_backup(shown, vps) {
+    } else if shown.has_late_backup(vps) {
         findings.add(alert(AlertKind::LateCopy, "its newest backup is too old"), is_explained);
     }
 }
@@ -225,13 +225,6 @@ fn has_never_been_copied(shown: Hosting<'_>, vps: &Vps) -> bool {
 fn site_with_late_copy<'a>(shown: Hosting<'a>, vps: &Vps) -> Option<&'a String> {
     shown.compute.plans().filter(|plan| shown.compute.copies(plan, vps)).find_map(|plan| {
         let site = site_of(plan)?;
-        shown.is_late(shown.compute.last_sent_to(site, vps.id)?, plan.goal(shown.now)).then_some(site)
+        shown.is_late(shown.compute.last_sent_to(site, vps.id)?, plan.goal(vps, shown.now)).then_some(site)
     })
-}
-
-fn has_late_backup(shown: Hosting<'_>, vps: &Vps) -> bool {
-    let plans =
-        shown.compute.plans().filter(|plan| !plan.is_replication() && shown.compute.copies(plan, vps));
-    let (goal, newest) = (plans.map(|plan| plan.goal(shown.now)).min(), shown.backups(vps).next_back());
-    goal.zip(newest).is_some_and(|(goal, point)| goal < shown.now.since(point.taken_at))
 }

@@ -10,7 +10,9 @@ use log_format::event::Alert;
 use log_format::time::Timestamp;
 
 use super::own::{FailingTask, failing_tasks};
-use super::{AlertKind, Findings, cluster, copies, failover, faults, hosts, keeper, remotes, servers};
+use super::{
+    AlertKind, Findings, cluster, copies, failover, faults, hosts, keeper, readiness, remotes, servers,
+};
 use crate::cluster_view::ClusterView;
 use crate::decide::HostState;
 use crate::read::{Hosting, ReadModels};
@@ -25,6 +27,7 @@ pub fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Fi
     remotes::find(shown, &mut findings);
     copies::find(shown, cluster, &mut findings);
     faults::find(shown, &mut findings);
+    readiness::find(shown, cluster, &mut findings);
     findings
 }
 

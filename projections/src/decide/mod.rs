@@ -64,7 +64,7 @@ pub use dedupe::{MAX_ORIGINS, MAX_REMEMBERED, REMEMBERED_FOR};
 pub use mail::{
     ALERT_MAILS_PER_CUSTOMER, ATTEMPTS_IN_ORDER, Alerts, Calendar, Channel, Claim, Day, MAX_DEFERRAL,
     MAX_SILENCE_SECONDS, MAX_WAITING, Mail, Message, OpenAlert, Outbox, Queue, check_address,
-    is_account_mail,
+    is_account_mail, may_get_alerts,
 };
 pub use model::{Model, Overflows, Verdict};
 pub use protection::*;
@@ -72,6 +72,7 @@ pub use rejection::{Refusal, Rejection};
 
 pub(crate) use cluster::join_tokens::JoinTokens;
 pub(crate) use cluster::log_time::LogTime;
+pub(crate) use mail::concerns_customer;
 pub(crate) use protection::addresses::DeniedBy;
 
 use self::protection::denylist;

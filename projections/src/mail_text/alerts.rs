@@ -5,6 +5,7 @@ use log_format::time::{Timestamp, seconds_in_words};
 
 use super::{RenderedMail, Writer, visible};
 use crate::alerts::{Affected, AlertKind, Fate, affected, headline, sentence};
+use crate::decide::concerns_customer;
 use crate::read::Hosting;
 
 /// The most alerts that a mail spells out.
@@ -15,14 +16,29 @@ const MAX_ROWS: usize = 40;
 impl Writer<'_> {
     /// The mail about the alerts of an event; `None` for other events.
     pub(super) fn alerts_mail(&self, event: &Event, at: Timestamp) -> Option<RenderedMail> {
-        let Event::Mail(event) = event else { return None };
-        if let MailEvent::AlertsRaised(raised) = &**event {
-            self.alerts(&raised.alerts, false, at)
-        } else if let MailEvent::AlertsEnded(ended) = &**event {
-            self.alerts(&ended.alerts, true, at)
-        } else {
-            None
-        }
+        let (alerts, is_over) = alerts_in(event)?;
+        self.alerts(alerts, is_over, at)
+    }
+
+    /// The same for a customer. It names no server of another, and gives no advice that is for the
+    /// provider.
+    pub(super) fn alerts_for_customer(
+        &self,
+        event: &Event,
+        partition: &str,
+        at: Timestamp,
+    ) -> Option<RenderedMail> {
+        let (alerts, is_over) = alerts_in(event)?;
+        let own = |alert: &Alert| {
+            let mut own = alert.clone();
+            own.servers.retain(|server| server.partition == partition);
+            if alert.subject.kind != SubjectKind::Server {
+                (own.error, own.remedy) = (String::new(), "your provider has to mend this".to_owned());
+            }
+            own
+        };
+        let alerts = alerts.iter().filter(|alert| concerns_customer(alert, partition));
+        self.alerts(&Vec::from_iter(alerts.map(own)), is_over, at)
     }
 
     /// The mail about alerts. The gravest gives the mail its subject, and the others follow it.
@@ -100,6 +116,18 @@ impl Writer<'_> {
             mail = mail.note(format!("{} does not fail over: {}.", visible(&server.name), plain(&why)));
         }
         mail.fact("Details", alert.text.split_once("; ").map(|(_, more)| plain(more)).unwrap_or_default())
+    }
+}
+
+/// The alerts of an event, and whether they are over.
+fn alerts_in(event: &Event) -> Option<(&[Alert], bool)> {
+    let Event::Mail(event) = event else { return None };
+    if let MailEvent::AlertsRaised(raised) = &**event {
+        Some((&raised.alerts, false))
+    } else if let MailEvent::AlertsEnded(ended) = &**event {
+        Some((&ended.alerts, true))
+    } else {
+        None
     }
 }
 

@@ -99,6 +99,7 @@ impl<'a> Writer<'a> {
                 cause(ordinal).and_then(|(entry, event)| self.abuse(entry, event, *system))
             }
             Topic::Alerts { ordinal, .. } => self.alerts_mail(cause(ordinal)?.1, at),
+            Topic::PartitionAlerts { partition } => self.alerts_for_customer(cause(&0)?.1, partition, at),
             Topic::ForgottenLines { partition, since } => self.forgotten_lines(partition, *since, at),
             Topic::FirewallFailing { .. } => None,
         }

@@ -78,7 +78,10 @@ impl Boot {
                     || self.awaits_site(*vps, at, effects)
             }
             // The snapshot of a copy would have outdated data and the present time.
-            (_, Action::Probed(EngineRequest::Probe(vps, _), _)) => self.awaits_site(*vps, at, effects),
+            (_, Action::Probed(EngineRequest::Probe(vps, _), _))
+            | (ActionKey::Look(vps, _) | ActionKey::Routine(vps, _), _) => {
+                self.awaits_site(*vps, at, effects)
+            }
             _ => false,
         }
     }

@@ -73,7 +73,8 @@ impl Lapses {
         let is_due = |vps: &&Vps| {
             let has_waited = match compute.outage_of(vps) {
                 Some((Outage::Host, _)) => {
-                    self.has_ended(compute, vps, leader) || self.is_unplugged(compute, vps, leader)
+                    (self.has_ended(compute, vps, leader) || self.is_unplugged(compute, vps, leader))
+                        && compute.awaited_until(vps.place.host).is_none_or(|end| end <= leader.log_now)
                 }
                 Some((Outage::Pool | Outage::Uplink, since)) => FAULT_SETTLES <= leader.log_now.since(since),
                 None => false,

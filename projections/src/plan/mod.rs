@@ -1,5 +1,6 @@
 //! Plans: the wanted state of systems outside, for actuators to converge with.
 
+mod batches;
 mod boot;
 pub mod firewall;
 pub mod fuzzing;

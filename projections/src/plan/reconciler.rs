@@ -13,6 +13,7 @@ use engine_protocol::{EngineRequest, Running};
 use log_format::event::{Absence, Condition, Problem, ProblemCode};
 use log_format::ids::{HostId, VpsId};
 
+use super::batches::{Batches, LONGEST_WAIT};
 use super::boot::Boot;
 use super::leases::{Leases, Situation};
 use super::servers::{
@@ -30,6 +31,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(15);
 const SHORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The most actions of one kind at once, so a booting host starts its servers in batches.
 const MAX_ACTIONS_PER_KIND: usize = 16;
+/// The most routine copies at once. Nobody waits for them, and the servers need the disk.
+const MAX_ROUTINES: usize = 3;
 
 /// What the reconciler asks of its shell.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,6 +83,9 @@ pub struct Reconciler {
     is_observing: bool,
     /// Whether the process stops, and so begins no further action.
     is_stopping: bool,
+    /// Whether its servers have stopped for a shutdown, so that it only copies them.
+    copies_last_writes: bool,
+    batches: Batches,
 }
 
 impl Reconciler {
@@ -94,6 +100,8 @@ impl Reconciler {
             running: None,
             is_observing: false,
             is_stopping: false,
+            copies_last_writes: false,
+            batches: Batches::default(),
         }
     }
 
@@ -104,6 +112,12 @@ impl Reconciler {
             self.boot.ask_sites(at, effects);
             self.observe_if_due(at, effects);
             self.advance_actions(at, effects);
+            let is_coming = |(name, (_, stage)): (&ActionKey, &(PlannedAction, Stage))| {
+                matches!(name, ActionKey::Look(..) | ActionKey::Routine(..))
+                    && !matches!(stage, Stage::Rests(_))
+            };
+            let is_complete = !self.is_observing && !self.actions.iter().any(is_coming);
+            effects.extend(self.batches.take(at.now, is_complete).map(Effect::Report));
         }
         self.leases.advance(at, effects);
     }
@@ -121,6 +135,11 @@ impl Reconciler {
     /// Begins no further action, since the process stops. Leases are still renewed.
     pub fn stop(&mut self) {
         self.is_stopping = true;
+    }
+
+    /// Goes on with copies alone, after the servers have stopped for a shutdown.
+    pub fn copy_last_writes(&mut self) {
+        (self.is_stopping, self.copies_last_writes) = (false, true);
     }
 
     /// Tells the cluster why the process stops. It may end once [`Leases::has_left`] holds.
@@ -189,10 +208,12 @@ impl Reconciler {
     }
 
     fn plan(&self, at: Situation<'_>, running: Option<&[Running]>) -> Vec<PlannedAction> {
-        match self.boot.is_removed {
+        let mut planned = match self.boot.is_removed {
             true => actions_after_removal(at.compute, running),
             false => planned_actions(at.compute, self.host, running),
-        }
+        };
+        planned.retain(|planned| !self.copies_last_writes || is_part_of_copy(&planned.action));
+        planned
     }
 
     fn follow_plan(&mut self, at: Situation<'_>, wanted: Vec<PlannedAction>, effects: &mut Vec<Effect>) {
@@ -215,10 +236,19 @@ impl Reconciler {
                 }
             }
         });
+        let mut full = Vec::new();
         for planned in wanted {
-            if !self.actions.contains_key(&planned.name) && self.has_room_for(&planned) {
+            // A round has hundreds of actions, and each look at the room counts them all.
+            let kind = discriminant(&planned.name);
+            if self.actions.contains_key(&planned.name) || (planned.name.is_batched() && full.contains(&kind))
+            {
+                continue;
+            }
+            if self.has_room_for(&planned) {
                 let stage = Stage::Waits(at.now + planned.after);
                 self.actions.insert(planned.name.clone(), (planned, stage));
+            } else {
+                full.push(kind);
             }
         }
     }
@@ -233,7 +263,12 @@ impl Reconciler {
                 && !is_cheap(planned)
                 && !matches!(stage, Stage::Ended(_) | Stage::Rests(_))
         };
-        is_cheap(new) || self.actions.values().filter(counts).count() < MAX_ACTIONS_PER_KIND
+        let most = if matches!(new.name, ActionKey::Routine(..) | ActionKey::Spent(_)) {
+            MAX_ROUTINES
+        } else {
+            MAX_ACTIONS_PER_KIND
+        };
+        is_cheap(new) || self.actions.values().filter(counts).count() < most
     }
 
     fn advance_actions(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
@@ -269,6 +304,11 @@ impl Reconciler {
     /// An action has ended, with this report to the cluster.
     pub fn ended(&mut self, name: &ActionKey, report: Option<&Report>) {
         let Some((planned, stage @ Stage::Runs)) = self.actions.get_mut(name) else { return };
+        if let Some(report) = report.filter(|_| name.is_batched()) {
+            // If the batch is lost, the action is repeated.
+            *stage = Stage::Ended(2 * LONGEST_WAIT);
+            return self.batches.add(report);
+        }
         let is_power = matches!(name, ActionKey::Power(_));
         let is_waiting = matches!(report, Some(Report::Condition { condition: Condition::Failed(problem), .. })
             if matches!(problem.code, ProblemCode::Missing | ProblemCode::Fenced));
@@ -284,7 +324,10 @@ impl Reconciler {
 const fn is_part_of_copy(action: &Action) -> bool {
     matches!(
         action,
-        Action::Probed(..) | Action::Transfer(_) | Action::Request(EngineRequest::DropSnapshot { .. }, _)
+        Action::Probed(..)
+            | Action::Transfer(_)
+            | Action::Routine(_)
+            | Action::Request(EngineRequest::DropSnapshot { .. } | EngineRequest::IsUnchanged(..), _)
     )
 }
 
@@ -300,6 +343,7 @@ fn needs_renewal(action: &Action, host: HostId) -> bool {
         // A server that was taken over is unplugged before it gets time to stop.
         Action::Both(first, _) => matches!(first, EngineRequest::Stop(_, 1..)),
         Action::Request(..)
+        | Action::Routine(_)
         | Action::Probed(..)
         | Action::AwaitIdle(_)
         | Action::Report(_)

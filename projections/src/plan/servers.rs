@@ -8,9 +8,9 @@ use log_format::event::{
     Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, Problem, ProblemCode,
     Sealed, Source, Step, VpsOption, VpsSpec,
 };
-use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
+use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, VpsId};
 
-use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Run, ScheduleState, Vps};
+use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Vps};
 use engine_protocol::{
     ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
     NicConfig, RunConfig, Running, TransferRequest,
@@ -33,6 +33,19 @@ pub enum ActionKey {
     Power(VpsId),
     /// Removing a volume or snapshot that is marked for removal.
     Clear(Leftover),
+    /// Finding out whether a server has changed, for the routine copy of this run.
+    Look(VpsId, RunId),
+    /// The routine copy itself.
+    Routine(VpsId, RunId),
+    /// Removing a snapshot that a routine copy has displaced.
+    Spent(Leftover),
+}
+
+impl ActionKey {
+    /// Whether the reconciler submits its report together with others, and not the shell.
+    pub const fn is_batched(&self) -> bool {
+        matches!(self, Self::Look(..) | Self::Routine(..) | Self::Spent(_))
+    }
 }
 
 /// How an action is done.
@@ -51,6 +64,8 @@ pub enum Action {
     Probed(EngineRequest, EngineRequest),
     /// Transfer a snapshot, once the lease is renewed.
     Transfer(TransferRequest),
+    /// Take the snapshot of a routine copy, and transfer it.
+    Routine(TransferRequest),
     /// Wait until this server has no call.
     AwaitIdle(VpsId),
     /// Submit this report to the cluster, without a request to the engine service.
@@ -123,6 +138,15 @@ impl PlannedAction {
                 };
                 Some(Report::Condition { vps: *vps, turn: self.generation, condition })
             }
+            ActionKey::Look(vps, run) => {
+                let is_unchanged = answer == Ok(EngineResponse::Unchanged(true));
+                let result = if is_unchanged { RoutineResult::Unchanged } else { RoutineResult::Changed };
+                Some(Report::Routines(vec![(*vps, *run, result)]))
+            }
+            ActionKey::Routine(..) => self.report_step(answer.map(|_| Output::Done)),
+            ActionKey::Spent(leftover) => {
+                answer.is_ok().then(|| Report::SpentRemoved(vec![leftover.clone()]))
+            }
             ActionKey::Clear(leftover) => {
                 let is_absent = |problem: &Problem| {
                     problem.code == ProblemCode::Missing
@@ -136,6 +160,14 @@ impl PlannedAction {
 
     /// The report on the result of a step.
     pub fn report_step(&self, result: Result<Output, Problem>) -> Option<Report> {
+        if let ActionKey::Routine(vps, run) = self.name {
+            let result = if let Ok(Output::Sent(sent)) = result {
+                RoutineResult::Copied(sent.rate.bytes)
+            } else {
+                RoutineResult::Failed
+            };
+            return Some(Report::Routines(vec![(vps, run, result)]));
+        }
         let ActionKey::Step(job, step, failures) = self.name else { return None };
         Some(Report::Step { job, step, failures, result })
     }
@@ -149,8 +181,10 @@ pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Runnin
     let powers = own
         .filter_map(|vps| plan_power_action(compute, vps, running?.iter().find(|found| found.vps == vps.id)));
     let own = compute.leftovers().filter(|(leftover, _)| leftover.place.host == host);
+    let routines = compute.routines().filter(|(_, routine)| routine.from.host == host);
     steps
         .chain(powers)
+        .chain(routines.map(|(vps, routine)| plan_routine(vps, routine)))
         .chain(own.filter_map(|(leftover, _)| plan_leftover_removal(compute, leftover)))
         .collect()
 }
@@ -186,7 +220,42 @@ pub fn takeover_wait(compute: &Compute, vps: &Vps) -> Duration {
     compute.wait_after_renewal(vps).max(compute.wait_after_stop(vps))
 }
 
-/// The snapshot transfer that a job's current step needs. A target host accepts no other.
+/// The transfer that a host may send to another one now, under this id of a job.
+pub fn expected_transfer(
+    compute: &Compute,
+    from: HostId,
+    (job, vps): (JobId, VpsId),
+) -> Option<TransferRequest> {
+    let routine = compute.routine_of(vps).filter(|routine| routine.has_changed && routine.from.host == from);
+    let routine =
+        routine.map(|routine| routine_transfer(vps, routine)).filter(|transfer| transfer.job == job);
+    routine.or_else(|| transfer_request(compute, compute.job(job).filter(|job| job.host() == from)?))
+}
+
+fn routine_transfer(vps: VpsId, routine: &Routine) -> TransferRequest {
+    TransferRequest {
+        job: JobId::new(routine.point.get()),
+        fence: Fence { vps, epoch: routine.epoch },
+        point: routine.point,
+        from_pool: routine.from.pool.clone(),
+        to_host: routine.to.host,
+        to_pool: routine.to.pool.clone(),
+        expected_base: Some(routine.base),
+        limit_mbps: None,
+        is_return: false,
+    }
+}
+
+fn plan_routine(vps: VpsId, routine: &Routine) -> PlannedAction {
+    let transfer = routine_transfer(vps, routine);
+    if routine.has_changed {
+        return PlannedAction::new(ActionKey::Routine(vps, routine.run), Action::Routine(transfer));
+    }
+    let question = EngineRequest::IsUnchanged(transfer.fence, routine.base, routine.at);
+    PlannedAction::new(ActionKey::Look(vps, routine.run), Action::Request(question, None))
+}
+
+/// The snapshot transfer that a job's current step needs.
 pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest> {
     if matches!(job.work, JobKind::Rollback { .. }) {
         return returning_transfer(compute, job);
@@ -580,11 +649,14 @@ fn plan_leftover_removal(compute: &Compute, leftover: &Leftover) -> Option<Plann
                     matches!(job.work, JobKind::Rollback { point: own, .. } if own == point);
                 job.reads() == Some(vps) && (is_reading || is_rolled_back_to)
             };
-            if compute.open_jobs().any(uses) {
+            if compute.open_jobs().any(uses)
+                || compute.routine_of(vps).is_some_and(|routine| routine.has_changed)
+            {
                 return None;
             }
             Action::Request(EngineRequest::DropSnapshot { vps, pool: place.pool, point }, None)
         }
     };
-    Some(PlannedAction::new(ActionKey::Clear(leftover.clone()), action))
+    let name = if compute.is_spent(leftover) { ActionKey::Spent } else { ActionKey::Clear };
+    Some(PlannedAction::new(name(leftover.clone()), action))
 }

@@ -7,15 +7,15 @@ use std::collections::BTreeSet;
 
 use ipnet::IpNet;
 use log_format::event::{
-    AccountEvent, ComputeEvent, DatasetDefined, Destination, Event, FeedEvent, Kind, Pool, PoolRef,
-    RepositoryDefined, ScheduleDefined, SettingsEvent,
+    AccountEvent, ComputeEvent, DatasetDefined, DefaultsFollowed, DefaultsSet, Destination, Event, FeedEvent,
+    Kind, Pool, PoolRef, RepositoryDefined, ScheduleDefined, SettingsEvent,
 };
 use log_format::ids::HostId;
 
 use crate::decide::{Accounts, Compute, SITE_FEED_SCHEME};
 
 /// The kinds whose whole history is part of the state.
-const KEPT: [Kind; 42] = [
+const KEPT: [Kind; 43] = [
     Kind::AddressDenied,
     Kind::AddressAllowed,
     Kind::AddressDelisted,
@@ -47,6 +47,7 @@ const KEPT: [Kind; 42] = [
     Kind::MailServerSet,
     Kind::NotificationsSet,
     Kind::MailChosen,
+    Kind::AlertMailsChosen,
     Kind::LicenseApplied,
     Kind::LicenseRemoved,
     Kind::NetworkDefined,
@@ -97,7 +98,17 @@ pub fn datasets_and_jobs(compute: &Compute) -> Vec<Event> {
         RepositoryDefined { dataset: dataset.clone(), repository: state.repository.clone() }.into()
     });
     let jobs = compute.plans().map(|plan| ScheduleDefined { schedule: plan.schedule.clone() }.into());
-    datasets.chain(repositories).chain(jobs).chain(compute.grants()).collect()
+    let defaults = compute.defaults().map(|defaults| DefaultsSet { defaults: defaults.clone() }.into());
+    let following = compute.plans().filter(|plan| plan.follows_defaults);
+    let following = following
+        .map(|plan| DefaultsFollowed { schedule: plan.schedule.name.clone(), is_following: true }.into());
+    datasets
+        .chain(repositories)
+        .chain(jobs)
+        .chain(defaults)
+        .chain(following)
+        .chain(compute.grants())
+        .collect()
 }
 
 /// Why an event of a state has no place in a new cluster.
@@ -109,8 +120,8 @@ pub enum Unfit {
     ToSite(String, String),
 }
 
-/// Fits an event of a state to the only host of a new cluster. Jobs are switched off, because the
-/// old cluster may still run, and the new one has neither servers nor other hosts yet.
+/// Fits an event of a state to the only host of a new cluster. Jobs that name their target are
+/// switched off: the old cluster may still run, and the new one has no other hosts yet.
 pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), Unfit> {
     let Event::Compute(event) = event else { return Ok(()) };
     if let ComputeEvent::DatasetDefined(DatasetDefined { dataset }) = &mut **event {
@@ -121,7 +132,7 @@ pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), Unfit>
         if let Destination::Site(site, _) = &schedule.destination {
             return Err(Unfit::ToSite(schedule.name.clone(), site.clone()));
         }
-        schedule.is_enabled = false;
+        schedule.is_enabled &= matches!(schedule.destination, Destination::AnyHost(_));
     }
     Ok(())
 }

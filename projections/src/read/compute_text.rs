@@ -90,6 +90,32 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::ServerRemembered(known) => {
             format!("The restored state had the server {}.", named(&known.profile.name))
         }
+        ComputeEvent::DefaultsSet(set) => {
+            let (every, failover) = (set.defaults.copy_every(), set.defaults.failover.name());
+            let backups = set.defaults.backup.dataset().map_or("off".to_owned(), |name| named(name));
+            format!("The defaults are: copies {every}, failover {failover}, backups {backups}.")
+        }
+        ComputeEvent::DefaultsFollowed(set) => format!(
+            "The job {} {}follows the defaults.",
+            named(&set.schedule),
+            if set.is_following { "" } else { "no longer " }
+        ),
+        ComputeEvent::RoundClaimed(round) => {
+            format!("A round of copies began, with {}.", counted(round.servers.len() as u64, "server"))
+        }
+        ComputeEvent::RoutinesBegun(begun) => {
+            format!("The routine copies of {} began.", counted(begun.servers.len() as u64, "server"))
+        }
+        ComputeEvent::RoutinesAdvanced(own) => {
+            let [unchanged, changed, copied, dropped] =
+                [&own.unchanged, &own.changed, &own.copied, &own.dropped].map(Vec::len);
+            format!(
+                "Routine copies: {unchanged} unchanged, {changed} changed, {copied} copied, {dropped} given up."
+            )
+        }
+        ComputeEvent::SpentPointsRemoved(own) => {
+            format!("{} removed {}.", host(own.host), counted(own.servers.len() as u64, "old snapshot"))
+        }
         ComputeEvent::BillingZoneSet(set) => {
             format!("The months of usage follow the time zone {}.", named(&set.time_zone))
         }

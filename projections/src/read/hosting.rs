@@ -73,6 +73,15 @@ impl<'a> Hosting<'a> {
         compute.servers_of_source(source).filter_map(move |(id, _)| compute.points_from_site(id).next_back())
     }
 
+    /// Whether a server's newest backup is older than its jobs allow.
+    pub fn has_late_backup(self, vps: &Vps) -> bool {
+        let plans =
+            self.compute.plans().filter(|plan| !plan.is_replication() && self.compute.copies(plan, vps));
+        let (goal, newest) =
+            (plans.map(|plan| plan.goal(vps, self.now)).min(), self.backups(vps).next_back());
+        goal.zip(newest).is_some_and(|(goal, point)| goal < self.now.since(point.taken_at))
+    }
+
     /// Whether a server's newest recovery point in the cluster is older than its jobs allow. Without
     /// one, and without a job that would make one, its newest point at a site counts.
     pub fn has_late_recovery_point(self, vps: &Vps) -> bool {
@@ -85,7 +94,7 @@ impl<'a> Hosting<'a> {
         let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
         let sent = plans(true).filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, vps.id));
         let newest = replica.or(sent.filter(|_| is_only_at_sites).max_by_key(|point| point.taken_at));
-        let goal = plans(is_only_at_sites).map(|plan| plan.goal(self.now)).min();
+        let goal = plans(is_only_at_sites).map(|plan| plan.goal(vps, self.now)).min();
         newest.zip(goal).is_some_and(|(point, goal)| self.is_late(point, goal))
     }
 }

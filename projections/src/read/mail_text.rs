@@ -37,6 +37,14 @@ pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> S
             let (message, seconds) = (deferred.attempt.message, deferred.seconds);
             format!("Message {message} waits for {seconds} s: {}.", quoted(&deferred.reason))
         }
+        MailEvent::AlertMailsChosen(chosen) => format!(
+            "{} gets {}mails about alerts.",
+            named(&chosen.user.email),
+            if chosen.is_wanted { "" } else { "no " }
+        ),
+        MailEvent::Tested(tested) => {
+            format!("The mail server {} accepted a test mail.", named(&tested.server))
+        }
         MailEvent::AlertsRaised(raised) => describe_alerts(&raised.alerts, "begun"),
         MailEvent::AlertsEnded(ended) => describe_alerts(&ended.alerts, "ended"),
         MailEvent::AlertDismissed(dismissed) => {

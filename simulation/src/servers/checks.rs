@@ -268,13 +268,26 @@ fn check_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -> 
         };
         // A job's recovery points may move to another host with their server.
         let may_move = matches!(old.keeper, SnapshotPurpose::Replica(_));
-        let is_peer = |new: &&Point| new.keeper == old.keeper && (may_move || new.place == old.place);
+        // Another job may replace one that follows the defaults, and a person may switch those off.
+        let is_of_defaults = matches!(&old.keeper, SnapshotPurpose::Replica(job) if state.plan(job).is_some_and(|plan| plan.follows_defaults));
+        let is_off = is_of_defaults
+            && state.vps(old.vps).is_some_and(|vps| vps.safety.copies.is_none() && !is_copied(state, vps));
+        let is_peer = |new: &&Point| {
+            (new.keeper == old.keeper && (may_move || new.place == old.place))
+                || (is_of_defaults && matches!(new.keeper, SnapshotPurpose::Replica(_)))
+        };
         let is_older =
             |peer: &Point| before.iter().take_while(|earlier| *earlier != old).any(|earlier| earlier == peer);
         let has_newer = state.points_of(old.vps).iter().filter(is_peer).any(|peer| !is_older(peer));
-        holds(has_newer || events.iter().any(is_cause), || format!("pruned without a newer one: {old:?}"))?;
+        holds(has_newer || is_off || events.iter().any(is_cause), || {
+            format!("pruned without a newer one: {old:?}")
+        })?;
     }
     Ok(())
+}
+
+fn is_copied(state: &Compute, vps: &Vps) -> bool {
+    state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(vps))
 }
 
 fn check_owners(state: &Compute) -> Result<(), Violation> {

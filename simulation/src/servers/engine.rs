@@ -220,6 +220,7 @@ impl Engine {
             | EngineRequest::TestBoot(fence, _)
             | EngineRequest::Migration(MigrationRequest::Conclude(fence))
             | EngineRequest::SetMac(fence, _)
+            | EngineRequest::IsUnchanged(fence, ..)
             | EngineRequest::Snapshot(fence, _) => self.admit(*fence),
             EngineRequest::Version
             | EngineRequest::Survey
@@ -344,6 +345,11 @@ impl Engine {
             }
             EngineRequest::Snapshot(Fence { vps, .. }, point) => {
                 self.snapshot(*vps, *point)?;
+            }
+            EngineRequest::IsUnchanged(Fence { vps, .. }, point, _) => {
+                let volume = self.volumes.get(vps).ok_or_else(missing)?;
+                let held = self.snapshots.get(&(volume.pool.clone(), *vps, *point));
+                return Ok(EngineResponse::Unchanged(held == Some(&volume.writes)));
             }
             EngineRequest::DropSnapshot { vps, pool, point } => {
                 let key = (pool.clone(), *vps, *point);

@@ -7,7 +7,7 @@ use engine_protocol::{EngineRequest, EngineResponse, MigrationRequest, TransferR
 use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Step, Transfer};
 use log_format::ids::HostId;
 use projections::decide::Report;
-use projections::plan::servers::{Action, ActionKey, LiveMove, PlannedAction, transfer_request};
+use projections::plan::servers::{Action, ActionKey, LiveMove, PlannedAction, expected_transfer};
 
 use super::engine::problem;
 use super::{Around, STEP, Site};
@@ -40,7 +40,7 @@ pub(super) enum Flown {
 
 impl Flight {
     pub(super) fn is_transfer(&self) -> bool {
-        matches!(self.planned.action, Action::Transfer(_))
+        matches!(self.planned.action, Action::Transfer(_) | Action::Routine(_))
     }
 }
 
@@ -106,13 +106,21 @@ impl Site {
             {
                 Some(planned.report(Err(problem(ProblemCode::EngineFailed))))
             }
-            Action::Transfer(request) => match self.is_accepted(host, request, flight, around) {
-                None => return Flown::OnItsWay,
-                Some(false) => Some(planned.report(Err(problem(ProblemCode::TargetUnreachable)))),
-                Some(true) => {
-                    self.transfer(host, request, flight).transpose().map(|sent| planned.report_step(sent))
+            Action::Routine(request)
+                if !flight.has_begun
+                    && let Err(problem) = self.snapshot(host, request, around.now) =>
+            {
+                Some(planned.report(Err(problem)))
+            }
+            Action::Transfer(request) | Action::Routine(request) => {
+                match self.is_accepted(host, request, flight, around) {
+                    None => return Flown::OnItsWay,
+                    Some(false) => Some(planned.report(Err(problem(ProblemCode::TargetUnreachable)))),
+                    Some(true) => {
+                        self.transfer(host, request, flight).transpose().map(|sent| planned.report_step(sent))
+                    }
                 }
-            },
+            }
             Action::CheckHardware(_) => flight.has_begun.then(|| planned.report(Ok(EngineResponse::Done))),
             Action::Migrate(machine) => {
                 self.migrate(host, machine, flight, around).map(|answer| planned.report(answer))
@@ -146,7 +154,8 @@ impl Site {
                 second
             }
             Action::Request(request, _) | Action::StartLeased(request) => request,
-            Action::Transfer(_)
+            Action::Routine(_)
+            | Action::Transfer(_)
             | Action::AwaitIdle(_)
             | Action::Report(_)
             | Action::Remote(_)
@@ -208,8 +217,17 @@ impl Site {
         if !self.shells.get_mut(&to)?.has_confirmed(flight.since) {
             return (flight.due + CONNECT_WITHIN < around.now).then_some(false);
         }
-        let job = state.job(sent.job).filter(|job| job.host() == host);
-        Some(job.and_then(|job| transfer_request(state, job)).is_some_and(|wanted| wanted == *sent))
+        Some(expected_transfer(state, host, (sent.job, sent.fence.vps)).is_some_and(|wanted| wanted == *sent))
+    }
+
+    fn snapshot(
+        &mut self,
+        host: HostId,
+        sent: &TransferRequest,
+        now: Duration,
+    ) -> Result<EngineResponse, Problem> {
+        let engine = self.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
+        engine.finish(&EngineRequest::Snapshot(sent.fence, sent.point), now)
     }
 
     /// Begins or finishes a transfer; `None`: it has only begun.

@@ -3,7 +3,7 @@
 //! written. See docs/internals/testing/sequences.md.
 //!
 //! ```text
-//!  seed ──> steps ──> World = source + site + repository ──> seven rules, after every half second
+//!  seed ──> steps ──> World = source + site + repository ──> eight rules, after every half second
 //!             ^                                                  │
 //!             └────────────── leave steps out while it fails ────┘
 //! ```
@@ -16,6 +16,7 @@ mod link;
 mod messages;
 mod rescue;
 mod rules;
+mod safety;
 mod servers;
 mod steps;
 mod world;
@@ -27,7 +28,7 @@ pub use self::commands::COMMANDS;
 pub use self::steps::{Step, draw, every_step};
 use self::world::World;
 
-/// A check of one of the seven rules.
+/// A check of one of the eight rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Check {
     /// A server's newest write is on no disk any more.
@@ -70,6 +71,8 @@ pub enum Check {
     NoFailover,
     /// A server is off the network, and no critical alert says so.
     OffUntold,
+    /// A host's death has other effects than `readiness` has said.
+    ForecastWrong,
 }
 
 impl Check {
@@ -83,6 +86,7 @@ impl Check {
             Self::StartedByItself | Self::StartedBesideSite | Self::SiteStartsOff | Self::RunsOn => 5,
             Self::StaysOff | Self::DeadEnd | Self::NoFailover => 6,
             Self::OffUntold => 7,
+            Self::ForecastWrong => 8,
         }
     }
 }
@@ -123,6 +127,8 @@ pub struct Verdict {
     pub excuses: BTreeSet<Excuse>,
     /// The names, as in [`COMMANDS`], of the commands that a cluster has accepted.
     pub accepted: BTreeSet<&'static str>,
+    /// How often a server has had the fate that `readiness` had said.
+    pub forecasts: usize,
     /// What people have done. The lines that begin with a space say what the clusters have done.
     pub lines: Vec<String>,
 }
@@ -134,7 +140,7 @@ impl Verdict {
     }
 }
 
-/// Plays a sequence, and checks the six rules.
+/// Plays a sequence, and checks the eight rules.
 pub fn judge(steps: &[Step]) -> Verdict {
     let mut world = World::new();
     steps.iter().for_each(|step| world.play(*step));

@@ -177,7 +177,7 @@ impl Site {
             let Flown::Landed(report) = self.fly(*host, flight, around) else { return true };
             reconciler.ended(name, report.as_ref());
             shell.landed.insert(name.clone());
-            report.into_iter().for_each(|report| self.report(*host, report));
+            report.into_iter().filter(|_| !name.is_batched()).for_each(|report| self.report(*host, report));
             false
         });
     }

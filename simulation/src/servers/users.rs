@@ -2,13 +2,14 @@
 //! from so few names and addresses that they collide.
 
 use log_format::event::{
-    BackupExclusion, Dataset, Destination, FailoverMode, FailoverPolicy, Mac, PoolRef, PoolSite, Retention,
-    Schedule, Selection, Source, StoreKind, VpsNetwork,
+    BackupExclusion, BackupTo, CopyEvery, Dataset, Destination, FailoverMode, FailoverPolicy, Mac,
+    OtherServers, OwnFailover, PoolRef, PoolSite, Retention, Schedule, Selection, Source, StoreKind,
+    VpsNetwork, VpsOption,
 };
 use log_format::ids::HostId;
 use projections::decide::{
-    Compute, ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, SYSTEM, ScheduleDefinition, Vps,
-    VpsChange,
+    Compute, ComputeCommand, DefaultsChange, IdleWork, NewClone, NewVps, NicRequest, SYSTEM,
+    ScheduleDefinition, Vps, VpsChange,
 };
 
 use super::engine::{POOL, TEMPLATE};
@@ -69,6 +70,33 @@ pub(super) fn replication(
 
 fn failover_mode(prng: &mut Prng) -> FailoverMode {
     prng.pick(&FailoverMode::ALL).copied().filter(|_| prng.chance(600)).unwrap_or(FailoverMode::Automatic)
+}
+
+pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
+    let cycles = [CopyEvery::Minutes(1), CopyEvery::Minutes(1), CopyEvery::Minutes(5), CopyEvery::Off];
+    let datasets = Vec::from_iter(
+        state.datasets().map(|own| BackupTo::Dataset(own.name.clone())).chain([BackupTo::Off]),
+    );
+    DefaultsChange {
+        copy_every: prng.pick(&cycles).copied(),
+        failover: Some(if prng.chance(800) { FailoverMode::Automatic } else { FailoverMode::Manual }),
+        backup: prng.pick(&datasets).cloned().filter(|_| prng.chance(600)),
+    }
+}
+
+/// One of a server's own settings for its safety.
+pub(super) fn safety(prng: &mut Prng, state: &Compute) -> Option<VpsOption> {
+    let other = OtherServers(vec![prng.pick(&Vec::from_iter(state.servers()))?.id]);
+    let options = [
+        VpsOption::CopyEvery(CopyEvery::Minutes(1)),
+        VpsOption::CopyEvery(CopyEvery::Minutes(1)),
+        VpsOption::CopyEvery(*prng.pick(&[CopyEvery::Off, CopyEvery::Default])?),
+        VpsOption::Failover(*prng.pick(&OwnFailover::ALL)?),
+        VpsOption::Backup(BackupTo::Dataset(DATASET.to_owned())),
+        VpsOption::ApartFrom(other.clone()),
+        VpsOption::TogetherWith(other),
+    ];
+    prng.pick(&options).cloned()
 }
 
 pub(super) fn new_vps(name: &str) -> NewVps {
@@ -142,7 +170,7 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
     }
     let plan = prng.pick(&plans)?.schedule.name.clone();
     let point = prng.pick(&state.points().collect::<Vec<_>>()).map(|point| point.id);
-    Some(match prng.below(43) {
+    Some(match prng.below(46) {
         0..=6 => ComputeCommand::Run(plan),
         7..=8 if state.dataset(DATASET).is_none() => {
             ComputeCommand::AddDataset(Dataset { is_checked: prng.chance(500), ..dataset(host) })
@@ -162,6 +190,11 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
         15 => replication(state.plan(&plan)?.schedule.clone(), false, failover_mode(prng), None),
         16..=17 if state.is_draining(host) => ComputeCommand::Undrain(host, 20),
         16 => ComputeCommand::Drain(host, 20),
+        18 => ComputeCommand::SetDefaults(defaults(prng, state)),
+        19..=20 => {
+            let vps = prng.pick(&servers)?.id;
+            ComputeCommand::Change(vps, VpsChange::default(), vec![safety(prng, state)?])
+        }
         _ => {
             let vps = *prng.pick(&servers)?;
             about(prng, state, vps, host)?

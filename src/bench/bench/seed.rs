@@ -1,8 +1,8 @@
-//! Writes the data directory of a host that has seen millions of attacks: a real log, with which
-//! `palisade serve` can start.
+//! Writes the data directory of a host that has seen much, such as millions of attacks: a real log,
+//! with which `palisade serve` can start.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context;
@@ -36,8 +36,24 @@ struct Seeded<'a> {
     configuration: &'a str,
 }
 
-/// Creates a cluster of one host in a new folder, and writes its log.
 pub(super) fn run(rows: u64, folder: &Path) -> anyhow::Result<()> {
+    let entries = (1..).map(LogIndex::new).zip(Rows::new(rows, SEED, now())).map(|(index, mut envelope)| {
+        add_cut(&mut envelope, index);
+        envelope
+    });
+    let configuration = write_host(folder, entries)?;
+    output::merge(&Seeded { rows, configuration: &configuration.to_string_lossy() });
+    println!("{rows} attacks: palisade serve --config {}", configuration.display());
+    Ok(())
+}
+
+/// The present time, in whole seconds.
+pub(super) fn now() -> Timestamp {
+    Timestamp::from_seconds(actuators::system::now().since(Timestamp::ZERO).as_secs())
+}
+
+/// Creates a cluster of one host with this log in a new folder. Returns its configuration's path.
+pub(super) fn write_host(folder: &Path, log: impl Iterator<Item = Envelope>) -> anyhow::Result<PathBuf> {
     let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let host = NewHost {
         name: "seeded".to_owned(),
@@ -48,8 +64,7 @@ pub(super) fn run(rows: u64, folder: &Path) -> anyhow::Result<()> {
         playback: None,
         firewall: FirewallSwitch::Off,
     };
-    let now = actuators::system::now().since(Timestamp::ZERO);
-    let now = Timestamp::from_seconds(now.as_secs());
+    let now = now();
     let cluster = NewCluster { id: ClusterId::new([0x5e; 16]), hosts: vec![host] };
     let made = provision::provision(&cluster, folder)?;
     let configuration = &made.first().context("a cluster has a host")?.configuration;
@@ -65,18 +80,16 @@ pub(super) fn run(rows: u64, folder: &Path) -> anyhow::Result<()> {
         }),
     };
     let mut wal = Wal::create(Arc::new(StdDisk), &config.data, setup, config.cluster.first_members())?;
-    let mut entries = Vec::new();
-    for (index, mut envelope) in (1..).map(LogIndex::new).zip(Rows::new(rows, SEED, now)) {
-        add_cut(&mut envelope, index);
+    let (mut log, mut entries) = (log.peekable(), Vec::new());
+    for index in (1..).map(LogIndex::new) {
+        let Some(envelope) = log.next() else { break };
         entries.push(LogEntry { index, term: TERM, kind: EntryKind::Normal, data: envelope.encode()? });
-        if entries.len() == BATCH || index.get() == rows {
+        if entries.len() == BATCH || log.peek().is_none() {
             append(&mut wal, config.host, &entries)?;
             entries.clear();
         }
     }
-    output::merge(&Seeded { rows, configuration: &configuration.to_string_lossy() });
-    println!("{rows} attacks: palisade serve --config {}", configuration.display());
-    Ok(())
+    Ok(configuration.clone())
 }
 
 /// Cuts the log into chapters of the size that a leader chooses.

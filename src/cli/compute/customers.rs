@@ -41,7 +41,7 @@ pub struct Add {
     /// The memory of that server, such as 1G
     #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "template")]
     server_memory: Option<u64>,
-    /// Add no hourly replication job and no daily backup job for the partition
+    /// Neither copy that server nor back it up, and add no jobs for the partition
     #[arg(long, requires = "template")]
     no_jobs: bool,
     #[command(flatten)]

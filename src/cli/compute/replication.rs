@@ -47,7 +47,7 @@ pub enum Command {
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 pub struct Target {
-    /// The host that keeps the copies
+    /// The host that keeps the copies, or `auto`: the cluster chooses one for each server
     #[arg(long, value_name = "HOST")]
     to: Option<String>,
     /// The site of `palisade site list` that keeps the copies
@@ -80,7 +80,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             };
             // A failed measurement does not stop the job from being added: its servers may not
             // exist yet, or the link may be up again by the first run.
-            let measured = (!no_measure).then(|| output::aside(|| to.measure(&job.host, &form)));
+            let measured = (!no_measure && to.to.as_deref() != Some("auto"))
+                .then(|| output::aside(|| to.measure(&job.host, &form)));
             submit(&job.host, "POST", "/schedules", &form)?;
             match measured {
                 Some(Ok(link)) => {

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::address::seconds;
 use crate::ask::{Received, get, send_empty};
-use crate::print::plain;
+use crate::print::{counted, plain};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
@@ -163,8 +163,8 @@ pub enum Command {
         /// The interval between runs, such as 4h
         #[arg(long, value_name = "TIME", value_parser = parse_interval_minutes)]
         every: Option<u16>,
-        /// Another target, for a replication job. The former one keeps each server's recovery points
-        /// until this one has one
+        /// Another target or `auto`, for a replication job. The former one keeps each server's
+        /// recovery points until this one has one
         #[arg(long, value_name = "HOST")]
         to: Option<String>,
         /// Another dataset, for a backup job
@@ -267,6 +267,11 @@ fn run_now(NameArguments { name, host }: &NameArguments, path: &str, wait: Wait)
         println!("started run {} of {name}", short_id(id));
         return Ok(());
     }
+    await_run(host, path, name, id)
+}
+
+/// Waits for the end of a run of the job at this path, and prints it.
+pub(super) fn await_run(host: &Host, path: &str, name: &str, id: &str) -> Result<(), Failure> {
     let waiting = |RunWithTasks { run, tasks }: &RunWithTasks| {
         if run.state != RunState::Running {
             return (0 < run.checking).then(|| "checking the backups".to_owned().into());
@@ -322,6 +327,7 @@ fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Resul
         ("job", plain(&job.name)),
         ("to", format_target(&job)),
         ("every", format_interval(&job)),
+        ("follows", if job.follows_defaults { "the defaults".to_owned() } else { String::new() }),
         ("next run", format_next_run(&job)),
         ("keeps", job.keep.map(|keep| format!("{keep} recovery points")).unwrap_or_default()),
         ("failover", failover::describe(&job).unwrap_or_default()),
@@ -341,7 +347,14 @@ fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Resul
 fn print_run(run: &Run, tasks: &[VpsTask]) {
     let (id, state) = (short_id(&run.id), underscores_to_spaces(&run.state));
     println!("run {id}: {state}, {} in {}", bytes_in_words(run.bytes), format_millis(run.duration_ms));
-    COPY_TASK_TABLE.print_text(tasks);
+    let routine =
+        run.completed.saturating_sub(tasks.iter().filter(|task| task.state == TaskState::Completed).count());
+    if 0 < routine {
+        println!("{} copied without a listed task", counted(routine as u64, "server was", "servers were"));
+    }
+    if routine == 0 || !tasks.is_empty() {
+        COPY_TASK_TABLE.print_text(tasks);
+    }
     for task in tasks {
         let check = task.check.as_ref().map(|check| match check.state {
             CheckState::Passed => "its copy passed the check".to_owned(),
@@ -368,6 +381,7 @@ fn print_run(run: &Run, tasks: &[VpsTask]) {
 fn format_target(job: &Schedule) -> String {
     let host = text_or_empty(job.to.as_ref().map(|to| &to.name));
     match (&job.dataset, &job.to_site) {
+        (None, None) if job.to_auto => "auto".to_owned(),
         (None, None) => host,
         (None, Some(site)) => format!("site {}", plain(site)),
         (Some(dataset), _) => format!("{} on {host}", plain(dataset)),
@@ -389,7 +403,7 @@ fn format_next_run(job: &Schedule) -> String {
 
 fn format_warnings(job: &Schedule) -> String {
     let all = [
-        (job.without_servers && job.at_site.is_empty(), "it has no server to copy"),
+        (job.without_servers && job.at_site.is_empty() && !job.follows_defaults, "it has no server to copy"),
         (!job.at_site.is_empty(), "it leaves out the servers that a site runs"),
         (job.slow_link, "the link is under 25 Mbps"),
         (job.cycle_too_short, "the cycle is shorter than a run"),

@@ -180,7 +180,23 @@ pub(super) fn format_mac(vps: &Vps) -> String {
     }
 }
 
-pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsage) {
+fn copy_rows(vps: &Vps) -> Vec<(&str, String)> {
+    let excluded = Some(&vps.exclude_from_backup).filter(|when| **when != BackupExclusion::Never);
+    vec![
+        ("replication", vps.replication_jobs.join(",")),
+        ("copied to", format_copy_hosts(vps).unwrap_or_default()),
+        (
+            "copied to sites",
+            vps.recovery.as_ref().map(|own| plain(&own.copied_to_sites.join(", "))).unwrap_or_default(),
+        ),
+        ("recovery point", vps.recovery.as_ref().map(format_recovery_status).unwrap_or_default()),
+        ("last drill", vps.drilled_at.as_ref().map(format_time).unwrap_or_default()),
+        ("backup", vps.backup_jobs.join(",")),
+        ("left out of backups", text_or_empty(excluded)),
+    ]
+}
+
+pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load, survival }: &VpsWithUsage) {
     let some = |count: Option<u64>, after: &str| {
         count.map(|count| format!(", {} {after}", bytes_in_words(count))).unwrap_or_default()
     };
@@ -190,7 +206,7 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
     let in_use = some(load.as_ref().and_then(|load| load.memory_bytes), "in use");
     let modes = vps.rules.iter().map(|(rule, mode)| format!("{rule}={}", plain(mode.as_str())));
     let limit = vps.bad_registrations_per_minute.map(|limit| format!("{limit} bad registrations a minute"));
-    let excluded = Some(&vps.exclude_from_backup).filter(|when| **when != BackupExclusion::Never);
+
     let first = vec![
         ("name", plain(&vps.name)),
         ("id", plain(&vps.id)),
@@ -226,20 +242,19 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
         ("priority", if vps.priority == 0 { String::new() } else { vps.priority.to_string() }),
         ("last stop", vps.last_stop.as_ref().map(format_stop).unwrap_or_default()),
         ("own rules", modes.chain(limit).collect::<Vec<_>>().join(", ")),
-        ("replication", vps.replication_jobs.join(",")),
-        ("copied to", format_copy_hosts(vps).unwrap_or_default()),
-        (
-            "copied to sites",
-            vps.recovery.as_ref().map(|own| plain(&own.copied_to_sites.join(", "))).unwrap_or_default(),
-        ),
-        ("recovery point", vps.recovery.as_ref().map(format_recovery_status).unwrap_or_default()),
-        ("last drill", vps.drilled_at.as_ref().map(format_time).unwrap_or_default()),
-        ("backup", vps.backup_jobs.join(",")),
-        ("left out of backups", text_or_empty(excluded)),
     ];
     print_name_value_rows(
-        &[first, super::service::rows(vps), place, network_rows(vps), super::limits::rows(vps), last]
-            .concat(),
+        &[
+            first,
+            super::service::rows(vps),
+            place,
+            network_rows(vps),
+            super::limits::rows(vps),
+            last,
+            super::safety::rows(vps, survival.as_ref()),
+            copy_rows(vps),
+        ]
+        .concat(),
     );
     if let Some(load) = load.as_ref().filter(|load| !load.processes.is_empty()) {
         println!("");

@@ -14,6 +14,7 @@ use serde::Serialize;
 
 use super::idle::WhenIdle;
 use super::limits::{self, Limits};
+use super::safety::{self, Safety};
 use super::service::{self, Checks};
 use super::tasks::Wait;
 use super::{
@@ -110,6 +111,10 @@ pub enum Command {
     Cp(copy::Arguments),
     #[command(flatten)]
     Snapshots(snapshots::Command),
+    /// Copy a virtual server now, with each of its replication jobs
+    Replicate(VpsWaitArguments),
+    /// Back a virtual server up now, with each of its backup jobs
+    Backup(VpsWaitArguments),
     /// Give a virtual server another name
     Rename {
         #[command(flatten)]
@@ -117,7 +122,7 @@ pub enum Command {
         /// The new name
         new: String,
     },
-    /// Change a virtual server's limits, address filter, time zone, priority, backups or protection
+    /// Change a virtual server's limits, copies, failover, backups, address filter or protection
     Set(Box<Set>),
     /// Add, change or remove an address of a virtual server
     #[command(subcommand)]
@@ -216,6 +221,8 @@ pub struct Create {
     limits: Limits,
     #[command(flatten)]
     checks: Checks,
+    #[command(flatten)]
+    safety: Safety,
     /// Seconds that the server gets to shut down before it is killed [default: 60]
     #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
     grace: Option<u32>,
@@ -223,8 +230,9 @@ pub struct Create {
     /// comes first [default: 0]
     #[arg(long, value_name = "N", value_parser = parse_priority, allow_negative_numbers = true)]
     priority: Option<u32>,
-    /// The host that runs the server [default: the host that receives this command while it has
-    /// memory and room to spare, and else the host with the most]
+    /// The host that runs the server, or `auto` for the one that spreads servers best [default: the
+    /// host that receives this command while it has memory and room to spare, and else the host with
+    /// the most]
     #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
     on: Option<String>,
     /// The storage pool for the server's volume [default: the host's first]
@@ -268,7 +276,7 @@ pub struct CloneVps {
 }
 
 #[derive(Args)]
-#[command(group = ArgGroup::new("changes").required(true).multiple(true).args(CHANGES).args(limits::OPTIONS).args(service::OPTIONS))]
+#[command(group = ArgGroup::new("changes").required(true).multiple(true).args(CHANGES).args(limits::OPTIONS).args(service::OPTIONS).args(safety::OPTIONS))]
 pub struct Set {
     #[command(flatten)]
     vps: NameArguments,
@@ -278,6 +286,8 @@ pub struct Set {
     limits: Limits,
     #[command(flatten)]
     checks: Checks,
+    #[command(flatten)]
+    safety: Safety,
 }
 
 /// The ids of the options in [`Changes`].
@@ -410,6 +420,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             Ok(())
         }
         Command::Eject(vps) => eject(vps),
+        Command::Replicate(target) => safety::copy_now(target, "replicate"),
+        Command::Backup(target) => safety::copy_now(target, "backup"),
         Command::Logs { vps, follow } => logs::run(vps, *follow),
         Command::Phones { vps, format } => service::list_phones(vps, *format),
         Command::History(arguments) => figures::history(arguments),
@@ -437,6 +449,7 @@ impl Create {
     fn form(&self) -> Result<PostVps, Failure> {
         let keys: Vec<_> = self.ssh_key.iter().map(|file| read_ssh_keys(file)).collect::<Result<_, _>>()?;
         let shared = self.checks.add_to(self.limits.form(self.limits.allowed_after(|| Ok(Vec::new()), &[])?));
+        let shared = self.safety.add_to(shared);
         Ok(PostVps {
             name: self.target.vps.name.clone(),
             template: self.template.clone(),
@@ -470,6 +483,11 @@ impl Create {
             allowed_addresses: shared.allowed_addresses,
             check: shared.check,
             restart_when_silent: shared.restart_when_silent,
+            copy_every: shared.copy_every,
+            failover: shared.failover,
+            backup: shared.backup,
+            apart_from: shared.apart_from,
+            together_with: shared.together_with,
         })
     }
 }
@@ -575,7 +593,7 @@ impl Changes {
 }
 
 fn change_settings(
-    Set { vps: NameArguments { name, host }, changes, limits, checks }: &Set,
+    Set { vps: NameArguments { name, host }, changes, limits, checks, safety }: &Set,
 ) -> Result<(), Failure> {
     let path = resource_path("vps", name);
     let present = || get::<Vps>(host, &format!("{path}?usage=false"));
@@ -593,7 +611,7 @@ fn change_settings(
         time_zone: changes.time_zone.clone(),
         exclude_from_backup: word(&changes.exclude_from_backup),
         protection,
-        ..checks.add_to(limits.form(allowed))
+        ..safety.add_to(checks.add_to(limits.form(allowed)))
     };
     submit(host, "PATCH", &path, &form)?;
     let is_for_engine = [
@@ -615,6 +633,9 @@ fn change_settings(
         ];
         let parts = parts.into_iter().filter(|(is_changed, _)| *is_changed && !is_applied);
         later.extend(parts.map(|(_, what)| format!("; {what} at its next start")));
+    }
+    if safety.names_other_servers() {
+        later += "; `palisade cluster balance` shows the moves that this needs";
     }
     println!("changed {name}{later}");
     Ok(())

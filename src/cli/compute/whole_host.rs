@@ -47,23 +47,9 @@ pub(super) fn run(
         );
         return Ok(());
     }
-    for vps in &skipped {
-        println!("{} is left out: {}", plain(&vps.name), plain(&vps.detail));
-    }
-    let should_run = skipped.iter().filter(|vps| vps.code != SkippedVps::SWITCHED_OFF);
-    let mut failed = Vec::from_iter(should_run.map(|vps| plain(&vps.name)));
-    if wait.no_wait {
-        for task in &tasks {
-            let wait = tasks::format_long_wait(task).map(|wait| format!("; {wait}")).unwrap_or_default();
-            println!("{}: started task {}{wait}", tasks::server_name(task), short_id(&task.id));
-        }
-    } else {
-        wait_for_all(host, &mut tasks)?;
-        output::set("tasks", &tasks);
-        failed.extend(tasks.iter().filter(|task| !print_result(host, task)).map(tasks::server_name));
-        if is_takeover && tasks.iter().any(|task| task.state == TaskState::Completed) {
-            println!("to go back with all new data: palisade vps failback --all-of {of}");
-        }
+    let failed = follow(host, &mut tasks, &skipped, wait)?;
+    if is_takeover && !wait.no_wait && tasks.iter().any(|task| task.state == TaskState::Completed) {
+        println!("to go back with all new data: palisade vps failback --all-of {of}");
     }
     if failed.is_empty() {
         Ok(())
@@ -72,6 +58,31 @@ pub(super) fn run(
         let again = if !is_takeover && skipped.iter().any(is_not_back_yet) { again.as_str() } else { "" };
         Err(anyhow!("the {verb} has failed for {}{again}", failed.join(", ")).into())
     }
+}
+
+/// Says what becomes of each server, and returns the names of those for which the work has failed.
+pub(super) fn follow(
+    host: &Host,
+    tasks: &mut [VpsTask],
+    skipped: &[SkippedVps],
+    wait: Wait,
+) -> Result<Vec<String>, Failure> {
+    for vps in skipped {
+        println!("{} is left out: {}", plain(&vps.name), plain(&vps.detail));
+    }
+    let should_run = skipped.iter().filter(|vps| vps.code != SkippedVps::SWITCHED_OFF);
+    let mut failed = Vec::from_iter(should_run.map(|vps| plain(&vps.name)));
+    if wait.no_wait {
+        for task in &*tasks {
+            let wait = tasks::format_long_wait(task).map(|wait| format!("; {wait}")).unwrap_or_default();
+            println!("{}: started task {}{wait}", tasks::server_name(task), short_id(&task.id));
+        }
+    } else {
+        wait_for_all(host, tasks)?;
+        output::set("tasks", &&*tasks);
+        failed.extend(tasks.iter().filter(|task| !print_result(host, task)).map(tasks::server_name));
+    }
+    Ok(failed)
 }
 
 fn is_not_back_yet(vps: &SkippedVps) -> bool {

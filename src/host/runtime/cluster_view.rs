@@ -29,6 +29,7 @@ pub(crate) fn cluster_view(
         staleness: picture.staleness,
         is_removed: picture.is_removed,
         authorities: trusted,
+        voters: picture.voters.clone(),
         provisional_blocks: u32::try_from(provisional).unwrap_or(u32::MAX),
         hosts: picture.hosts.iter().map(|host| host_view(host, views, addresses)).collect(),
     }

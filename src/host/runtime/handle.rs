@@ -93,6 +93,7 @@ impl HostHandle {
                 staleness: Duration::ZERO,
                 is_removed: false,
                 authorities: Vec::new(),
+                voters: Vec::new(),
                 provisional_blocks: 0,
                 hosts: Vec::new(),
             },

@@ -43,6 +43,13 @@ impl Lab {
 
     /// Like [`Self::bare`], with more sections in each host's configuration.
     pub(super) fn bare_with(test: &str, sections: &str) -> Option<Self> {
+        // These tests count the copies and tasks that they have asked for.
+        Self::with_defaults(test, sections)
+            .inspect(|lab| drop(lab.run("readiness defaults --copy-every off")))
+    }
+
+    /// The same with the defaults of a new cluster.
+    pub(super) fn with_defaults(test: &str, sections: &str) -> Option<Self> {
         may_make_namespaces(test).then(|| {
             let network = Namespaces::create().unwrap();
             Place::HOSTS.into_iter().for_each(|place| network.add_bridge(place).unwrap());

@@ -19,6 +19,16 @@ impl ComputeView<'_> {
             Ok(point) if matches!(self.compute.outage_of(vps), Some((Outage::Uplink, _))) => {
                 format!("it moves to host {}, which reaches its network", self.host_name(point.place.host))
             }
+            Ok(point)
+                if let Some(end) =
+                    self.compute.awaited_until(vps.place.host).filter(|end| self.now < *end) =>
+            {
+                format!(
+                    "the other hosts have just started, so its own may only be late; it fails over to host {} at {}",
+                    self.host_name(point.place.host),
+                    moment(end)
+                )
+            }
             Ok(point) => format!(
                 "it fails over to host {} once its lease has ended, from a recovery point that is {} old",
                 self.host_name(point.place.host),
@@ -37,7 +47,9 @@ impl ComputeView<'_> {
     /// When the lease of a server ends whose host or engine service is down.
     fn failover_time(self, vps: &Vps) -> Option<Timestamp> {
         let since = self.compute.down_since(vps.place.host).filter(|_| self.compute.has_lease(vps))?;
-        Some(self.compute.lease_end(vps).unwrap_or_else(|| since.after(self.compute.wait_after_renewal(vps))))
+        let end =
+            self.compute.lease_end(vps).unwrap_or_else(|| since.after(self.compute.wait_after_renewal(vps)));
+        Some(end).max(self.compute.awaited_until(vps.place.host))
     }
 
     /// How long a takeover waits for the lease of a host that cannot stop the server.

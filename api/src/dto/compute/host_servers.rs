@@ -3,16 +3,16 @@
 
 use api_types::Time;
 use api_types::compute::{DrainedVps, HostLease, HostServers, LeaseState, MoveState};
-use log_format::event::{Absence, Privilege};
+use log_format::event::Absence;
 use log_format::ids::HostId;
 use projections::decide::{DrainState, Rights, Vps};
 
 use super::task::is_overdue;
-use super::{ComputeView, escape_for_display, has_left};
+use super::{ComputeView, escape_for_display, has_left, sees};
 
 impl<'a> ComputeView<'a> {
     pub(crate) fn host_servers(self, host: HostId, rights: &Rights) -> HostServers {
-        let is_seen = |vps: &Vps| rights.has(Privilege::VpsRead) && rights.reaches(&vps.profile.partition);
+        let is_seen = |vps: &Vps| sees(rights, vps);
         let terms = self.compute.leases_of(host).terms;
         let state = match terms.absence {
             None => LeaseState::Running,

@@ -7,6 +7,7 @@ use api_types::compute::{
     Dataset, DatasetRepository, Run, Schedule, ScheduleKind, SelectionKind, Slot, VpsName,
 };
 use log_format::event::{self, Destination, JobKind, Selection, SnapshotPurpose};
+use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use projections::decide::{self, Job, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState};
 
@@ -16,7 +17,6 @@ use super::{ComputeView, escape_for_display, site_of, transfer_rate, vps_problem
 const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
 
 impl ComputeView<'_> {
-    /// A job, with those of its servers that are in the caller's partitions.
     fn left_out_at_site(self, plan: &ScheduleState, rights: &Rights) -> Vec<String> {
         let seen =
             self.compute.servers().filter(|vps| plan.selects(vps) && rights.reaches(&vps.profile.partition));
@@ -25,10 +25,18 @@ impl ComputeView<'_> {
             .collect()
     }
 
+    fn only_target(self, plan: &ScheduleState) -> Option<HostId> {
+        let own = self.compute.servers().filter(|vps| plan.selects(vps));
+        let mut hosts = own.filter_map(|vps| self.compute.copy_host(plan, vps));
+        hosts.next().filter(|first| hosts.all(|host| host == *first))
+    }
+
+    /// A job, with those of its servers that are in the caller's partitions.
     pub(crate) fn schedule(self, plan: &ScheduleState, rights: &Rights) -> Schedule {
         let schedule = &plan.schedule;
         let (to, keep, dataset) = match &schedule.destination {
             Destination::Host(host, keep) => (Some(*host), Some(*keep), None),
+            Destination::AnyHost(keep) => (self.only_target(plan), Some(*keep), None),
             Destination::Site(_, keep) => (None, Some(*keep), None),
             Destination::Dataset(name) => {
                 (self.compute.dataset(name).map(|dataset| dataset.place.host), None, Some(name.clone()))
@@ -50,16 +58,19 @@ impl ComputeView<'_> {
             .rfind(|run| run.state() == RunState::Completed)
             .map(|run| self.run_duration(run));
         let slots = self.upcoming_runs(plan, took).map(|(at, overlaps)| Slot { at: at.into(), overlaps });
-        let fails_over = matches!(schedule.destination, Destination::Host(..));
+        let fails_over = schedule.destination.is_host();
         Schedule {
             name: schedule.name.clone(),
             kind: if plan.is_replication() { ScheduleKind::Replication } else { ScheduleKind::Backup },
             to: to.map(|host| self.host(host)),
+            to_auto: matches!(schedule.destination, Destination::AnyHost(_)),
+            follows_defaults: plan.follows_defaults,
+            of_cluster: plan.is_of_cluster(),
             to_site: site_of(plan).cloned(),
             keep,
             failover: fails_over.then(|| plan.failover.mode.name().into()),
             max_age_seconds: plan.failover.max_age_seconds,
-            effective_max_age_seconds: fails_over.then(|| plan.max_age().as_secs()),
+            effective_max_age_seconds: fails_over.then(|| plan.max_age(schedule.cycle_minutes).as_secs()),
             dataset,
             selection,
             partition,
@@ -143,7 +154,7 @@ impl ComputeView<'_> {
             duration_ms: millis(self.run_duration(run)),
             bytes,
             rate: live.map(|(_, rate)| rate).or(run.tally.rate).map(transfer_rate),
-            completed: run.tally.completed,
+            completed: run.tally.completed + run.tally.routine,
             failed: run.tally.failed,
             waiting: run.waiting.len(),
             checking: self.compute.open_jobs().filter(is_check_of_run).count(),

@@ -75,6 +75,7 @@ impl ComputeView<'_> {
             rules: modes.map(|(rule, mode)| (rule.name().to_owned(), mode.name().into())).collect(),
             bad_registrations_per_minute: profile.rules.bad_registrations_per_minute,
             exclude_from_backup: profile.exclusion.name().into(),
+            safety: self.safety(vps, false),
             replication_jobs: self.job_names(vps, decide::ScheduleState::is_replication),
             backup_jobs: self.job_names(vps, |plan| !plan.is_replication()),
             recovery: self.recovery_status(vps),
@@ -135,7 +136,7 @@ impl ComputeView<'_> {
         let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
         let sent = sites.iter().filter_map(|site| Some((*site, self.compute.last_sent_to(site, vps.id)?)));
         let sent = sent.filter(|_| is_only_at_sites).max_by_key(|(_, point)| point.taken_at);
-        let goal = plans(is_only_at_sites).map(|plan| plan.goal(self.now)).min();
+        let goal = plans(is_only_at_sites).map(|plan| plan.goal(vps, self.now)).min();
         let newest = replica.or(sent.map(|(_, point)| point));
         (goal.is_some() || newest.is_some()).then(|| VpsRecovery {
             taken_at: newest.map(|point| point.taken_at.into()),
@@ -157,7 +158,12 @@ impl ComputeView<'_> {
             referenced_bytes: usage.and_then(|usage| usage.referenced_bytes),
             exclusive_bytes: usage.and_then(|usage| usage.exclusive_bytes),
         };
-        VpsWithUsage { vps: self.vps(vps), storage, load: usage.map(|usage| self.resource_usage(usage)) }
+        VpsWithUsage {
+            vps: self.vps(vps),
+            storage,
+            survival: None,
+            load: usage.map(|usage| self.resource_usage(usage)),
+        }
     }
 
     fn resource_usage(self, usage: &Usage) -> VpsLoad {

@@ -12,21 +12,21 @@ use api_types::compute::{
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
-    Destination, LoginMailOrdered, PartitionCreated, PartitionRemoved, Privilege, Profile, Schedule,
-    Selection, Source, UserCreated, UserRemoved,
+    BackupTo, CopyEvery, Destination, LoginMailOrdered, PartitionCreated, PartitionRemoved, Privilege,
+    Profile, Schedule, Selection, Source, UserCreated, UserRemoved, VpsOption,
 };
 use log_format::ids::{LogIndex, UserId, VpsId};
 use projections::decide::{
-    Calendar, CommandBody, ComputeCommand, NewVps, NicRequest, PartitionCommand, SYSTEM, ScheduleState, Vps,
-    plain_email, plain_name,
+    Calendar, CommandBody, ComputeCommand, DEFAULT_POINTS_KEPT, NewVps, NicRequest, PartitionCommand, SYSTEM,
+    ScheduleState, Vps, plain_email, plain_name,
 };
 use projections::read::ReadModels;
 use warp::reply::Response;
 
 use super::quotas::{limits_command, parse_quotas};
-use super::schedules::DEFAULT_RECOVERY_POINTS_KEPT;
+
 use super::setup::{new_accounts, seal_setup};
-use super::{LONGEST_NAME, await_task, find_host, start_task};
+use super::{LONGEST_NAME, anywhere, await_task, find_host, is_auto, start_task};
 use crate::app::App;
 use crate::dto::compute::{ComputeView, vps_created};
 use crate::error::ApiError;
@@ -41,7 +41,8 @@ use crate::write::IdempotentWrite;
 pub(in crate::routes) const ROUTES: &[Route] =
     &[Route::post("/partitions", |call| Box::pin(add(call))).may(Privilege::PartitionEdit).waits()];
 
-/// The minutes between the runs of a new customer's replication job and backup job.
+/// The minutes between the runs of a new customer's replication job and backup job, in a cluster
+/// without defaults.
 const CYCLES: [u16; 2] = [60, 1_440];
 
 /// The commands of one request.
@@ -140,7 +141,8 @@ async fn add_user(
 }
 
 async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Result<VpsCreated, ApiError> {
-    let PostFirstServer { template, name, network, host, memory_bytes, jobs: _ } = form;
+    let PostFirstServer { template, name, network, host, memory_bytes, jobs } = form;
+    let host = host.filter(|typed| !is_auto(&steps.app, typed));
     let (source, write) = (Source::Template(template), steps.part("server"));
     let setup = GuestSetup { accounts: new_accounts(call, &source)?, ..GuestSetup::default() };
     let new = NewVps {
@@ -152,7 +154,10 @@ async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Re
     };
     let is_repeated = steps.app.ports.reads.views().compute.jobs().any(|job| job.command == write.id);
     let sealed = seal_setup(call, &setup).await?;
-    let started = start_task(&steps.app, &write, ComputeCommand::create(new, Vec::new(), sealed)).await?;
+    let is_off = jobs == Some(false) && steps.app.ports.reads.views().compute.defaults().is_some();
+    let off = [VpsOption::CopyEvery(CopyEvery::Off), VpsOption::Backup(BackupTo::Off)];
+    let command = ComputeCommand::create(new, off.into_iter().filter(|_| is_off).collect(), sealed);
+    let started = start_task(&steps.app, &write, anywhere(&steps.app, command)).await?;
     Ok(vps_created(started, if is_repeated { Vec::new() } else { setup.accounts }))
 }
 
@@ -174,20 +179,27 @@ async fn take_back(steps: &Steps) {
 }
 
 /// Offers the server's network to the customer, adds the jobs, and mails the link.
+#[expect(clippy::wildcard_enum_match_arm, reason = "two commands add a job")]
 async fn complete(steps: &Steps, added: &mut PartitionAdded, wants_jobs: bool) {
     let id = added.server.as_ref().and_then(|server| VpsId::parse(server.started.vps.as_deref()?));
     let commands = id
         .map(|id| further_commands(&steps.app.ports.reads.views(), id, wants_jobs, added))
         .unwrap_or_default();
     for (name, code, command) in commands {
-        let job = if let ComputeCommand::DefineSchedule(definition) = &command {
-            Some(definition.schedule.name.clone())
-        } else {
-            None
+        let (job, follows) = match &command {
+            ComputeCommand::DefineSchedule(definition) => (Some(definition.schedule.name.clone()), false),
+            ComputeCommand::AddFollowingJob(schedule) => (Some(schedule.name.clone()), true),
+            _ => (None, false),
         };
-        match steps.submit(name, CommandBody::compute(command)).await {
-            Ok(_) => added.jobs.extend(job),
-            Err(error) => add_note(added, code, &format!("no {name}"), error.detail()),
+        let result = steps.submit(name, CommandBody::compute(command)).await;
+        // Past the limit of jobs, or if the name is taken, the cluster's own job does the same.
+        let other = id.filter(|_| follows).and_then(|id| {
+            job_of_defaults(&steps.app.ports.reads.views(), id, code == NoteCode::NoBackupJob)
+        });
+        match (result, other) {
+            (Ok(_), _) => added.jobs.extend(job),
+            (Err(_), Some(other)) => added.jobs.push(other),
+            (Err(error), None) => add_note(added, code, &format!("no {name}"), error.detail()),
         }
     }
     if let Some(admin) = &mut added.admin {
@@ -196,6 +208,11 @@ async fn complete(steps: &Steps, added: &mut PartitionAdded, wants_jobs: bool) {
             Err(error) => add_note(added, NoteCode::NotMailed, "the link was not mailed", error.detail()),
         }
     }
+}
+
+fn job_of_defaults(views: &ReadModels, id: VpsId, is_backup: bool) -> Option<String> {
+    let safety = views.compute.vps(id)?.safety.clone();
+    if is_backup { safety.backups } else { safety.copies.map(|(job, _)| job) }
 }
 
 /// Notes what could not be set up. For some codes `why` is the refusal of a command.
@@ -228,53 +245,84 @@ fn further_commands(
         let advice = "add a network, and then run `palisade vps address add`";
         add_note(added, NoteCode::NoAddress, "the server has no address", advice);
     }
-    let kinds = [
-        (
-            "replication job",
-            "copies",
-            other_host(views, vps),
-            (NoteCode::NoOtherHost, "there is no other host with a pool"),
-        ),
-        (
-            "backup job",
-            "backups",
-            views.compute.datasets().next().map(|first| Destination::Dataset(first.name.clone())),
-            (NoteCode::NoDataset, "there is no dataset"),
-        ),
-    ];
-    let mut commands = Vec::from_iter(offer);
-    for (place, (kind, ending, destination, (code, lack))) in
-        kinds.into_iter().enumerate().filter(|_| wants_jobs)
-    {
-        let copies_it = |plan: &&ScheduleState| {
-            let is_own_host =
-                matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host);
-            plan.schedule.is_enabled
-                && plan.selects(vps)
-                && plan.is_replication() == (place == 0)
-                && !is_own_host
-        };
-        match (views.compute.plans().find(copies_it), destination) {
-            (Some(plan), _) => added.jobs.push(plan.schedule.name.clone()),
-            (None, None) => add_note(added, code, &format!("no {kind}"), lack),
-            (None, Some(destination)) => {
-                let zone = Calendar::of(&views.mail.notifications);
-                let schedule = Schedule {
-                    name: name_with(partition, ending),
-                    destination,
-                    selection: Selection::Partition(partition.clone()),
-                    is_enabled: true,
-                    cycle_minutes: CYCLES.get(place).copied().unwrap_or_default(),
-                    start_minute: zone.minute_at(views.last_accepted_at()),
-                    time_zone: zone.name().to_owned(),
-                    limit_mbps: None,
-                };
-                let code = if place == 0 { NoteCode::NoReplicationJob } else { NoteCode::NoBackupJob };
-                commands.push((kind, code, ComputeCommand::add_schedule(schedule)));
-            }
-        }
+    let jobs = [false, true].into_iter().filter(|_| wants_jobs);
+    offer.into_iter().chain(jobs.filter_map(|is_backup| job_command(views, vps, is_backup, added))).collect()
+}
+
+/// The command that adds a customer's job of one kind, unless none is needed or possible.
+fn job_command(
+    views: &ReadModels,
+    vps: &Vps,
+    is_backup: bool,
+    added: &mut PartitionAdded,
+) -> Option<(&'static str, NoteCode, ComputeCommand)> {
+    let (compute, partition) = (&views.compute, &vps.profile.partition);
+    let (kind, ending, code) = match is_backup {
+        true => ("backup job", "backups", NoteCode::NoBackupJob),
+        false => ("replication job", "copies", NoteCode::NoReplicationJob),
+    };
+    let copies_it = |plan: &&ScheduleState| {
+        let is_own_host =
+            matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host);
+        // With defaults, a job to a site does not stand for copies to a host.
+        let is_of_kind = plan.is_replication() != is_backup
+            && (is_backup || compute.defaults().is_none() || plan.schedule.destination.is_host());
+        plan.schedule.is_enabled && plan.selects(vps) && is_of_kind && !is_own_host && !plan.is_of_cluster()
+    };
+    if let Some(plan) = compute.plans().find(copies_it) {
+        added.jobs.push(plan.schedule.name.clone());
+        return None;
     }
-    commands
+    let destination = match destination_for(views, vps, is_backup) {
+        Ok(destination) => destination,
+        Err((lack, why)) => {
+            add_note(added, lack.unwrap_or(code), &format!("no {kind}"), why);
+            return None;
+        }
+    };
+    let zone = Calendar::of(&views.mail.notifications);
+    let schedule = Schedule {
+        name: name_with(partition, ending),
+        destination,
+        selection: Selection::Partition(partition.clone()),
+        is_enabled: true,
+        cycle_minutes: CYCLES.get(usize::from(is_backup)).copied().unwrap_or_default(),
+        start_minute: zone.minute_at(views.last_accepted_at()),
+        time_zone: zone.name().to_owned(),
+        limit_mbps: None,
+    };
+    let command = if compute.defaults().is_some() {
+        ComputeCommand::AddFollowingJob
+    } else {
+        ComputeCommand::add_schedule
+    };
+    Some((kind, code, command(schedule)))
+}
+
+/// Where such a job copies to. The error has the code and the words for what is lacking.
+fn destination_for(
+    views: &ReadModels,
+    vps: &Vps,
+    is_backup: bool,
+) -> Result<Destination, (Option<NoteCode>, &'static str)> {
+    let defaults = views.compute.defaults();
+    if !is_backup {
+        let host =
+            other_host(views, vps).ok_or((Some(NoteCode::NoOtherHost), "there is no other host with a pool"));
+        return match defaults {
+            Some(defaults) if defaults.copy_minutes.is_none() => {
+                Err((None, "the defaults say that copies are off"))
+            }
+            Some(_) => host.map(|_| Destination::AnyHost(DEFAULT_POINTS_KEPT)),
+            None => host,
+        };
+    }
+    let name = match defaults.map(|defaults| &defaults.backup) {
+        Some(BackupTo::Off) => return Err((None, "the defaults say that backups are off")),
+        Some(BackupTo::Dataset(name)) => Some(name),
+        Some(BackupTo::Default) | None => views.compute.datasets().next().map(|first| &first.name),
+    };
+    name.cloned().map(Destination::Dataset).ok_or((Some(NoteCode::NoDataset), "there is no dataset"))
 }
 
 /// The host with the fewest servers among the others that have a pool of the server's kind.
@@ -289,7 +337,7 @@ fn other_host(views: &ReadModels, vps: &Vps) -> Option<Destination> {
         .filter(|host| *host != vps.place.host && shown.is_active(*host) && has_pool(*host));
     let host =
         others.min_by_key(|host| compute.servers().filter(|other| other.place.host == *host).count())?;
-    Some(Destination::Host(host, DEFAULT_RECOVERY_POINTS_KEPT))
+    Some(Destination::Host(host, DEFAULT_POINTS_KEPT))
 }
 
 /// Returns whether there was a link, and a mail server to send it.

@@ -2,12 +2,14 @@
 
 use api_types::compute::{self as dto, Firmware};
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, Cpus, ServiceCheck, Swap, Trunks, VpsOption,
+    AddressFilter, AllowedAddress, AllowedAddresses, BackupTo, CopyEvery, Cpus, OtherServers, OwnFailover,
+    ServiceCheck, Swap, Trunks, VpsOption,
 };
 use projections::decide::quoted;
 
-use super::parse_choice;
+use super::{find_vps, parse_choice};
 use crate::error::ApiError;
+use crate::routes::call::Call;
 
 /// The members that the requests for a new server and for a change have in common.
 pub(super) struct TypedOptions {
@@ -62,6 +64,46 @@ impl TypedOptions {
         ];
         Ok(options.into_iter().flatten().collect())
     }
+}
+
+/// The members of both requests that say how a server is copied, taken over and placed.
+pub(super) struct TypedSafety {
+    pub(super) copy_every: Option<String>,
+    pub(super) failover: Option<dto::OwnFailover>,
+    pub(super) backup: Option<String>,
+    pub(super) apart_from: Option<Vec<String>>,
+    pub(super) together_with: Option<Vec<String>>,
+}
+
+impl TypedSafety {
+    pub(super) fn parse(self, call: &Call) -> Result<Vec<VpsOption>, ApiError> {
+        let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
+        let others = |field, names: Option<Vec<String>>| {
+            let advice = |typed: &str| {
+                format!("{} is no virtual server; `palisade vps list` shows them", quoted(typed))
+            };
+            let ids = names.iter().flatten().map(|typed| {
+                find_vps(&views, rights, typed).map_err(|_| ApiError::invalid_field(field, advice(typed)))
+            });
+            ids.collect::<Result<_, _>>().map(|ids| names.is_some().then_some(OtherServers(ids)))
+        };
+        let failover = |typed: dto::OwnFailover| {
+            parse_choice("failover", typed.as_str(), &OwnFailover::ALL, OwnFailover::name)
+        };
+        let options = [
+            self.copy_every.as_deref().map(parse_copy_every).transpose()?.map(VpsOption::CopyEvery),
+            self.failover.map(failover).transpose()?.map(VpsOption::Failover),
+            self.backup.as_deref().map(BackupTo::parse).map(VpsOption::Backup),
+            others("apart_from", self.apart_from)?.map(VpsOption::ApartFrom),
+            others("together_with", self.together_with)?.map(VpsOption::TogetherWith),
+        ];
+        Ok(options.into_iter().flatten().collect())
+    }
+}
+
+pub(super) fn parse_copy_every(typed: &str) -> Result<CopyEvery, ApiError> {
+    let advice = || format!("{} is no cycle; use a time such as 5m or 1h, or off", quoted(typed));
+    CopyEvery::parse(typed.trim()).ok_or_else(|| ApiError::invalid_field("copy_every", advice()))
 }
 
 fn parse_cpus(number: f64) -> Result<Cpus, ApiError> {

@@ -5,15 +5,16 @@ use std::collections::BTreeMap;
 use api_types::access::ProblemCode;
 use api_types::cluster::HostName;
 use api_types::compute::{
-    LinkMeasured, PatchSchedule, PostLinkMeasure, PostSchedule, RunStarted, RunWithTasks,
+    LinkMeasured, PatchSchedule, PostLinkMeasure, PostSchedule, RunOfJob, RunStarted, RunWithTasks,
+    RunsStarted,
 };
 use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::event::{Destination, FailoverMode, FailoverPolicy, Privilege, Rate, Schedule, Selection};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{
-    Calendar, CommandBody, ComputeCommand, Job, MIN_CYCLE_WITH_START_TIME, Refused, ScheduleDefinition,
-    ScheduleState, link_mbps, plain_name,
+    Calendar, CommandBody, ComputeCommand, DEFAULT_POINTS_KEPT, Job, MIN_CYCLE_WITH_START_TIME, Refused,
+    ScheduleDefinition, ScheduleState, link_mbps, plain_name,
 };
 use projections::read::ReadModels;
 use serde::Serialize;
@@ -21,7 +22,8 @@ use warp::reply::Response;
 
 use super::sites::{find_site, site_error};
 use super::{
-    fetch_task_progress, find_by_prefix, find_host, find_vps, paginate, parse_choice, quoted, requested_page,
+    fetch_task_progress, find_by_prefix, find_host, find_vps, is_auto, paginate, parse_choice, quoted,
+    requested_page,
 };
 use crate::app::App;
 use crate::dto::compute::{ComputeView, transfer_rate};
@@ -44,13 +46,15 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/schedules/{schedule}/runs", |call| Box::pin(list_runs(call))).may(Privilege::HostRead),
     Route::post("/schedules/{schedule}/runs", |call| Box::pin(run_now(call))).may(Privilege::ReplicationEdit),
     Route::get("/schedules/{schedule}/runs/{run}", |call| Box::pin(show_run(call))).may(Privilege::HostRead),
+    Route::post("/vps/{vps}/replicate", |call| Box::pin(copy_server(call, ComputeCommand::Replicate)))
+        .may(Privilege::ReplicationEdit),
+    Route::post("/vps/{vps}/backup", |call| Box::pin(copy_server(call, ComputeCommand::BackUp)))
+        .may(Privilege::ReplicationEdit),
     Route::post("/links/measure", |call| Box::pin(measure_link(call)))
         .may(Privilege::ReplicationEdit)
         .audited(Audit::HostLog),
 ];
 
-/// How many recovery points of each server a job keeps if the request gives no number.
-pub(super) const DEFAULT_RECOVERY_POINTS_KEPT: u16 = 2;
 /// The most servers whose size is fetched for an estimate. The rest are assumed to be average.
 const MAX_SERVERS_SAMPLED_FOR_SIZE: usize = 32;
 
@@ -122,7 +126,7 @@ fn changed_failover(
         ("max_age_seconds", form.max_age_seconds.flatten().is_some()),
     ];
     let refusal = match to {
-        Destination::Host(..) => None,
+        Destination::Host(..) | Destination::AnyHost(_) => None,
         Destination::Dataset(_) => Some("a backup job takes no server over; leave it out"),
         Destination::Site(..) => Some("a site takes over only by `palisade site takeover`; leave it out"),
     };
@@ -145,7 +149,9 @@ fn changed_schedule(form: PostSchedule, call: &Call, mut schedule: Schedule) -> 
     schedule.time_zone = form.time_zone.unwrap_or(schedule.time_zone);
     schedule.limit_mbps = form.limit_mbps.map_or(schedule.limit_mbps, |limit| (0 < limit).then_some(limit));
     match (&mut schedule.destination, form.keep) {
-        (Destination::Host(_, keep) | Destination::Site(_, keep), Some(new)) => *keep = new,
+        (Destination::Host(_, keep) | Destination::AnyHost(keep) | Destination::Site(_, keep), Some(new)) => {
+            *keep = new
+        }
         (Destination::Dataset(_), Some(_)) => {
             return Err(ApiError::invalid_field("keep", "the dataset says which backups stay"));
         }
@@ -192,14 +198,20 @@ fn parse_server_selection(
     })
 }
 
+fn to_host(app: &App, typed: &str, keep: u16) -> Result<Destination, ApiError> {
+    Ok(if is_auto(app, typed) {
+        Destination::AnyHost(keep)
+    } else {
+        Destination::Host(find_host(app, "to", typed)?, keep)
+    })
+}
+
 async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
     let mut form: PostSchedule = call.json().await?;
     call.catch_up_with_log().await;
     let destination = match (form.to.take(), form.to_site.take(), form.dataset.take()) {
-        (Some(host), None, None) => {
-            Destination::Host(find_host(&call.app, "to", &host)?, DEFAULT_RECOVERY_POINTS_KEPT)
-        }
-        (None, Some(site), None) => Destination::Site(site, DEFAULT_RECOVERY_POINTS_KEPT),
+        (Some(host), None, None) => to_host(&call.app, &host, DEFAULT_POINTS_KEPT)?,
+        (None, Some(site), None) => Destination::Site(site, DEFAULT_POINTS_KEPT),
         (None, None, Some(dataset)) => Destination::Dataset(dataset),
         _ => {
             return Err(ApiError::invalid_field(
@@ -247,7 +259,9 @@ async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
     let failover = changed_failover(&form, &before.destination, policy)?;
     match (&mut before.destination, &form.to, &form.dataset) {
         (_, None, None) => {}
-        (Destination::Host(host, _), Some(typed), None) => *host = find_host(&call.app, "to", typed)?,
+        (Destination::Host(_, keep) | Destination::AnyHost(keep), Some(typed), None) => {
+            before.destination = to_host(&call.app, typed, *keep)?;
+        }
         (Destination::Dataset(name), None, Some(typed)) => name.clone_from(typed),
         (_, to, _) => return Err(fixed_field(if to.is_some() { "to" } else { "dataset" })),
     }
@@ -286,6 +300,17 @@ async fn run_now(call: Call) -> Result<Response, ApiError> {
         StatusCode::ACCEPTED,
         &RunStarted { log_index: index.get(), run: run.map(|run| run.id.to_string()) },
     )
+}
+
+async fn copy_server(mut call: Call, command: fn(VpsId) -> ComputeCommand) -> Result<Response, ApiError> {
+    let (vps, write, ports) = (call.vps().await?, call.write()?, call.app.ports.clone());
+    let index = write.submit(&ports, CommandBody::compute(command(vps))).await?;
+    let run_of = |plan: &ScheduleState| {
+        let run = plan.runs.iter().rfind(|run| run.command == write.id)?;
+        Some(RunOfJob { job: plan.schedule.name.clone(), run: run.id.to_string() })
+    };
+    let runs = ports.reads.views().compute.plans().filter_map(run_of).collect();
+    respond::json(StatusCode::ACCEPTED, &RunsStarted { log_index: index.get(), runs })
 }
 
 /// Measures the transfer rate from the host that has most of the selected servers to the target,

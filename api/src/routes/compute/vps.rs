@@ -20,10 +20,13 @@ use warp::reply::Response;
 
 use super::idle::{command_for, idle_deadline};
 use super::images::find_source;
-use super::options::TypedOptions;
+use super::options::{TypedOptions, TypedSafety};
 use super::phones::fetch_health;
 use super::setup::{new_accounts, seal_root_password, seal_setup};
-use super::{find_host, find_vps, named_or_local_host, paginate, parse_choice, parse_field, requested_page};
+use super::{
+    anywhere, find_host, find_vps, is_auto, named_or_local_host, paginate, parse_choice, parse_field,
+    requested_page,
+};
 use crate::dto::compute::{ComputeView, vps_created};
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -63,7 +66,11 @@ async fn list_vps(mut call: Call) -> Result<Response, ApiError> {
         let mut own: Vec<_> =
             views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition)).collect();
         own.sort_by_key(|vps| &vps.profile.name);
-        paginate(shown, own, page, |vps| dto::Vps { check: check_for(rights, vps), ..shown.vps(vps) })
+        paginate(shown, own, page, |vps| dto::Vps {
+            check: check_for(rights, vps),
+            safety: shown.safety(vps, rights.reaches_all()),
+            ..shown.vps(vps)
+        })
     }))
 }
 
@@ -97,14 +104,17 @@ async fn show_vps(mut call: Call) -> Result<Response, ApiError> {
     };
     let health = fetch_health(&app, |other| Some(*other) == host).await;
     let rights = call.rights()?;
-    let staleness = context.live(async { app.ports.reads.cluster().staleness }).await;
+    let cluster = context.cluster();
+    let staleness = context.live(async { cluster.staleness }).await;
     let shown = context.view(|views| {
         let (view, vps) = (
             ComputeView { health: &health, staleness, ..context.compute(views, now) },
             views.compute.vps(id)?,
         );
         let mut shown = view.vps_with_usage(vps, usage.as_ref());
+        shown.survival = view.survival_of(vps, &cluster);
         shown.vps.check = check_for(rights, vps);
+        shown.vps.safety = view.safety(vps, rights.reaches_all());
         if rights.has(Privilege::VpsEnter) && shown.vps.endings.is_some() {
             shown.vps.endings = view.health_of(vps).and_then(|seen| seen.endings.clone());
         }
@@ -184,12 +194,22 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         firmware: form.firmware,
     }
     .parse()?;
+    let safety = TypedSafety {
+        copy_every: form.copy_every,
+        failover: form.failover,
+        backup: form.backup,
+        apart_from: form.apart_from,
+        together_with: form.together_with,
+    };
+    let options = [options, safety.parse(&call)?].concat();
+    let is_anywhere = form.host.as_deref().is_some_and(|typed| is_auto(&call.app, typed));
+    let typed_host = form.host.as_deref().filter(|_| !is_anywhere);
     let accounts = new_accounts(&call, &source)?;
     let (ssh_keys, environment, user_data) = (form.ssh_keys, form.env, form.user_data);
     let setup = GuestSetup { ssh_keys, environment, accounts, user_data, ..GuestSetup::default() };
     let new = NewVps {
         partition: form.partition.as_deref().map(plain_name),
-        host: form.host.as_deref().map(|typed| find_host(&call.app, "host", typed)).transpose()?,
+        host: typed_host.map(|typed| find_host(&call.app, "host", typed)).transpose()?,
         pool: form.pool,
         engine: engine
             .map(|typed| parse_choice("engine", typed.as_str(), &EngineKind::ALL, EngineKind::name))
@@ -205,12 +225,12 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
     let sealed_setup = seal_setup(&mut call, &setup).await?;
     let (password, app) = (seal_root_password(&mut call, form.root_password).await?, call.app.clone());
     // Check the host again: a missing prerequisite may have been installed a moment ago.
-    let host = named_or_local_host(&app, form.host.as_deref())?;
+    let host = named_or_local_host(&app, typed_host)?;
     if app.ports.reads.views().compute.missing_for_containers(host).is_some() {
         app.ports.engines.refresh(host).await;
     }
-    let started =
-        call.start_task(ComputeCommand::create(NewVps { password, ..new }, options, sealed_setup)).await?;
+    let command = ComputeCommand::create(NewVps { password, ..new }, options, sealed_setup);
+    let started = call.start_task(if is_anywhere { anywhere(&app, command) } else { command }).await?;
     super::accepted(&started.clone(), &vps_created(started, setup.accounts))
 }
 
@@ -275,6 +295,14 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         firmware: form.firmware,
     }
     .parse()?;
+    let safety = TypedSafety {
+        copy_every: form.copy_every,
+        failover: form.failover,
+        backup: form.backup,
+        apart_from: form.apart_from,
+        together_with: form.together_with,
+    };
+    let options = [options, safety.parse(&call)?].concat();
     let (write, app) = (call.write()?, call.app.clone());
     let (is_all, changed) =
         (change == VpsChange::default() && options.is_empty(), ComputeCommand::Change(vps, change, options));

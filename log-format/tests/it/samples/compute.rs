@@ -590,5 +590,59 @@ fn sequences() -> Vec<Event> {
         }
         .into(),
     ];
-    [&told[..], &others].concat()
+    [&told[..], &others, &safety()].concat()
+}
+
+/// The defaults, a server's own settings for them, and routine copies.
+fn safety() -> Vec<Event> {
+    let (before, others) = (profile(BackupExclusion::Never), || OtherServers(vec![VpsId::new([0xe5; 16])]));
+    let options = [
+        (CopyEvery::Minutes(5), OwnFailover::Automatic, BackupTo::Dataset("vault".to_owned())),
+        (CopyEvery::Off, OwnFailover::Manual, BackupTo::Off),
+        (CopyEvery::Default, OwnFailover::Default, BackupTo::Default),
+    ];
+    let changes = options.map(|(every, failover, backup)| {
+        let options = vec![
+            VpsOption::CopyEvery(every),
+            VpsOption::Failover(failover),
+            VpsOption::Backup(backup),
+            VpsOption::ApartFrom(others()),
+            VpsOption::TogetherWith(others()),
+        ];
+        VpsChanged {
+            vps: VPS,
+            after: VpsSpec { options, ..before.clone() },
+            before: before.clone(),
+            is_live: false,
+        }
+        .into()
+    });
+    let schedule = Schedule {
+        name: "default_copies".to_owned(),
+        destination: Destination::AnyHost(2),
+        selection: Selection::All,
+        is_enabled: true,
+        cycle_minutes: 5,
+        start_minute: 0,
+        time_zone: "UTC".to_owned(),
+        limit_mbps: None,
+    };
+    let one = |byte| vec![VpsId::new([byte; 16])];
+    let others = [
+        DefaultsSet { defaults: Defaults::SAFE }.into(),
+        ScheduleDefined { schedule }.into(),
+        DefaultsFollowed { schedule: "acme-copies".to_owned(), is_following: true }.into(),
+        RoundClaimed { round: RUN, at: AT, servers: vec![VPS] }.into(),
+        RoutinesBegun { at: AT, servers: vec![VPS] }.into(),
+        RoutinesAdvanced {
+            unchanged: one(1),
+            changed: one(2),
+            copied: one(3),
+            bytes: vec![4_096],
+            dropped: one(4),
+        }
+        .into(),
+        SpentPointsRemoved { host: HostId::new(2), servers: vec![VPS] }.into(),
+    ];
+    [&changes[..], &others].concat()
 }

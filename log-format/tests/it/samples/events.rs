@@ -71,7 +71,7 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     events
 }
 
-fn about_phones() -> [(String, Event); 6] {
+fn about_phones() -> [(String, Event); 7] {
     let blocked = |scope| {
         Event::from(AddressBlocked {
             block: BlockId::new([0xb1; 16]),
@@ -97,6 +97,7 @@ fn about_phones() -> [(String, Event); 6] {
         ("", spared(v4(7), v4(18))),
         ("-network", spared(v6(9), v6(18))),
         ("-phones", queued(Topic::Abuse { ordinal: 0, kind: Abuse::TooManyPhones, system: v4(18) })),
+        ("-partition-alerts", queued(Topic::PartitionAlerts { partition: "city-bank".to_owned() })),
         ("-lines", queued(Topic::ForgottenLines { partition: "city-bank".to_owned(), since: at(5) })),
     ]
     .map(|(case, event)| (case.to_owned(), event))

@@ -63,6 +63,8 @@ fn settings() -> Vec<(&'static str, Event)> {
         ("", set(WebhookForm::Slack, WebhookForm::Json).into()),
         ("-discord", set(WebhookForm::Discord, WebhookForm::Slack).into()),
         ("", MailChosen { user: user.clone(), choice }.into()),
+        ("", AlertMailsChosen { user: user.clone(), is_wanted: true }.into()),
+        ("", MailTested { server: "mail.example.net".to_owned() }.into()),
         ("", LoginMailOrdered { user, link: sealed() }.into()),
     ]
 }

@@ -9,12 +9,12 @@ mod wire;
 use std::net::IpAddr;
 
 use log_format::event::{
-    AddressSpan, BackupExclusion, BridgeState, Capacity, Condition, Dataset, EngineKind, FailoverPolicy,
-    FaultObserved, Filtered, GuestAccess, HostCapabilities, ImageOffer, LeaseTerms, Leftover, Mac,
-    NetworkPolicy, NetworkServices, Output, OwnRules, PhonesBack, PoolChange, PoolRef, PoolSite, Problem,
-    Resource, Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
+    AddressSpan, BackupExclusion, BackupTo, BridgeState, Capacity, Condition, CopyEvery, Dataset, EngineKind,
+    FailoverMode, FailoverPolicy, FaultObserved, Filtered, GuestAccess, HostCapabilities, ImageOffer,
+    LeaseTerms, Leftover, Mac, NetworkPolicy, NetworkServices, Output, OwnRules, PhonesBack, PoolChange,
+    PoolRef, PoolSite, Problem, Resource, Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
 };
-use log_format::ids::{HostId, JobId, PointId, VpsId};
+use log_format::ids::{HostId, JobId, PointId, RunId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -193,6 +193,30 @@ pub enum IdleWork {
     Restart,
 }
 
+/// New defaults of the cluster. Those that are `None` stay as they are.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct DefaultsChange {
+    /// How often servers are copied to another host.
+    pub copy_every: Option<CopyEvery>,
+    /// Who takes a server over when its host is down.
+    pub failover: Option<FailoverMode>,
+    /// Where servers are backed up.
+    pub backup: Option<BackupTo>,
+}
+
+/// What a host has found or done in a routine copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RoutineResult {
+    /// The server has the data of its newest recovery point.
+    Unchanged,
+    /// It may have other data.
+    Changed,
+    /// Its snapshot has arrived, in a stream of so many bytes.
+    Copied(u64),
+    /// Its snapshot was not taken, or has not arrived.
+    Failed,
+}
+
 /// A host's report about its own work. A late or duplicate report changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Report {
@@ -269,6 +293,14 @@ pub enum Report {
     Fault(FaultObserved),
     /// The phones are back that this job has interrupted, or the wait for them is over.
     PhonesBack(JobId, PhonesBack),
+    /// The leader finds that the cluster is new, and has no defaults.
+    FirstDefaults,
+    /// How routine copies of the reporting host's servers have got on, each in this run.
+    Routines(Vec<(VpsId, RunId, RoutineResult)>),
+    /// The host has removed snapshots that routine copies had displaced.
+    SpentRemoved(Vec<Leftover>),
+    /// The host has stopped its servers, since its machine shuts down.
+    LastCopies,
 }
 
 /// A command about virtual servers.
@@ -397,6 +429,16 @@ pub enum ComputeCommand {
     MoveLive(VpsId, HostId),
     /// Let the days and months of usage follow the time zone with this name.
     SetBillingZone(String),
+    /// Like `Create`, on the host that spreads the servers best.
+    CreateAnywhere(NewVps, Vec<VpsOption>, Option<SealedSetup>),
+    /// Change the cluster's defaults.
+    SetDefaults(DefaultsChange),
+    /// Add a customer's job that follows the defaults.
+    AddFollowingJob(Schedule),
+    /// Copy a server now, with each of its replication jobs.
+    Replicate(VpsId),
+    /// Back a server up now, with each of its backup jobs.
+    BackUp(VpsId),
 }
 
 impl ComputeCommand {
@@ -405,6 +447,16 @@ impl ComputeCommand {
         // A new server's filter is on unless it is named, even with the value of older servers.
         options.retain(|option| !option.is_default() || matches!(option, VpsOption::AddressFilter(_)));
         Self::Create(new, options, setup)
+    }
+
+    /// Lets the cluster choose the host of the server that this command makes.
+    #[must_use]
+    pub fn anywhere(self) -> Self {
+        if let Self::Create(new, options, setup) = self {
+            Self::CreateAnywhere(new, options, setup)
+        } else {
+            self
+        }
     }
 
     /// Adds a network without name servers, NAT and policy.
@@ -438,6 +490,7 @@ impl ComputeCommand {
         matches!(
             self,
             Self::Create(..)
+                | Self::CreateAnywhere(..)
                 | Self::Clone(_)
                 | Self::Remote(
                     RemoteCommand::Import(..)

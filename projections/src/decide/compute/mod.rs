@@ -23,35 +23,43 @@ pub use command::{
     Newcomer, NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition,
     SealedSetup, SourceChange, ToldServer, VpsChange,
 };
-pub use command::{NetworkOffer, NewRestore, PartitionCommand, Trusted, UsageReport};
+pub use command::{
+    DefaultsChange, NetworkOffer, NewRestore, PartitionCommand, RoutineResult, Trusted, UsageReport,
+};
+pub use copies::defaults::DEFAULT_POINTS_KEPT;
 pub use copies::protection::ProtectionGap;
 pub use copies::rate::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 pub use copies::repositories::check_repository_location;
-pub use copies::slots::{CYCLES, MIN_CYCLE_WITH_START_TIME, Slots};
+pub(crate) use copies::routine::MAX_RESULTS;
+pub use copies::slots::{MIN_CYCLE_WITH_START_TIME, Slots};
 pub use customers::lifecycle::Contents;
 pub use customers::partition_lists::MAX_PARTITION_ENTRIES;
 pub(in crate::decide) use customers::quotas::check_account_quotas;
 pub use customers::quotas::{amount_in_words, default_quota};
 pub(in crate::decide) use dispatch::decide;
-pub use failover::automatic::{FailoverHold, MAX_FAILOVERS_AN_HOUR};
+pub use failover::automatic::{COLD_START_WAIT, FailoverHold, MAX_FAILOVERS_AN_HOUR};
 pub use failover::drain::DrainState;
 pub use failover::faults::Outage;
+pub use failover::forecast::{Need, Survival};
 pub use failover::removal::HostTies;
 pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
+pub use servers::spread::{MAX_BALANCE_MOVES, MoveReason};
 pub use sites::guards::dropped_settings;
 pub use sites::pairing::INVITATION_LASTS;
 pub use sites::points::{MAX_OFFERS, quota_in_words};
 pub use sites::takeover::{SITE_FEED_SCHEME, site_feed_name};
 pub use state::copies::RepositoryState;
 pub use state::copies::{Check, PointFacts};
+pub use state::defaults::{DEFAULT_BACKUPS, DEFAULT_COPIES, Safety};
 pub use state::failover::Drain;
 pub use state::failover::HostLeases;
 pub use state::job::{Job, Run, RunState, StepResult, Tally};
 pub use state::partition_lists::{PartitionEntry, PartitionLists, Unblock};
+pub use state::routine::Routine;
 pub use state::servers::AddedImage;
 pub use state::sites::{ServerAtSite, SiteState, SourceServer, ToldState};
 pub use state::terms::Limits;
 pub use state::usage::{Customer, Month, UsageBook};
 pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
-pub use values::{DEFAULT_GRACE, MAX_GRACE};
+pub use values::{CYCLES, DEFAULT_GRACE, MAX_GRACE};

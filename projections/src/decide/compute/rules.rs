@@ -1,8 +1,8 @@
 //! What all rules about virtual servers share.
 
 use log_format::event::{
-    Actor, Addressees, ComputeEvent, Event, JobKind, JobStarted, Leftover, LeftoversNoted, MessagesQueued,
-    PoolRef, Privilege, Subject, Topic,
+    Actor, ComputeEvent, Event, JobKind, JobStarted, Leftover, LeftoversNoted, PoolRef, Privilege, Subject,
+    Topic,
 };
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
@@ -129,11 +129,9 @@ impl<'a> Rules<'a> {
         Ok([started.into()].into_iter().chain(planned).chain(charged).collect())
     }
 
-    /// Queues mails to the recipients of notifications, if there are any.
+    /// Queues mails to those who get alerts, if there are any.
     pub(super) fn queue_mails(&self, topics: Vec<Topic>) -> Option<Event> {
-        let recipients = &self.model.mail.notifications.recipients;
-        (!topics.is_empty() && self.model.mail.is_notifying() && !recipients.is_empty())
-            .then(|| MessagesQueued { topics, to: Addressees::Mail(recipients.clone()) }.into())
+        self.model.mail_to_provider(topics).map(Event::from)
     }
 
     /// The events that mark volumes and snapshots for removal. Those on removed hosts are skipped.

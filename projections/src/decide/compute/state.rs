@@ -2,11 +2,13 @@
 
 pub(super) mod capacity;
 pub(super) mod copies;
+pub(super) mod defaults;
 pub(super) mod failover;
 mod fold;
 pub(super) mod job;
 pub(super) mod networks;
 pub(super) mod partition_lists;
+pub(super) mod routine;
 pub(super) mod servers;
 pub(super) mod sites;
 pub(super) mod terms;
@@ -18,10 +20,10 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    AllowedAddress, BackupExclusion, Condition, Dataset, Destination, FailoverPolicy, Feature, Filtered,
-    HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac, NetworkPolicy, NetworkServices, Point,
-    Pool, PoolRef, Resource, Schedule, Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork,
-    VpsSpec,
+    AllowedAddress, BackupExclusion, Condition, Dataset, Defaults, Destination, FailoverPolicy, Feature,
+    Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac, NetworkPolicy,
+    NetworkServices, Point, Pool, PoolRef, Resource, Schedule, Selection, Skip, SnapshotPurpose, Step, Stop,
+    Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
@@ -29,10 +31,12 @@ use serde::{Deserialize, Serialize};
 
 use self::capacity::Capacities;
 use self::copies::{Deleted, History, PointFacts, RepositoryState};
+use self::defaults::Safety;
 use self::failover::{Drain, HostLeases};
 use self::job::{Job, Run};
 use self::networks::Bridges;
 use self::partition_lists::AllLists;
+use self::routine::Routines;
 use self::servers::{AddedImage, ServiceFacts};
 use self::sites::Sites;
 use self::terms::Terms;
@@ -102,6 +106,8 @@ pub struct Vps {
     pub(super) failovers: Vec<(Timestamp, HostId)>,
     /// The addresses that were taken from the server, and that it may still run with.
     pub(super) former_addresses: Vec<AllowedAddress>,
+    /// What the defaults and its own settings make of it.
+    pub safety: Safety,
 }
 
 impl Vps {
@@ -176,6 +182,8 @@ pub struct ScheduleState {
     pub slow_at: Timestamp,
     /// How the schedule's servers are taken over.
     pub failover: FailoverPolicy,
+    /// Whether it follows the cluster's defaults, and copies the servers that get those.
+    pub follows_defaults: bool,
     /// The host to which the schedule last tried to copy each server since that server last moved.
     pub(super) copied_to: BTreeMap<VpsId, HostId>,
     /// The servers that have got another volume since the schedule last tried to copy them.
@@ -204,12 +212,16 @@ impl ScheduleState {
 
     /// Whether the schedule replicates to a host or a site, rather than making backups.
     pub const fn is_replication(&self) -> bool {
-        matches!(self.schedule.destination, Destination::Host(..) | Destination::Site(..))
+        !matches!(self.schedule.destination, Destination::Dataset(_))
     }
 
     /// Whether the schedule's selection includes this server.
     pub fn selects(&self, vps: &Vps) -> bool {
-        vps.is_in(&self.schedule.selection)
+        if self.follows_defaults {
+            vps.safety.has_job(&self.schedule.name)
+        } else {
+            vps.is_in(&self.schedule.selection)
+        }
     }
 
     /// Whether the schedule copies this server to its own destination.
@@ -219,14 +231,15 @@ impl ScheduleState {
                 Destination::Host(host, _) => host != vps.place.host,
                 Destination::Dataset(_) => vps.profile.exclusion == BackupExclusion::Never,
                 Destination::Site(..) => true,
+                Destination::AnyHost(_) => false,
             }
     }
 
     /// The age up to which a recovery point counts as fresh: two intervals, plus an hour for the
     /// end of daylight saving time. Intervals below an hour get that hour only just after a clock
     /// change, and otherwise five minutes for the copy itself.
-    pub fn goal(&self, now: Timestamp) -> Duration {
-        let (minutes, hour) = (self.schedule.cycle_minutes, Duration::from_secs(3_600));
+    pub fn goal(&self, vps: &Vps, now: Timestamp) -> Duration {
+        let (minutes, hour) = (self.cycle_of(vps), Duration::from_secs(3_600));
         let calendar = Calendar::named(&self.schedule.time_zone).unwrap_or(Calendar::UTC);
         let is_steady = (calendar.minute_at(now.before(2 * hour)) + 120) % 1_440 == calendar.minute_at(now);
         Duration::from_secs(u64::from(minutes) * 120)
@@ -295,6 +308,10 @@ pub struct Compute {
     pub(super) removals: BTreeSet<String>,
     pub(super) usage: UsageBook,
     pub(super) terms: Terms,
+    pub(super) defaults: Option<Defaults>,
+    /// Whether this version has begun the log; `None` until that shows.
+    pub(super) is_new: Option<bool>,
+    pub(super) routines: Routines,
     /// The log's level, for the features that the fold asks for.
     level: Level,
     /// The number of events applied to this state.

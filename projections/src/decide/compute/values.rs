@@ -1,7 +1,7 @@
 //! Validates the names, paths and numbers in commands about virtual servers.
 
 use engine_protocol::bytes_in_words;
-use log_format::event::OwnRules;
+use log_format::event::{CopyEvery, OwnRules};
 
 use crate::decide::Refused;
 
@@ -77,4 +77,13 @@ pub(super) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
     let limit = rules.bad_registrations_per_minute;
     limit.map(|limit| check_range("bad_registrations_per_minute", limit, 1, 10_000)).transpose()?;
     Ok(rules)
+}
+
+/// The intervals that a schedule can have, in minutes. Each divides a day.
+pub const CYCLES: [u16; 11] = [1, 5, 15, 30, 60, 120, 240, 360, 480, 720, 1_440];
+pub(super) const NO_CYCLE: &str = "is no cycle; use 1h, 2h, 4h, 6h, 8h, 12h or 24h, or 1m, 5m, 15m or 30m";
+
+pub(super) fn check_cycle(field: &'static str, minutes: u16) -> Result<(), Refused> {
+    let shown = || CopyEvery::Minutes(minutes).to_string();
+    if CYCLES.contains(&minutes) { Ok(()) } else { Err(Refused::invalid(field, &shown(), NO_CYCLE)) }
 }

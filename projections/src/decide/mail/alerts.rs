@@ -245,10 +245,10 @@ fn with_messages(
 
 /// One mail for all alerts of the entry's first event, and a message to the webhook for each.
 fn messages_about(model: &Model, alerts: &[Alert], is_beginning: bool) -> Vec<MessagesQueued> {
-    let (recipients, mut queued) = (&model.mail.notifications.recipients, Vec::new());
-    if !alerts.is_empty() && model.mail.is_notifying() && !recipients.is_empty() {
-        let topics = vec![Topic::Alerts { ordinal: 0, place: None }];
-        queued.push(MessagesQueued { topics, to: Addressees::Mail(recipients.clone()) });
+    let mut queued = Vec::new();
+    if !alerts.is_empty() {
+        queued.extend(model.mail_to_provider(vec![Topic::Alerts { ordinal: 0, place: None }]));
+        queued.extend(model.mail.alert_mails_for_customers(&model.accounts, alerts));
     }
     // Each failed self-test is an incident of its own, which the webhook has got already.
     let is_posted = |alert: &Alert| !is_beginning || AlertKind::of(alert) != Some(AlertKind::Unprotected);

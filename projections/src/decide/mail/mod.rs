@@ -1,6 +1,7 @@
 //! Mail and webhook messages: their settings, what causes one, and the outbox in which it waits.
 //! See docs/internals/outbox.md.
 
+mod addressees;
 mod alerts;
 mod calendar;
 mod causes;
@@ -14,6 +15,8 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use addressees::concerns_customer;
+pub use addressees::may_get_alerts;
 pub use alerts::{ALERT_MAILS_PER_CUSTOMER, Alerts, MAX_SILENCE_SECONDS, OpenAlert};
 pub use calendar::{Calendar, Day};
 pub(in crate::decide) use causes::queue_messages;

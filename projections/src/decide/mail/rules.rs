@@ -1,11 +1,12 @@
 //! Decides on commands about mail and the outbox. Such a command holds the event that it asks for.
 
 use log_format::event::{
-    Addressees, Attempt, Event, LoginMailOrdered, MailChoice, MailChosen, MailEvent, MailServerSet,
-    MessagesQueued, MessagesRetried, NotificationsSet, Privilege, Topic,
+    Addressees, AlertMailsChosen, Attempt, Event, LoginMailOrdered, MailChoice, MailChosen, MailEvent,
+    MailServerSet, MessagesQueued, MessagesRetried, NotificationsSet, Privilege, Topic,
 };
 use log_format::time::Timestamp;
 
+use super::addressees::may_get_alerts;
 use super::alerts;
 use super::calendar::Day;
 use super::causes::addresses_for;
@@ -53,6 +54,8 @@ pub(in crate::decide) fn decide(
             (after != before).then(|| NotificationsSet { after, before }.into())
         }
         MailEvent::Chosen(chosen) => choose_notifications(model, &rights, &chosen)?,
+        MailEvent::AlertMailsChosen(chosen) => choose_alerts(model, &rights, &chosen)?,
+        MailEvent::Tested(tested) => need_a_host().map(|()| mail.is_news(&tested).then(|| tested.into()))?,
         MailEvent::LoginOrdered(ordered) => Some(request_login_mail(model, &rights, ordered)?),
         MailEvent::Queued(queued) => {
             need_a_host()?;
@@ -125,6 +128,21 @@ fn choose_notifications(
     Ok(is_new.then(|| MailChosen { user: user.person(), choice: *choice }.into()))
 }
 
+fn choose_alerts(
+    model: &Model,
+    rights: &Rights,
+    chosen: &AlertMailsChosen,
+) -> Result<Option<Event>, Refused> {
+    let (user, is_wanted) = (visible_user(model, rights, chosen.user.id)?, chosen.is_wanted);
+    if !rights.is_wholly(user) {
+        rights.need_over(&model.accounts, user, Privilege::UserEdit)?;
+    }
+    let advice = "mails about alerts need the privilege vps.read, and for the provider's users host.read in all partitions";
+    allow(!is_wanted || may_get_alerts(&model.accounts, user), advice)?;
+    let is_new = model.mail.alert_choices.get(&user.id) != Some(&is_wanted);
+    Ok(is_new.then(|| AlertMailsChosen { user: user.person(), is_wanted }.into()))
+}
+
 /// Refuses one more user who gets notifications: of the provider, or of one of the user's
 /// partitions.
 fn check_room(model: &Model, user: &User) -> Result<(), Refused> {
@@ -187,6 +205,7 @@ fn queue_if_due(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
         | Topic::Security { .. }
         | Topic::Abuse { .. }
         | Topic::Alerts { .. }
+        | Topic::PartitionAlerts { .. }
         | Topic::Incident { .. } => None,
     };
     Some(MessagesQueued { topics: vec![topic], to: to? }.into())

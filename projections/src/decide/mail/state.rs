@@ -46,6 +46,10 @@ pub struct Mail {
     /// The open and the recently ended alerts.
     pub alerts: Alerts,
     pub(super) choices: BTreeMap<UserId, MailChoice>,
+    /// Whether each user who has chosen wants mails about alerts.
+    pub(super) alert_choices: BTreeMap<UserId, bool>,
+    /// When the mail server last accepted a mail, or first a test mail, since it was set.
+    pub(super) accepted_at: Option<Timestamp>,
     /// The last [`MAX_ATTACK_MAILS_A_DAY`] attacks that were mailed.
     attacks: VecDeque<(Timestamp, IpAddr)>,
     /// The mails about abuse of the last day: time, kind and telephone system. It is pruned when
@@ -173,6 +177,7 @@ impl Mail {
             && let AccountEvent::UserRemoved(removed) = &**event
         {
             self.choices.remove(&removed.user.id);
+            self.alert_choices.remove(&removed.user.id);
             self.subscribe(removed.user.id, &[], at);
         } else if let Event::Account(event) = event
             && let AccountEvent::UserChanged(changed) = &**event
@@ -193,6 +198,7 @@ impl Mail {
         match event {
             MailEvent::ServerSet(set) => {
                 self.server.clone_from(&set.after);
+                self.accepted_at = None;
                 self.outbox.end_retry_delays(Channel::Mail, at);
             }
             MailEvent::NotificationsSet(set) => self.notifications.clone_from(&set.after),
@@ -210,7 +216,16 @@ impl Mail {
                 self.outbox.add(queued, user, index, at);
             }
             MailEvent::Claimed(claimed) => self.outbox.claim(claimed.attempt, at),
-            MailEvent::Sent(sent) => self.outbox.finish(sent.attempt.message, at),
+            MailEvent::Sent(sent) => {
+                let is_mail =
+                    self.outbox.waiting(sent.attempt.message).is_some_and(|message| message.to.is_some());
+                self.accepted_at = is_mail.then_some(at).or(self.accepted_at);
+                self.outbox.finish(sent.attempt.message, at);
+            }
+            MailEvent::Tested(_) => self.accepted_at = Some(at),
+            MailEvent::AlertMailsChosen(chosen) => {
+                _ = self.alert_choices.insert(chosen.user.id, chosen.is_wanted)
+            }
             MailEvent::Failed(failed) => self.outbox.record_failure(failed, at),
             MailEvent::Deferred(deferred) => self.outbox.record_deferral(deferred, at),
             MailEvent::Retried(_) => self.outbox.retry(at),
@@ -252,6 +267,7 @@ impl Mail {
             | Topic::ReplicationFailed { .. }
             | Topic::ReplicationRecovered { .. }
             | Topic::Alerts { .. }
+            | Topic::PartitionAlerts { .. }
             | Topic::Incident { .. } => {}
         }
     }

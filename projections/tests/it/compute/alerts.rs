@@ -3,6 +3,7 @@
 mod hosts;
 mod own;
 mod rules;
+mod safety;
 mod scene;
 mod servers;
 mod settings;
@@ -16,7 +17,7 @@ use super::*;
 type Row = (AlertKind, fn(&mut Scene), fn(&mut Scene));
 
 fn rows() -> impl Iterator<Item = Row> {
-    [hosts::ROWS, own::ROWS, servers::ROWS, settings::ROWS].into_iter().flatten().copied()
+    [hosts::ROWS, own::ROWS, safety::ROWS, servers::ROWS, settings::ROWS].into_iter().flatten().copied()
 }
 
 fn play((kind, cause, cure): Row) {

@@ -71,6 +71,23 @@ fn reports() -> Vec<Report> {
                 offices: vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 1 }],
             },
         ),
+        Report::FirstDefaults,
+        Report::Routines(
+            [
+                RoutineResult::Unchanged,
+                RoutineResult::Changed,
+                RoutineResult::Copied(7),
+                RoutineResult::Failed,
+            ]
+            .map(|result| (VPS, RunId::new([4; 16]), result))
+            .into(),
+        ),
+        Report::SpentRemoved(vec![Leftover {
+            place: main_pool(TWO),
+            vps: VPS,
+            remains: LeftoverKind::Snapshot(POINT),
+        }]),
+        Report::LastCopies,
     ]
 }
 
@@ -369,6 +386,15 @@ fn commands() -> Vec<ComputeCommand> {
             }),
             ComputeCommand::Restore { point: POINT, name: None, card: None, with_trunks: true },
             ComputeCommand::SetBillingZone(text("UTC")),
+            ComputeCommand::CreateAnywhere(new("a"), Vec::new(), None),
+            ComputeCommand::SetDefaults(DefaultsChange {
+                copy_every: Some(CopyEvery::Minutes(5)),
+                failover: Some(FailoverMode::Automatic),
+                backup: Some(BackupTo::Off),
+            }),
+            ComputeCommand::AddFollowingJob(Schedule { destination: Destination::AnyHost(2), ..geo(1) }),
+            ComputeCommand::Replicate(VPS),
+            ComputeCommand::BackUp(VPS),
         ],
     ]
     .concat()

@@ -249,7 +249,12 @@ fn a_cycle_of_minutes_gets_the_hour_of_autumn_only_when_the_clocks_change() {
         time_zone: "Europe/Berlin".to_owned(),
         ..geo(1)
     }));
-    let goal =
-        |at| cluster.state().plan("geo").unwrap().goal(log_format::time::Timestamp::parse(at).unwrap());
+    let goal = |at| {
+        cluster
+            .state()
+            .plan("geo")
+            .unwrap()
+            .goal(cluster.vps("pbx"), log_format::time::Timestamp::parse(at).unwrap())
+    };
     assert_eq!(["2026-10-24T01:30:00Z", "2026-10-25T01:30:00Z"].map(|at| goal(at).as_secs()), [420, 3_720]);
 }

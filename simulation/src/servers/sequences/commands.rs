@@ -32,6 +32,11 @@ commands! {
     "RemoveNetwork": Asked::RemoveNetwork(_) => NO_SERVER;
     "OfferNetwork": Asked::OfferNetwork(_) => ONLY_REFUSES;
     "Create": Asked::Create(..) => DRAWN;
+    "CreateAnywhere": Asked::CreateAnywhere(..) => DRAWN;
+    "SetDefaults": Asked::SetDefaults(_) => DRAWN;
+    "AddFollowingJob": Asked::AddFollowingJob(_) => DRAWN;
+    "Replicate": Asked::Replicate(_) => DRAWN;
+    "BackUp": Asked::BackUp(_) => DRAWN;
     "Clone": Asked::Clone(_) => DRAWN;
     "Restore": Asked::Restore { .. } => DRAWN;
     "Change": Asked::Change(..) => DRAWN;

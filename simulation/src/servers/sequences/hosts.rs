@@ -26,7 +26,9 @@ impl World {
                 Power::Off => "loses its power",
                 Power::Gone => "is gone for good",
             };
+            let forecast = self.forecast(host).filter(|_| side == Side::Source && power != Power::On);
             self.note_fault(&format!("{}h{host} {verb}", side.prefix()));
+            self.judge.forecast = forecast;
             if power == Power::Gone {
                 self.note_lost_disk(side, host);
             }
@@ -44,7 +46,7 @@ impl World {
         }
     }
 
-    fn busy_host(&self, choice: &mut Choice) -> Option<HostId> {
+    pub(super) fn busy_host(&self, choice: &mut Choice) -> Option<HostId> {
         choice.host(self, |host| self.source.state().servers().any(|vps| vps.place.host == host))
     }
 

@@ -3,6 +3,7 @@
 mod ages;
 mod alerts;
 mod data;
+mod forecasts;
 mod holders;
 mod power;
 
@@ -13,6 +14,7 @@ use log_format::event::{AllowedAddress, ComputeEvent, Event, JobKind, JobOutcome
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::Job;
 
+use self::forecasts::Forecast;
 pub(super) use self::power::Wish;
 use super::world::{Server, Side, World};
 use super::writes::{Write, Writes};
@@ -61,6 +63,8 @@ pub(super) struct Judge {
     replaced: BTreeMap<VpsId, (Write, BTreeSet<String>)>,
     /// How many hosts had a recovery point when each open move began.
     moves: BTreeMap<JobId, usize>,
+    /// What `readiness` said before the last death, until something else happens.
+    pub(super) forecast: Option<Forecast>,
 }
 
 impl World {
@@ -143,5 +147,6 @@ impl World {
         self.check_copies_of_new_volumes();
         self.check_power();
         self.check_alerts();
+        self.check_forecast();
     }
 }

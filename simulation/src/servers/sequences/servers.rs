@@ -72,13 +72,16 @@ impl World {
     fn create_from(&mut self, new: NewVps, choice: &mut Choice) -> Option<()> {
         let (host, card) = (choice.host(self, |host| self.source.follows(host))?, card(choice));
         let (name, partition) = (new.name.clone(), *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?);
+        let host = Some(host).filter(|_| !choice.chance(250));
         let address = card.address.map(|address| format!(" --address {address}")).unwrap_or_default();
         let line = format!(
-            "vps create {name} --host h{host} --partition {partition}{address}{}",
+            "vps create {name} --host {} --partition {partition}{address}{}",
+            host.map_or("auto".to_owned(), |host| format!("h{host}")),
             option("engine qemu", new.engine.is_some())
         );
-        let new = NewVps { host: Some(host), partition: Some(partition.to_owned()), card, ..new };
-        let server = self.add(Side::Source, (&name, &line), ComputeCommand::Create(new, Vec::new(), None))?;
+        let new = NewVps { host, partition: Some(partition.to_owned()), card, ..new };
+        let command = if host.is_some() { ComputeCommand::Create } else { ComputeCommand::CreateAnywhere };
+        let server = self.add(Side::Source, (&name, &line), command(new, Vec::new(), None))?;
         self.give_own_trunk(server);
         Some(())
     }

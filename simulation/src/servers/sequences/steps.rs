@@ -33,6 +33,7 @@ kinds! {
     take_over_all 4, take_over_one 2, fail_back 6, change_pairing 1,
     power_off 7, destroy 2, cut 3, cut_link 2, kill_process 1, bring_back 5, heal 6,
     hang_disk 3, pull_uplink 3, break_pool 2,
+    set_defaults 3, set_safety 4, follow_defaults 1, copy_now 3, balance 2, pull_plug 5,
     rescue 0,
 }
 
@@ -73,6 +74,10 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let kinds = Vec::from_iter(KINDS.iter().filter(|(name, ..)| *name == "heal" || prng.chance(650)));
     let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
     let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
+    // Half of the clusters have defaults from the start, in place of a job.
+    if seed.is_multiple_of(2) {
+        steps.iter_mut().filter(|step| step.kind == "replicate").for_each(|step| step.kind = "set_defaults");
+    }
     let hurry = prng.below(600);
     for _ in 0..=LENGTH / 2 + prng.below(LENGTH) {
         let pause = prng.chance(hurry).then(|| prng.below(24));

@@ -19,9 +19,9 @@ pub(super) const CUSTOMERS: [&str; 2] = ["acme", "bolt"];
 /// The time without an entry after which all is done: longer than the pause between two starts.
 const QUIET: Duration = Duration::from_secs(17);
 /// The time after a fault by which a failover, or the end of a stuck job, has begun.
-const AFTERMATH: Duration = Duration::from_secs(36);
+pub(super) const AFTERMATH: Duration = Duration::from_secs(36);
 /// The longest wait for quiet. Jobs that run every minute may leave none.
-const LONGEST_WAIT: Duration = Duration::from_secs(200);
+const LONGEST_WAIT: Duration = Duration::from_secs(280);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Side {
@@ -137,6 +137,8 @@ impl World {
     }
 
     pub(super) fn note(&mut self, line: &str) {
+        // A forecast is about a death after which nothing else happens.
+        self.judge.forecast = None;
         self.judge.verdict.lines.push(format!("{:<6} {line}", format!("{}s", self.now.as_secs())));
     }
 
@@ -171,7 +173,13 @@ impl World {
         let (began, end) = (self.now, self.now + LONGEST_WAIT);
         while self.now < end {
             self.pass();
-            if self.entry_at.max(began) + QUIET <= self.now && self.fault_at + AFTERMATH <= self.now {
+            // After a cold start, failovers wait for a late host.
+            let (state, clock) = (self.source.state(), self.source.clock().before(AFTERMATH));
+            let is_awaited = state.engine_hosts().any(|host| Some(clock) < state.awaited_until(host));
+            if self.entry_at.max(began) + QUIET <= self.now
+                && self.fault_at + AFTERMATH <= self.now
+                && !is_awaited
+            {
                 return self.check_at_rest();
             }
         }

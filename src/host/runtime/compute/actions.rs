@@ -29,12 +29,26 @@ const IDLE_COUNTS: u32 = 10;
 const QUIET_BYTES: u64 = 600;
 const QUIET_TIME: Duration = Duration::from_millis(400);
 
-/// Runs an action, and submits the report that it returns.
+/// Runs an action, and submits the report that it returns, unless the reconciler does.
 pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option<Report> {
     let report = match &planned.action {
         Action::Report(report) => Some(report.clone()),
         Action::Transfer(transfer) => {
             planned.report_step(engines.send_snapshot(transfer).await.map(Output::Sent))
+        }
+        Action::Routine(transfer) => {
+            let taken = send_engine_request(
+                engines,
+                planned,
+                EngineRequest::Snapshot(transfer.fence, transfer.point),
+                None,
+            )
+            .await;
+            let sent = match taken {
+                Ok(_) => engines.send_snapshot(transfer).await,
+                Err(problem) => Err(problem),
+            };
+            planned.report_step(sent.map(Output::Sent))
         }
         Action::Request(order, secret) => {
             planned.report(send_engine_request(engines, planned, order.clone(), secret.clone()).await)
@@ -61,6 +75,9 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             planned.report_step(Ok(Output::Done))
         }
     }?;
+    if planned.name.is_batched() {
+        return Some(report);
+    }
     let report = with_size(engines, report).await;
     // Retry a step's report until the log accepts it. That is safe: the leader ignores late
     // reports.

@@ -231,8 +231,8 @@ impl EngineHost {
                 // intact one.
                 engines.report_lost_snapshots(offered.fence.vps).await;
                 let views = host.views();
-                let job = views.compute.job(offered.job).filter(|job| job.host() == from);
-                let wanted = job.and_then(|job| servers::transfer_request(&views.compute, job));
+                let wanted =
+                    servers::expected_transfer(&views.compute, from, (offered.job, offered.fence.vps));
                 // Ignore the expected base snapshot: it changes if recovery points were removed
                 // meanwhile.
                 let wanted =

@@ -5,6 +5,7 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::Absence;
 use node::HostPicture;
+use projections::decide::Report;
 use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;
@@ -13,6 +14,8 @@ use super::host::EngineHost;
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long it may take to stop all servers: the longest grace period, and a minute.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(660);
+/// How long the last copies of the stopped servers may take. Their phones wait meanwhile.
+const LAST_COPIES_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the host tries to take its long lease.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long the host stays for the others, and how often it looks at them.
@@ -31,6 +34,9 @@ impl EngineHost {
             return;
         }
         let absence = if self.stop_servers_at_shutdown().await {
+            if timeout(LAST_COPIES_TIMEOUT, self.copy_last_writes()).await != Ok(true) {
+                tracing::warn!("has not copied the last writes of all servers");
+            }
             Absence::ShutDown
         } else {
             Absence::Stopped(self.long_lease_seconds)
@@ -60,6 +66,23 @@ impl EngineHost {
         }
         let answer = timeout(SHUTDOWN_TIMEOUT, self.client.order(EngineRequest::ShutDown)).await;
         answer == Ok(Ok(EngineResponse::ShutDown { has_stopped: true }))
+    }
+
+    /// Copies the stopped servers, so that their failover loses nothing. Returns whether the
+    /// cluster has let it try all of them.
+    async fn copy_last_writes(&self) -> bool {
+        if !self.host.views().compute.knows_defaults() || self.host.leader().is_none() {
+            return false;
+        }
+        self.tell(|reconciler, _, _| reconciler.copy_last_writes());
+        let is_asked = self.report(Report::LastCopies).await.is_ok() && self.host.confirm().await.is_some();
+        while is_asked && self.host.leader().is_some() {
+            if !self.host.views().compute.awaits_last_copies(self.local_host_id()) {
+                return true;
+            }
+            sleep(LINGER.1).await;
+        }
+        false
     }
 
     /// Waits until the other hosts know of this stop. They may lose their majority with it, and the

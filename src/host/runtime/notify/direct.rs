@@ -107,9 +107,8 @@ fn findings(views: &ReadModels, cluster: &ClusterView) -> DirectFindings {
     };
     let sender = cluster.hosts.iter().filter(can_send).map(|host| host.id).min();
     let found = Vec::from_iter(cluster.no_leader_alert());
-    let notifications = &views.mail.notifications;
-    let is_mailing = views.mail.server.is_some() && notifications.is_enabled;
-    let recipients = notifications.recipients.iter().filter(|_| is_mailing).cloned().map(Some);
+    let recipients = views.mail.alert_addresses(&views.accounts, &views.compute);
+    let recipients = recipients.into_iter().filter(|_| views.mail.server.is_some()).map(Some);
     let webhook = (!views.settings.current().webhook.is_empty()).then_some(None);
     let is_sender = sender == Some(cluster.this) && !cluster.is_removed;
     DirectFindings { found, is_sender, addressees: recipients.chain(webhook).collect() }

@@ -11,9 +11,9 @@ use log_format::ids::{HostId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ComputeCommand, IdleWork, NetworkChange, NetworkOffer, NewClone, NewImage, NewVps, NicRequest,
-    PartitionCommand, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition, SealedSetup,
-    VpsChange,
+    ComputeCommand, DefaultsChange, IdleWork, NetworkChange, NetworkOffer, NewClone, NewImage, NewVps,
+    NicRequest, PartitionCommand, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition,
+    SealedSetup, VpsChange,
 };
 
 /// A variant is encoded by its position. So variants are only added at the end, and their fields
@@ -112,6 +112,11 @@ pub(super) enum WireCommand {
         card: Option<NicRequest>,
     },
     SetBillingZone(String),
+    CreateAnywhere(NewVps, Vec<VpsOption>, Option<SealedSetup>),
+    SetDefaults(DefaultsChange),
+    AddFollowingJob(Schedule),
+    Replicate(VpsId),
+    BackUp(VpsId),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -154,7 +159,8 @@ macro_rules! convert {
             RemoveSnapshot(a, b), Rollback(a), AddImage(a), OfferImage(a, b), RemoveImage(a),
             SetQuotas(a, b), SetOverbooking(a), ChangePool(a, b), WhenIdle(a, b, c), Drain(a, b),
             Undrain(a, b), Remote(a), RemoteReport(a), Partition(a, b), OfferNetwork(a), MoveLive(a, b),
-            SetBillingZone(a),
+            SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
+            BackUp(a),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

@@ -1,7 +1,7 @@
 //! Where a replication job copies a server that has moved. The job's target may now be the server's
 //! own host, or the host that has just failed; the server must not be left without a copy then.
 
-use log_format::event::{Destination, JobKind, Leftover, Point, PoolRef, SnapshotPurpose};
+use log_format::event::{Destination, Leftover, Point, PoolRef, SnapshotPurpose};
 use log_format::ids::{HostId, VpsId};
 
 use crate::decide::compute::leftovers::snapshot;
@@ -20,6 +20,9 @@ impl Compute {
             // A server that this cluster runs for another one goes back to that one alone.
             return plan.selects(vps) && self.source_server(vps.id).is_none();
         }
+        if let Destination::AnyHost(_) = plan.schedule.destination {
+            return plan.selects(vps) && self.has_host_for_copies(vps);
+        }
         plan.copies_to_destination(vps) || (plan.selects(vps) && self.copy_host(plan, vps).is_some())
     }
 
@@ -36,6 +39,9 @@ impl Compute {
     /// while the server runs on that target. If the server has come from that host, and it cannot
     /// take a copy, another one stands in. One does so for a removed target, too.
     pub fn copy_host(&self, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
+        if let Destination::AnyHost(_) = plan.schedule.destination {
+            return self.kept_target(plan, vps);
+        }
         let (Destination::Host(target, _), own) = (&plan.schedule.destination, vps.place.host) else {
             return None;
         };
@@ -64,13 +70,19 @@ impl Compute {
         plan: &'a ScheduleState,
     ) -> impl Iterator<Item = &'a Vps> {
         self.servers().take_while(|_| plan.schedule.is_enabled).filter(|vps| {
-            (self.awaits_copy_to_new_host(plan, vps) || self.awaits_copy_of_new_volume(plan, vps))
+            plan.selects(vps)
+                && (self.awaits_copy_to_new_host(plan, vps)
+                    || self.awaits_copy_of_new_volume(plan, vps)
+                    || self.awaits_first_backup(plan, vps))
                 && !self.is_away(vps.place.host)
                 && !self.awaits_move(vps)
         })
     }
 
     fn awaits_copy_to_new_host(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+        if let Destination::AnyHost(_) = plan.schedule.destination {
+            return self.awaits_target(plan, vps) && self.copies(plan, vps) && self.is_settled(vps);
+        }
         let last = plan.copied_to.get(&vps.id);
         let is_new = |host| last != Some(&host) && self.takes_copy(host, vps);
         (vps.former_place.is_some() || last.is_some())
@@ -80,16 +92,37 @@ impl Compute {
             && !self.has_outdated_volume(vps.id)
     }
 
+    /// Whether a server has its volume, and its host has answered the last start or stop.
+    fn is_settled(&self, vps: &Vps) -> bool {
+        vps.is_reconciled
+            && !self.open_jobs().any(|job| job.vps() == Some(vps.id) && job.controls_start_and_stop())
+    }
+
+    /// A server has one copy at a time, and the one that lets it fail over comes first.
+    fn awaits_first_backup(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+        let keeper = || plan.purpose();
+        let comes_first = |first: &ScheduleState| {
+            first.schedule.is_enabled
+                && (self.awaits_copy_to_new_host(first, vps) || self.pending_in(first).contains(&vps.id))
+        };
+        plan.follows_defaults
+            && !plan.is_replication()
+            && !plan.copied_to.contains_key(&vps.id)
+            && !self.points_of(vps.id).iter().any(|point| point.keeper == keeper())
+            && self.copies(plan, vps)
+            && self.is_settled(vps)
+            && self.is_target_there(plan, vps)
+            && !vps.safety.copy_job().and_then(|job| self.plan(job)).is_some_and(comes_first)
+    }
+
     pub(in crate::decide::compute) fn note_copy_target(&mut self, job: &Job) {
         let name = job.run().and_then(|run| self.run(run)).map(|(plan, _)| plan.schedule.name.clone());
-        if let Some((plan, vps)) = name.and_then(|name| self.plans.get_mut(&name)).zip(job.vps()) {
+        let plan = name.and_then(|name| self.plans.get_mut(&name));
+        if let (Some(plan), Some(vps), Some(to)) = (plan, job.vps(), job.work.target()) {
             plan.replaced.remove(&vps);
-        }
-        if let (JobKind::Copy { to, keeper: SnapshotPurpose::Replica(name), .. }, Some(vps)) =
-            (&job.work, job.vps())
-            && let Some(plan) = self.plans.get_mut(name)
-        {
-            plan.copied_to.insert(vps, to.host);
+            plan.copied_to.extend(
+                (plan.follows_defaults || plan.schedule.destination.is_host()).then_some((vps, to.host)),
+            );
         }
     }
 }
@@ -104,8 +137,10 @@ impl Rules<'_> {
         keeper: &SnapshotPurpose,
     ) -> Vec<Leftover> {
         let plan = if let SnapshotPurpose::Replica(name) = keeper { self.compute.plan(name) } else { None };
-        let Some(Destination::Host(target, _)) = plan.map(|plan| &plan.schedule.destination) else {
-            return Vec::new();
+        let target = match plan.map(|plan| &plan.schedule.destination) {
+            Some(Destination::Host(target, _)) => target,
+            Some(Destination::AnyHost(_)) => &to.host,
+            Some(Destination::Dataset(_) | Destination::Site(..)) | None => return Vec::new(),
         };
         let points = self.compute.points_of(vps.id);
         let is_stand_in =

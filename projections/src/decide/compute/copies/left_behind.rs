@@ -34,6 +34,7 @@ impl Compute {
 
     pub(in crate::decide::compute) fn forget_leftover(&mut self, leftover: &Leftover) {
         self.leftovers.remove(leftover);
+        self.routines.spent.remove(leftover);
         if let LeftoverKind::Diverged(_, point) = leftover.remains {
             self.abandoned.remove(&point);
         }

@@ -1,15 +1,19 @@
 //! Snapshots, recovery points and backups, and the schedules that make them.
 
 mod checks;
+pub(super) mod defaults;
 mod following;
 mod left_behind;
+mod on_request;
 mod outdated;
 mod points;
 pub(super) mod protection;
 pub(super) mod rate;
 pub(super) mod repositories;
 pub(super) mod retention;
+pub(super) mod routine;
 mod runs;
 pub(super) mod schedules;
 pub(super) mod slots;
 pub(super) mod snapshots;
+mod targets;

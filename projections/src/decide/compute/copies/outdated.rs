@@ -3,7 +3,6 @@
 
 use log_format::event::{Destination, JobKind, Point};
 
-use super::runs::purpose_of;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, ScheduleState, Vps};
 
@@ -36,27 +35,35 @@ impl Compute {
         }
     }
 
-    /// Whether a schedule's newest copy of a server is outdated, and it could make another now.
-    pub(super) fn awaits_copy_of_new_volume(&self, plan: &ScheduleState, vps: &Vps) -> bool {
-        let is_target_there = || match &plan.schedule.destination {
+    /// Whether what gets a schedule's copies of a server answers.
+    pub(super) fn is_target_there(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+        match &plan.schedule.destination {
             Destination::Host(..) => self.copy_host(plan, vps).is_some_and(|host| !self.is_away(host)),
+            Destination::AnyHost(_) => self.has_target(plan, vps),
             Destination::Site(site, _) => self.site(site).is_some_and(|state| state.problem.is_none()),
             Destination::Dataset(name) => {
                 self.repository(name).is_some()
                     || self.dataset(name).is_some_and(|dataset| !self.is_away(dataset.place.host))
             }
-        };
+        }
+    }
+
+    /// Whether a schedule's newest copy of a server is outdated, and it could make another now.
+    pub(super) fn awaits_copy_of_new_volume(&self, plan: &ScheduleState, vps: &Vps) -> bool {
         let is_newest_outdated = || {
-            let keeper = purpose_of(plan, &plan.schedule.destination);
+            let keeper = plan.purpose();
             let is_own = |point: &&Point| point.keeper == keeper;
             let newest = match plan.schedule.destination {
-                Destination::Host(..) => self.replicas(vps).rfind(is_own),
+                Destination::Host(..) | Destination::AnyHost(_) => self.replicas(vps).rfind(is_own),
                 Destination::Site(..) | Destination::Dataset(_) => {
                     self.points_of(vps.id).iter().rfind(is_own)
                 }
             };
             newest.is_some_and(|point| self.is_outdated(point))
         };
-        plan.replaced.contains(&vps.id) && self.copies(plan, vps) && is_newest_outdated() && is_target_there()
+        plan.replaced.contains(&vps.id)
+            && self.copies(plan, vps)
+            && is_newest_outdated()
+            && self.is_target_there(plan, vps)
     }
 }

@@ -67,7 +67,8 @@ impl Compute {
                     .then_some(ProtectionGap::NoRecoveryPoint(job))
                     .or(is_outdated.then_some(ProtectionGap::Outdated(job)))
             }
-            None => job(&|plan| plan.is_replication() && plan.selects(vps)).map(ProtectionGap::OnTarget),
+            None => job(&|plan| plan.is_replication() && !plan.follows_defaults && plan.selects(vps))
+                .map(ProtectionGap::OnTarget),
         };
         let backups = match backing_up {
             Some(job) => (had.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(job)),

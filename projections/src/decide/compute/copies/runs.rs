@@ -14,6 +14,8 @@ use log_format::time::Timestamp;
 use super::rate::{RECOVERED_LINK_MBPS, SLOW_LINK_MBPS, link_mbps, mbps};
 use super::slots::Slots;
 use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::spread::Loads;
+use crate::decide::compute::state::defaults::DEFAULT_COPIES;
 use crate::decide::compute::state::job::{Job, Run};
 use crate::decide::compute::state::{Compute, ScheduleState, Vps};
 use crate::decide::{CLOCK_TOLERANCE, Refused, SYSTEM};
@@ -36,7 +38,7 @@ const MAX_COPIES_PER_CUSTOMER: usize = 3;
 /// After so long, or after half of its job's cycle, a copy lets other copies begin beside it.
 const SLOW_AFTER: Duration = Duration::from_secs(10 * 60);
 /// The most runs of a schedule that are open at once.
-const MAX_OPEN_RUNS: usize = 16;
+pub(super) const MAX_OPEN_RUNS: usize = 16;
 
 impl Compute {
     /// Whether a run or a job may need a decision now, so that the leader should submit
@@ -44,7 +46,7 @@ impl Compute {
     pub fn may_be_due(&self, now: Timestamp) -> bool {
         let is_due = |plan: &ScheduleState| {
             plan.open_run().is_some()
-                || plan.next_slot().is_some_and(|slot| slot <= now)
+                || (!plan.runs_in_rounds() && plan.next_slot().is_some_and(|slot| slot <= now))
                 || plan.is_ahead_of_clock(now)
                 || self.awaiting_first_copy(plan).next().is_some()
         };
@@ -53,10 +55,13 @@ impl Compute {
             || self.has_queued_moves()
             || !self.removals.is_empty()
             || self.untidy_dataset().is_some()
+            || !self.routines.open.is_empty()
+            || self.has_chores_of_defaults()
+            || !self.servers_for_round(now).is_empty()
     }
 
     /// The servers that the open runs of a schedule copy, or have yet to copy.
-    fn pending_in(&self, plan: &ScheduleState) -> BTreeSet<VpsId> {
+    pub(super) fn pending_in(&self, plan: &ScheduleState) -> BTreeSet<VpsId> {
         let waiting = plan.open_runs().flat_map(|run| run.waiting.iter().copied());
         waiting.chain(self.open_copies_of(plan).filter_map(Job::vps)).collect()
     }
@@ -68,12 +73,16 @@ impl Compute {
     /// The servers that a new run of a schedule would copy.
     fn servers_for_run<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Vps> {
         let pending = self.pending_in(plan);
-        self.servers().filter(move |vps| {
-            plan.selects(vps)
-                && self.copies(plan, vps)
-                && !self.awaits_move(vps)
-                && !pending.contains(&vps.id)
-        })
+        self.servers().filter(move |vps| self.is_copied_now(plan, vps) && !pending.contains(&vps.id))
+    }
+
+    /// Whether a run that begins now copies a server. Where the cluster chooses the target, it starts
+    /// no copy that must fail: the alert about the absent host says enough.
+    pub(super) fn is_copied_now(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+        plan.selects(vps)
+            && self.copies(plan, vps)
+            && !self.awaits_move(vps)
+            && (!matches!(plan.schedule.destination, Destination::AnyHost(_)) || self.has_target(plan, vps))
     }
 
     /// Whether the open runs of a schedule leave nothing for another one.
@@ -109,9 +118,31 @@ impl ScheduleState {
     }
 }
 
+impl ScheduleState {
+    /// What its next copies are kept as.
+    pub fn purpose(&self) -> SnapshotPurpose {
+        purpose_of(self, &self.schedule.destination)
+    }
+}
+
 impl Rules<'_> {
     pub(in crate::decide::compute) fn run_now(&self, name: &str) -> Decided {
         let plan = self.plan(name)?;
+        // A job that follows the defaults begins runs by itself at any time, which no script can foresee.
+        if plan.follows_defaults
+            && plan.open_runs().count() < MAX_OPEN_RUNS
+            && !self.compute.is_without_servers(plan)
+        {
+            let servers = self
+                .compute
+                .servers()
+                .filter(|vps| self.compute.copies(plan, vps) && !self.compute.awaits_move(vps));
+            let servers = Vec::from_iter(servers.map(|vps| (plan, vps)));
+            let routines =
+                (plan.schedule.name == DEFAULT_COPIES).then(|| self.begin_routines(&servers)).flatten();
+            let claimed = self.run_for(plan, servers.iter().map(|(_, vps)| vps.id).collect());
+            return Ok([claimed].into_iter().chain(routines).collect());
+        }
         if self.compute.is_still_running(plan) {
             return Err(Refused::Conflict("run_at_work", format!("{name} runs already; wait for its end")));
         }
@@ -128,29 +159,32 @@ impl Rules<'_> {
         let is_ahead = |plan: &&ScheduleState| plan.is_ahead_of_clock(self.now.clock);
         let reset =
             self.compute.plans().find(is_ahead).map(|plan| self.reset_slots(&plan.schedule.name, None));
-        reset.map(|reset| vec![reset]).or_else(|| {
-            self.compute.plans().find_map(|plan| {
-                self.claim_slot(plan)
-                    .or_else(|| plan.open_runs().find_map(|run| self.next_copy(plan, run)))
-                    .or_else(|| self.claim_run_for_first_copies(plan))
+        reset
+            .map(|reset| vec![reset])
+            .or_else(|| self.do_chore_of_defaults())
+            .or_else(|| self.claim_round())
+            .or_else(|| {
+                self.compute.plans().find_map(|plan| {
+                    self.claim_slot(plan)
+                        .or_else(|| plan.open_runs().find_map(|run| self.next_copy(plan, run)))
+                        .or_else(|| self.claim_run_for_first_copies(plan))
+                })
             })
-        })
     }
 
     fn claim_run_for_first_copies(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let pending = self.compute.pending_in(plan);
         let awaiting = self.compute.awaiting_first_copy(plan).map(|vps| vps.id);
         let servers = Vec::from_iter(awaiting.filter(|id| !pending.contains(id)));
-        let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
         (!servers.is_empty() && plan.open_runs().count() < MAX_OPEN_RUNS)
-            .then(|| vec![RunClaimed { run, schedule, slot: None, missed: 0, skip: None, servers }.into()])
+            .then(|| vec![self.run_for(plan, servers)])
     }
 
     /// Starts the run for the latest scheduled time that has passed, and counts earlier times as
     /// missed. The run is skipped if earlier ones still have all servers, or the next one is due soon.
     fn claim_slot(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let (slots, now) = (Slots::of(&plan.schedule), self.now.clock);
-        plan.next_slot().filter(|slot| *slot <= now)?;
+        plan.next_slot().filter(|slot| *slot <= now && !plan.runs_in_rounds())?;
         let passed = plan
             .slots_after(plan.claimed_until.max(now.before(MISSED_SLOTS_WINDOW)))
             .take_while(|slot| *slot <= now);
@@ -203,8 +237,9 @@ impl Rules<'_> {
         let is_in_the_way =
             |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.has_own_epoch();
         let is_free = |vps: &&Vps| {
-            self.compute.awaits_move(vps)
-                || !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job))
+            !self.compute.routines.open.contains_key(&vps.id)
+                && (self.compute.awaits_move(vps)
+                    || !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job)))
         };
         let (destination, limit_mbps) = &run.settings;
         // Copies side by side would each use the whole of a limited rate. So only the changes of
@@ -234,7 +269,9 @@ impl Rules<'_> {
         let started = self.job_started_event(Some(vps.subject()), vps.place.clone(), work);
         let planned = self.job_planned_event(&started);
         let job = self.compute.job_from_start_event(&started, self.command.id, self.now.log);
-        let is_left_out = self.compute.awaits_move(vps) || self.compute.has_outdated_volume(vps.id);
+        let is_left_out = self.compute.awaits_move(vps)
+            || self.compute.has_outdated_volume(vps.id)
+            || (plan.follows_defaults && !plan.selects(vps));
         let cancelled = is_left_out.then(|| JobOutcome::Cancelled(self.actor()));
         let end = cancelled.or(problem.map(JobOutcome::Failed)).map(|outcome| self.end(&job, outcome));
         Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
@@ -275,8 +312,13 @@ impl Rules<'_> {
     ) -> Option<(PoolRef, Option<Problem>)> {
         let kind = self.compute.pool(&vps.place).map(|pool| pool.kind);
         let missing = |detail: String| Some(Problem::new(ProblemCode::Missing, detail));
+        let host = || {
+            let is_chosen = matches!(plan.schedule.destination, Destination::AnyHost(_));
+            let best = is_chosen.then(|| self.compute.best_target(plan, vps, &Loads::of(self.compute)));
+            best.flatten().or_else(|| self.compute.copy_host(plan, vps))
+        };
         Some(match (destination, kind) {
-            (Destination::Host(..), Some(kind)) if let Some(host) = self.compute.copy_host(plan, vps) => {
+            (Destination::Host(..) | Destination::AnyHost(_), Some(kind)) if let Some(host) = host() => {
                 match self.compute.pool_of(host, kind) {
                     Ok(pool) => (PoolRef { host, pool: pool.name.clone() }, None),
                     Err(lack) => {
@@ -284,10 +326,10 @@ impl Rules<'_> {
                     }
                 }
             }
-            (Destination::Host(..), Some(_)) => {
+            (Destination::Host(..) | Destination::AnyHost(_), Some(_)) => {
                 (vps.place.clone(), missing("no other host can take the copy".to_owned()))
             }
-            (Destination::Host(..), None) => {
+            (Destination::Host(..) | Destination::AnyHost(_), None) => {
                 (vps.place.clone(), missing("the server has left its pool".to_owned()))
             }
             (Destination::Site(..), _) => (vps.place.clone(), None),
@@ -312,6 +354,7 @@ impl Rules<'_> {
             Destination::Host(host, _) => {
                 self.host_name(job.work.target().filter(|to| **to != job.at).map_or(*host, |to| to.host))
             }
+            Destination::AnyHost(_) => self.host_name(job.work.target()?.host),
             Destination::Dataset(name) => format!("the dataset {name}"),
             Destination::Site(name, _) => format!("the site {name}"),
         };
@@ -334,7 +377,9 @@ fn has_share(copies: &[&Job], vps: &Vps) -> bool {
 
 pub(super) fn purpose_of(plan: &ScheduleState, destination: &Destination) -> SnapshotPurpose {
     match destination {
-        Destination::Host(..) => SnapshotPurpose::Replica(plan.schedule.name.clone()),
+        Destination::Host(..) | Destination::AnyHost(_) => {
+            SnapshotPurpose::Replica(plan.schedule.name.clone())
+        }
         Destination::Dataset(name) => SnapshotPurpose::Backup(name.clone()),
         Destination::Site(name, _) => SnapshotPurpose::SentToSite(name.clone()),
     }

@@ -6,13 +6,13 @@ use log_format::event::{
 };
 use log_format::time::Timestamp;
 
-use super::slots::{CYCLES, MIN_CYCLE_WITH_START_TIME, Slots};
+use super::slots::{MIN_CYCLE_WITH_START_TIME, Slots};
 use crate::decide::access::reach::allow;
 use crate::decide::compute::command::ScheduleDefinition;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::ScheduleState;
-use crate::decide::compute::values::{check_name, check_range};
+use crate::decide::compute::values::{check_cycle, check_name, check_range};
 use crate::decide::{Calendar, Refused};
 
 /// The most schedules of a cluster, and also the most datasets.
@@ -47,6 +47,7 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn define_schedule(&self, definition: ScheduleDefinition) -> Decided {
         let schedule = self.checked_schedule(&definition)?;
+        let left = Vec::from_iter(self.leave_defaults(&definition)?);
         let failover = definition.failover.map(|policy| {
             Self::check_failover_to_site(&schedule, policy)
                 .and_then(|()| self.set_failover(&schedule, policy))
@@ -61,7 +62,7 @@ impl<'a> Rules<'a> {
         } else {
             self.schedule_defined_events(schedule, None)
         };
-        Ok([defined, failover].concat())
+        Ok([left, defined, failover].concat())
     }
 
     /// The events that give a schedule these settings.
@@ -90,24 +91,20 @@ impl<'a> Rules<'a> {
     fn checked_schedule(&self, definition: &ScheduleDefinition) -> Result<Schedule, Refused> {
         let (mut schedule, is_new) = (definition.schedule.clone(), definition.is_new);
         self.need_replication_privilege()?;
-        check_name("name", &schedule.name)?;
+        if is_new {
+            check_name("name", &schedule.name)?;
+        }
         let before = if is_new { None } else { Some(&self.plan(&schedule.name)?.schedule) };
         if is_new {
             self.need_license()?;
             if self.compute.plan(&schedule.name).is_some() {
                 return Err(Refused::Exists("job", schedule.name));
             }
-            if MAX_SCHEDULES <= self.compute.plans.len() {
+            if MAX_SCHEDULES <= self.compute.plans().filter(|plan| !plan.is_of_cluster()).count() {
                 return Err(Refused::Full("jobs", MAX_SCHEDULES));
             }
         }
-        if !CYCLES.contains(&schedule.cycle_minutes) {
-            let minutes = schedule.cycle_minutes;
-            let shown =
-                if minutes.is_multiple_of(60) { format!("{}h", minutes / 60) } else { format!("{minutes}m") };
-            let advice = "is no cycle; use 1h, 2h, 4h, 6h, 8h, 12h or 24h, or 1m, 5m, 15m or 30m";
-            return Err(Refused::invalid("every", &shown, advice));
-        }
+        check_cycle("every", schedule.cycle_minutes)?;
         check_range("at", schedule.start_minute.into(), 0, 1_439)?;
         schedule.limit_mbps.map(|limit| check_range("limit_mbps", limit, 1, 1_000_000)).transpose()?;
         let advice = "is not a time zone; use a name such as Europe/Sarajevo";
@@ -138,7 +135,10 @@ impl<'a> Rules<'a> {
             (Destination::Host(host, keep), Some(Destination::Host(former, _))) if host == former => {
                 check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS).map(drop)
             }
-            (Destination::Host(host, keep), None | Some(Destination::Host(..))) => {
+            (Destination::AnyHost(keep), _) if before.is_none_or(Destination::is_host) => {
+                check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS).map(drop)
+            }
+            (Destination::Host(host, keep), _) if before.is_none_or(Destination::is_host) => {
                 check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS)?;
                 self.model
                     .host_is_active(*host)
@@ -158,13 +158,7 @@ impl<'a> Rules<'a> {
                 self.target_site(site).map(drop)
             }
             (Destination::Dataset(name), None | Some(Destination::Dataset(_))) => {
-                let advice = "is no dataset; `palisade backup dataset list` shows them";
-                let is_opening = self.compute.repository(name).is_some_and(|state| !state.is_open);
-                self.compute
-                    .dataset(name)
-                    .filter(|_| !is_opening)
-                    .map(drop)
-                    .ok_or_else(|| Refused::invalid("dataset", name, advice))
+                self.compute.need_open_dataset("dataset", name)
             }
             _ => Err(Refused::Conflict(
                 "target_fixed",
@@ -175,6 +169,7 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn remove_schedule(&self, name: &str) -> Decided {
         let plan = self.plan(name)?;
+        plan.refuse_if_of_cluster()?;
         let is_own = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Replica(job) if job == name);
         let mut events = vec![ScheduleRemoved { schedule: name.to_owned() }.into()];
         events.extend(self.remove_points_and_bases(name, self.compute.points().filter(is_own).collect())?);
@@ -229,6 +224,17 @@ impl<'a> Rules<'a> {
             plan.schedule.destination == destination
                 || plan.open_runs().any(|run| run.settings.0 == destination)
         };
+        if self
+            .compute
+            .defaults()
+            .and_then(|defaults| defaults.backup.dataset())
+            .is_some_and(|own| own == name)
+        {
+            let detail = format!(
+                "the defaults name {name}; first run `palisade readiness defaults --backup DATASET`, or give off"
+            );
+            return Err(Refused::Conflict("still_in_use", detail));
+        }
         if self.compute.plans().any(uses) {
             return Err(Refused::InUse(name.to_owned(), "backup jobs"));
         }

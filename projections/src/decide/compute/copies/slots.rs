@@ -8,8 +8,6 @@ use log_format::time::Timestamp;
 
 use crate::decide::{Calendar, Day};
 
-/// The intervals that a schedule can have, in minutes. Each divides a day.
-pub const CYCLES: [u16; 11] = [1, 5, 15, 30, 60, 120, 240, 360, 480, 720, 1_440];
 /// The shortest cycle, in minutes, for which a schedule has a start time.
 pub const MIN_CYCLE_WITH_START_TIME: u16 = 120;
 const MINUTES_A_DAY: u16 = 1_440;

@@ -4,9 +4,10 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, ApiTokensRevoked, ComputeEvent, Event, Feature, Leftover, LeftoverKind, PartitionRemoved,
-    PartitionResumed, PartitionSuspended, Point, Privilege, Role, RoleRemoved, Selection, SessionEnd,
-    SessionsEnded, UserChanged, UserRemoved, VpsChanged, VpsNetwork, VpsPowerSet, VpsSpec,
+    AccountEvent, ApiTokensRevoked, ComputeEvent, Event, Feature, JobKind, Leftover, LeftoverKind,
+    PartitionRemoved, PartitionResumed, PartitionSuspended, Point, Privilege, Role, RoleRemoved, Selection,
+    SessionEnd, SessionsEnded, SnapshotPurpose, UserChanged, UserRemoved, VpsChanged, VpsNetwork,
+    VpsPowerSet, VpsSpec,
 };
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
@@ -345,7 +346,10 @@ impl Rules<'_> {
         if vps.profile.partition == partition {
             return Ok(Vec::new());
         }
-        self.refuse_if_busy(vps, |_| true)?;
+        // A copy takes the settings that its server has when it ends.
+        self.refuse_if_busy(vps, |job| {
+            !matches!(job.work, JobKind::Copy { keeper: SnapshotPurpose::Replica(_), .. })
+        })?;
         self.refuse_if_at_site(vps)?;
         let mut after = VpsSpec { partition, ..vps.profile.clone() };
         let advice =

@@ -22,6 +22,10 @@ use crate::decide::compute::values::check_range;
 /// server that brings its hosts down must not be handed on for ever.
 pub const MAX_FAILOVERS_AN_HOUR: usize = 2;
 const HOUR: Duration = Duration::from_secs(3_600);
+/// How long after a cold start a failover waits for a host that is late.
+pub const COLD_START_WAIT: Duration = Duration::from_secs(180);
+/// No host starts faster.
+const SHORTEST_START: Duration = Duration::from_secs(1);
 /// Hosts that were last heard within this time of each other have fallen silent at once.
 const AT_ONCE: Duration = Duration::from_secs(60);
 /// The shortest and the longest age that can be set for the recovery point of a failover.
@@ -70,11 +74,22 @@ impl FailoverHold {
 
 impl ScheduleState {
     /// The age of a recovery point above which a failover needs a person: the set one, or else two
-    /// cycles and an hour.
-    pub fn max_age(&self) -> Duration {
-        let usual = Duration::from_secs(u64::from(self.schedule.cycle_minutes) * 120) + HOUR;
+    /// cycles of so many minutes and an hour.
+    pub fn max_age(&self, cycle_minutes: u16) -> Duration {
+        let usual = Duration::from_secs(u64::from(cycle_minutes) * 120) + HOUR;
         self.failover.max_age_seconds.map_or(usual, |seconds| Duration::from_secs(seconds.into()))
     }
+}
+
+/// An outage that has happened, or one that is only supposed.
+#[derive(Clone, Copy)]
+pub(super) struct Failure<'a> {
+    pub(super) outage: Outage,
+    pub(super) since: Timestamp,
+    /// When the server's host was last heard, if it is silent.
+    pub(super) heard: Option<Timestamp>,
+    /// The memory that the servers of each other host have.
+    pub(super) booked: &'a dyn Fn(HostId) -> u64,
 }
 
 impl Vps {
@@ -104,37 +119,59 @@ impl Compute {
         if outage == Outage::Uplink && !self.has_uplink_anywhere(&vps.profile.nics) {
             return None;
         }
-        let is_automatic = |plan: &ScheduleState| plan.failover.mode == FailoverMode::Automatic;
+
         let is_busy = |job: &Job| {
             job.vps() == Some(vps.id)
                 && (job.creates_server()
                     || (outage == Outage::Uplink && job.changes_host())
                     || matches!(job.work, JobKind::Takeover { .. } | JobKind::Delete))
         };
+        let (heard, booked) = (self.silent.get(&vps.place.host).copied(), |host| self.booked_memory(host));
+        (!self.open_jobs().any(is_busy))
+            .then(|| self.failover_after(vps, Failure { outage, since, heard, booked: &booked }, now))?
+    }
+
+    /// What a failure means for a server; `None`: its failover is not automatic.
+    pub(super) fn failover_after<'a>(
+        &'a self,
+        vps: &'a Vps,
+        failure: Failure<'_>,
+        now: Timestamp,
+    ) -> Option<Result<&'a Point, FailoverHold>> {
+        let is_automatic = |plan: &ScheduleState| plan.failover_of(vps) == FailoverMode::Automatic;
         let points = self.replicas(vps).filter_map(|point| {
             let SnapshotPurpose::Replica(job) = &point.keeper else { return None };
-            Some((point, self.plan(job).filter(|plan| is_automatic(plan))?.max_age()))
+            let plan = self.plan(job).filter(|plan| is_automatic(plan))?;
+            Some((point, plan.max_age(plan.cycle_of(vps))))
         });
         let points = Vec::from_iter(points);
-        let is_chosen =
-            !points.is_empty() || self.plans().any(|plan| is_automatic(plan) && self.copies(plan, vps));
-        (is_chosen && !self.open_jobs().any(is_busy)).then(|| {
-            match (self.reason_to_hold(vps, outage, now), outage) {
-                (Some(hold), _) => Err(hold),
-                (None, Outage::Uplink) => self.point_at_host_for_move(vps, points, since),
-                (None, Outage::Host | Outage::Pool) => self.failover_point(vps, points, since),
-            }
+        let would_copy = |plan: &ScheduleState| plan.schedule.destination.is_host() && self.copies(plan, vps);
+        let is_chosen = !points.is_empty() || self.plans().any(|plan| is_automatic(plan) && would_copy(plan));
+        is_chosen.then(|| match (self.reason_to_hold(vps, failure, now), failure.outage) {
+            (Some(hold), _) => Err(hold),
+            (None, Outage::Uplink) => self.point_at_host_for_move(vps, points, failure.since),
+            (None, Outage::Host | Outage::Pool) => self.failover_point(vps, points, failure),
         })
     }
 
-    fn reason_to_hold(&self, vps: &Vps, outage: Outage, now: Timestamp) -> Option<FailoverHold> {
+    /// Until when the servers of a silent host wait for it, since all hosts that answer have started
+    /// after it was last heard. After a cold start it may only be slow to boot.
+    pub fn awaited_until(&self, host: HostId) -> Option<Timestamp> {
+        let heard = self.silent.get(&host)?;
+        // Each process begins by setting the terms of its leases.
+        let others = self.leases.iter().filter(|(other, _)| !self.silent.contains_key(other));
+        let first_start = others.map(|(_, leases)| leases.since).min()?;
+        (SHORTEST_START < first_start.since(*heard)).then(|| first_start.after(COLD_START_WAIT))
+    }
+
+    fn reason_to_hold(&self, vps: &Vps, failure: Failure<'_>, now: Timestamp) -> Option<FailoverHold> {
         let recent = vps.failovers.iter().filter(|(at, _)| now.since(*at) < HOUR).count();
         #[cfg(bug = "failover_in_a_circle")]
         let recent = if log_format::planted::is_on("failover_in_a_circle") { 0 } else { recent };
         // In the other outages its host stops the server itself.
-        if outage == Outage::Host && !self.has_lease(vps) {
+        if failure.outage == Outage::Host && !self.has_lease(vps) {
             Some(FailoverHold::NoLease)
-        } else if self.is_one_of_many_silent(vps.place.host) {
+        } else if failure.heard.is_some_and(|heard| self.is_one_of_many_silent(vps.place.host, heard)) {
             Some(FailoverHold::ManyHosts)
         } else {
             (MAX_FAILOVERS_AN_HOUR <= recent).then_some(FailoverHold::Repeated)
@@ -143,14 +180,14 @@ impl Compute {
 
     /// Whether a host fell silent together with others, which are more than a third of the hosts
     /// that can run servers. Hosts on which Palisade has stopped in order do not count.
-    fn is_one_of_many_silent(&self, host: HostId) -> bool {
-        let Some(own) = self.silent.get(&host) else { return false };
+    fn is_one_of_many_silent(&self, host: HostId, own: Timestamp) -> bool {
         let is_along = |(other, heard): &(&HostId, &Timestamp)| {
             self.host(**other).is_some()
                 && !matches!(self.leases_of(**other).terms.absence, Some(Absence::Stopped(_)))
-                && heard.since(*own).max(own.since(**heard)) <= AT_ONCE
+                && heard.since(own).max(own.since(**heard)) <= AT_ONCE
         };
-        let silent = self.silent.iter().filter(is_along).count();
+        let others = self.silent.iter().filter(|(other, _)| **other != host);
+        let silent = others.chain([(&host, &own)]).filter(is_along).count();
         #[cfg(bug = "failover_stampede")]
         let silent = if log_format::planted::is_on("failover_stampede") { 0 } else { silent };
         2 <= silent && self.leases.len() < 3 * silent
@@ -162,7 +199,7 @@ impl Compute {
         &self,
         vps: &Vps,
         mut points: Vec<(&'a Point, Duration)>,
-        since: Timestamp,
+        Failure { since, booked, .. }: Failure<'_>,
     ) -> Result<&'a Point, FailoverHold> {
         points.retain(|(point, _)| self.could_take_over(vps, point));
         points.last().ok_or(FailoverHold::NoTarget)?;
@@ -184,7 +221,7 @@ impl Compute {
         let has_failed = |host| vps.has_failed_over_to(host, since);
         let with_room = points.into_iter().rev().map(|(point, _)| point);
         with_room
-            .filter(|point| self.has_room(&point.place, &vps.profile))
+            .filter(|point| self.has_room_beside(&point.place, &vps.profile, booked(point.place.host)))
             .min_by_key(|point| (has_failed(point.place.host), self.is_draining(point.place.host)))
             .ok_or(FailoverHold::NoRoom)
     }
@@ -205,7 +242,7 @@ impl Compute {
             .ok_or(FailoverHold::NoRoom)
     }
 
-    fn could_take_over(&self, vps: &Vps, point: &Point) -> bool {
+    pub(super) fn could_take_over(&self, vps: &Vps, point: &Point) -> bool {
         let needs = Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) };
         self.usable_pool(point.place.host, needs).is_some()
     }

@@ -12,6 +12,7 @@ use crate::decide::access::reach::allow;
 use crate::decide::compute::jobs::idle::MAX_DEADLINE_SECONDS;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::failover::Drain;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
@@ -69,7 +70,7 @@ impl Compute {
                 _ if is_leaving => DrainState::Queued,
                 _ if is_done => DrainState::Done,
                 Some(job) => DrainState::Failed(job),
-                None if self.drain_target(host, vps).is_some() => DrainState::Queued,
+                None if self.drain_target(host, vps, &Loads::default()).is_some() => DrainState::Queued,
                 None => DrainState::NoRoom,
             })
         };
@@ -86,17 +87,18 @@ impl Compute {
         })
     }
 
-    /// The host to which a drain moves a server: one that has its recovery points, or else the one
-    /// with the most free memory. After the drain it is the drained host.
-    fn drain_target(&self, drained: HostId, vps: &Vps) -> Option<HostId> {
+    /// The host to which a drain moves a server: one that its settings ask for, one that has its
+    /// recovery points, or else the one with the most free memory. After the drain it is the
+    /// drained host.
+    fn drain_target(&self, drained: HostId, vps: &Vps, loads: &Loads) -> Option<HostId> {
         let store = self.pool(&vps.place).map(|pool| pool.kind);
         let needs = Needs { store, ..Needs::with_capacity(&vps.profile) };
         let is_wanted = |host: &HostId| (*host == drained) == (vps.place.host != drained);
         let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
         let hosts = self.hosts.keys().copied().filter(is_wanted).filter(|_| !self.is_away(vps.place.host));
-        hosts
-            .filter(|host| self.usable_pool(*host, needs).is_some())
-            .min_by_key(|host| (!has_points(*host), Reverse(self.unbooked_memory(*host))))
+        hosts.filter(|host| self.usable_pool(*host, needs).is_some()).min_by_key(|host| {
+            (loads.misfits(vps.id, *host), !has_points(*host), Reverse(self.unbooked_memory(*host)))
+        })
     }
 
     /// Whether a drain has a server whose move could begin.
@@ -195,7 +197,10 @@ impl Rules<'_> {
             }
             let mut queued = progress.iter().filter(|(_, state)| *state == DrainState::Queued);
             let seconds = u32::try_from(drain.deadline.since(self.now.log).as_secs()).unwrap_or(MAX_DEADLINE_SECONDS);
-            queued.find_map(|(vps, _)| self.move_for_drain(vps, self.compute.drain_target(*host, vps)?, seconds).ok())
+            queued.find_map(|(vps, _)| {
+let to = self.compute.drain_target(*host, vps, &Loads::of(self.compute))?;
+self.move_for_drain(vps, to, seconds).ok()
+})
         })
     }
 }

@@ -69,7 +69,7 @@ impl Compute {
     /// The same once the host `leaving` is away, too.
     fn may_waive_without(&self, vps: &Vps, leaving: Option<HostId>) -> bool {
         let is_harmless = |(host, job): (HostId, &str)| {
-            let is_forced = self.plan(job).is_some_and(|plan| plan.failover.mode == FailoverMode::Forced);
+            let is_forced = self.plan(job).is_some_and(|plan| plan.failover_of(vps) == FailoverMode::Forced);
             #[cfg(bug = "lease_kept_for_absent_target")]
             if log_format::planted::is_on("lease_kept_for_absent_target") {
                 return is_forced;

@@ -3,6 +3,7 @@
 pub(super) mod automatic;
 pub(super) mod drain;
 pub(super) mod faults;
+pub(super) mod forecast;
 mod leases;
 pub(super) mod removal;
 mod switch;

@@ -18,11 +18,8 @@ use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Vps;
 use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::routine::BASE_SNAPSHOTS_PER_TARGET;
 use crate::decide::{Calendar, Refused, Rejection, SYSTEM};
-
-/// How many base snapshots for incremental copies a source host keeps per target. The second is
-/// used if the newest is lost.
-const BASE_SNAPSHOTS_PER_TARGET: usize = 2;
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn cancel(&self, id: JobId) -> Decided {
@@ -284,7 +281,7 @@ impl Rules<'_> {
             (_, _, Some(dataset)) => {
                 self.surplus_backups(dataset, &all, |point| self.compute.has_passed(point))
             }
-            (_, Some(Destination::Host(_, keep)), None) => {
+            (_, Some(Destination::Host(_, keep) | Destination::AnyHost(keep)), None) => {
                 self.points_not_kept(&all, &(0..usize::from(*keep)).collect())
             }
             (_, Some(Destination::Dataset(_) | Destination::Site(..)) | None, None) => Vec::new(),

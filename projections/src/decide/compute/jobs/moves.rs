@@ -32,10 +32,11 @@ impl Compute {
             return None;
         }
         let JobKind::Move { to } = &job.work else { return None };
-        let there = self.points_of(job.vps()?).iter().filter(|point| point.place.host == to.host);
+        let vps = self.vps(job.vps()?)?;
+        let there = self.points_of(vps.id).iter().filter(|point| point.place.host == to.host);
         let of_jobs = there.filter_map(|point| {
             let SnapshotPurpose::Replica(name) = &point.keeper else { return None };
-            Some((&point.keeper, self.plan(name)?.failover.mode == FailoverMode::Automatic))
+            Some((&point.keeper, self.plan(name)?.failover_of(vps) == FailoverMode::Automatic))
         });
         let (purpose, _) = of_jobs.max_by_key(|(_, is_automatic)| *is_automatic)?;
         (self.has(Feature::PointAfterMove) && !self.is_removed(job.at.host)).then_some(purpose)

@@ -49,6 +49,10 @@ impl Rules<'_> {
             Report::PhonesBack(job, count) => self.record_phones_back(job, count),
             Report::Usage(report) => self.record_usage(report),
             Report::VolumeSize(vps, bytes) => self.record_volume_size(vps, bytes),
+            Report::FirstDefaults => self.set_first_defaults(),
+            Report::Routines(results) => self.record_routines(results),
+            Report::SpentRemoved(removed) => Some(self.record_spent_removed(removed)),
+            Report::LastCopies => Some(self.copy_last_writes()),
             Report::Due => self
                 .compute
                 .open_jobs()
@@ -57,6 +61,7 @@ impl Rules<'_> {
                         .or_else(|| self.hand_over_or_end_stuck_job(job))
                         .or_else(|| self.end_overdue_wait(job))
                 })
+                .or_else(|| self.drop_routines())
                 .or_else(|| self.advance_drains())
                 .or_else(|| self.advance_removals())
                 .or_else(|| self.advance_runs())

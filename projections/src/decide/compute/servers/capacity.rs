@@ -98,7 +98,17 @@ impl Compute {
     /// Whether a further server fits into the memory of a host and into its pool. A host that has
     /// not reported its capacity takes every server.
     pub(in crate::decide::compute) fn has_room(&self, place: &PoolRef, spec: &VpsSpec) -> bool {
-        let wanted = self.booked_memory(place.host).saturating_add(spec.memory_bytes);
+        self.has_room_beside(place, spec, self.booked_memory(place.host))
+    }
+
+    /// The same if the host's other servers have so many bytes of memory.
+    pub(in crate::decide::compute) fn has_room_beside(
+        &self,
+        place: &PoolRef,
+        spec: &VpsSpec,
+        booked: u64,
+    ) -> bool {
+        let wanted = booked.saturating_add(spec.memory_bytes);
         #[cfg(bug = "failover_without_room")]
         let wanted = if log_format::planted::is_on("failover_without_room") { 0 } else { wanted };
         self.bookable_memory(place.host).is_none_or(|bookable| wanted <= bookable)

@@ -29,6 +29,7 @@ impl<'a> Rules<'a> {
         new: NewVps,
         options: Vec<VpsOption>,
         setup: Option<SealedSetup>,
+        is_anywhere: bool,
     ) -> Decided {
         self.rights.need(Privilege::VpsEdit)?;
         self.check_new_name(&new.name)?;
@@ -65,7 +66,14 @@ impl<'a> Rules<'a> {
         // another.
         let may_move = new.host.is_none() && new.pool.is_none() && !matches!(new.source, Source::Image(_));
         let host = new.host.unwrap_or(self.command.origin.host);
-        let place = if may_move { self.place_near(host, needs) } else { self.place_on(host, needs) }?;
+        let names_others = !(profile.apart_from().is_empty() && profile.together_with().is_empty());
+        let is_spread =
+            (is_anywhere || names_others) && new.host.is_none() && !matches!(new.source, Source::Image(_));
+        let place = match is_spread.then(|| self.place_anywhere(needs, |_| true)).flatten() {
+            Some(place) => place,
+            None if may_move => self.place_near(host, needs)?,
+            None => self.place_on(host, needs)?,
+        };
         self.check_limits_in_pool(&place, &profile.options)?;
         self.need_image_on_active_host(&new.source)?;
         let work = JobKind::Create { source: new.source, password: new.password, may_move };
@@ -274,6 +282,9 @@ impl<'a> Rules<'a> {
         self.need_memory(vps.place.host, after.memory_bytes, before.memory_bytes)?;
         let imposed = self.limits_imposed_event((id, &before.partition), &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
+        if after.apart_from().contains(&id) || after.together_with().contains(&id) {
+            return Err(Refused::invalid("vps", &before.name, "cannot name itself; choose another server"));
+        }
         self.check_allowed_addresses(Some(&before), &after)?;
         let new = after.options.iter().filter(|option| !before.options.contains(option));
         self.check_limits_in_pool(&vps.place, &Vec::from_iter(new.cloned()))?;

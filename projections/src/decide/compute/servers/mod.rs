@@ -9,4 +9,5 @@ mod phones_back;
 pub(super) mod placement;
 mod pools;
 pub(super) mod service;
+pub(super) mod spread;
 mod trunks;

@@ -2,11 +2,12 @@
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, Cpus, DEFAULT_PROCESSES, EngineKind, Mac, Privilege,
-    ServiceCheck, VpsOption, VpsSpec,
+    AddressFilter, AllowedAddress, AllowedAddresses, CopyEvery, Cpus, DEFAULT_PROCESSES, EngineKind, Mac,
+    OtherServers, Privilege, ServiceCheck, VpsOption, VpsSpec,
 };
 
 use crate::decide::compute::rules::Rules;
+use crate::decide::compute::values::{CYCLES, NO_CYCLE, check_name};
 use crate::decide::{Calendar, Refused};
 
 /// The most processors that QEMU gives a virtual machine without further options.
@@ -34,6 +35,7 @@ impl Rules<'_> {
         for option in options.into_iter().map(normalised) {
             check_option(&option, spec.engine)?;
             self.check_disk_of_machine(spec, &option)?;
+            self.check_safety(spec, &option)?;
             if matches!(option, VpsOption::Check(ServiceCheck::Command(_))) && !spec.options.contains(&option)
             {
                 self.rights.need(Privilege::VpsEnter)?;
@@ -46,7 +48,28 @@ impl Rules<'_> {
             }
             spec.set(option);
         }
-        Ok(())
+        match spec
+            .apart_from()
+            .iter()
+            .filter(|id| spec.together_with().contains(id))
+            .find_map(|id| self.compute.vps(*id))
+        {
+            Some(other) => Err(Refused::invalid(
+                "together_with",
+                &other.profile.name,
+                "is also to stay apart; choose one of the two",
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Copies take room on other hosts, so their options need the privilege for jobs.
+    fn check_safety(&self, spec: &VpsSpec, option: &VpsOption) -> Result<(), Refused> {
+        if !option.is_about_safety() || !is_looser(spec, option) {
+            return Ok(());
+        }
+        self.rights.need(Privilege::ReplicationEdit)?;
+        if let VpsOption::Backup(backup) = option { self.compute.check_backup_to(backup) } else { Ok(()) }
     }
 
     /// The disk of a machine only grows. Its size counts for the quota, and without this option only
@@ -126,6 +149,11 @@ pub(in crate::decide::compute) fn is_looser(spec: &VpsSpec, option: &VpsOption) 
         | VpsOption::Trunks(_)
         | VpsOption::Iso(_) => false,
         VpsOption::Priority(priority) => spec.priority() < *priority,
+        VpsOption::CopyEvery(every) => *every != spec.copy_every(),
+        VpsOption::Failover(mode) => *mode != spec.failover(),
+        VpsOption::Backup(backup) => backup != spec.backup(),
+        VpsOption::ApartFrom(others) => others.0 != spec.apart_from(),
+        VpsOption::TogetherWith(others) => others.0 != spec.together_with(),
         VpsOption::Processes(count) => {
             VpsOption::process_limit(had) < if *count == 0 { DEFAULT_PROCESSES } else { *count }
         }
@@ -160,6 +188,9 @@ fn normalised(mut option: VpsOption) -> VpsOption {
     if let VpsOption::AllowedAddresses(AllowedAddresses(addresses)) = &mut option {
         addresses.sort();
         addresses.dedup();
+    } else if let VpsOption::ApartFrom(others) | VpsOption::TogetherWith(others) = &mut option {
+        others.0.sort();
+        others.0.dedup();
     }
     option
 }
@@ -211,9 +242,20 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
             VpsOption::AddressFilter(_)
             | VpsOption::RestartWhenSilent(_)
             | VpsOption::Uefi(_)
-            | VpsOption::Trunks(_),
+            | VpsOption::Trunks(_)
+            | VpsOption::Failover(_),
             _,
         ) => None,
+        (VpsOption::CopyEvery(every), _) => {
+            matches!(every, CopyEvery::Minutes(minutes) if !CYCLES.contains(minutes)).then_some(NO_CYCLE)
+        }
+        (VpsOption::Backup(backup), _) => backup
+            .dataset()
+            .is_some_and(|name| check_name("backup", name).is_err())
+            .then_some("is no name of a dataset, such as vault"),
+        (VpsOption::ApartFrom(others) | VpsOption::TogetherWith(others), _) => {
+            (OtherServers::MAX < others.0.len()).then_some("are too many; name up to 16 servers")
+        }
         (VpsOption::Priority(priority), _) => {
             (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
         }

@@ -6,13 +6,15 @@ use std::net::IpAddr;
 use log_format::event::{
     AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, Feature,
     HostEvent, HostSurveyed, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone,
-    LeftoverKind, LeftoversNoted, MembershipEvent, NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule,
-    Selection, Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsPowerSet, VpsSpec,
+    LeftoverKind, LeftoversNoted, MembershipEvent, NetworkServicesSet, OLDEST_LEVEL, Output, PoolRef,
+    RunClaimed, Schedule, Selection, Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption,
+    VpsPowerSet, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
 
 use super::copies::History;
+use super::defaults::Safety;
 use super::job::{Job, Run, StepResult, Tally};
 use super::{Compute, EngineHost, ScheduleState, Vps};
 
@@ -30,6 +32,10 @@ impl Compute {
             // Entering a server must not make every host plan its actions again.
             self.revision += u64::from(!matches!(**event, ComputeEvent::VpsEntered(_)));
             self.evolve_compute_event(event, command, at);
+            self.follow_change(event);
+        } else if let Event::Host(HostEvent::Enrolled(_)) = event {
+            // Earlier versions enrolled the first hosts before they raised the level.
+            self.is_new.get_or_insert(OLDEST_LEVEL <= self.level);
         } else if let Event::Host(HostEvent::Removed(removed)) = event {
             self.revision += 1;
             self.forget_host(removed.host);
@@ -54,6 +60,23 @@ impl Compute {
                 matches!(**event, AccountEvent::PartitionSuspended(_) | AccountEvent::PartitionResumed(_));
             self.revision += u64::from(is_news);
             self.evolve_partition(event);
+        }
+    }
+
+    /// Follows a change on which it depends what the defaults make of servers.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few events change that")]
+    fn follow_change(&mut self, event: &ComputeEvent) {
+        match event {
+            ComputeEvent::VpsAdded(VpsAdded { vps, .. })
+            | ComputeEvent::VpsChanged(VpsChanged { vps, .. }) => self.update_safety(*vps),
+            ComputeEvent::VpsMoved(moved) => self.update_safety(moved.subject.id),
+            ComputeEvent::JobHandedOver(_)
+            | ComputeEvent::ScheduleDefined(_)
+            | ComputeEvent::ScheduleRemoved(_)
+            | ComputeEvent::FailoverSet(_)
+            | ComputeEvent::DatasetDefined(_)
+            | ComputeEvent::DatasetRemoved(_) => self.follow_defaults(),
+            _ => {}
         }
     }
 
@@ -215,6 +238,12 @@ impl Compute {
                 }
             }
             ComputeEvent::RunClaimed(claimed) => self.apply_run_claimed(claimed, command, at),
+            ComputeEvent::DefaultsSet(set) => self.apply_defaults_set(&set.defaults),
+            ComputeEvent::DefaultsFollowed(followed) => self.apply_defaults_followed(followed),
+            ComputeEvent::RoundClaimed(round) => self.apply_round_claimed(round, command, at),
+            ComputeEvent::RoutinesBegun(begun) => self.apply_routines_begun(begun),
+            ComputeEvent::RoutinesAdvanced(advanced) => self.apply_routines_advanced(advanced, at),
+            ComputeEvent::SpentPointsRemoved(removed) => self.apply_spent_points_removed(removed),
             ComputeEvent::LinkJudged(judged) => {
                 if let Some(plan) = self.plans.get_mut(&judged.schedule) {
                     plan.is_slow = judged.is_slow;
@@ -308,6 +337,7 @@ impl Compute {
             was_stopped_at_site: false,
             failovers: Vec::new(),
             former_addresses: Vec::new(),
+            safety: Safety::default(),
         };
         vps.history.had_job = self.plans().any(|plan| plan.copies_to_destination(&vps));
         self.retired.retain(|address| !profile.has_address(*address));
@@ -593,17 +623,19 @@ impl Compute {
             is_slow: false,
             slow_at: Timestamp::ZERO,
             failover: FailoverPolicy::default(),
+            // Only the event after this one says so of a customer's job.
+            follows_defaults: schedule.name.contains('_'),
             copied_to: BTreeMap::new(),
             replaced: BTreeSet::new(),
         });
         (plan.schedule, plan.claimed_until) = (schedule.clone(), at);
         self.servers
             .values_mut()
-            .filter(|vps| plan.copies_to_destination(vps))
+            .filter(|vps| !plan.follows_defaults && plan.copies_to_destination(vps))
             .for_each(|vps| vps.history.had_job = true);
     }
 
-    fn apply_run_claimed(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {
+    pub(super) fn apply_run_claimed(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {
         let RunClaimed { run: id, schedule, slot, missed, skip, servers } = claimed.clone();
         let Some(plan) = self.plans.get_mut(&schedule) else { return };
         plan.claimed_until = plan.claimed_until.max(slot.unwrap_or(Timestamp::ZERO));

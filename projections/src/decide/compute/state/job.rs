@@ -319,7 +319,9 @@ pub struct Tally {
     /// The sum of all the jobs' transfers, with the bottleneck of the largest transfer.
     pub rate: Option<Rate>,
     largest: u64,
-    /// The size of the jobs' backups in a repository.
+    /// The number of servers that were copied without a job.
+    pub routine: usize,
+    /// The size of the jobs' backups in a repository, and of the copies without a job.
     pub uploaded_bytes: u64,
 }
 
@@ -388,7 +390,7 @@ impl Run {
             _ if self.skip.is_some() => RunState::Skipped,
             _ if self.ended_at.is_none() => RunState::Running,
             Tally { failed: 0, cancelled: 0, failed_checks: 0, .. } => RunState::Completed,
-            Tally { completed: 1.., .. } => RunState::CompletedWithErrors,
+            Tally { completed: 1.., .. } | Tally { routine: 1.., .. } => RunState::CompletedWithErrors,
             Tally { failed: 1.., .. } => RunState::Failed,
             Tally { .. } => RunState::Cancelled,
         }

@@ -16,7 +16,18 @@ use super::*;
 
 pub(super) const SET_UP_PATIENCE: Duration = Duration::from_secs(60);
 
+/// The gaps that a cluster has unless it is set up with care.
+const USUAL_GAPS: [AlertKind; 5] = [
+    AlertKind::NoDefaults,
+    AlertKind::SafetyOff,
+    AlertKind::BackupsLacking,
+    AlertKind::AlertsReachNobody,
+    AlertKind::WouldNotSurvive,
+];
+
 pub(super) struct Scene {
+    /// Whether it looks at [`USUAL_GAPS`], too.
+    pub(super) sees_gaps: bool,
     pub(super) cluster: Cluster,
     pub(super) view: ClusterView,
     /// What the host that looks has seen. That is the first one, unless a test changes it.
@@ -43,7 +54,7 @@ impl Scene {
         let pools = Some(vec![PoolVitals { pool: "main".to_owned(), fault: None }]);
         let facts = OwnFacts { pools, servers: vec![serving(cluster.pbx)], ..OwnFacts::default() };
         let [leaders, own] = [None, Some(ONE)].map(|reporter| Tracker::new(reporter, SET_UP_PATIENCE));
-        let mut scene = Self { cluster, view, facts, leaders, own };
+        let mut scene = Self { sees_gaps: false, cluster, view, facts, leaders, own };
         scene.settle();
         assert_eq!((recorded(&scene.cluster.world.views), scene.list()), (vec![], vec![]));
         scene
@@ -77,8 +88,9 @@ impl Scene {
     pub(super) fn look(&mut self) {
         let Some(leader) = self.view.leader else { return };
         let (views, now) = (&self.cluster.world.views, self.cluster.world.now);
-        let (common, own) =
+        let (mut common, own) =
             (findings(views, &self.view, now), own_findings(self.shown(), &self.view, &self.facts));
+        common.found.retain(|alert| self.sees(alert));
         let changes = [
             (leader, self.leaders.changes(&common, &views.mail.alerts, now)),
             (self.view.this, self.own.changes(&own, &views.mail.alerts, now)),
@@ -117,7 +129,12 @@ impl Scene {
     }
 
     fn list(&self) -> Vec<Alert> {
-        open(&self.cluster.world.views, &self.view, &self.facts.tasks, self.cluster.world.now)
+        let all = open(&self.cluster.world.views, &self.view, &self.facts.tasks, self.cluster.world.now);
+        all.into_iter().filter(|alert| self.sees(alert)).collect()
+    }
+
+    fn sees(&self, alert: &Alert) -> bool {
+        self.sees_gaps || USUAL_GAPS.iter().all(|kind| kind.name() != alert.kind)
     }
 }
 

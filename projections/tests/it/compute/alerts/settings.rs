@@ -21,7 +21,7 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::License, near_the_end_of_a_license, apply_license),
 ];
 
-fn change(scene: &mut Scene, change: SettingChange) {
+pub(super) fn change(scene: &mut Scene, change: SettingChange) {
     let expected_version = scene.cluster.world.model.settings().version;
     scene.cluster.order(CommandBody::ChangeSettings { expected_version, changes: vec![change] });
 }

@@ -1,0 +1,174 @@
+//! The answer to "would we survive?", the defaults, and a server's own settings for its safety.
+
+use api_types::Time;
+use api_types::compute::{
+    AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, Readiness, ReadinessGap, SafetyDefaults,
+    ServerSurvival, SurvivalFate, VpsSafety,
+};
+use log_format::event::{BackupExclusion, Defaults, Destination, FailoverMode, Privilege};
+use log_format::ids::VpsId;
+use projections::cluster_view::ClusterView;
+use projections::decide::{DefaultsChange, Rights, Safety, Survival, Vps};
+use projections::readiness::{self, BackedUp, BackupState, Gap, HostForecast, forecast, gap_of_fate};
+
+use super::ComputeView;
+
+/// Whether a caller may know of a server.
+pub(crate) fn sees(rights: &Rights, vps: &Vps) -> bool {
+    rights.has(Privilege::VpsRead) && rights.reaches(&vps.profile.partition)
+}
+
+fn names<'a>(servers: impl Iterator<Item = &'a Vps>) -> Vec<String> {
+    let mut names = Vec::from_iter(servers.map(|vps| vps.profile.name.clone()));
+    names.sort();
+    names
+}
+
+fn shown_defaults(defaults: &Defaults, chosen: bool) -> SafetyDefaults {
+    SafetyDefaults {
+        chosen,
+        copy_every: defaults.copy_every().to_string(),
+        failover: defaults.failover.name().into(),
+        backup: defaults.backup.dataset().cloned(),
+    }
+}
+
+impl ComputeView<'_> {
+    pub(crate) fn readiness(self, cluster: &ClusterView, rights: &Rights) -> Readiness {
+        let readiness::Readiness { hosts, backups, alerts, gaps } =
+            readiness::Readiness::of(self.hosting, cluster, |vps| sees(rights, vps));
+        let those = |is_so: fn(&BackedUp<'_>) -> bool| {
+            names(backups.iter().filter(|own| is_so(own)).map(|own| own.vps))
+        };
+        let gap = |gap: &Gap<'_>| ReadinessGap {
+            kind: gap.kind.name().into(),
+            servers: names(gap.servers.iter().copied()),
+            reason: gap.kind.reason().to_owned(),
+            command: gap.command(self.compute),
+        };
+        let mut hosts = Vec::from_iter(hosts.iter().map(|host| self.host_readiness(host, cluster)));
+        hosts.sort_by(|one, other| one.name.cmp(&other.name));
+        Readiness {
+            ok: gaps.is_empty(),
+            hosts,
+            backups: BackupReadiness {
+                ok: backups.iter().all(|own| own.state == BackupState::Fresh && own.is_outside),
+                fresh: those(|own| own.state == BackupState::Fresh),
+                late: those(|own| own.state == BackupState::Late),
+                no_backup: those(|own| own.state == BackupState::None),
+                outside: those(|own| own.is_outside),
+            },
+            alerts: AlertReadiness {
+                ok: alerts.gap().is_none(),
+                has_mail_server: alerts.has_mail_server,
+                mail_accepted_at: alerts.accepted_at.map(Time::from),
+                has_webhook: alerts.has_webhook,
+                addresses: if rights.has(Privilege::SipRead) { alerts.addresses } else { Vec::new() },
+            },
+            gaps: gaps.iter().map(gap).collect(),
+            defaults: self.defaults(),
+        }
+    }
+
+    fn host_readiness(self, host: &HostForecast<'_>, cluster: &ClusterView) -> HostReadiness {
+        let servers = Vec::from_iter(host.fates.iter().map(|(vps, fate)| self.survival(vps, *fate, cluster)));
+        let those = |fate: SurvivalFate| {
+            let with_fate = host.fates.iter().zip(&servers).filter(|(_, own)| own.fate == fate);
+            names(with_fate.map(|((vps, _), _)| *vps))
+        };
+        HostReadiness {
+            id: host.host.to_string(),
+            name: self.host_name(host.host),
+            keeps_majority: host.keeps_majority,
+            fail_over: those(SurvivalFate::FailsOver),
+            need_a_person: those(SurvivalFate::NeedsPerson),
+            no_copy: those(SurvivalFate::NoCopy),
+            switched_off: those(SurvivalFate::SwitchedOff),
+            loss_seconds: servers.iter().filter_map(|own| own.loss_seconds).max(),
+            servers,
+        }
+    }
+
+    pub(crate) fn survival_of(self, vps: &Vps, cluster: &ClusterView) -> Option<ServerSurvival> {
+        let fates = forecast(self.hosting, cluster, vps.place.host).fates;
+        fates.into_iter().find(|(own, _)| own.id == vps.id).map(|(_, fate)| self.survival(vps, fate, cluster))
+    }
+
+    fn survival(self, vps: &Vps, fate: Survival<'_>, cluster: &ClusterView) -> ServerSurvival {
+        let gap = gap_of_fate(self.hosting, cluster, vps, fate);
+        ServerSurvival {
+            name: vps.profile.name.clone(),
+            fate: match fate {
+                Survival::FailsOver(_) => SurvivalFate::FailsOver,
+                Survival::NeedsPerson(..) => SurvivalFate::NeedsPerson,
+                Survival::NoCopy => SurvivalFate::NoCopy,
+                Survival::SwitchedOff(_) => SurvivalFate::SwitchedOff,
+            },
+            to: fate.point().map(|point| self.host(point.place.host)),
+            loss_seconds: fate.point().map(|point| self.now.since(point.taken_at).as_secs()),
+            gap: gap.map(|gap| gap.name().into()),
+            reason: gap.map(|gap| gap.reason().to_owned()),
+        }
+    }
+
+    pub(crate) fn defaults(self) -> SafetyDefaults {
+        let is_chosen = self.compute.defaults().is_some() || self.compute.awaits_defaults();
+        shown_defaults(&self.compute.defaults_after(&DefaultsChange::default()), is_chosen)
+    }
+
+    pub(crate) fn defaults_effect(self, change: &DefaultsChange, rights: &Rights) -> DefaultsEffect {
+        let (after, is_chosen) = (self.compute.defaults_after(change), self.defaults().chosen);
+        let seen = self.compute.servers().filter(|vps| sees(rights, vps));
+        let servers = Vec::from_iter(seen.map(|vps| (vps, self.compute.safety_under(&after, vps))));
+        let changes = |has: fn(&Vps, &Safety) -> bool, gains: bool| {
+            let changed =
+                servers.iter().filter(|(vps, new)| has(vps, new) == gains && has(vps, &vps.safety) != gains);
+            names(changed.map(|(vps, _)| *vps))
+        };
+        let is_copied = |_: &Vps, safety: &Safety| safety.copies.is_some();
+        let fails_over = |vps: &Vps, safety: &Safety| {
+            safety.copies.is_some()
+                && vps.profile.failover().mode().unwrap_or(safety.failover) == FailoverMode::Automatic
+        };
+        let is_backed_up = |vps: &Vps, safety: &Safety| {
+            safety.backups.is_some() && vps.profile.exclusion != BackupExclusion::Always
+        };
+        DefaultsEffect {
+            log_index: None,
+            defaults: shown_defaults(&after, is_chosen),
+            copied: changes(is_copied, true),
+            no_longer_copied: changes(is_copied, false),
+            failing_over: changes(fails_over, true),
+            no_longer_failing_over: changes(fails_over, false),
+            backed_up: changes(is_backed_up, true),
+            no_longer_backed_up: changes(is_backed_up, false),
+            mails_administrators: !is_chosen && *change != DefaultsChange::default(),
+        }
+    }
+
+    /// It names only those of the other servers that belong to the same customer, or to any for a
+    /// caller who reaches all.
+    pub(crate) fn safety(self, vps: &Vps, reaches_all: bool) -> VpsSafety {
+        let is_known = |other: &&Vps| reaches_all || other.profile.partition == vps.profile.partition;
+        let others =
+            |ids: &[VpsId]| names(ids.iter().filter_map(|id| self.compute.vps(*id)).filter(is_known));
+        let plans = Vec::from_iter(
+            self.compute.plans().filter(|plan| plan.schedule.is_enabled && self.compute.copies(plan, vps)),
+        );
+        let to_hosts = || plans.iter().filter(|plan| plan.schedule.destination.is_host());
+        let mode =
+            to_hosts().map(|plan| plan.failover_of(vps)).min_by_key(|mode| *mode != FailoverMode::Automatic);
+        let dataset =
+            |to: &Destination| if let Destination::Dataset(name) = to { Some(name.clone()) } else { None };
+        VpsSafety {
+            copy_every: vps.profile.copy_every().to_string(),
+            failover: vps.profile.failover().name().into(),
+            backup: vps.profile.backup().to_string(),
+            apart_from: others(vps.profile.apart_from()),
+            together_with: others(vps.profile.together_with()),
+            copied_every_minutes: to_hosts().map(|plan| plan.cycle_of(vps)).min(),
+            taken_over: mode.map(|mode| mode.name().into()),
+            backed_up_in: plans.iter().filter_map(|plan| dataset(&plan.schedule.destination)).collect(),
+        }
+    }
+}

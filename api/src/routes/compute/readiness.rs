@@ -1,0 +1,99 @@
+//! Routes for the answer to "would we survive?", for the defaults, and for the balance of the hosts.
+
+use api_types::compute::{Balance, BalanceMove, DefaultsEffect, PostBalance, PutDefaults};
+use http::StatusCode;
+use log_format::event::{BackupTo, FailoverMode, Privilege};
+use log_format::ids::{HostId, VpsId};
+use projections::decide::{CommandBody, ComputeCommand, DefaultsChange, IdleWork, MAX_DEADLINE_SECONDS};
+use warp::reply::Response;
+
+use super::batch::{Batch, Next};
+use super::options::parse_copy_every;
+use super::{need_all_partitions, parse_choice};
+use crate::dto::compute::{ComputeView, sees};
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/readiness", |call| Box::pin(show(call))).may(Privilege::HostRead),
+    Route::get("/readiness/defaults", |call| Box::pin(show_defaults(call))).may(Privilege::HostRead),
+    Route::put("/readiness/defaults", |call| Box::pin(set_defaults(call))).may(Privilege::ReplicationEdit),
+    Route::get("/balance", |call| Box::pin(show_balance(call))).may(Privilege::HostRead),
+    Route::post("/balance", |call| Box::pin(apply_balance(call))).may(Privilege::VpsTakeover),
+];
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, cluster, now) = (call.rights()?, context.cluster(), context.now());
+    context.json(&context.view(|views| ComputeView::new(views, now).readiness(&cluster, rights)))
+}
+
+fn parse_change(
+    PutDefaults { copy_every, failover, backup }: PutDefaults,
+) -> Result<DefaultsChange, ApiError> {
+    let modes = [FailoverMode::Automatic, FailoverMode::Manual];
+    Ok(DefaultsChange {
+        copy_every: copy_every.as_deref().map(parse_copy_every).transpose()?,
+        failover: failover
+            .map(|typed| parse_choice("failover", typed.as_str(), &modes, FailoverMode::name))
+            .transpose()?,
+        backup: backup.as_deref().map(BackupTo::parse),
+    })
+}
+
+/// With parameters, it shows the defaults after that change.
+async fn show_defaults(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (change, rights, now) = (parse_change(call.query()?)?, call.rights()?, context.now());
+    context.view(|views| views.compute.check_defaults(&change))?;
+    context.json(&context.view(|views| ComputeView::new(views, now).defaults_effect(&change, rights)))
+}
+
+async fn set_defaults(mut call: Call) -> Result<Response, ApiError> {
+    need_all_partitions(call.rights()?)?;
+    let change = parse_change(call.json().await?)?;
+    call.catch_up_with_log().await;
+    let reads = call.app.ports.reads.clone();
+    let mut effect = ComputeView::new(&reads.views(), reads.now()).defaults_effect(&change, call.rights()?);
+    let index = call.submit(CommandBody::compute(ComputeCommand::SetDefaults(change))).await?;
+    effect.defaults = ComputeView::new(&reads.views(), reads.now()).defaults();
+    respond::json(StatusCode::OK, &DefaultsEffect { log_index: Some(index.get()), ..effect })
+}
+
+async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, now) = (call.rights()?, context.now());
+    context.json(&context.view(|views| {
+        let shown = ComputeView::new(views, now);
+        let moves = views.compute.balance().into_iter().filter(|(vps, ..)| sees(rights, vps));
+        let moves = moves.map(|(vps, to, reason)| BalanceMove {
+            vps: vps.id.to_string(),
+            name: vps.profile.name.clone(),
+            from: shown.host(vps.place.host),
+            to: shown.host(to),
+            reason: reason.name().into(),
+        });
+        Balance { moves: moves.collect() }
+    }))
+}
+
+async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
+    let PostBalance { deadline_seconds } = call.optional_json().await?;
+    call.catch_up_with_log().await;
+    let (write, app, rights) = (call.write()?, call.app.clone(), call.rights()?.clone());
+    let mut batch = Batch::begin(app.clone(), write).await;
+    let moves: Vec<(VpsId, String, HostId)> = {
+        let views = app.ports.reads.views();
+        let moves = views.compute.balance().into_iter().filter(|(vps, ..)| sees(&rights, vps));
+        moves.map(|(vps, to, _)| (vps.id, vps.profile.name.clone(), to)).collect()
+    };
+    for (id, name, to) in moves {
+        let seconds = deadline_seconds.unwrap_or(MAX_DEADLINE_SECONDS);
+        let command = ComputeCommand::WhenIdle(id, IdleWork::Move(Some(to)), seconds);
+        batch.start_or_skip(id, &name, Ok(Next::Submit(Box::new(command)))).await?;
+    }
+    respond::json(StatusCode::ACCEPTED, &batch.finish())
+}

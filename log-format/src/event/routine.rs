@@ -1,0 +1,88 @@
+//! Routine copies: those of the jobs that follow the defaults, as long as nothing goes wrong.
+//!
+//! A large cluster makes millions, so these events hold little but the ids of many servers, which
+//! compress well. Ids of runs and snapshots follow from them; FORMAT.md says how.
+
+use serde::{Deserialize, Serialize};
+
+use super::Fields;
+use crate::ids::{HostId, RunId, VpsId};
+use crate::time::Timestamp;
+
+/// The jobs that follow the defaults each begin a run, with those of these servers that they copy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RoundClaimed {
+    /// What the ids of the runs are derived from.
+    pub round: RunId,
+    /// The time on the leader's clock.
+    pub at: Timestamp,
+    /// The servers that are due.
+    pub servers: Vec<VpsId>,
+}
+
+impl RoundClaimed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("round", self.round);
+        out.word("at", self.at);
+        out.word("servers", self.servers.len());
+    }
+}
+
+/// Servers that wait in the newest run of their job are copied without a task, each to the pool of
+/// its newest recovery point.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RoutinesBegun {
+    /// The time on the leader's clock. The copies hold all that was written before it.
+    pub at: Timestamp,
+    /// The servers.
+    pub servers: Vec<VpsId>,
+}
+
+impl RoutinesBegun {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("at", self.at);
+        out.word("servers", self.servers.len());
+    }
+}
+
+/// Routine copies have got on.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct RoutinesAdvanced {
+    /// These servers still have the data of their newest recovery points, which count as new.
+    pub unchanged: Vec<VpsId>,
+    /// These may have changed, so their hosts take snapshots and send them.
+    pub changed: Vec<VpsId>,
+    /// These have a new recovery point. The points that it displaces are spent.
+    pub copied: Vec<VpsId>,
+    /// The bytes that were sent of each of those.
+    pub bytes: Vec<u32>,
+    /// The routine copies of these are given up. Their runs copy them with tasks.
+    pub dropped: Vec<VpsId>,
+}
+
+impl RoutinesAdvanced {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { unchanged, changed, copied, bytes, dropped } = self;
+        out.word("unchanged", unchanged.len());
+        out.word("changed", changed.len());
+        out.word("copied", copied.len());
+        out.word("bytes", bytes.iter().copied().map(u64::from).sum::<u64>());
+        out.word("dropped", dropped.len());
+    }
+}
+
+/// A host has removed snapshots that routine copies had displaced.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpentPointsRemoved {
+    /// The host.
+    pub host: HostId,
+    /// For each, its spent snapshot on that host which is first by pool and id.
+    pub servers: Vec<VpsId>,
+}
+
+impl SpentPointsRemoved {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("host", self.host);
+        out.word("servers", self.servers.len());
+    }
+}

@@ -1,0 +1,186 @@
+//! What keeps a server through failures: the cluster's defaults, and a server's own settings.
+
+use std::fmt::{self, Display, Formatter};
+
+use serde::{Deserialize, Serialize};
+
+use super::named::named;
+use super::{FailoverMode, Fields};
+use crate::ids::VpsId;
+
+/// How often a server is copied to another host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub enum CopyEvery {
+    /// As the cluster's defaults say.
+    #[default]
+    Default,
+    /// Only by a job that names a target.
+    Off,
+    /// Every so many minutes.
+    Minutes(u16),
+}
+
+impl CopyEvery {
+    /// Reads `default`, `off`, or a time such as `5m` or `1h`.
+    pub fn parse(text: &str) -> Option<Self> {
+        let times = |unit, minutes: u16| text.strip_suffix(unit)?.parse::<u16>().ok()?.checked_mul(minutes);
+        match text {
+            "default" => Some(Self::Default),
+            "off" => Some(Self::Off),
+            _ => times('m', 1).or_else(|| times('h', 60)).or_else(|| times('d', 1_440)).map(Self::Minutes),
+        }
+    }
+}
+
+impl Display for CopyEvery {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Default => out.write_str("default"),
+            Self::Off => out.write_str("off"),
+            Self::Minutes(minutes @ 60..) if minutes.is_multiple_of(60) => write!(out, "{}h", minutes / 60),
+            Self::Minutes(minutes) => write!(out, "{minutes}m"),
+        }
+    }
+}
+
+named! {
+    /// Whether a server fails over.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+    pub enum OwnFailover {
+        /// As its job says, or else the cluster's defaults.
+        #[default]
+        Default = "default",
+        /// The cluster takes it over.
+        Automatic = "automatic",
+        /// A person does.
+        Manual = "manual",
+    }
+}
+
+impl OwnFailover {
+    /// The mode that it stands for; `None` for the default.
+    pub const fn mode(self) -> Option<FailoverMode> {
+        match self {
+            Self::Default => None,
+            Self::Automatic => Some(FailoverMode::Automatic),
+            Self::Manual => Some(FailoverMode::Manual),
+        }
+    }
+}
+
+impl Display for OwnFailover {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        out.write_str(self.name())
+    }
+}
+
+/// Where a server is backed up every day.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub enum BackupTo {
+    /// As the cluster's defaults say. In those: nobody has chosen yet.
+    #[default]
+    Default,
+    /// Only by a job of its own.
+    Off,
+    /// In the dataset with this name.
+    Dataset(String),
+}
+
+impl BackupTo {
+    /// Reads `default`, `off`, or the name of a dataset.
+    pub fn parse(text: &str) -> Self {
+        match text {
+            "default" => Self::Default,
+            "off" => Self::Off,
+            name => Self::Dataset(name.to_owned()),
+        }
+    }
+
+    /// The name of its dataset.
+    pub const fn dataset(&self) -> Option<&String> {
+        if let Self::Dataset(name) = self { Some(name) } else { None }
+    }
+}
+
+impl Display for BackupTo {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        out.write_str(match self {
+            Self::Default => "default",
+            Self::Off => "off",
+            Self::Dataset(name) => name,
+        })
+    }
+}
+
+/// Other servers that an option names, sorted.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub struct OtherServers(pub Vec<VpsId>);
+
+impl OtherServers {
+    /// The most servers that an option names.
+    pub const MAX: usize = 16;
+}
+
+impl Display for OtherServers {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        out.write_str(&Vec::from_iter(self.0.iter().map(VpsId::to_string)).join("+"))
+    }
+}
+
+/// What a server gets unless its own settings or a job say otherwise.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Defaults {
+    /// The minutes between two copies to another host; `None`: there are none.
+    pub copy_minutes: Option<u16>,
+    /// Who takes a server over when its host is down.
+    pub failover: FailoverMode,
+    /// Where servers are backed up every day.
+    pub backup: BackupTo,
+}
+
+impl Defaults {
+    /// The minutes between two copies in a new cluster.
+    pub const COPY_MINUTES: u16 = 5;
+    /// Those of a new cluster.
+    pub const SAFE: Self = Self {
+        copy_minutes: Some(Self::COPY_MINUTES),
+        failover: FailoverMode::Automatic,
+        backup: BackupTo::Default,
+    };
+
+    /// How often servers are copied.
+    pub fn copy_every(&self) -> CopyEvery {
+        self.copy_minutes.map_or(CopyEvery::Off, CopyEvery::Minutes)
+    }
+}
+
+/// The cluster has other defaults. The jobs that follow them change with them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DefaultsSet {
+    /// The new defaults.
+    pub defaults: Defaults,
+}
+
+impl DefaultsSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("copy_every", self.defaults.copy_every());
+        out.word("failover", self.defaults.failover.name());
+        out.string("backup", &self.defaults.backup.to_string());
+    }
+}
+
+/// A job follows the cluster's defaults, or no longer does.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DefaultsFollowed {
+    /// The job's name.
+    pub schedule: String,
+    /// Whether it follows them.
+    pub is_following: bool,
+}
+
+impl DefaultsFollowed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("schedule", &self.schedule);
+        out.word("follows", self.is_following);
+    }
+}

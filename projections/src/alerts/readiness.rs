@@ -1,0 +1,112 @@
+//! The gaps in the answer to "would we survive?". What follows from a person's choice or from the
+//! cluster's size is a notice.
+
+use std::time::Duration;
+
+use log_format::event::Alert;
+
+use super::{About, AlertKind, Findings, is_working};
+use crate::cluster_view::ClusterView;
+use crate::decide::Vps;
+use crate::read::{Hosting, counted};
+use crate::readiness::{Gap, GapKind, Readiness};
+
+/// How long a new server may take for its first copy and its first backup.
+const TIME_FOR_FIRST_COPIES: Duration = Duration::from_secs(15 * 60);
+const SEE_READINESS: &str = "`palisade readiness` names the servers, and the command for each gap";
+
+const fn kind_of(gap: GapKind) -> Option<AlertKind> {
+    Some(match gap {
+        GapKind::NoOtherHost
+        | GapKind::NotCopied
+        | GapKind::TooFewHosts
+        | GapKind::Manual
+        | GapKind::NoLease => AlertKind::SafetyOff,
+        GapKind::NoCopy | GapKind::NoMajority | GapKind::OldCopy | GapKind::NoRoom | GapKind::Held => {
+            AlertKind::WouldNotSurvive
+        }
+        GapKind::Misplaced => AlertKind::Misplaced,
+        GapKind::NotBackedUp | GapKind::NoFreshBackup | GapKind::BackupInside => AlertKind::BackupsLacking,
+        GapKind::NoMailServer | GapKind::NoRecipient => AlertKind::AlertsReachNobody,
+        // The first mail of any kind proves the server, and one that fails has an alert.
+        GapKind::MailUnproven => return None,
+    })
+}
+
+pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
+    let (compute, about) = (shown.compute, About::cluster());
+    let is_upgraded = compute.knows_defaults() && compute.defaults().is_none() && !compute.awaits_defaults();
+    findings.found.extend(is_upgraded.then(|| {
+        about.alert(
+            AlertKind::NoDefaults,
+            "the cluster has no defaults for copies, failover and backups",
+            "`palisade readiness defaults` shows what the safe ones would change",
+        )
+    }));
+    let has_servers = compute.servers().next().is_some();
+    // Until a person has chosen defaults, that notice stands for all that follows from choices.
+    let has_chosen = compute.defaults().is_some();
+    let mut gaps = Readiness::of(shown, cluster, |_| true).gaps;
+    gaps.retain_mut(|gap| {
+        let is_young = |vps: &Vps| shown.now.since(vps.created_at) < TIME_FOR_FIRST_COPIES;
+        gap.servers
+            .retain(|vps| !(has_own_alert(shown, gap.kind, vps) || (is_at_work(gap.kind) && is_young(vps))));
+        !gap.servers.is_empty()
+            || gap.kind == GapKind::NoRecipient
+            || (gap.kind == GapKind::NoMailServer && has_servers)
+    });
+    let is_host_out = compute.engine_hosts().chain(cluster.voters.iter().copied()).any(|host| {
+        !shown.is_active(host)
+            || (compute.servers().any(|vps| vps.place.host == host) && !is_working(shown, host))
+    });
+    for kind in [
+        AlertKind::WouldNotSurvive,
+        AlertKind::AlertsReachNobody,
+        AlertKind::SafetyOff,
+        AlertKind::BackupsLacking,
+        AlertKind::Misplaced,
+    ] {
+        let own = Vec::from_iter(gaps.iter().filter(|gap| kind_of(gap.kind) == Some(kind)));
+        if is_host_out && kind != AlertKind::AlertsReachNobody {
+            // The alert about that host says enough, and these cannot be judged without it.
+            findings.undecided.insert(about.id(kind));
+        } else if has_chosen || kind == AlertKind::WouldNotSurvive {
+            findings.found.extend(alert(shown, kind, &own));
+        }
+    }
+}
+
+const fn is_at_work(gap: GapKind) -> bool {
+    matches!(gap, GapKind::NoCopy | GapKind::NoFreshBackup)
+}
+
+/// Whether an alert about the server itself, or about its job, says the same.
+fn has_own_alert(shown: Hosting<'_>, gap: GapKind, vps: &Vps) -> bool {
+    let is_failing = || shown.compute.plans().any(|plan| plan.failing.contains(&vps.id));
+    (is_at_work(gap) || gap == GapKind::OldCopy)
+        && (shown.compute.protection_gap(vps).is_some()
+            || shown.has_late_recovery_point(vps)
+            || shown.has_late_backup(vps)
+            || is_failing())
+}
+
+/// It names no server, since these change while it lasts, and no customer can mend it.
+fn alert(shown: Hosting<'_>, kind: AlertKind, gaps: &[&Gap<'_>]) -> Option<Alert> {
+    let command = gaps.first()?.command(shown.compute);
+    let in_words = |gap: &&Gap<'_>| match gap.servers.len() {
+        0 => gap.kind.reason().to_owned(),
+        count => format!("{}: {}", counted(count as u64, "server"), gap.kind.reason()),
+    };
+    let reasons = Vec::from_iter(gaps.iter().map(in_words)).join("; ");
+    let (text, remedy) = if kind == AlertKind::AlertsReachNobody {
+        (reasons, format!("run `{command}`"))
+    } else if matches!(kind, AlertKind::WouldNotSurvive | AlertKind::SafetyOff) {
+        (
+            format!("not every server would be back by itself after its host's death; {reasons}"),
+            SEE_READINESS.to_owned(),
+        )
+    } else {
+        (reasons, SEE_READINESS.to_owned())
+    };
+    Some(About::cluster().alert(kind, &text, &remedy))
+}

@@ -1,0 +1,211 @@
+//! The rules for the cluster's defaults, and for the jobs that follow them.
+
+use log_format::event::{
+    BackupTo, CopyEvery, Defaults, DefaultsFollowed, DefaultsSet, Destination, Event, FailoverMode, Feature,
+    Point, Privilege, Schedule, ScheduleRemoved, Selection, SnapshotPurpose,
+};
+
+use crate::decide::compute::command::{DefaultsChange, ScheduleDefinition};
+use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::defaults::{BACKUPS_IN, DEFAULT_COPIES};
+use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::values::check_cycle;
+use crate::decide::{Calendar, Refused};
+
+/// How many recovery points of each server a job keeps, unless a person sets another number.
+pub const DEFAULT_POINTS_KEPT: u16 = 2;
+/// When the cluster's own backup jobs run, in minutes after local midnight.
+const BACKUP_MINUTE: u16 = 150;
+/// The most servers whose former recovery points one log entry gives up.
+const MAX_RETIRED_SERVERS: usize = 64;
+
+impl Compute {
+    /// Whether the log's level has defaults, and lets the cluster choose hosts.
+    pub fn knows_defaults(&self) -> bool {
+        self.has(Feature::Defaults)
+    }
+
+    /// Whether the cluster is new, and has yet to get the safe defaults.
+    pub fn awaits_defaults(&self) -> bool {
+        self.is_new == Some(true) && self.defaults.is_none() && self.knows_defaults()
+    }
+
+    /// The defaults after a change. In an upgraded cluster, what is not named stays off.
+    pub fn defaults_after(&self, change: &DefaultsChange) -> Defaults {
+        let first = || if self.is_new == Some(true) { Defaults::SAFE } else { Defaults::default() };
+        let before = self.defaults.clone().unwrap_or_else(first);
+        Defaults {
+            copy_minutes: match change.copy_every {
+                Some(CopyEvery::Minutes(minutes)) => Some(minutes),
+                Some(CopyEvery::Default) => Defaults::SAFE.copy_minutes,
+                Some(CopyEvery::Off) => None,
+                None => before.copy_minutes,
+            },
+            failover: change.failover.unwrap_or(before.failover),
+            backup: change.backup.clone().unwrap_or(before.backup),
+        }
+    }
+
+    /// Refuses a change to defaults that cannot be.
+    pub fn check_defaults(&self, change: &DefaultsChange) -> Result<(), Refused> {
+        let defaults = self.defaults_after(change);
+        defaults.copy_minutes.map(|minutes| check_cycle("copy_every", minutes)).transpose()?;
+        if defaults.failover == FailoverMode::Forced {
+            return Err(Refused::invalid("failover", "forced", "is for a job; use automatic or manual"));
+        }
+        change.backup.iter().try_for_each(|backup| self.check_backup_to(backup))
+    }
+
+    pub(in crate::decide::compute) fn check_backup_to(&self, backup: &BackupTo) -> Result<(), Refused> {
+        backup.dataset().map_or(Ok(()), |name| self.need_open_dataset("backup", name))
+    }
+
+    pub(super) fn need_open_dataset(&self, field: &'static str, name: &str) -> Result<(), Refused> {
+        let advice = "is no dataset; `palisade backup dataset list` shows them";
+        let is_opening = self.repository(name).is_some_and(|state| !state.is_open);
+        self.dataset(name)
+            .filter(|_| !is_opening)
+            .map(drop)
+            .ok_or_else(|| Refused::invalid(field, name, advice))
+    }
+
+    /// A job of the cluster that a server needs, and that does not exist yet.
+    fn missing_job(&self) -> Option<&String> {
+        let mut wanted =
+            self.servers().flat_map(|vps| vps.safety.copy_job().into_iter().chain(&vps.safety.backups));
+        wanted.find(|name| self.plan(name).is_none())
+    }
+
+    /// A backup job of the cluster that no server needs, and that would hold its dataset.
+    fn needless_job(&self) -> Option<&ScheduleState> {
+        let mut own = self.plans().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
+        own.find(|plan| plan.open_run().is_none() && !self.servers().any(|vps| plan.selects(vps)))
+    }
+
+    /// The recovery points of a job that follows the defaults, and no longer copies their server.
+    /// They stay until another job has made a newer one, or no job is to copy the server.
+    fn retired_points<'a>(&'a self, vps: &'a Vps) -> Vec<&'a Point> {
+        let is_retired = |point: &&Point| {
+            matches!(&point.keeper, SnapshotPurpose::Replica(job)
+                if vps.safety.copy_job() != Some(job) && self.plan(job).is_some_and(|plan| plan.follows_defaults))
+        };
+        let retired = Vec::from_iter(self.replicas(vps).filter(is_retired));
+        let is_needless = || {
+            let has_newer = self.replicas(vps).next_back().is_some_and(|point| !is_retired(&point));
+            let mut jobs = self.plans().filter(|plan| plan.schedule.destination.is_host());
+            (has_newer || (vps.safety.copies.is_none() && !jobs.any(|plan| plan.selects(vps))))
+                && self.outage_of(vps).is_none()
+                && !self.open_jobs().any(|job| job.reads() == Some(vps.id))
+        };
+        if !retired.is_empty() && is_needless() { retired } else { Vec::new() }
+    }
+
+    /// Whether a job of the defaults has to be made or removed, or has left points behind.
+    pub(super) fn has_chores_of_defaults(&self) -> bool {
+        self.missing_job().is_some()
+            || self.needless_job().is_some()
+            || self.servers().any(|vps| !self.retired_points(vps).is_empty())
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn set_defaults(&self, change: &DefaultsChange) -> Decided {
+        self.rights.need(Privilege::ReplicationEdit)?;
+        self.need_all_partitions()?;
+        self.compute.check_defaults(change)?;
+        let defaults = self.compute.defaults_after(change);
+        Ok(Vec::from_iter(
+            (self.compute.defaults() != Some(&defaults)).then(|| DefaultsSet { defaults }.into()),
+        ))
+    }
+
+    pub(in crate::decide::compute) fn set_first_defaults(&self) -> Option<Vec<Event>> {
+        self.compute.awaits_defaults().then(|| vec![DefaultsSet { defaults: Defaults::SAFE }.into()])
+    }
+
+    /// Adds a customer's job that follows the defaults.
+    pub(in crate::decide::compute) fn add_following_job(&self, schedule: Schedule) -> Decided {
+        let is_fit = matches!(schedule.selection, Selection::Partition(_))
+            && matches!(schedule.destination, Destination::AnyHost(_) | Destination::Dataset(_));
+        if !is_fit {
+            return Err(Refused::invalid("name", &schedule.name, "cannot follow the defaults"));
+        }
+        let followed = DefaultsFollowed { schedule: schedule.name.clone(), is_following: true };
+        let definition =
+            ScheduleDefinition { schedule, is_new: true, awaits_start_time: false, failover: None };
+        Ok([self.define_schedule(definition)?, vec![followed.into()]].concat())
+    }
+
+    /// The event that ends a job's following of the defaults, if a person changes what those set.
+    pub(super) fn leave_defaults(&self, definition: &ScheduleDefinition) -> Result<Option<Event>, Refused> {
+        let new = &definition.schedule;
+        let Some(plan) = self.compute.plan(&new.name).filter(|plan| plan.follows_defaults) else {
+            return Ok(None);
+        };
+        let (old, is_backup) = (&plan.schedule, !plan.is_replication());
+        let keeps_target = old.destination == new.destination
+            || (!is_backup && matches!(new.destination, Destination::AnyHost(_)));
+        let stays = keeps_target
+            && definition.failover.is_none_or(|policy| policy.mode == plan.failover.mode)
+            && (old.cycle_minutes, &old.selection) == (new.cycle_minutes, &new.selection)
+            && (is_backup || (old.start_minute, old.limit_mbps) == (new.start_minute, new.limit_mbps));
+        if !stays {
+            plan.refuse_if_of_cluster()?;
+        }
+        Ok((!stays).then(|| DefaultsFollowed { schedule: new.name.clone(), is_following: false }.into()))
+    }
+
+    pub(super) fn do_chore_of_defaults(&self) -> Option<Vec<Event>> {
+        let removed =
+            |plan: &ScheduleState| vec![ScheduleRemoved { schedule: plan.schedule.name.clone() }.into()];
+        (self.compute.missing_job().and_then(|name| self.define_job_of_cluster(name)))
+            .or_else(|| self.compute.needless_job().map(removed))
+            .or_else(|| self.remove_retired_points())
+    }
+
+    fn define_job_of_cluster(&self, name: &str) -> Option<Vec<Event>> {
+        let (destination, cycle_minutes, start_minute, zone) = if name == DEFAULT_COPIES {
+            (Destination::AnyHost(DEFAULT_POINTS_KEPT), Defaults::COPY_MINUTES, 0, Calendar::UTC)
+        } else {
+            let usual = || self.compute.defaults()?.backup.dataset().map(String::as_str);
+            let dataset = name.strip_prefix(BACKUPS_IN).or_else(usual)?.to_owned();
+            (
+                Destination::Dataset(dataset),
+                1_440,
+                BACKUP_MINUTE,
+                Calendar::of(&self.model.mail.notifications),
+            )
+        };
+        let schedule = Schedule {
+            name: name.to_owned(),
+            destination,
+            selection: Selection::All,
+            is_enabled: true,
+            cycle_minutes,
+            start_minute,
+            time_zone: zone.name().to_owned(),
+            limit_mbps: None,
+        };
+        Some(self.schedule_defined_events(schedule, None))
+    }
+
+    fn remove_retired_points(&self) -> Option<Vec<Event>> {
+        let retired = self.compute.servers().map(|vps| self.compute.retired_points(vps));
+        let points = retired.filter(|points| !points.is_empty()).take(MAX_RETIRED_SERVERS).flatten();
+        let with_bases = points
+            .flat_map(|point| self.compute.points_of(point.vps).iter().filter(|own| own.id == point.id));
+        Some(self.mark_for_removal(None, with_bases.map(snapshot).collect()))
+            .filter(|events| !events.is_empty())
+    }
+}
+
+impl ScheduleState {
+    pub(super) fn refuse_if_of_cluster(&self) -> Result<(), Refused> {
+        let detail = format!(
+            "{} follows the cluster's defaults; change those with `palisade readiness defaults`, or add a job of your own",
+            self.schedule.name
+        );
+        if self.is_of_cluster() { Err(Refused::Conflict("target_fixed", detail)) } else { Ok(()) }
+    }
+}

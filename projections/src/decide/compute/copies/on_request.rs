@@ -1,0 +1,82 @@
+//! Copies outside the times of their jobs: of one server for a person, and of all servers of a host
+//! that shuts down.
+
+use std::collections::BTreeMap;
+
+use log_format::event::{Event, FailoverMode, Privilege, RunClaimed};
+use log_format::ids::{HostId, RunId, VpsId};
+
+use super::runs::MAX_OPEN_RUNS;
+use crate::decide::Refused;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+
+impl Compute {
+    /// The job with whose recovery points a server would be taken over, if its target answers.
+    fn job_for_last_copy(&self, vps: &Vps) -> Option<&ScheduleState> {
+        let has_points = |plan: &&ScheduleState| {
+            plan.schedule.is_enabled
+                && plan.selects(vps)
+                && self.newest_replica(vps, &plan.schedule.name).is_some()
+                && self.copy_host(plan, vps).is_some_and(|host| !self.is_away(host))
+                && self.is_copied_now(plan, vps)
+        };
+        self.plans().filter(has_points).min_by_key(|plan| plan.failover_of(vps) != FailoverMode::Automatic)
+    }
+
+    /// Whether a server of this host has yet to be copied to a host that answers.
+    pub fn awaits_last_copies(&self, host: HostId) -> bool {
+        let own = self.servers().filter(|vps| vps.place.host == host);
+        own.filter_map(|vps| Some((vps, self.job_for_last_copy(vps)?)))
+            .any(|(vps, plan)| self.pending_in(plan).contains(&vps.id))
+    }
+}
+
+impl Rules<'_> {
+    pub(super) fn run_for(&self, plan: &ScheduleState, servers: Vec<VpsId>) -> Event {
+        let schedule = plan.schedule.name.clone();
+        let run = RunId::new(self.unique_bytes(&[b"run ", schedule.as_bytes()].concat()));
+        RunClaimed { run, schedule, slot: None, missed: 0, skip: None, servers }.into()
+    }
+
+    /// Begins a run for one server in each of its replication jobs, or each of its backup jobs.
+    pub(in crate::decide::compute) fn copy_now(&self, id: VpsId, is_backup: bool) -> Decided {
+        let vps = self.vps(id, Privilege::ReplicationEdit)?;
+        self.refuse_if_at_site(vps)?;
+        let name = &vps.profile.name;
+        let plans = self
+            .compute
+            .plans()
+            .filter(|plan| plan.is_replication() != is_backup && self.compute.copies(plan, vps));
+        let plans = Vec::from_iter(plans);
+        if plans.iter().any(|plan| MAX_OPEN_RUNS <= plan.open_runs().count()) {
+            return Err(Refused::Conflict("run_at_work", format!("{name} is being copied; wait for that")));
+        }
+        let why = match (is_backup, vps.safety.copies.is_some()) {
+            _ if !plans.is_empty() => {
+                return Ok(plans.iter().map(|plan| self.run_for(plan, vec![id])).collect());
+            }
+            (true, _) => format!(
+                "no job backs {name} up; run `palisade vps set {name} --backup DATASET --exclude-from-backup never`"
+            ),
+            (false, true) => {
+                format!("no other host has a pool for {name}; run `palisade storage init` on one")
+            }
+            (false, false) => format!("no job copies {name}; run `palisade vps set {name} --copy-every 5m`"),
+        };
+        Err(Refused::Conflict("no_job", why))
+    }
+
+    /// Begins the runs that copy the servers which the reporting host has stopped for its shutdown.
+    pub(in crate::decide::compute) fn copy_last_writes(&self) -> Vec<Event> {
+        let mut by_job = BTreeMap::<&String, (&ScheduleState, Vec<VpsId>)>::new();
+        for vps in self.compute.servers_by_priority(self.command.origin.host) {
+            let plan =
+                self.compute.job_for_last_copy(vps).filter(|plan| plan.open_runs().count() < MAX_OPEN_RUNS);
+            plan.into_iter().for_each(|plan| {
+                by_job.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(vps.id)
+            });
+        }
+        by_job.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect()
+    }
+}

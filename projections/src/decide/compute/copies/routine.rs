@@ -1,0 +1,191 @@
+//! The rules for the rounds of the defaults, and for their routine copies.
+//!
+//! ```text
+//! round ──> the host looks ──changed──> it takes a snapshot and sends it ──> copied
+//!                 │                                   │ anything goes wrong
+//!                 └──> unchanged                      └──> dropped: a task makes the copy
+//! ```
+//!
+//! A host reports many servers at once. Only a task retries, names errors, or chooses a target.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{
+    Defaults, Event, JobKind, Leftover, LeftoverKind, LeftoverRemoved, RoundClaimed, RoutinesAdvanced,
+    RoutinesBegun, SpentPointsRemoved,
+};
+use log_format::ids::{RunId, VpsId};
+use log_format::time::Timestamp;
+
+use super::runs::MAX_OPEN_RUNS;
+use crate::decide::compute::command::RoutineResult;
+use crate::decide::compute::leftovers::leftover_in;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::servers::spread::Loads;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::routine::Routine;
+use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+
+/// The most results in one report of a host.
+pub(crate) const MAX_RESULTS: usize = 512;
+/// The most servers whose copies go to a better host in one round. Each needs a full copy, and
+/// changes what is best for the others.
+const MAX_NEW_TARGETS: usize = 4;
+
+/// Whether two times lie in different periods of so many minutes.
+const fn differ(one: Timestamp, other: Timestamp, minutes: u16) -> bool {
+    let period = minutes as u64 * 60_000_000_000;
+    one.nanos().div_euclid(period) != other.nanos().div_euclid(period)
+}
+
+impl Compute {
+    /// The routine copies that may go on, each with its server's id.
+    pub fn routines(&self) -> impl Iterator<Item = (VpsId, &Routine)> {
+        self.routines.open.keys().filter_map(|id| Some((*id, self.routine_of(*id)?)))
+    }
+
+    /// A server's routine copy, unless something has come between.
+    pub fn routine_of(&self, id: VpsId) -> Option<&Routine> {
+        let (routine, vps) = (self.routines.open.get(&id)?, self.vps(id)?);
+        let plan = self.plan(&routine.job).filter(|plan| plan.runs_in_rounds() && plan.selects(vps))?;
+        let takes_it_away =
+            |job: &Job| job.vps() == Some(id) && (job.has_own_epoch() || job.work == JobKind::Delete);
+        let may_go_on = (vps.epoch, &vps.place) == (routine.epoch, &routine.from)
+            && plan.runs.iter().rev().any(|run| run.id == routine.run && run.ended_at.is_none())
+            && [&routine.from, &routine.to].into_iter().all(|place| {
+                self.point(id, routine.base, place).is_some()
+                    && !self.is_away(place.host)
+                    && self.hindrance(place, &[]).is_none()
+            })
+            && !self.has_outdated_volume(id)
+            && !self.open_jobs().any(takes_it_away);
+        may_go_on.then_some(routine)
+    }
+
+    /// The servers whose time for a copy has come. One whose copy has failed or was left out is
+    /// tried again after the usual minutes at the latest.
+    pub(super) fn servers_for_round(&self, now: Timestamp) -> Vec<(&ScheduleState, &Vps)> {
+        if !differ(self.routines.round_at, now, 1) {
+            return Vec::new();
+        }
+        let due = self.servers().filter_map(|vps| {
+            let (job, minutes) = vps.safety.copies.as_ref()?;
+            let is_fresh =
+                self.newest_replica(vps, job).is_some_and(|point| !differ(point.taken_at, now, *minutes));
+            let is_time = differ(self.routines.round_at, now, Defaults::COPY_MINUTES.min(*minutes));
+            let plan = self.plan(job).filter(|plan| is_time && !is_fresh && plan.schedule.is_enabled)?;
+            let is_ready = plan.copied_to.contains_key(&vps.id)
+                && plan.open_runs().count() < MAX_OPEN_RUNS
+                && self.is_copied_now(plan, vps);
+            is_ready.then_some((plan, vps))
+        });
+        let mut due = Vec::from_iter(due);
+        if !due.is_empty() {
+            let in_rounds = self.plans().filter(|plan| plan.runs_in_rounds());
+            let pending = BTreeSet::from_iter(in_rounds.flat_map(|plan| self.pending_in(plan)));
+            due.retain(|(_, vps)| !pending.contains(&vps.id));
+        }
+        due
+    }
+
+    /// Those of these servers that need no task for their next copy.
+    fn routine_among(&self, servers: &[(&ScheduleState, &Vps)]) -> Vec<VpsId> {
+        let (loads, mut new_targets) = (Loads::of(self), 0);
+        let busy = BTreeSet::from_iter(
+            self.open_jobs().filter_map(Job::vps).chain(self.routines.open.keys().copied()),
+        );
+        let is_routine = |(plan, vps): &&(&ScheduleState, &Vps)| {
+            let Some(base) = self.newest_replica(vps, &plan.schedule.name) else { return false };
+            let is_sound = base.profile == vps.profile
+                && !self.is_outdated(base)
+                && !busy.contains(&vps.id)
+                && self.point(vps.id, base.id, &vps.place).is_some()
+                && self.kept_target(plan, vps) == Some(base.place.host);
+            let has_better = is_sound
+                && new_targets < MAX_NEW_TARGETS
+                && self.best_target(plan, vps, &loads) != Some(base.place.host);
+            new_targets += usize::from(has_better);
+            is_sound && !has_better
+        };
+        servers.iter().filter(is_routine).map(|(_, vps)| vps.id).collect()
+    }
+}
+
+impl Rules<'_> {
+    pub(super) fn claim_round(&self) -> Option<Vec<Event>> {
+        let due = Some(self.compute.servers_for_round(self.now.clock)).filter(|due| !due.is_empty())?;
+        let (round, servers) =
+            (RunId::new(self.unique_bytes(b"round")), due.iter().map(|(_, vps)| vps.id).collect());
+        let claimed = RoundClaimed { round, at: self.now.clock, servers };
+        Some([claimed.into()].into_iter().chain(self.begin_routines(&due)).collect())
+    }
+
+    /// The event for the routine copies among the servers of runs that have just been claimed.
+    pub(super) fn begin_routines(&self, servers: &[(&ScheduleState, &Vps)]) -> Option<Event> {
+        let servers = self.compute.routine_among(servers);
+        (!servers.is_empty()).then(|| RoutinesBegun { at: self.now.clock, servers }.into())
+    }
+
+    pub(in crate::decide::compute) fn record_routines(
+        &self,
+        mut results: Vec<(VpsId, RunId, RoutineResult)>,
+    ) -> Option<Vec<Event>> {
+        results.truncate(MAX_RESULTS);
+        // Lists in the same order compress best.
+        results.sort_by_key(|(id, ..)| *id);
+        results.dedup_by_key(|(id, ..)| *id);
+        let mut advanced = RoutinesAdvanced::default();
+        for (id, run, result) in results {
+            let is_own =
+                |routine: &&Routine| routine.run == run && routine.from.host == self.command.origin.host;
+            let Some(routine) = self.compute.routine_of(id).filter(is_own) else { continue };
+            match (result, routine.has_changed) {
+                (RoutineResult::Unchanged, false) => advanced.unchanged.push(id),
+                (RoutineResult::Changed, false) => advanced.changed.push(id),
+                (RoutineResult::Failed, true) => advanced.dropped.push(id),
+                (RoutineResult::Copied(bytes), true) => {
+                    advanced.copied.push(id);
+                    advanced.bytes.push(u32::try_from(bytes).unwrap_or(u32::MAX));
+                }
+                (RoutineResult::Unchanged | RoutineResult::Changed, true)
+                | (RoutineResult::Failed | RoutineResult::Copied(_), false) => {}
+            }
+        }
+        self.routines_advanced_events(advanced)
+    }
+
+    /// Gives up the routine copies that cannot go on.
+    pub(in crate::decide::compute) fn drop_routines(&self) -> Option<Vec<Event>> {
+        let open = self.compute.routines.open.keys().copied();
+        let dropped = open.filter(|id| self.compute.routine_of(*id).is_none()).take(MAX_RESULTS).collect();
+        self.routines_advanced_events(RoutinesAdvanced { dropped, ..RoutinesAdvanced::default() })
+    }
+
+    fn routines_advanced_events(&self, advanced: RoutinesAdvanced) -> Option<Vec<Event>> {
+        let dropped = advanced.dropped.iter().filter_map(|id| self.compute.routines.open.get_key_value(id));
+        let snapshots = dropped.filter(|(_, routine)| routine.has_changed).flat_map(|(id, routine)| {
+            [&routine.from, &routine.to]
+                .map(|place| leftover_in(place, *id, LeftoverKind::Snapshot(routine.point)))
+        });
+        let removals = self.mark_for_removal(None, snapshots.collect());
+        (advanced != RoutinesAdvanced::default())
+            .then(|| [advanced.into()].into_iter().chain(removals).collect())
+    }
+
+    pub(in crate::decide::compute) fn record_spent_removed(&self, mut removed: Vec<Leftover>) -> Vec<Event> {
+        let host = self.command.origin.host;
+        removed.truncate(MAX_RESULTS);
+        let removed = BTreeSet::from_iter(
+            removed.into_iter().filter(|own| own.place.host == host && self.compute.is_spent(own)),
+        );
+        let first = self.compute.first_spent(host);
+        let (first, others): (Vec<_>, Vec<_>) =
+            removed.into_iter().partition(|own| first.get(&own.vps) == Some(&own));
+        let servers = Vec::from_iter(first.iter().map(|own| own.vps));
+        let batch = (!servers.is_empty()).then(|| SpentPointsRemoved { host, servers }.into());
+        batch
+            .into_iter()
+            .chain(others.into_iter().map(|leftover| LeftoverRemoved { leftover }.into()))
+            .collect()
+    }
+}

@@ -1,0 +1,99 @@
+//! The host that gets a server's copies, where its job leaves the choice to the cluster.
+
+use std::time::Duration;
+
+use log_format::event::PoolRef;
+use log_format::ids::HostId;
+
+use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::spread::Loads;
+use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+
+/// How long a host that has stopped in order keeps its copies. A restart takes less, and another
+/// host would need all the data.
+const ORDERLY_ABSENCE: Duration = Duration::from_secs(15 * 60);
+
+impl Compute {
+    /// The host to which a job last tried to copy a server, or else the one with its newest point.
+    fn last_target(&self, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
+        let newest = || self.replicas(vps).next_back().map(|point| point.place.host);
+        plan.copied_to.get(&vps.id).copied().or_else(newest).filter(|host| *host != vps.place.host)
+    }
+
+    /// The last target, unless it has to be replaced. It may be away for a moment.
+    pub(super) fn kept_target(&self, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
+        self.last_target(plan, vps).filter(|host| {
+            let (leases, now) = (self.leases_of(*host), self.routines.round_at.max(plan.claimed_until));
+            let is_expected = (leases.terms.absence.is_some() && now.since(leases.since) < ORDERLY_ABSENCE)
+                || self.awaited_until(*host).is_some_and(|end| now < end);
+            let has_left_it = vps.former_place.as_ref().is_some_and(|place| place.host == *host);
+            match self.pool_for_copy(*host, vps) {
+                Some(_) => !(has_left_it && self.is_draining(*host)),
+                None => is_expected && !has_left_it,
+            }
+        })
+    }
+
+    /// The pool in which a host could take a copy of a server now.
+    fn pool_for_copy(&self, host: HostId, vps: &Vps) -> Option<PoolRef> {
+        let pool = self.pool_of(host, self.pool(&vps.place)?.kind).ok()?;
+        let place = PoolRef { host, pool: pool.name.clone() };
+        (host != vps.place.host && !self.is_away(host) && self.hindrance(&place, &[]).is_none())
+            .then_some(place)
+    }
+
+    /// Whether any other host has a pool for a server's copies, also if it is away.
+    pub(crate) fn has_host_for_copies(&self, vps: &Vps) -> bool {
+        let kind = self.pool(&vps.place).map(|pool| pool.kind);
+        let others =
+            self.hosts.iter().filter(|(host, _)| **host != vps.place.host && !self.is_removed(**host));
+        others.flat_map(|(_, known)| &known.survey.pools).any(|pool| Some(pool.kind) == kind)
+    }
+
+    /// The pools among which the next copy's is chosen; none while the target is expected back.
+    fn candidates(&self, plan: &ScheduleState, vps: &Vps) -> Vec<PoolRef> {
+        let mut all = Vec::from_iter(self.engine_hosts().filter_map(|host| self.pool_for_copy(host, vps)));
+        match (self.kept_target(plan, vps), self.last_target(plan, vps)) {
+            (Some(kept), _) if self.pool_for_copy(kept, vps).is_none() => all.clear(),
+            (None, Some(last)) if 1 < all.len() => all.retain(|place| place.host != last),
+            _ => {}
+        }
+        all
+    }
+
+    /// Whether a copy of a server could begin now.
+    pub(super) fn has_target(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+        !self.is_away(vps.place.host) && !self.candidates(plan, vps).is_empty()
+    }
+
+    /// Whether a server does not wait for its next time, since it has no target that stays. The
+    /// failovers from a dead target come first.
+    pub(super) fn awaits_target(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+        let last = plan.copied_to.get(&vps.id).copied();
+        if last.is_some() && self.kept_target(plan, vps).is_some() {
+            return false;
+        }
+        let is_other = |place: &PoolRef| Some(place.host) != last;
+        self.candidates(plan, vps).iter().any(is_other)
+            && !self.open_jobs().any(|job| job.is_failover() && Some(job.at.host) == last)
+    }
+
+    /// The host for a server's next copy. The present one stays, unless another could take the
+    /// server over and it could not, or it breaks what the server's settings ask for.
+    pub(super) fn best_target(&self, plan: &ScheduleState, vps: &Vps, loads: &Loads) -> Option<HostId> {
+        let (present, store) = (self.kept_target(plan, vps), self.pool(&vps.place).map(|pool| pool.kind));
+        let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
+        let rank = |place: &PoolRef| {
+            let (host, is_other) = (place.host, Some(place.host) != present);
+            let carried = loads.after_failover(vps, host);
+            let unfit = (
+                self.usable_pool(host, Needs { store, ..Needs::of(&vps.profile) }).is_none(),
+                !is_other && plan.failing.contains(&vps.id) && !has_points(host),
+                !self.has_room_beside(place, &vps.profile, carried.saturating_sub(vps.profile.memory_bytes)),
+                is_other && (self.is_draining(host) || self.is_nearly_full(place)),
+            );
+            (unfit, loads.misfits_of_copy(vps, host), is_other, self.share_of(host, carried))
+        };
+        self.candidates(plan, vps).into_iter().min_by_key(rank).map(|place| place.host)
+    }
+}

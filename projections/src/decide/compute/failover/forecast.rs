@@ -1,0 +1,89 @@
+//! What would become of a host's servers if it died now, by the rules of the failover itself.
+
+use std::collections::BTreeMap;
+
+use log_format::event::Point;
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+
+use super::automatic::{FailoverHold, Failure};
+use super::faults::Outage;
+use crate::decide::compute::state::{Compute, Vps};
+
+/// What would become of a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Survival<'a> {
+    /// It would be back by itself, from this recovery point.
+    FailsOver(&'a Point),
+    /// It would wait for a person, who could start it from this recovery point.
+    NeedsPerson(&'a Point, Need),
+    /// No other host could start it.
+    NoCopy,
+    /// It is switched off, and has this recovery point.
+    SwitchedOff(&'a Point),
+}
+
+/// Why a server would wait for a person.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Need {
+    /// The other hosts would have no majority.
+    NoMajority,
+    /// Its failover is not automatic.
+    Manual,
+    /// Something holds its automatic failover.
+    Held(FailoverHold),
+}
+
+impl Need {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::NoMajority => "no_majority",
+            Self::Manual => "manual",
+            Self::Held(hold) => hold.name(),
+        }
+    }
+}
+
+impl<'a> Survival<'a> {
+    /// The recovery point that holds what would be left.
+    pub const fn point(self) -> Option<&'a Point> {
+        match self {
+            Self::FailsOver(point) | Self::NeedsPerson(point, _) | Self::SwitchedOff(point) => Some(point),
+            Self::NoCopy => None,
+        }
+    }
+}
+
+impl Compute {
+    /// The fate of each server of a host, in the order of a failover. Each one that fails over
+    /// leaves less room for the next. Servers that a site runs are left out.
+    pub fn forecast(&self, host: HostId, keeps_majority: bool, now: Timestamp) -> Vec<(&Vps, Survival<'_>)> {
+        let mut memory = BTreeMap::from_iter(self.engine_hosts().map(|own| (own, self.booked_memory(own))));
+        let since = self.down_since(host).unwrap_or(now);
+        let mut fates = Vec::new();
+        for vps in
+            self.servers_by_priority(host).into_iter().filter(|vps| self.taken_over_by(vps.id).is_none())
+        {
+            let booked = |own| memory.get(&own).copied().unwrap_or_default();
+            let failure = Failure { outage: Outage::Host, since, heard: Some(since), booked: &booked };
+            let usable = self.replicas(vps).rev().filter(|point| self.could_take_over(vps, point));
+            let fate = match (
+                usable.min_by_key(|point| self.is_outdated(point)),
+                self.failover_after(vps, failure, now),
+            ) {
+                (None, _) => Survival::NoCopy,
+                (Some(point), _) if !vps.is_on => Survival::SwitchedOff(point),
+                (Some(point), _) if !keeps_majority => Survival::NeedsPerson(point, Need::NoMajority),
+                (Some(point), None) => Survival::NeedsPerson(point, Need::Manual),
+                (Some(point), Some(Err(hold))) => Survival::NeedsPerson(point, Need::Held(hold)),
+                (Some(_), Some(Ok(point))) => Survival::FailsOver(point),
+            };
+            if let Survival::FailsOver(point) = fate {
+                *memory.entry(point.place.host).or_default() += vps.profile.memory_bytes;
+            }
+            fates.push((vps, fate));
+        }
+        fates
+    }
+}

@@ -1,0 +1,213 @@
+//! Spreads servers and their copies, so that the other hosts can carry any one of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use log_format::event::{JobKind, PoolRef, SnapshotPurpose, VpsSpec};
+use log_format::ids::{HostId, VpsId};
+
+use super::placement::Needs;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::{Compute, Vps};
+
+/// The most moves that one balance proposes, since all of them copy their data at once.
+pub const MAX_BALANCE_MOVES: usize = 16;
+/// The memory that a host counts with until it has reported its own.
+const ASSUMED_MEMORY_BYTES: u64 = 64 << 30;
+
+/// Why a server should move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MoveReason {
+    /// It shares its host with a server from which it is to stay apart.
+    Apart,
+    /// A server that is to stay with it is on another host.
+    Together,
+    /// Its host is fuller than another.
+    Load,
+}
+
+impl MoveReason {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Apart => "apart",
+            Self::Together => "together",
+            Self::Load => "load",
+        }
+    }
+}
+
+/// Where servers and their copies are or are going, and the memory that they take there.
+#[derive(Debug, Clone, Default)]
+pub(in crate::decide::compute) struct Loads {
+    hosts: BTreeMap<VpsId, HostId>,
+    targets: BTreeMap<VpsId, HostId>,
+    booked: BTreeMap<HostId, u64>,
+    /// The memory of the first host's servers whose copies are on the second.
+    standby: BTreeMap<(HostId, HostId), u64>,
+    /// Both hold each pair in both orders, whichever server has named the other.
+    apart: BTreeSet<(VpsId, VpsId)>,
+    together: BTreeSet<(VpsId, VpsId)>,
+}
+
+fn partners(pairs: &BTreeSet<(VpsId, VpsId)>, id: VpsId) -> impl Iterator<Item = VpsId> {
+    pairs.range((id, VpsId::new([0; 16]))..=(id, VpsId::new([u8::MAX; 16]))).map(|(_, other)| *other)
+}
+
+impl Loads {
+    pub(in crate::decide::compute) fn of(compute: &Compute) -> Self {
+        let mut loads = Self::default();
+        for job in compute.open_jobs() {
+            let Some((id, to)) = job.vps().zip(job.work.target()) else { continue };
+            if job.changes_host() {
+                loads.hosts.insert(id, to.host);
+            } else if matches!(job.work, JobKind::Copy { keeper: SnapshotPurpose::Replica(_), .. }) {
+                loads.targets.insert(id, to.host);
+            }
+        }
+        for vps in compute.servers() {
+            let host = *loads.hosts.entry(vps.id).or_insert(vps.place.host);
+            *loads.booked.entry(host).or_default() += vps.profile.memory_bytes;
+            let newest = compute.replicas(vps).next_back().map(|point| point.place.host);
+            if let Some(target) = loads.targets.get(&vps.id).copied().or(newest) {
+                loads.targets.insert(vps.id, target);
+                *loads.standby.entry((vps.place.host, target)).or_default() += vps.profile.memory_bytes;
+            }
+            loads.relate(vps.id, &vps.profile);
+        }
+        loads
+    }
+
+    fn relate(&mut self, id: VpsId, spec: &VpsSpec) {
+        self.apart.extend(spec.apart_from().iter().flat_map(|other| [(id, *other), (*other, id)]));
+        self.together.extend(spec.together_with().iter().flat_map(|other| [(id, *other), (*other, id)]));
+    }
+
+    pub(in crate::decide::compute) fn booked(&self, host: HostId) -> u64 {
+        self.booked.get(&host).copied().unwrap_or_default()
+    }
+
+    /// The memory of a host's servers after the failover of this one's host, with this one.
+    pub(in crate::decide::compute) fn after_failover(&self, vps: &Vps, host: HostId) -> u64 {
+        let standby = self.standby.get(&(vps.place.host, host)).copied().unwrap_or_default();
+        let is_counted = self.targets.get(&vps.id) == Some(&host);
+        self.booked(host) + standby + if is_counted { 0 } else { vps.profile.memory_bytes }
+    }
+
+    /// How many servers are on a host although they are to stay apart from this one, and how many
+    /// are elsewhere although they are to stay with it.
+    pub(in crate::decide::compute) fn misfits(&self, id: VpsId, host: HostId) -> (usize, usize) {
+        let hosts = |pairs| partners(pairs, id).filter_map(|other| self.hosts.get(&other));
+        (
+            hosts(&self.apart).filter(|own| **own == host).count(),
+            hosts(&self.together).filter(|own| **own != host).count(),
+        )
+    }
+
+    /// The same after a failover to a host. Of servers that stay together, the first one chooses.
+    pub(in crate::decide::compute) fn misfits_of_copy(&self, vps: &Vps, host: HostId) -> (usize, usize) {
+        let before = partners(&self.together, vps.id).filter(|other| *other < vps.id);
+        let beside = before.filter(|other| self.hosts.get(other) == Some(&vps.place.host));
+        let elsewhere = beside.filter(|other| self.targets.get(other).is_some_and(|own| *own != host));
+        (self.misfits(vps.id, host).0, elsewhere.count())
+    }
+
+    fn shift(&mut self, vps: &Vps, to: HostId) {
+        if let Some(from) = self.hosts.insert(vps.id, to) {
+            self.booked.entry(from).and_modify(|bytes| *bytes -= vps.profile.memory_bytes);
+        }
+        *self.booked.entry(to).or_default() += vps.profile.memory_bytes;
+    }
+}
+
+impl Compute {
+    /// So many bytes in millionths of a host's memory.
+    pub(in crate::decide::compute) fn share_of(&self, host: HostId, bytes: u64) -> u128 {
+        let memory = self.capacity_of(host).map_or(ASSUMED_MEMORY_BYTES, |own| own.memory_bytes);
+        u128::from(bytes) * 1_000_000 / u128::from(memory.max(1))
+    }
+
+    /// The servers that are not apart from others, or together with them, as their settings ask.
+    pub fn misplaced(&self) -> Vec<&Vps> {
+        let loads = Loads::of(self);
+        self.servers().filter(|vps| loads.misfits(vps.id, vps.place.host) != (0, 0)).collect()
+    }
+
+    /// The moves that put servers where their settings ask, and then even out the hosts' memory.
+    pub fn balance(&self) -> Vec<(&Vps, HostId, MoveReason)> {
+        let busy = BTreeSet::from_iter(
+            self.open_jobs().filter(|job| job.run().is_none()).filter_map(|job| job.vps()),
+        );
+        let can_move = |vps: &&Vps| {
+            !busy.contains(&vps.id) && !self.is_away(vps.place.host) && self.taken_over_by(vps.id).is_none()
+        };
+        let places = |vps: &Vps| {
+            let needs =
+                Needs { store: self.pool(&vps.place).map(|pool| pool.kind), ..Needs::of(&vps.profile) };
+            let others =
+                self.engine_hosts().filter(|host| *host != vps.place.host && !self.is_draining(*host));
+            Vec::from_iter(
+                others
+                    .filter_map(|host| self.usable_pool(host, needs))
+                    .filter(|place| !self.is_nearly_full(place)),
+            )
+        };
+        let mut free = Vec::from_iter(self.servers().filter(can_move).map(|vps| (vps, places(vps))));
+        let (mut loads, mut moves) = (Loads::of(self), Vec::new());
+        while moves.len() < MAX_BALANCE_MOVES {
+            let all = free.iter().flat_map(|(vps, places)| places.iter().map(move |place| (*vps, place)));
+            let gains = all
+                .filter_map(|(vps, place)| Some((self.gain_of_move(vps, place, &loads)?, vps, place.host)));
+            let Some((((apart, together), ..), vps, to)) = gains.max_by_key(|(gain, ..)| *gain) else {
+                break;
+            };
+            let reason = match (apart, together) {
+                (1.., _) => MoveReason::Apart,
+                (_, 1..) => MoveReason::Together,
+                _ => MoveReason::Load,
+            };
+            loads.shift(vps, to);
+            free.retain(|(other, _)| other.id != vps.id);
+            moves.push((vps, to, reason));
+        }
+        moves
+    }
+
+    /// What a move is good for, the weightiest first: fewer misfits, a less full host, and a target
+    /// that has most of the data. `None`: it is no good.
+    fn gain_of_move(
+        &self,
+        vps: &Vps,
+        place: &PoolRef,
+        loads: &Loads,
+    ) -> Option<((usize, usize), u128, bool)> {
+        let (from, to) = (vps.place.host, place.host);
+        let (before, after) = (loads.misfits(vps.id, from), loads.misfits(vps.id, to));
+        let mended = (before.0.checked_sub(after.0)?, before.1.checked_sub(after.1)?);
+        let shares = [(from, loads.booked(from)), (to, loads.booked(to) + vps.profile.memory_bytes)];
+        let [now, then] = shares.map(|(host, bytes)| self.share_of(host, bytes));
+        // A move interrupts a server, so a gain of less than half of its size is not worth it.
+        let is_relief = then + self.share_of(to, vps.profile.memory_bytes) / 2 <= now;
+        ((mended != (0, 0) || is_relief) && self.has_room_beside(place, &vps.profile, loads.booked(to)))
+            .then(|| (mended, now.saturating_sub(then), loads.targets.get(&vps.id) == Some(&to)))
+    }
+}
+
+impl Rules<'_> {
+    /// Chooses among the suitable hosts for a new server: first as its settings ask, then by room
+    /// in the pool, and then the one whose memory is least full with it.
+    pub(in crate::decide::compute) fn place_anywhere(
+        &self,
+        needs: Needs<'_>,
+        suits: impl Fn(HostId) -> bool,
+    ) -> Option<PoolRef> {
+        let (mut loads, id) = (Loads::of(self.compute), self.new_id());
+        needs.must_fit.inspect(|spec| loads.relate(id, spec));
+        let memory = needs.must_fit.map_or(0, |spec| spec.memory_bytes);
+        let hosts = self.compute.engine_hosts().filter(|host| suits(*host));
+        hosts.filter_map(|host| self.place_on(host, needs).ok()).min_by_key(|place| {
+            let (host, share) =
+                (place.host, self.compute.share_of(place.host, loads.booked(place.host) + memory));
+            (self.compute.is_away(host), loads.misfits(id, host), self.compute.is_nearly_full(place), share)
+        })
+    }
+}

@@ -1,0 +1,149 @@
+//! The cluster's defaults, and which of the jobs that follow them copy each server.
+
+use log_format::event::{
+    BackupTo, CopyEvery, Defaults, DefaultsFollowed, Destination, FailoverMode, Selection,
+};
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+use super::{Compute, ScheduleState, Vps};
+
+/// The cluster's own replication job. No other job's name has an underscore.
+pub const DEFAULT_COPIES: &str = "default_copies";
+/// The cluster's own backup job.
+pub const DEFAULT_BACKUPS: &str = "default_backups";
+/// What stands before a dataset's name in that of the job for servers that name it themselves.
+pub(in crate::decide::compute) const BACKUPS_IN: &str = "backups_";
+
+/// What the defaults and a server's own settings make of it. The jobs may not exist yet.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Safety {
+    /// The job that copies it to another host, and the minutes between two copies.
+    pub copies: Option<(String, u16)>,
+    /// Who takes it over from the recovery points of a job that follows the defaults.
+    pub failover: FailoverMode,
+    /// The job that backs it up.
+    pub backups: Option<String>,
+}
+
+impl Safety {
+    pub(in crate::decide::compute) fn copy_job(&self) -> Option<&String> {
+        self.copies.as_ref().map(|(job, _)| job)
+    }
+
+    pub(super) fn has_job(&self, name: &String) -> bool {
+        self.copy_job() == Some(name) || self.backups.as_ref() == Some(name)
+    }
+}
+
+impl ScheduleState {
+    /// Whether the cluster has made this job for its defaults, and no person.
+    pub fn is_of_cluster(&self) -> bool {
+        self.schedule.name.contains('_')
+    }
+
+    /// The minutes between two copies of a server.
+    pub fn cycle_of(&self, vps: &Vps) -> u16 {
+        let own = vps.safety.copies.as_ref().filter(|(job, _)| *job == self.schedule.name);
+        own.map_or(self.schedule.cycle_minutes, |(_, minutes)| *minutes)
+    }
+
+    /// Who takes a server over from this job's recovery points.
+    pub fn failover_of(&self, vps: &Vps) -> FailoverMode {
+        let usual = if self.follows_defaults { vps.safety.failover } else { self.failover.mode };
+        vps.profile.failover().mode().unwrap_or(usual)
+    }
+
+    /// Whether its copies begin in the rounds of the defaults, and not at times of its own.
+    pub(in crate::decide::compute) const fn runs_in_rounds(&self) -> bool {
+        self.follows_defaults && self.is_replication()
+    }
+
+    fn take_defaults(&mut self, defaults: &Defaults) {
+        let has_own_dataset = self.schedule.name.starts_with(BACKUPS_IN);
+        if self.is_replication() {
+            self.schedule.cycle_minutes = defaults.copy_minutes.unwrap_or(Defaults::COPY_MINUTES);
+            self.failover.mode = defaults.failover;
+        } else if let Some(dataset) = defaults.backup.dataset().filter(|_| !has_own_dataset) {
+            let destination = Destination::Dataset(dataset.clone());
+            // Another dataset gets its first backups at once.
+            self.copied_to.retain(|_, _| self.schedule.destination == destination);
+            self.schedule.destination = destination;
+        }
+    }
+}
+
+impl Compute {
+    /// The cluster's defaults; `None`: it was upgraded, and nobody has chosen any.
+    pub const fn defaults(&self) -> Option<&Defaults> {
+        self.defaults.as_ref()
+    }
+
+    pub(super) fn apply_defaults_set(&mut self, defaults: &Defaults) {
+        self.defaults = Some(defaults.clone());
+        self.follow_defaults();
+    }
+
+    pub(super) fn apply_defaults_followed(&mut self, followed: &DefaultsFollowed) {
+        if let Some(plan) = self.plans.get_mut(&followed.schedule) {
+            plan.follows_defaults = followed.is_following;
+        }
+        self.follow_defaults();
+    }
+
+    /// Call it after a change of the defaults, of a job or of the datasets.
+    pub(super) fn follow_defaults(&mut self) {
+        let defaults = self.defaults.clone().unwrap_or_default();
+        let following = self.plans.values_mut().filter(|plan| plan.follows_defaults);
+        following.for_each(|plan| plan.take_defaults(&defaults));
+        Vec::from_iter(self.servers.keys().copied()).into_iter().for_each(|id| self.update_safety(id));
+    }
+
+    /// Call it after a change of a server's settings or host.
+    pub(super) fn update_safety(&mut self, id: VpsId) {
+        let Some(vps) = self.vps(id) else { return };
+        let safety = self.safety_under(&self.defaults.clone().unwrap_or_default(), vps);
+        self.servers.entry(id).and_modify(|vps| vps.safety = safety);
+    }
+
+    /// What these defaults would make of a server. Its own settings come first, then the jobs that
+    /// select it, and then the defaults.
+    pub fn safety_under(&self, defaults: &Defaults, vps: &Vps) -> Safety {
+        let selecting = self.plans().filter(|plan| vps.is_in(&plan.schedule.selection));
+        let (following, explicit): (Vec<_>, Vec<_>) = selecting.partition(|plan| plan.follows_defaults);
+        let customers = |is_replication: bool| {
+            let is_customers = |plan: &&&ScheduleState| {
+                plan.is_replication() == is_replication && plan.schedule.selection != Selection::All
+            };
+            following.iter().find(is_customers).map(|plan| plan.schedule.name.clone())
+        };
+        let to_hosts = || explicit.iter().filter(|plan| plan.schedule.destination.is_host());
+        // A job does not copy a server that was made on its target.
+        let leaves_out = |plan: &&ScheduleState| {
+            matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host)
+                && vps.former_place.is_none()
+        };
+        let minutes = match vps.profile.copy_every() {
+            CopyEvery::Minutes(minutes) => Some(minutes),
+            CopyEvery::Default if to_hosts().all(leaves_out) => defaults.copy_minutes,
+            CopyEvery::Default | CopyEvery::Off => None,
+        };
+        let modes = [FailoverMode::Automatic, FailoverMode::Manual, FailoverMode::Forced];
+        let mode = modes.into_iter().find(|mode| to_hosts().any(|plan| plan.failover.mode == *mode));
+        let backups = match (vps.profile.backup(), &defaults.backup) {
+            (BackupTo::Dataset(name), _) if self.dataset(name).is_some() => {
+                Some(format!("{BACKUPS_IN}{name}"))
+            }
+            (BackupTo::Off, _) | (_, BackupTo::Off) => None,
+            _ if explicit.iter().any(|plan| !plan.is_replication()) => None,
+            (_, BackupTo::Default) => customers(false),
+            (_, BackupTo::Dataset(_)) => customers(false).or_else(|| Some(DEFAULT_BACKUPS.to_owned())),
+        };
+        Safety {
+            copies: minutes
+                .map(|minutes| (customers(true).unwrap_or_else(|| DEFAULT_COPIES.to_owned()), minutes)),
+            failover: mode.unwrap_or(defaults.failover),
+            backups,
+        }
+    }
+}

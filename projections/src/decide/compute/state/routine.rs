@@ -1,0 +1,191 @@
+//! Routine copies in the state. Their events name only servers, so what follows from them here is
+//! part of the log's format, and never changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use log_format::event::{
+    Destination, Leftover, LeftoverKind, Point, PoolRef, RoundClaimed, RoutinesAdvanced, RoutinesBegun,
+    RunClaimed, SnapshotPurpose, SpentPointsRemoved,
+};
+use log_format::ids::{CommandId, Epoch, HostId, PointId, RunId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::{Compute, Vps};
+
+/// How many base snapshots for incremental copies a source host keeps per target. The second is
+/// used if the newest is lost.
+pub(in crate::decide::compute) const BASE_SNAPSHOTS_PER_TARGET: usize = 2;
+
+/// A copy without a task: the changes since a server's newest recovery point, to the same pool.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Routine {
+    /// The name of its job.
+    pub job: String,
+    /// The run in which the server waits meanwhile.
+    pub run: RunId,
+    /// The id that its snapshot gets.
+    pub point: PointId,
+    /// The newest recovery point.
+    pub base: PointId,
+    /// The server's pool.
+    pub from: PoolRef,
+    /// The pool of the recovery point.
+    pub to: PoolRef,
+    /// The server's epoch.
+    pub epoch: Epoch,
+    /// The copy holds all that was written before this time.
+    pub at: Timestamp,
+    /// Whether the server may have changed. Only then does its host take the snapshot.
+    pub has_changed: bool,
+}
+
+/// The routine copies of a cluster.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct Routines {
+    /// When the last round began, on the leader's clock.
+    pub(in crate::decide::compute) round_at: Timestamp,
+    pub(in crate::decide::compute) open: BTreeMap<VpsId, Routine>,
+    /// The leftovers that are snapshots which such copies have displaced.
+    pub(in crate::decide::compute) spent: BTreeSet<Leftover>,
+}
+
+fn derived(id: RunId, salt: &[u8]) -> [u8; 16] {
+    Sha256::new()
+        .chain_update(id.get())
+        .chain_update(salt)
+        .finalize()
+        .first_chunk()
+        .copied()
+        .unwrap_or_default()
+}
+
+impl Compute {
+    /// The newest recovery point of a server that this job has made.
+    pub(in crate::decide::compute) fn newest_replica<'a>(
+        &'a self,
+        vps: &'a Vps,
+        job: &str,
+    ) -> Option<&'a Point> {
+        self.replicas(vps).rfind(|point| matches!(&point.keeper, SnapshotPurpose::Replica(own) if own == job))
+    }
+
+    /// Whether a leftover is a snapshot that a routine copy has displaced.
+    pub fn is_spent(&self, leftover: &Leftover) -> bool {
+        self.routines.spent.contains(leftover)
+    }
+
+    /// The first spent snapshot of each server on a host.
+    pub(in crate::decide::compute) fn first_spent(&self, host: HostId) -> BTreeMap<VpsId, &Leftover> {
+        let own = self.routines.spent.iter().rev().filter(|spent| spent.place.host == host);
+        own.map(|spent| (spent.vps, spent)).collect()
+    }
+
+    pub(super) fn apply_round_claimed(&mut self, round: &RoundClaimed, command: CommandId, at: Timestamp) {
+        self.routines.round_at = round.at;
+        let mut by_job = BTreeMap::<String, Vec<VpsId>>::new();
+        for id in &round.servers {
+            if let Some(job) = self.vps(*id).and_then(|vps| vps.safety.copy_job()) {
+                by_job.entry(job.clone()).or_default().push(*id);
+            }
+        }
+        for (schedule, servers) in by_job {
+            let run = RunId::new(derived(round.round, schedule.as_bytes()));
+            let claimed = RunClaimed { run, schedule, slot: Some(round.at), missed: 0, skip: None, servers };
+            self.apply_run_claimed(&claimed, command, at);
+        }
+        self.plans
+            .values_mut()
+            .filter(|plan| plan.runs_in_rounds())
+            .for_each(|plan| plan.claimed_until = round.at);
+    }
+
+    pub(super) fn apply_routines_begun(&mut self, begun: &RoutinesBegun) {
+        let routine = |id: &VpsId| {
+            let vps = self.vps(*id)?;
+            let job = vps.safety.copy_job()?;
+            let (run, base) = (self.plan(job)?.runs.back()?.id, self.newest_replica(vps, job)?);
+            let routine = Routine {
+                job: job.clone(),
+                run,
+                point: PointId::new(derived(run, &id.get())),
+                base: base.id,
+                from: vps.place.clone(),
+                to: base.place.clone(),
+                epoch: vps.epoch,
+                at: begun.at,
+                has_changed: false,
+            };
+            Some((*id, routine))
+        };
+        let begun = Vec::from_iter(begun.servers.iter().filter_map(routine));
+        self.routines.open.extend(begun);
+    }
+
+    pub(super) fn apply_routines_advanced(&mut self, advanced: &RoutinesAdvanced, at: Timestamp) {
+        let RoutinesAdvanced { unchanged, changed, copied, bytes, dropped } = advanced;
+        for id in changed {
+            self.routines.open.entry(*id).and_modify(|routine| routine.has_changed = true);
+        }
+        for id in dropped {
+            self.routines.open.remove(id);
+        }
+        for id in unchanged {
+            let Some(routine) = self.complete_routine(*id, 0, at) else { continue };
+            let copies = self.points.get_mut(id).into_iter().flatten();
+            copies.filter(|point| point.id == routine.base).for_each(|point| point.taken_at = routine.at);
+        }
+        for (id, bytes) in copied.iter().zip(bytes) {
+            self.complete_routine(*id, *bytes, at)
+                .inspect(|routine| self.keep_routine_copy(*id, routine, at));
+        }
+    }
+
+    fn complete_routine(&mut self, id: VpsId, bytes: u32, at: Timestamp) -> Option<Routine> {
+        let routine = self.routines.open.remove(&id)?;
+        let plan = self.plans.get_mut(&routine.job)?;
+        plan.failing.remove(&id);
+        plan.copied_to.insert(id, routine.to.host);
+        let run = plan.runs.iter_mut().rfind(|run| run.id == routine.run)?;
+        run.waiting.retain(|waiting| *waiting != id);
+        run.tally.routine += 1;
+        run.tally.uploaded_bytes = run.tally.uploaded_bytes.saturating_add(bytes.into());
+        run.end_if_done(at);
+        Some(routine)
+    }
+
+    fn keep_routine_copy(&mut self, id: VpsId, routine: &Routine, at: Timestamp) {
+        let (Some(vps), Some(plan)) = (self.vps(id), self.plan(&routine.job)) else { return };
+        let Destination::AnyHost(keep) = plan.schedule.destination else { return };
+        let keeper = SnapshotPurpose::Replica(routine.job.clone());
+        let (place, profile) = (routine.to.clone(), vps.profile.clone());
+        let point = Point { vps: id, id: routine.point, place, keeper, taken_at: routine.at, profile };
+        let base = Point {
+            place: routine.from.clone(),
+            keeper: SnapshotPurpose::Base(routine.to.clone()),
+            ..point.clone()
+        };
+        let answered_sip = self.facts.get(&routine.base).is_some_and(|facts| facts.answered_sip);
+        for (point, keep) in [(point, usize::from(keep)), (base, BASE_SNAPSHOTS_PER_TARGET)] {
+            self.keep_point(&point, at);
+            let is_displaced = |peer: &&Point| peer.keeper == point.keeper && peer.place == point.place;
+            let is_read = |peer: &Point| self.open_jobs().any(|job| job.source_point() == Some(peer.id));
+            let older = self.points_of(id).iter().rev().filter(is_displaced).skip(keep);
+            for spent in Vec::from_iter(older.filter(|peer| !is_read(peer)).map(|peer| peer.id)) {
+                self.forget_points(id, |peer| peer.id == spent && peer.place == point.place);
+                let leftover =
+                    Leftover { place: point.place.clone(), vps: id, remains: LeftoverKind::Snapshot(spent) };
+                self.leftovers.insert(leftover.clone(), None);
+                self.routines.spent.insert(leftover);
+            }
+        }
+        self.facts.entry(routine.point).and_modify(|facts| facts.answered_sip = answered_sip);
+    }
+
+    pub(super) fn apply_spent_points_removed(&mut self, removed: &SpentPointsRemoved) {
+        let first = self.first_spent(removed.host);
+        let gone = Vec::from_iter(removed.servers.iter().filter_map(|id| first.get(id).copied().cloned()));
+        gone.iter().for_each(|leftover| self.forget_leftover(leftover));
+    }
+}

@@ -1,0 +1,119 @@
+//! Who gets mails about alerts: the recipients, administrators, and users who chose them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use log_format::event::{
+    Addressees, Alert, MailTested, MessagesQueued, Privilege, Severity, SubjectKind, Topic,
+};
+use log_format::time::Timestamp;
+
+use super::outbox::{Channel, MAX_WAITING};
+use super::state::Mail;
+use super::{customers, rules};
+use crate::decide::{ADMINISTRATOR, Accounts, Compute, Model, User, customer_partitions, plain_email};
+
+/// The most customers who are mailed about one change of alerts; an entry holds 1,024 events.
+const MAX_CUSTOMERS: usize = 512;
+
+/// Whether a customer is told of an alert: it is about a server of his, or it is critical and
+/// concerns one, as that of a dead host does.
+pub(crate) fn concerns_customer(alert: &Alert, partition: &str) -> bool {
+    (alert.subject.kind == SubjectKind::Server || alert.severity == Severity::Critical)
+        && alert.servers.iter().any(|server| server.partition == partition)
+}
+
+/// Whether a user may get mails about alerts: about all of them, or about those of own servers.
+pub fn may_get_alerts(accounts: &Accounts, user: &User) -> bool {
+    let rights = accounts.rights_of(user, None);
+    let is_customer = !customer_partitions(&user.profile.partitions).is_empty();
+    rights.need_in_own(Privilege::VpsRead).is_ok()
+        && (is_customer || (rights.reaches_all() && rights.has(Privilege::HostRead)))
+}
+
+impl Mail {
+    /// When the mail server last accepted a mail, unless one to the provider has failed since.
+    pub fn proven_at(&self) -> Option<Timestamp> {
+        let failed = self.outbox.queue(Channel::Mail).failed().filter(|message| !message.is_for_customer);
+        let failed_at = failed.map(|message| message.due).max();
+        self.accepted_at.filter(|at| failed_at < Some(*at))
+    }
+
+    /// Whether a test mail proves what the log does not know yet.
+    pub(super) fn is_news(&self, tested: &MailTested) -> bool {
+        self.server.as_ref().is_some_and(|server| server.host == tested.server) && self.proven_at().is_none()
+    }
+
+    /// Whether a user wants mails about alerts. Without a choice, a recipient does, and so does an
+    /// administrator once the cluster has defaults.
+    pub fn wants_alerts(&self, user: &User, compute: &Compute) -> bool {
+        let is_listed = || {
+            self.notifications
+                .recipients
+                .iter()
+                .any(|listed| plain_email(listed) == plain_email(&user.profile.email))
+        };
+        let is_administrator = compute.defaults().is_some() && user.profile.role == ADMINISTRATOR;
+        self.alert_choices.get(&user.id).copied().unwrap_or_else(|| is_administrator || is_listed())
+    }
+
+    /// The provider's addresses that get mails about alerts, if there is a mail server.
+    pub fn alert_addresses(&self, accounts: &Accounts, compute: &Compute) -> Vec<String> {
+        let has_left = |user: &User| self.alert_choices.get(&user.id) == Some(&false);
+        let listed = self
+            .notifications
+            .recipients
+            .iter()
+            .filter(|listed| !accounts.user_by_email(listed).is_some_and(has_left));
+        let choosers = self.alert_choices.keys().filter_map(|id| accounts.user(*id));
+        let users = accounts.administrators().chain(choosers).filter(|user| {
+            user.is_active()
+                && customer_partitions(&user.profile.partitions).is_empty()
+                && self.wants_alerts(user, compute)
+                && may_get_alerts(accounts, user)
+        });
+        let users = users.take(rules::MAX_SUBSCRIBERS).map(|user| &user.profile.email);
+        // An address that is written in two ways gets one mail.
+        let all = BTreeMap::from_iter(users.chain(listed).map(|address| (plain_email(address), address)));
+        all.into_values().filter(|_| self.notifications.is_enabled).cloned().collect()
+    }
+
+    /// One mail for each customer whose users have chosen alerts, and whom one of these concerns.
+    /// An address gets them only once its user has signed in, since it may be a stranger's.
+    pub(super) fn alert_mails_for_customers(
+        &self,
+        accounts: &Accounts,
+        alerts: &[Alert],
+    ) -> Vec<MessagesQueued> {
+        if !self.is_notifying() || MAX_WAITING / 2 <= self.outbox.queue(Channel::Mail).waiting().len() {
+            return Vec::new();
+        }
+        let mut by_partition = BTreeMap::<&String, BTreeSet<&String>>::new();
+        let chosen = self.alert_choices.iter().filter(|(_, is_wanted)| **is_wanted);
+        let users = chosen
+            .filter_map(|(id, _)| accounts.user(*id))
+            .filter(|user| user.is_active() && user.has_used_address);
+        for user in users {
+            let may_know = |partition: &&String| {
+                alerts.iter().any(|alert| concerns_customer(alert, partition))
+                    && accounts.rights_of(user, None).need_in(partition, Privilege::VpsRead).is_ok()
+            };
+            for partition in customer_partitions(&user.profile.partitions).iter().filter(may_know) {
+                by_partition.entry(partition).or_default().insert(&user.profile.email);
+            }
+        }
+        let mail = |(partition, addresses): (&String, BTreeSet<&String>)| MessagesQueued {
+            topics: vec![Topic::PartitionAlerts { partition: partition.clone() }],
+            to: Addressees::Mail(addresses.into_iter().take(customers::MAX_SUBSCRIBERS).cloned().collect()),
+        };
+        by_partition.into_iter().take(MAX_CUSTOMERS).map(mail).collect()
+    }
+}
+
+impl Model {
+    /// Mails to those of the provider who get alerts, if there are any.
+    pub(in crate::decide) fn mail_to_provider(&self, topics: Vec<Topic>) -> Option<MessagesQueued> {
+        let addresses = self.mail.alert_addresses(&self.accounts, &self.compute);
+        (!topics.is_empty() && self.mail.is_notifying() && !addresses.is_empty())
+            .then_some(MessagesQueued { topics, to: Addressees::Mail(addresses) })
+    }
+}

@@ -1,0 +1,60 @@
+//! Collects the reports of routine copies, so that many of them share an entry of the log.
+
+use std::time::Duration;
+
+use log_format::event::Leftover;
+use log_format::ids::{RunId, VpsId};
+
+use crate::decide::{MAX_RESULTS, Report, RoutineResult};
+
+/// How long a report waits for others at most.
+pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(15);
+
+#[derive(Debug, Clone)]
+struct Batch<T> {
+    items: Vec<T>,
+    /// When it is sent at the latest; `None` until the time of its first item is known.
+    due: Option<Duration>,
+}
+
+impl<T> Default for Batch<T> {
+    fn default() -> Self {
+        Self { items: Vec::new(), due: None }
+    }
+}
+
+impl<T> Batch<T> {
+    fn take(&mut self, now: Duration, is_complete: bool) -> Option<Vec<T>> {
+        self.items.first()?;
+        let is_due = *self.due.get_or_insert(now + LONGEST_WAIT) <= now;
+        (is_due || is_complete || MAX_RESULTS <= self.items.len()).then(|| {
+            let sent = Vec::from_iter(self.items.drain(..self.items.len().min(MAX_RESULTS)));
+            self.due = None;
+            sent
+        })
+    }
+}
+
+/// The reports that wait. An action adds one item, and is not repeated before that is sent.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Batches {
+    results: Batch<(VpsId, RunId, RoutineResult)>,
+    removed: Batch<Leftover>,
+}
+
+impl Batches {
+    pub(super) fn add(&mut self, report: &Report) {
+        if let Report::Routines(results) = report {
+            self.results.items.extend(results);
+        } else if let Report::SpentRemoved(removed) = report {
+            self.removed.items.extend_from_slice(removed);
+        }
+    }
+
+    /// The reports to send now. `is_complete`: no further result of a routine copy is coming.
+    /// Nothing waits for removals, so they always take their time.
+    pub(super) fn take(&mut self, now: Duration, is_complete: bool) -> impl Iterator<Item = Report> {
+        let results = self.results.take(now, is_complete).map(Report::Routines);
+        results.into_iter().chain(self.removed.take(now, false).map(Report::SpentRemoved))
+    }
+}

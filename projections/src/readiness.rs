@@ -1,0 +1,286 @@
+//! The answer to "would we survive?": for each host, for the backups, and for the alerts.
+
+mod words;
+
+use std::collections::BTreeMap;
+
+use log_format::event::{BackupExclusion, HostFault, Point, SnapshotPurpose};
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+
+use crate::cluster_view::ClusterView;
+use crate::decide::{FailoverHold, Need, Survival, Vps};
+use crate::read::{Hosting, hosts_for_servers};
+
+/// Below so many voters, the cluster has no leases and does not outlast its first host.
+const VOTERS_FOR_FAILOVER: usize = 3;
+
+/// Why the answer is not "yes".
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum GapKind {
+    /// No other host has a pool for a server's copies.
+    NoOtherHost,
+    /// No job copies a server to another host.
+    NotCopied,
+    /// A job copies it, and no other host could start it yet.
+    NoCopy,
+    /// The cluster has fewer than three hosts that vote.
+    TooFewHosts,
+    /// Another host is out, so that the rest would have no majority.
+    NoMajority,
+    /// Its failover is not automatic.
+    Manual,
+    /// Its host gives it no lease.
+    NoLease,
+    /// Its recovery point is too old, or from before it got other data.
+    OldCopy,
+    /// The hosts with its recovery points lack the room.
+    NoRoom,
+    /// Its failover would be held because of what has just happened.
+    Held,
+    /// It is not apart from another server, or together with one, as its settings ask.
+    Misplaced,
+    /// No job backs it up.
+    NotBackedUp,
+    /// A job backs it up, and it has no backup, or none that is fresh.
+    NoFreshBackup,
+    /// Its backups would be lost with the cluster.
+    BackupInside,
+    /// There is neither a mail server nor a webhook.
+    NoMailServer,
+    /// No address gets mails about alerts.
+    NoRecipient,
+    /// The mail server has accepted no mail yet, or has failed since.
+    MailUnproven,
+}
+
+impl GapKind {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::NoOtherHost => "no_other_host",
+            Self::NotCopied => "not_copied",
+            Self::NoCopy => "no_copy",
+            Self::TooFewHosts => "too_few_hosts",
+            Self::NoMajority => "no_majority",
+            Self::Manual => "manual",
+            Self::NoLease => "no_lease",
+            Self::OldCopy => "old_copy",
+            Self::NoRoom => "no_room",
+            Self::Held => "held",
+            Self::Misplaced => "misplaced",
+            Self::NotBackedUp => "not_backed_up",
+            Self::NoFreshBackup => "no_fresh_backup",
+            Self::BackupInside => "backup_inside",
+            Self::NoMailServer => "no_mail_server",
+            Self::NoRecipient => "no_recipient",
+            Self::MailUnproven => "mail_unproven",
+        }
+    }
+}
+
+/// One reason, with the servers that it concerns, by name.
+#[derive(Debug, Clone)]
+pub struct Gap<'a> {
+    /// The reason.
+    pub kind: GapKind,
+    /// The servers; none for a gap of the alerts.
+    pub servers: Vec<&'a Vps>,
+}
+
+/// What the death of a host would mean.
+#[derive(Debug, Clone)]
+pub struct HostForecast<'a> {
+    /// The host.
+    pub host: HostId,
+    /// Whether the other hosts could still decide.
+    pub keeps_majority: bool,
+    /// Its servers, in the order of a failover.
+    pub fates: Vec<(&'a Vps, Survival<'a>)>,
+}
+
+/// How a server is backed up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BackupState {
+    /// It has no backup.
+    None,
+    /// Its newest one is older than its jobs allow, or no job makes another.
+    Late,
+    /// Its newest one is fresh.
+    Fresh,
+}
+
+/// A server's backups.
+#[derive(Debug, Clone, Copy)]
+pub struct BackedUp<'a> {
+    /// The server.
+    pub vps: &'a Vps,
+    /// Whether they are fresh.
+    pub state: BackupState,
+    /// Whether a repository or a site has a copy, and gets the next ones.
+    pub is_outside: bool,
+}
+
+/// Where alerts go.
+#[derive(Debug, Clone, Default)]
+pub struct AlertReach {
+    /// The provider's addresses that get them.
+    pub addresses: Vec<String>,
+    /// Whether a mail server is set.
+    pub has_mail_server: bool,
+    /// When it last accepted a mail, unless one has failed since.
+    pub accepted_at: Option<Timestamp>,
+    /// Whether a webhook is set.
+    pub has_webhook: bool,
+}
+
+impl AlertReach {
+    /// Where the alerts of this cluster go.
+    pub fn of(shown: Hosting<'_>) -> Self {
+        let (views, mail) = (shown.views, &shown.views.mail);
+        Self {
+            addresses: mail.alert_addresses(&views.accounts, shown.compute),
+            has_mail_server: mail.server.is_some(),
+            accepted_at: mail.proven_at(),
+            has_webhook: !views.settings.current().webhook.is_empty(),
+        }
+    }
+
+    /// Why they reach no person.
+    pub const fn gap(&self) -> Option<GapKind> {
+        match self {
+            Self { has_webhook: true, .. } => None,
+            Self { has_mail_server: false, .. } => Some(GapKind::NoMailServer),
+            Self { addresses, .. } if addresses.is_empty() => Some(GapKind::NoRecipient),
+            Self { accepted_at: None, .. } => Some(GapKind::MailUnproven),
+            Self { .. } => None,
+        }
+    }
+}
+
+/// The whole answer.
+#[derive(Debug, Clone)]
+pub struct Readiness<'a> {
+    /// Each host that may run servers.
+    pub hosts: Vec<HostForecast<'a>>,
+    /// Each server that is not left out of backups for good.
+    pub backups: Vec<BackedUp<'a>>,
+    /// Where alerts go.
+    pub alerts: AlertReach,
+    /// What is missing, in the order of [`GapKind`].
+    pub gaps: Vec<Gap<'a>>,
+}
+
+impl<'a> Readiness<'a> {
+    /// The answer for a reader who sees these servers.
+    pub fn of(shown: Hosting<'a>, cluster: &ClusterView, sees: impl Fn(&Vps) -> bool) -> Self {
+        let mut hosts =
+            Vec::from_iter(hosts_for_servers(shown.views).map(|host| forecast(shown, cluster, host)));
+        hosts.iter_mut().for_each(|host| host.fates.retain(|(vps, _)| sees(vps)));
+        let is_backed_up = |vps: &&Vps| {
+            sees(vps)
+                && vps.profile.exclusion != BackupExclusion::Always
+                && shown.compute.taken_over_by(vps.id).is_none()
+                && shown.compute.source_server(vps.id).is_none()
+        };
+        let backups =
+            Vec::from_iter(shown.compute.servers().filter(is_backed_up).map(|vps| backed_up(shown, vps)));
+        let alerts = AlertReach::of(shown);
+
+        let fates = hosts.iter().flat_map(|host| &host.fates);
+        let found = (fates.filter_map(|(vps, fate)| Some((gap_of_fate(shown, cluster, vps, *fate)?, *vps))))
+            .chain(
+                shown
+                    .compute
+                    .misplaced()
+                    .into_iter()
+                    .filter(|vps| sees(vps))
+                    .map(|vps| (GapKind::Misplaced, vps)),
+            )
+            .chain(backups.iter().filter_map(|own| Some((gap_of_backups(shown, own)?, own.vps))));
+        let mut by_kind = BTreeMap::from_iter(alerts.gap().map(|kind| (kind, Vec::new())));
+        found.for_each(|(kind, vps)| by_kind.entry(kind).or_default().push(vps));
+        by_kind.values_mut().for_each(|servers| servers.sort_by_key(|vps| &vps.profile.name));
+        let gaps = by_kind.into_iter().map(|(kind, servers)| Gap { kind, servers }).collect();
+        Self { hosts, backups, alerts, gaps }
+    }
+}
+
+/// What the death of this host would mean now.
+pub fn forecast<'a>(shown: Hosting<'a>, cluster: &ClusterView, host: HostId) -> HostForecast<'a> {
+    let is_out = |own| own == host || shown.compute.fault_since(own, &HostFault::Stalled).is_some();
+    let keeps_majority = cluster.keeps_majority_without(is_out);
+    HostForecast { host, keeps_majority, fates: shown.compute.forecast(host, keeps_majority, shown.now) }
+}
+
+/// Why a server with this fate would not be back by itself.
+pub fn gap_of_fate(
+    shown: Hosting<'_>,
+    cluster: &ClusterView,
+    vps: &Vps,
+    fate: Survival<'_>,
+) -> Option<GapKind> {
+    let compute = shown.compute;
+    let is_copied = || {
+        compute.plans().any(|plan| {
+            plan.schedule.destination.is_host() && plan.schedule.is_enabled && compute.copies(plan, vps)
+        })
+    };
+    Some(match fate {
+        Survival::FailsOver(_) | Survival::SwitchedOff(_) => return None,
+        Survival::NoCopy if is_copied() => GapKind::NoCopy,
+        // That is how a person says that a server needs no copy of any kind.
+        Survival::NoCopy
+            if vps.profile.exclusion == BackupExclusion::Always && vps.safety.copies.is_none() =>
+        {
+            return None;
+        }
+        Survival::NoCopy if !compute.has_host_for_copies(vps) => GapKind::NoOtherHost,
+        Survival::NoCopy if vps.safety.copies.is_some() => GapKind::NoCopy,
+        Survival::NoCopy => GapKind::NotCopied,
+        Survival::NeedsPerson(..) if cluster.voters.len() < VOTERS_FOR_FAILOVER => GapKind::TooFewHosts,
+        Survival::NeedsPerson(_, Need::NoMajority) => GapKind::NoMajority,
+        Survival::NeedsPerson(_, Need::Manual) => GapKind::Manual,
+        Survival::NeedsPerson(_, Need::Held(hold)) => match hold {
+            FailoverHold::NoLease => GapKind::NoLease,
+            FailoverHold::ManyHosts | FailoverHold::Repeated => GapKind::Held,
+            FailoverHold::NoTarget => GapKind::NoCopy,
+            FailoverHold::TooOld { .. } | FailoverHold::Outdated => GapKind::OldCopy,
+            FailoverHold::NoRoom => GapKind::NoRoom,
+        },
+    })
+}
+
+fn has_backup_job(shown: Hosting<'_>, vps: &Vps) -> bool {
+    shown.compute.plans().any(|plan| !plan.is_replication() && plan.schedule.is_enabled && plan.selects(vps))
+}
+
+fn backed_up<'a>(shown: Hosting<'a>, vps: &'a Vps) -> BackedUp<'a> {
+    let state = match shown.backups(vps).next() {
+        None => BackupState::None,
+        Some(_) if shown.has_late_backup(vps) || !has_backup_job(shown, vps) => BackupState::Late,
+        Some(_) => BackupState::Fresh,
+    };
+    let is_outside = |point: &&Point| {
+        shown.compute.repository_of(point).is_some() || matches!(point.keeper, SnapshotPurpose::SentToSite(_))
+    };
+    let is_kept_up = |point: &Point| {
+        let mut plans = shown.compute.plans().filter(|plan| plan.schedule.is_enabled && plan.selects(vps));
+        plans.any(|plan| plan.purpose() == point.keeper && !shown.is_late(point, plan.goal(vps, shown.now)))
+    };
+    BackedUp {
+        vps,
+        state,
+        is_outside: shown.compute.points_of(vps.id).iter().rev().filter(is_outside).any(is_kept_up),
+    }
+}
+
+fn gap_of_backups(shown: Hosting<'_>, own: &BackedUp<'_>) -> Option<GapKind> {
+    match own.state {
+        BackupState::Fresh => (!own.is_outside).then_some(GapKind::BackupInside),
+        BackupState::None | BackupState::Late if has_backup_job(shown, own.vps) => {
+            Some(GapKind::NoFreshBackup)
+        }
+        BackupState::None | BackupState::Late => Some(GapKind::NotBackedUp),
+    }
+}

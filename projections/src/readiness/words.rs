@@ -1,0 +1,95 @@
+//! A gap in words, and the command that closes it.
+
+use log_format::event::{BackupTo, CopyEvery, FailoverMode, OwnFailover};
+
+use super::{Gap, GapKind};
+use crate::decide::{Compute, Vps};
+
+impl GapKind {
+    /// What is wrong, as the end of a sentence that names no server.
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Self::NoOtherHost => "no copy, since no other host has a pool of the same kind",
+            Self::NotCopied => "not copied to another host",
+            Self::NoCopy => "no copy yet that another host could start",
+            Self::TooFewHosts => "no failover with fewer than three hosts",
+            Self::NoMajority => {
+                "no failover while another host is out, since the rest would have no majority"
+            }
+            Self::Manual => "the failover waits for a person",
+            Self::NoLease => "no failover without a lease; set vps.lease_seconds in the host's configuration",
+            Self::OldCopy => "the newest copy is too old for a failover",
+            Self::NoRoom => "the hosts with the copies lack the memory or the room for a failover",
+            Self::Held => "no further failover for up to an hour, after the recent failures",
+            Self::Misplaced => "not apart from another server, or together with it, as asked",
+            Self::NotBackedUp => "not backed up",
+            Self::NoFreshBackup => "no fresh backup",
+            Self::BackupInside => "all backups are inside the cluster",
+            Self::NoMailServer => "alerts reach nobody: there is no mail server and no webhook",
+            Self::NoRecipient => "alerts reach nobody: mails are off or have no recipient",
+            Self::MailUnproven => "no mail has got through the mail server yet, or since one failed",
+        }
+    }
+}
+
+impl Gap<'_> {
+    /// The command that closes it. `NAME` stands for each of several servers, and other words in
+    /// capitals for what a person has to choose.
+    pub fn command(&self, compute: &Compute) -> String {
+        let name = if let [only] = self.servers.as_slice() { &only.profile.name } else { "NAME" };
+        let (defaults, all) =
+            (compute.defaults().cloned().unwrap_or_default(), |is_so: &dyn Fn(&Vps) -> bool| {
+                self.servers.iter().all(|vps| is_so(vps))
+            });
+        let has_own_job = |vps: &Vps, is_backup: bool| {
+            compute
+                .plans()
+                .any(|plan| !plan.follows_defaults && plan.is_replication() != is_backup && plan.selects(vps))
+        };
+        let outside = compute.repositories().find(|(_, state)| state.is_open).map(|(name, _)| name);
+        let dataset = outside.or_else(|| compute.datasets().next().map(|dataset| &dataset.name));
+        let follow_backups =
+            || all(&|vps| *vps.profile.backup() == BackupTo::Default && !has_own_job(vps, true));
+        let back_up_in = |dataset: Option<&String>| match dataset {
+            None => "backup dataset add NAME --restic LOCATION".to_owned(),
+            Some(dataset) if follow_backups() => format!("readiness defaults --backup {dataset}"),
+            Some(dataset) => format!("vps set {name} --backup {dataset}"),
+        };
+        let line = match self.kind {
+            GapKind::NoOtherHost if compute.engine_hosts().nth(1).is_some() => {
+                "storage init --host HOST".to_owned()
+            }
+            GapKind::NoOtherHost | GapKind::TooFewHosts => "cluster token issue".to_owned(),
+            GapKind::NotCopied
+                if defaults.copy_minutes.is_none()
+                    && all(&|vps| {
+                        vps.profile.copy_every() == CopyEvery::Default && !has_own_job(vps, false)
+                    }) =>
+            {
+                "readiness defaults --copy-every 5m --failover automatic".to_owned()
+            }
+            GapKind::NotCopied => format!("vps set {name} --copy-every 5m"),
+            GapKind::NoCopy | GapKind::OldCopy => format!("vps replicate {name}"),
+            GapKind::NoMajority => "cluster status".to_owned(),
+            GapKind::Manual
+                if defaults.failover != FailoverMode::Automatic
+                    && all(&|vps| {
+                        vps.profile.failover() == OwnFailover::Default && !has_own_job(vps, false)
+                    }) =>
+            {
+                "readiness defaults --failover automatic".to_owned()
+            }
+            GapKind::Manual => format!("vps set {name} --failover automatic"),
+            GapKind::NoLease => "doctor".to_owned(),
+            GapKind::NoRoom | GapKind::Misplaced => "cluster balance --apply".to_owned(),
+            GapKind::Held => format!("tasks --vps {name}"),
+            GapKind::NotBackedUp => back_up_in(dataset),
+            GapKind::NoFreshBackup => format!("vps backup {name}"),
+            GapKind::BackupInside => back_up_in(outside),
+            GapKind::NoMailServer => "mail set --host SERVER --from ADDRESS".to_owned(),
+            GapKind::NoRecipient => "notifications set --enabled on --recipients ADDRESS".to_owned(),
+            GapKind::MailUnproven => "mail test".to_owned(),
+        };
+        format!("palisade {line}")
+    }
+}

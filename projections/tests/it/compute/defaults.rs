@@ -1,0 +1,162 @@
+//! The cluster's defaults, the jobs that follow them, and their routine copies.
+
+use super::*;
+
+impl Cluster {
+    /// Sets the defaults of a new cluster, and makes the first copies.
+    pub(super) fn choose_safe_defaults(&mut self) {
+        [ONE, TWO, THREE].into_iter().for_each(|host| drop(self.promise(host, None)));
+        let (copy_every, failover) = (Some(CopyEvery::Default), Some(FailoverMode::Automatic));
+        self.grant(ComputeCommand::SetDefaults(DefaultsChange { copy_every, failover, backup: None }));
+        self.settle_copies();
+    }
+
+    pub(super) fn safe() -> Self {
+        let mut cluster = Self::new();
+        cluster.choose_safe_defaults();
+        cluster
+    }
+
+    /// Lets every server start, and makes all copies that are due.
+    pub(super) fn settle_copies(&mut self) {
+        for name in Vec::from_iter(self.state().servers().map(|vps| vps.profile.name.clone())) {
+            self.observe(&name, Condition::Running(None));
+        }
+        while let Some(job) = self.start_due().first() {
+            self.work_on(job.id, None);
+        }
+        self.finish_routines(RoutineResult::Unchanged);
+    }
+
+    pub(super) fn finish_routines(&mut self, result: RoutineResult) {
+        let open = Vec::from_iter(self.state().routines().map(|(id, own)| (own.from.host, id, own.run)));
+        open.into_iter()
+            .for_each(|(host, id, run)| drop(self.report(host, Report::Routines(vec![(id, run, result)]))));
+    }
+
+    fn next_round(&mut self) {
+        self.world.pass(300);
+        assert_eq!(self.start_due(), [], "a routine copy needs no task");
+        assert_eq!(self.state().routines().count(), 1);
+    }
+
+    fn replicas_of(&self, name: &str) -> Vec<Point> {
+        self.state().replicas(self.vps(name)).cloned().collect()
+    }
+}
+
+#[test]
+fn an_upgraded_cluster_copies_nothing_until_a_person_chooses_defaults() {
+    let mut cluster = Cluster::new();
+    assert_eq!(cluster.report(ONE, Report::FirstDefaults), []);
+    cluster.settle_copies();
+    assert_eq!((cluster.replicas_of("pbx").len(), cluster.state().plans().count()), (0, 0));
+    cluster.choose_safe_defaults();
+    assert_eq!(cluster.replicas_of("pbx").len(), 1);
+}
+
+#[test]
+fn a_server_that_has_not_changed_keeps_its_point_which_counts_as_new() {
+    let mut cluster = Cluster::safe();
+    let before = cluster.replicas_of("pbx").remove(0);
+    cluster.next_round();
+    cluster.finish_routines(RoutineResult::Unchanged);
+    let after = cluster.replicas_of("pbx");
+    assert_eq!((after.len(), after[0].id), (1, before.id));
+    assert!(299 <= after[0].taken_at.since(before.taken_at).as_secs());
+}
+
+#[test]
+fn routine_copies_keep_two_points_and_mark_the_older_ones_for_removal() {
+    let mut cluster = Cluster::safe();
+    for _ in 0..4 {
+        cluster.next_round();
+        cluster.finish_routines(RoutineResult::Changed);
+        cluster.finish_routines(RoutineResult::Copied(9));
+    }
+    assert_eq!((cluster.replicas_of("pbx").len(), cluster.state().leftovers().count()), (2, 6));
+    for host in [ONE, TWO, THREE] {
+        let own =
+            cluster.state().leftovers().map(|(left, _)| left.clone()).filter(|left| left.place.host == host);
+        cluster.report(host, Report::SpentRemoved(own.collect()));
+    }
+    assert_eq!(cluster.state().leftovers().count(), 0);
+}
+
+#[test]
+fn a_routine_copy_that_fails_is_repeated_by_a_task() {
+    let mut cluster = Cluster::safe();
+    cluster.next_round();
+    cluster.finish_routines(RoutineResult::Changed);
+    cluster.finish_routines(RoutineResult::Failed);
+    assert_eq!((cluster.start_due().len(), cluster.replicas_of("pbx").len()), (1, 1));
+}
+
+#[test]
+fn a_dead_target_is_replaced_at_once() {
+    let mut cluster = Cluster::safe();
+    let dead = cluster.replicas_of("pbx")[0].place.host;
+    cluster.lose(dead);
+    cluster.settle_copies();
+    assert_ne!(cluster.replicas_of("pbx").last().unwrap().place.host, dead);
+}
+
+#[test]
+fn an_explicit_job_replaces_the_default_whose_points_stay_until_it_has_one() {
+    let mut cluster = Cluster::safe();
+    cluster.grant(replication(geo(1), true, FailoverMode::Manual, None));
+    cluster.settle_copies();
+    assert_eq!((cluster.vps("pbx").safety.copies.clone(), cluster.replicas_of("pbx").len()), (None, 1));
+    cluster.grant(ComputeCommand::Run("geo".to_owned()));
+    cluster.settle_copies();
+    let keepers = Vec::from_iter(cluster.replicas_of("pbx").into_iter().map(|point| point.keeper));
+    assert_eq!(keepers, [SnapshotPurpose::Replica("geo".to_owned())]);
+    cluster.lose(ONE);
+    assert_eq!(cluster.state().failover_of(cluster.vps("pbx"), cluster.world.now), None);
+}
+
+#[test]
+fn a_dataset_in_the_defaults_gets_a_backup_at_once_and_cannot_be_removed() {
+    let mut cluster = Cluster::safe();
+    let change =
+        DefaultsChange { backup: Some(BackupTo::Dataset("vault".to_owned())), ..DefaultsChange::default() };
+    cluster.refuse(ComputeCommand::SetDefaults(change.clone()), "invalid_value", "is no dataset");
+    cluster.refuse(ComputeCommand::BackUp(cluster.pbx), "no_job", "--backup DATASET");
+    cluster.grant(backups(last(2), false)[0].clone());
+    cluster.grant(ComputeCommand::SetDefaults(change));
+    cluster.settle_copies();
+    assert!(
+        cluster.state().points().any(|point| point.keeper == SnapshotPurpose::Backup("vault".to_owned()))
+    );
+    cluster.refuse(
+        ComputeCommand::RemoveDataset("vault".to_owned(), true),
+        "still_in_use",
+        "defaults name vault",
+    );
+    cluster.refuse(
+        ComputeCommand::RemoveSchedule(DEFAULT_BACKUPS.to_owned()),
+        "target_fixed",
+        "readiness defaults",
+    );
+}
+
+#[test]
+fn a_host_that_shuts_down_waits_for_the_last_copies_of_its_servers() {
+    let mut cluster = Cluster::safe();
+    cluster.report(ONE, Report::LastCopies);
+    assert!(cluster.state().awaits_last_copies(ONE));
+    cluster.settle_copies();
+    assert_eq!((cluster.state().awaits_last_copies(ONE), cluster.replicas_of("pbx").len()), (false, 2));
+}
+
+#[test]
+fn a_host_is_awaited_only_if_all_others_have_started_since_it_fell_silent() {
+    let mut cluster = Cluster::safe();
+    cluster.world.pass(5);
+    cluster.lose(ONE);
+    for (host, is_awaited) in [(TWO, false), (THREE, true)] {
+        cluster.promise(host, None);
+        assert_eq!(cluster.state().awaited_until(ONE).is_some(), is_awaited);
+    }
+    assert!(cluster.state().awaited_until(ONE) <= Some(cluster.world.now.after(COLD_START_WAIT)));
+}

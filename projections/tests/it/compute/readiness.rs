@@ -1,0 +1,81 @@
+//! The answer to "would we survive?", and the placement that makes it "yes".
+
+use projections::cluster_view::ClusterView;
+use projections::read::Hosting;
+use projections::readiness::{GapKind, Readiness};
+
+use super::*;
+
+impl Cluster {
+    /// The gaps about the hosts' deaths, each with its command.
+    fn gaps(&self) -> Vec<(GapKind, String)> {
+        let (views, now) = (&self.world.views, self.world.now);
+        let gaps = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true).gaps;
+        gaps.iter()
+            .filter(|gap| gap.kind <= GapKind::Misplaced)
+            .map(|gap| (gap.kind, gap.command(self.state())))
+            .collect()
+    }
+
+    #[track_caller]
+    fn expect_gap(&self, kind: GapKind, command: &str) {
+        assert_eq!(self.gaps(), [(kind, format!("palisade {command}"))]);
+    }
+
+    fn counts(&self) -> [usize; 3] {
+        [ONE, TWO, THREE].map(|host| self.state().servers().filter(|vps| vps.place.host == host).count())
+    }
+}
+
+#[test]
+fn each_gap_names_the_command_that_closes_it() {
+    let mut cluster = Cluster::new();
+    cluster.expect_gap(GapKind::NotCopied, "readiness defaults --copy-every 5m --failover automatic");
+    cluster.choose_safe_defaults();
+    assert_eq!(cluster.gaps(), []);
+    cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Manual)));
+    cluster.expect_gap(GapKind::Manual, "vps set pbx --failover automatic");
+    cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Automatic)));
+    cluster.world.pass(2 * 3_600);
+    cluster.expect_gap(GapKind::OldCopy, "vps replicate pbx");
+    cluster.grant(ComputeCommand::Replicate(cluster.pbx));
+    cluster.settle_copies();
+    assert_eq!(cluster.gaps(), []);
+}
+
+#[test]
+fn while_one_of_three_hosts_is_out_no_other_death_is_survived() {
+    let mut cluster = Cluster::safe();
+    cluster.lose(THREE);
+    cluster.settle_copies();
+    cluster.expect_gap(GapKind::NoMajority, "cluster status");
+}
+
+#[test]
+fn new_servers_and_their_copies_are_spread() {
+    let mut cluster = Cluster::safe();
+    for name in ["a", "b", "c", "d", "e"] {
+        cluster.complete(create(new(name)).anywhere());
+    }
+    cluster.settle_copies();
+    assert_eq!(cluster.counts(), [2, 2, 2]);
+    let state = cluster.state();
+    let ways = state.servers().map(|vps| (vps.place.host, state.takeover_point(vps).unwrap().place.host));
+    assert_eq!(
+        std::collections::BTreeSet::from_iter(ways).len(),
+        6,
+        "two servers of a host go to the same one"
+    );
+}
+
+#[test]
+fn a_balance_evens_out_the_hosts_and_keeps_servers_together() {
+    let mut cluster = Cluster::new();
+    let [partner, ..] = ["a", "b", "c", "d", "e"].map(|name| cluster.create(new(name)));
+    cluster.grant(set_option(cluster.pbx, VpsOption::TogetherWith(OtherServers(vec![partner]))));
+    for (id, to) in Vec::from_iter(cluster.state().balance().into_iter().map(|(vps, to, _)| (vps.id, to))) {
+        cluster.complete(ComputeCommand::Move(id, Some(to)));
+    }
+    assert_eq!((cluster.counts(), cluster.vps("a").place.host), ([2, 2, 2], cluster.vps("pbx").place.host));
+    assert_eq!(cluster.state().balance().len(), 0);
+}

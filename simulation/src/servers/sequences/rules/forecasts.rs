@@ -1,0 +1,69 @@
+//! Rule 8: what `readiness` says before a host dies is what then happens, server by server.
+
+use log_format::ids::{HostId, VpsId};
+use projections::cluster_view::ClusterView;
+use projections::decide::Survival;
+use projections::read::Hosting;
+use projections::readiness;
+
+use crate::servers::sequences::Check;
+use crate::servers::sequences::world::{AFTERMATH, Side, World};
+use crate::servers::sequences::writes::Write;
+
+/// The answer about one host.
+pub(in crate::servers::sequences) struct Forecast {
+    host: HostId,
+    /// Each server, with its new host and the data that it keeps there if it is to fail over.
+    servers: Vec<(VpsId, Option<(HostId, Write)>)>,
+}
+
+impl World {
+    /// Asks what a host's death would mean. `None`: the cluster cannot know yet of the last fault,
+    /// or a task may still take one of the host's servers away.
+    pub(in crate::servers::sequences) fn forecast(&self, host: HostId) -> Option<Forecast> {
+        let is_moving = self.source.state().open_jobs().any(|job| job.run().is_none() || job.at.host == host);
+        (self.source.follows(host) && self.fault_at + AFTERMATH <= self.now && !is_moving).then_some(())?;
+        let views = &self.source.views;
+        let answer = readiness::forecast(
+            Hosting::new(views, self.source.clock()),
+            &ClusterView::from_log(views),
+            host,
+        );
+        let expected = |fate| match fate {
+            Survival::FailsOver(point) => {
+                Some((point.place.host, self.contents(Side::Source, point).unwrap_or(Write::MAX)))
+            }
+            Survival::NeedsPerson(..) | Survival::NoCopy | Survival::SwitchedOff(_) => None,
+        };
+        Some(Forecast {
+            host,
+            servers: answer.fates.into_iter().map(|(vps, fate)| (vps.id, expected(fate))).collect(),
+        })
+    }
+
+    pub(super) fn check_forecast(&mut self) {
+        let Some(Forecast { host, servers }) = self.judge.forecast.take() else { return };
+        for (id, expected) in servers {
+            let server = (Side::Source, id);
+            let Some(now_on) = self.vps(server).map(|vps| vps.place.host) else { continue };
+            let runs =
+                self.source.site.engines.get(&now_on).is_some_and(|own| own.is_plugged_in(id, self.now));
+            let has = |write| {
+                write == 0
+                    || self.volume(server, now_on).is_some_and(|last| self.judge.writes.has(last, write))
+            };
+            let wrong = match expected {
+                Some((to, _)) if now_on != to || !runs => {
+                    format!("was to fail over to h{to}, and does not run there")
+                }
+                Some((_, write)) if !has(write) => "has lost more than it was to lose".to_owned(),
+                None if now_on != host => format!("was not to fail over, and is on h{now_on}"),
+                Some(_) | None => {
+                    self.judge.verdict.forecasts += 1;
+                    continue;
+                }
+            };
+            self.find(Check::ForecastWrong, format!("{} {wrong}", self.name(server)));
+        }
+    }
+}

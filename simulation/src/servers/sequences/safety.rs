@@ -1,0 +1,74 @@
+//! The steps in which people work with the defaults, and with a server's own settings for its safety.
+
+use log_format::event::{Destination, Schedule, Selection};
+use projections::decide::{ComputeCommand, IdleWork, VpsChange};
+
+use super::cluster::Power;
+use super::steps::Choice;
+use super::world::{CUSTOMERS, Side, World};
+use crate::servers::users;
+
+impl World {
+    pub(super) fn set_defaults(&mut self, choice: &mut Choice) -> Option<()> {
+        let change = users::defaults(&mut choice.prng, self.source.state());
+        self.ask(
+            Side::Source,
+            &format!("readiness defaults {change:?}"),
+            ComputeCommand::SetDefaults(change),
+        )
+        .ok()?;
+        self.excuse_moves();
+        Some(())
+    }
+
+    pub(super) fn set_safety(&mut self, choice: &mut Choice) -> Option<()> {
+        let vps = choice.server(self, Side::Source, |_| true)?;
+        let option = users::safety(&mut choice.prng, self.source.state())?;
+        let line = format!("vps set {} {option:?}", vps.profile.name);
+        self.ask(Side::Source, &line, ComputeCommand::Change(vps.id, VpsChange::default(), vec![option]))
+            .ok()?;
+        self.excuse_moves();
+        Some(())
+    }
+
+    /// Adds the job that a new customer gets.
+    pub(super) fn follow_defaults(&mut self, choice: &mut Choice) -> Option<()> {
+        let customer = *choice.prng.pick(&CUSTOMERS)?;
+        let usual = users::schedule(&format!("{customer}-copies"), Destination::AnyHost(2));
+        let job =
+            Schedule { selection: Selection::Partition(customer.to_owned()), is_enabled: true, ..usual };
+        self.ask(
+            Side::Source,
+            &format!("{} follows the defaults", job.name),
+            ComputeCommand::AddFollowingJob(job),
+        )
+        .ok()
+    }
+
+    pub(super) fn copy_now(&mut self, choice: &mut Choice) -> Option<()> {
+        let vps = choice.server(self, Side::Source, |_| true)?;
+        let (verb, command) = match choice.chance(600) {
+            true => ("replicate", ComputeCommand::Replicate(vps.id)),
+            false => ("backup", ComputeCommand::BackUp(vps.id)),
+        };
+        self.ask(Side::Source, &format!("vps {verb} {}", vps.profile.name), command).ok()
+    }
+
+    pub(super) fn balance(&mut self, _: &mut Choice) -> Option<()> {
+        let moves = self.source.state().balance().into_iter().map(|(vps, to, _)| (vps.id, to));
+        for (id, to) in Vec::from_iter(moves) {
+            let line = format!("cluster balance: {} to h{to}", self.name((Side::Source, id)));
+            drop(self.ask(Side::Source, &line, ComputeCommand::WhenIdle(id, IdleWork::Move(Some(to)), 20)));
+        }
+        Some(())
+    }
+
+    /// A host dies while nothing else happens, so that its forecast can be judged.
+    pub(super) fn pull_plug(&mut self, choice: &mut Choice) -> Option<()> {
+        self.come_to_rest();
+        let host = self.busy_host(choice)?;
+        self.set_power(Side::Source, host, Power::Off);
+        self.come_to_rest();
+        Some(())
+    }
+}

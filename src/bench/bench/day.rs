@@ -1,0 +1,229 @@
+//! The log of a cluster with the safe defaults, decided by the product's rules: one chapter for its
+//! set-up, and one for a day on which every server changes between any two copies.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use cli::output;
+use log_format::envelope::Envelope;
+use log_format::event::{
+    BackupTo, Condition, Dataset, EngineKind, HostCapabilities, LEVEL, LevelRaised, Limiter, Output, Pool,
+    PoolRef, Rate, Retention, Source, Step, StoreKind, Template, Text, Transfer, Virtualization,
+};
+use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
+use log_format::time::Timestamp;
+use projections::decide::{
+    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, DefaultsChange, HOUSEKEEPING, Model,
+    NewVps, Report, RoutineResult, decide,
+};
+use serde::Serialize;
+use sha2::{Digest, Sha256};
+
+use super::seed;
+
+const SERVERS_PER_HOST: u16 = 100;
+/// The copies that a host reports at once; fewer than a real one does.
+const REPORTED_AT_ONCE: usize = 25;
+const ROUND: Duration = Duration::from_secs(300);
+const ROUNDS: u32 = 288;
+/// The time between two entries of a round.
+const PAUSE: Duration = Duration::from_millis(7);
+const POOL: &str = "main";
+const TEMPLATE: &str = "asterisk";
+/// The host that gets the log. It runs no servers.
+const FIRST: HostId = HostId::new(1);
+
+#[derive(Serialize)]
+struct Written<'a> {
+    servers: u16,
+    entries_of_the_day: usize,
+    configuration: &'a str,
+}
+
+struct Cluster {
+    model: Model,
+    now: Timestamp,
+    log: Vec<Envelope>,
+    draws: u64,
+}
+
+pub(super) fn run(servers: u16, folder: &Path) -> anyhow::Result<()> {
+    let start = seed::now().before(ROUND * (ROUNDS + 24));
+    let mut cluster = Cluster { model: Model::default(), now: start, log: Vec::new(), draws: 0 };
+    cluster.set_up(servers)?;
+    cluster.cut()?;
+    let before = cluster.log.len();
+    for round in 0..ROUNDS {
+        cluster.now = cluster.now.max(start.after(ROUND * (round + 23)));
+        cluster.work()?;
+    }
+    cluster.cut()?;
+    let entries_of_the_day = cluster.log.len() - before;
+    let configuration = seed::write_host(folder, cluster.log.into_iter())?;
+    output::merge(&Written { servers, entries_of_the_day, configuration: &configuration.to_string_lossy() });
+    println!("{entries_of_the_day} entries in a day: palisade serve --config {}", configuration.display());
+    Ok(())
+}
+
+/// Bytes that compress no better than random ones.
+fn draw(count: &mut u64) -> [u8; 16] {
+    *count += 1;
+    Sha256::digest(count.to_be_bytes()).first_chunk().copied().unwrap_or_default()
+}
+
+fn survey() -> HostCapabilities {
+    let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
+    HostCapabilities {
+        engines: vec![(engine, None)],
+        stores: vec![(kind, None)],
+        virtualization: Virtualization::CpuFlagMissing,
+        templates: vec![Template { name: TEMPLATE.to_owned(), engine, about: String::new(), lack: None }],
+        pools: vec![Pool { name: POOL.to_owned(), kind, location: String::new(), lack: None }],
+    }
+}
+
+impl Cluster {
+    fn state(&self) -> &Compute {
+        self.model.compute()
+    }
+
+    /// Returns whether the command has made an entry.
+    fn submit(&mut self, host: HostId, id: CommandId, body: CommandBody) -> anyhow::Result<bool> {
+        let origin = Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
+        let command = Command { id, origin, observed_at: self.now, by: Caller::SYSTEM, body };
+        let events = match decide(&self.model, &command, self.now).map_err(|refusal| anyhow!("{refusal}"))? {
+            Decision::Events(events) if !events.is_empty() => events,
+            Decision::Events(_) | Decision::AlreadyApplied { .. } => return Ok(false),
+        };
+        let envelope = command.envelope(events, self.model.next_accepted_at(self.now), &mut || {
+            Salt::new(draw(&mut self.draws))
+        });
+        self.model.evolve(self.model.applied().next(), &envelope);
+        self.log.push(envelope);
+        self.now = self.now.after(PAUSE + Duration::from_nanos(self.number().into()));
+        Ok(true)
+    }
+
+    /// Any number below sixteen million.
+    fn number(&mut self) -> u32 {
+        let [first, second, third, ..] = draw(&mut self.draws);
+        u32::from_be_bytes([0, first, second, third])
+    }
+
+    fn ask(&mut self, command: ComputeCommand) -> anyhow::Result<bool> {
+        let id = CommandId::new(draw(&mut self.draws));
+        self.submit(FIRST, id, CommandBody::compute(command))
+    }
+
+    fn report(&mut self, host: HostId, report: Report) -> anyhow::Result<bool> {
+        self.submit(host, HOUSEKEEPING, CommandBody::compute(ComputeCommand::Report(report)))
+    }
+
+    fn cut(&mut self) -> anyhow::Result<bool> {
+        self.submit(FIRST, HOUSEKEEPING, CommandBody::CutChapter { last: self.model.applied() })
+    }
+
+    fn set_up(&mut self, servers: u16) -> anyhow::Result<()> {
+        self.submit(FIRST, HOUSEKEEPING, CommandBody::RaiseLevel(LevelRaised { level: LEVEL }))?;
+        for host in
+            (2..=1 + servers.div_ceil(SERVERS_PER_HOST).max(3)).map(|number| HostId::new(number.into()))
+        {
+            let name = Text::new(format!("host{host}").as_bytes());
+            self.submit(
+                FIRST,
+                HOUSEKEEPING,
+                CommandBody::EnrolHost { host, name, addresses: Vec::new(), peer: None },
+            )?;
+            self.report(host, Report::Survey(Some(survey()), 15))?;
+        }
+        let place = PoolRef {
+            host: self.state().engine_hosts().next().context("no host has a pool")?,
+            pool: POOL.to_owned(),
+        };
+        let retention = Retention { last: 1, daily: 0, weekly: 0, monthly: 0 };
+        self.ask(ComputeCommand::AddDataset(Dataset {
+            name: "vault".to_owned(),
+            place,
+            retention,
+            is_checked: false,
+        }))?;
+        let backup = Some(BackupTo::Dataset("vault".to_owned()));
+        self.ask(ComputeCommand::SetDefaults(DefaultsChange { backup, ..DefaultsChange::default() }))?;
+        for number in 0..servers {
+            let new = NewVps::named(&format!("pbx{number}"), Source::Template(TEMPLATE.to_owned()));
+            self.ask(ComputeCommand::CreateAnywhere(new, Vec::new(), None))?;
+            self.do_tasks()?;
+        }
+        for (vps, turn, host) in
+            Vec::from_iter(self.state().servers().map(|vps| (vps.id, vps.generation, vps.place.host)))
+        {
+            self.report(host, Report::Condition { vps, turn, condition: Condition::Running(None) })?;
+        }
+        self.work()
+    }
+
+    /// Does all that is due, as the leader and the hosts would.
+    fn work(&mut self) -> anyhow::Result<()> {
+        loop {
+            let before = self.log.len();
+            while self.report(FIRST, Report::Due)? {}
+            self.do_tasks()?;
+            for host in Vec::from_iter(self.state().engine_hosts()) {
+                self.do_routines(host)?;
+            }
+            for host in Vec::from_iter(self.state().engine_hosts()) {
+                self.clean(host)?;
+            }
+            if self.log.len() == before {
+                return Ok(());
+            }
+        }
+    }
+
+    fn do_tasks(&mut self) -> anyhow::Result<()> {
+        let next =
+            |state: &Compute| state.open_jobs().find_map(|job| Some((job.id, job.host(), job.step()?)));
+        while let Some((job, host, step)) = next(self.state()) {
+            let (bytes, millis) = (self.number().into(), u64::from(self.number() % 2_000));
+            let rate = Rate { bytes, millis, busy_millis: millis, limiter: Limiter::TooLittleData };
+            let sent = Output::Sent(Transfer { base: None, fallback: None, resumed_from: 0, rate });
+            let result = Ok(if step == Step::Send { sent } else { Output::Done });
+            anyhow::ensure!(
+                self.report(host, Report::Step { job, step, failures: 0, result })?,
+                "a task stays at {step:?}"
+            );
+        }
+        Ok(())
+    }
+
+    fn do_routines(&mut self, host: HostId) -> anyhow::Result<()> {
+        let own = Vec::from_iter(
+            self.state().routines().filter(|(_, own)| own.from.host == host).map(|(id, own)| (id, own.run)),
+        );
+        self.report(
+            host,
+            Report::Routines(own.iter().map(|(id, run)| (*id, *run, RoutineResult::Changed)).collect()),
+        )?;
+        for some in own.chunks(REPORTED_AT_ONCE) {
+            let results = some
+                .iter()
+                .map(|(id, run)| (*id, *run, RoutineResult::Copied(self.number().into())))
+                .collect();
+            self.report(host, Report::Routines(results))?;
+        }
+        Ok(())
+    }
+
+    fn clean(&mut self, host: HostId) -> anyhow::Result<()> {
+        let own = self.state().leftovers().map(|(left, _)| left).filter(|left| left.place.host == host);
+        let (spent, others): (Vec<_>, Vec<_>) = own.cloned().partition(|left| self.state().is_spent(left));
+        for some in spent.chunks(REPORTED_AT_ONCE) {
+            self.report(host, Report::SpentRemoved(some.to_vec()))?;
+        }
+        for leftover in others {
+            self.report(host, Report::Cleared { leftover, is_kept: false })?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,203 @@
+//! `palisade readiness`: whether the cluster would survive a failure, and its defaults.
+
+use api_types::compute::{
+    AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, PutDefaults, Readiness, SafetyDefaults,
+    seconds_in_words,
+};
+use clap::{Args, Subcommand};
+
+use super::{List, format_time, print_name_value_rows, query_string, word};
+use crate::ask::{Received, get, send};
+use crate::print::{counted, plain};
+use crate::table::Table;
+use crate::{Failure, Format, Host, output};
+
+/// The most servers that a line names.
+const MAX_NAMED: usize = 8;
+
+const HOSTS: Table<HostReadiness, 5> = Table {
+    headings: ["IF IT DIES", "FAIL OVER", "NEED A PERSON", "NO COPY", "LOST AT MOST"],
+    row: |host| {
+        let lost = match host.loss_seconds {
+            _ if !host.no_copy.is_empty() => "all since the last backup".to_owned(),
+            Some(seconds) => format!("the last {}", seconds_in_words(seconds)),
+            None => "nothing".to_owned(),
+        };
+        let [back, waiting, without] =
+            [&host.fail_over, &host.need_a_person, &host.no_copy].map(|names| names.len().to_string());
+        [plain(&host.name), back, waiting, without, lost]
+    },
+    empty: "no host runs servers",
+};
+
+#[derive(Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct Arguments {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    list: List,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Show or change what servers get unless their own settings or a job say otherwise
+    Defaults(Defaults),
+}
+
+#[derive(Args)]
+struct Defaults {
+    /// How often each server is copied to another host: a time such as 5m, or off
+    #[arg(long, value_name = "TIME")]
+    copy_every: Option<String>,
+    /// Who takes a server over when its host is down: the cluster or a person
+    #[arg(long, value_name = "MODE", value_parser = ["automatic", "manual"])]
+    failover: Option<String>,
+    /// The dataset in which each server is backed up every day, or off
+    #[arg(long, value_name = "DATASET")]
+    backup: Option<String>,
+    /// Only show what would change
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    host: Host,
+}
+
+pub fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure> {
+    if let Some(Command::Defaults(arguments)) = command {
+        return defaults(arguments);
+    }
+    let answer: Received<Readiness> = get(&list.host, "/readiness")?;
+    match list.format {
+        Format::Json => output::indented(&answer),
+        Format::Text => print_answer(&answer),
+    }
+    if answer.ok { Ok(()) } else { Err(Failure::Command(1)) }
+}
+
+fn named(names: &[String]) -> String {
+    let first = plain(&names.chunks(MAX_NAMED).next().unwrap_or_default().join(", "));
+    match names.len().saturating_sub(MAX_NAMED) {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
+fn print_answer(answer: &Readiness) {
+    HOSTS.print_text(&answer.hosts);
+    println!("");
+    print_name_value_rows(&[
+        ("backups", backups_in_words(&answer.backups)),
+        ("alerts", alerts_in_words(&answer.alerts)),
+        ("defaults", defaults_in_words(&answer.defaults)),
+    ]);
+    if answer.ok {
+        println!("\nno gaps");
+        return;
+    }
+    println!("\n{}:", counted(answer.gaps.len() as u64, "gap", "gaps"));
+    for gap in &answer.gaps {
+        let servers =
+            if gap.servers.is_empty() { String::new() } else { format!("{}: ", named(&gap.servers)) };
+        println!("  {servers}{}\n    {}", plain(&gap.reason), plain(&gap.command));
+    }
+}
+
+fn backups_in_words(BackupReadiness { fresh, late, no_backup, outside, .. }: &BackupReadiness) -> String {
+    match fresh.len() + late.len() + no_backup.len() {
+        0 => "no server needs one".to_owned(),
+        all => format!("{} of {all} fresh, {} outside the cluster", fresh.len(), outside.len()),
+    }
+}
+
+fn alerts_in_words(alerts: &AlertReadiness) -> String {
+    let proof = alerts
+        .mail_accepted_at
+        .as_ref()
+        .map_or("not proven".to_owned(), |at| format!("last accepted {}", format_time(at)));
+    let mail = (alerts.has_mail_server && !alerts.addresses.is_empty())
+        .then(|| format!("mailed to {} ({proof})", named(&alerts.addresses)));
+    let ways =
+        Vec::from_iter(mail.into_iter().chain(alerts.has_webhook.then(|| "sent to the webhook".to_owned())));
+    match (ways.is_empty(), alerts.ok) {
+        (true, true) => "mailed".to_owned(),
+        (true, false) => "reach nobody".to_owned(),
+        (false, _) => ways.join(", and "),
+    }
+}
+
+fn defaults_in_words(defaults: &SafetyDefaults) -> String {
+    if !defaults.chosen {
+        return "none; `palisade readiness defaults` shows what the safe ones would change".to_owned();
+    }
+    let copies = if defaults.copy_every == "off" {
+        "no copies".to_owned()
+    } else {
+        format!("a copy every {}", defaults.copy_every)
+    };
+    let backups =
+        defaults.backup.as_ref().map_or("no backups".to_owned(), |name| format!("a daily backup in {name}"));
+    plain(&format!("{copies}, {} failover, {backups}", defaults.failover))
+}
+
+fn preview(host: &Host, form: &PutDefaults) -> Result<Received<DefaultsEffect>, Failure> {
+    let failover = form.failover.as_ref().map(|mode| mode.as_str());
+    let given = [
+        ("copy_every", form.copy_every.as_deref()),
+        ("failover", failover),
+        ("backup", form.backup.as_deref()),
+    ];
+    get(host, &format!("/readiness/defaults?{}", query_string(&given)))
+}
+
+fn defaults(Defaults { copy_every, failover, backup, dry_run, host }: &Defaults) -> Result<(), Failure> {
+    let form =
+        PutDefaults { copy_every: copy_every.clone(), failover: word(failover), backup: backup.clone() };
+    let only_shows = form == PutDefaults::default();
+    let effect = if only_shows || *dry_run {
+        preview(host, &form)?
+    } else {
+        send(host, "PUT", "/readiness/defaults", &form)?
+    };
+    output::merge(&effect);
+    if only_shows && !effect.defaults.chosen {
+        let safe = PutDefaults {
+            copy_every: Some("5m".to_owned()),
+            failover: Some("automatic".into()),
+            backup: None,
+        };
+        println!("this cluster was upgraded, and has no defaults. The safe ones are set by");
+        println!("  palisade readiness defaults --copy-every 5m --failover automatic");
+        print_effect(&*preview(host, &safe)?, "would");
+        return Ok(());
+    }
+    let shown = defaults_in_words(&SafetyDefaults { chosen: true, ..effect.defaults.clone() });
+    println!(
+        "{}: {shown}",
+        if *dry_run && !only_shows { "the defaults would be" } else { "the defaults are" }
+    );
+    if !only_shows {
+        print_effect(&effect, if *dry_run { "would" } else { "will" });
+    }
+    Ok(())
+}
+
+fn print_effect(effect: &DefaultsEffect, verb: &str) {
+    let changes = [
+        (
+            &effect.copied,
+            "be copied to another host, and with three hosts leave the network while their own is cut off from the others",
+        ),
+        (&effect.failing_over, "fail over where there are three hosts"),
+        (&effect.backed_up, "be backed up"),
+        (&effect.no_longer_copied, "lose their copies on other hosts"),
+        (&effect.no_longer_failing_over, "no longer fail over"),
+        (&effect.no_longer_backed_up, "no longer be backed up"),
+    ];
+    for (names, what) in changes.iter().filter(|(names, _)| !names.is_empty()) {
+        println!("these servers {verb} {what}: {}", named(names));
+    }
+    if effect.mails_administrators {
+        println!("administrators {verb} get mails about alerts");
+    }
+}

@@ -1,0 +1,110 @@
+//! A server's safety: the options of `vps create` and `vps set`, its rows in `vps show`, and
+//! `vps replicate` and `vps backup`.
+
+use api_types::compute::{PatchVps, RunsStarted, ServerSurvival, SurvivalFate, Vps, seconds_in_words};
+use clap::Args;
+
+use super::vps::VpsWaitArguments;
+use super::{resource_path, schedule, short_id, text_or_empty, word};
+use crate::Failure;
+use crate::ask::send_empty;
+use crate::print::plain;
+
+/// The ids of the options in [`Safety`].
+pub(super) const OPTIONS: [&str; 5] = ["copy_every", "failover", "backup", "apart_from", "together_with"];
+
+#[derive(Args)]
+#[group(skip)]
+pub(super) struct Safety {
+    /// How often the server is copied to another host: a time such as 5m, `off`, or `default` for
+    /// that of `palisade readiness defaults`
+    #[arg(long, value_name = "TIME")]
+    copy_every: Option<String>,
+    /// Who takes the server over when its host is down: the cluster or a person
+    #[arg(long, value_name = "MODE", value_parser = ["automatic", "manual", "default"])]
+    failover: Option<String>,
+    /// The dataset in which the server is backed up every day, `off`, or `default`
+    #[arg(long, value_name = "DATASET")]
+    backup: Option<String>,
+    /// All servers with which it is to share no host, with commas between them; or none
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    apart_from: Option<Vec<String>>,
+    /// All servers with which it is to share a host, with commas between them; or none
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    together_with: Option<Vec<String>>,
+}
+
+impl Safety {
+    pub(super) fn add_to(&self, form: PatchVps) -> PatchVps {
+        let names = |typed: &Option<Vec<String>>| {
+            let all = typed.as_ref()?.iter().map(|name| name.trim());
+            Some(all.filter(|name| !["", "none"].contains(name)).map(str::to_owned).collect())
+        };
+        PatchVps {
+            copy_every: self.copy_every.clone(),
+            failover: word(&self.failover),
+            backup: self.backup.clone(),
+            apart_from: names(&self.apart_from),
+            together_with: names(&self.together_with),
+            ..form
+        }
+    }
+
+    pub(super) const fn names_other_servers(&self) -> bool {
+        self.apart_from.is_some() || self.together_with.is_some()
+    }
+}
+
+/// Runs the jobs of one kind for a server. The `verb` is replicate or backup.
+pub(super) fn copy_now(target: &VpsWaitArguments, verb: &str) -> Result<(), Failure> {
+    let host = &target.vps.host;
+    let started: RunsStarted = send_empty(host, "POST", &target.path(verb))?;
+    let ends = started.runs.iter().map(|own| {
+        if target.wait.no_wait {
+            println!("started run {} of {}", short_id(&own.run), plain(&own.job));
+            return Ok(());
+        }
+        schedule::await_run(host, &resource_path("schedules", &own.job), &own.job, &own.run)
+    });
+    Vec::from_iter(ends).into_iter().collect()
+}
+
+/// What becomes of a server, as the end of a sentence about its host's death.
+fn fate_in_words(own: &ServerSurvival) -> String {
+    let (to, reason) =
+        (text_or_empty(own.to.as_ref().map(|to| &to.name)), text_or_empty(own.reason.as_ref()));
+    let age = seconds_in_words(own.loss_seconds.unwrap_or_default());
+    match own.fate {
+        SurvivalFate::FailsOver => format!("it fails over to {to}, and loses the last {age}"),
+        SurvivalFate::NeedsPerson => {
+            format!("a person can start it on {to}, without the last {age} ({reason})")
+        }
+        SurvivalFate::SwitchedOff => format!("{to} has a copy that is {age} old"),
+        SurvivalFate::NoCopy => "no other host can start it".to_owned(),
+        SurvivalFate::Other(_) => String::new(),
+    }
+}
+
+/// The rows of `vps show`.
+pub(super) fn rows(vps: &Vps, survival: Option<&ServerSurvival>) -> Vec<(&'static str, String)> {
+    let own = &vps.safety;
+    let settings = [
+        ("copy every", own.copy_every.as_str()),
+        ("failover", own.failover.as_str()),
+        ("backup", &own.backup),
+    ];
+    let settings = settings.into_iter().filter(|(_, value)| !["", "default"].contains(value));
+    let copied = own
+        .copied_every_minutes
+        .map(|minutes| format!("every {}", seconds_in_words(u64::from(minutes) * 60)));
+    vec![
+        ("if its host dies", survival.map(fate_in_words).unwrap_or_default()),
+        (
+            "own safety",
+            plain(&Vec::from_iter(settings.map(|(name, value)| format!("{name} {value}"))).join(", ")),
+        ),
+        ("apart from", plain(&own.apart_from.join(", "))),
+        ("together with", plain(&own.together_with.join(", "))),
+        ("copied", copied.unwrap_or_default()),
+    ]
+}

@@ -1,0 +1,160 @@
+#!/usr/bin/env python3
+"""Does what a new user would, with every default: three hosts, six customers, then each host's plug in turn.
+
+    tests/faults/plugs.py --palisade target/fast/palisade [--customers 6]
+
+Needs root. Before each death `readiness` must say that the host's servers fail over. Then every phone must ring
+again, and the administrator must get one mail. The host comes back, and so do its servers. At the end a host is
+shut down in order, which must lose no write. Exits with 1 if the product fails, and with 2 if the test cannot run.
+"""
+
+import argparse
+import json
+import re
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import templates
+from dialler import Dialler, Line
+from nat import Office
+from rack import GATEWAY, Failure, Host, Rack, Row, SetupError, answering, exit_on_signals, wait
+from softphones import Baresip
+
+# `rack` has put tests/protection first on the path.
+# isort: split
+import sip
+
+TEMPLATE = "asterisk"
+ADMINISTRATOR = "olga@example.net"
+MAIL_PORT = 2525
+RINGS_WITHIN = 120
+# Seconds for which further mails are awaited: longer than any alert waits for the one that explains it.
+QUIET = 100
+
+
+class Trial:
+    def __init__(self, rack: Rack, customers: int) -> None:
+        self.rack, self.mailbox = rack, rack.folder / "mail"
+        rack.start(f'[outside]\nallow = ["{GATEWAY}/32"]', pool="8G")
+        self.receive_mail()
+        first = rack.hosts[0]
+        first.palisade(f"user add {ADMINISTRATOR} --role administrator --password-stdin", "three plain words here")
+        first.palisade(f"mail set --host {GATEWAY} --port {MAIL_PORT} --encryption none --from palisade@example.net")
+        first.palisade("mail test")
+        for host in rack.hosts:
+            templates.give(host, TEMPLATE)
+        self.lines = [self.add_customer(number) for number in range(customers)]
+        self.dialler = rack.enter_context(Dialler(self.lines))
+        self.ring(time.monotonic())
+
+    def receive_mail(self) -> None:
+        server = subprocess.Popen(["/usr/bin/python3", "-m", "aiosmtpd", "-n", "-l", f"{GATEWAY}:{MAIL_PORT}",
+                                   "-c", "aiosmtpd.handlers.Mailbox", self.mailbox])
+        self.rack.callback(server.wait)
+        self.rack.callback(server.kill)
+        wait("the mail server runs", self.mailbox.exists)
+
+    def add_customer(self, number: int) -> Line:
+        first, name, began = self.rack.hosts[0], f"customer{number}-pbx", time.monotonic()
+        first.palisade(f"partition add customer{number} --template {TEMPLATE}")
+        wait(f"{name} would fail over", lambda: any(name in host["fail_over"] for host in first.read("/readiness")["hosts"]))
+        server = first.read(f"/vps/{name}?usage=false")
+        copy = next(task for task in first.read("/vps-tasks")["items"] if task["kind"] == "replicate")
+        print(f"{name} on {server['host']['name']} would fail over {time.monotonic() - began:.1f} s after `partition add` began; "
+              f"its full copy took {copy['duration_ms'] / 1000:.1f} s", flush=True)
+        address = self.rack.addresses[name] = server["address"]
+        wait(f"{name} answers", lambda: answering([address]))
+        first.inside(name, "sh", "-c", f"cat >/etc/{TEMPLATE}/accounts && systemctl reload {TEMPLATE}",
+                     given="".join(f"{account} {sip.password_of(account)}\n" for account in range(100, 110)))
+        phone = Baresip(self.rack.folder / f"phone-{name}", self.rack.enter_context(Office(f"10.77.0.{240 + number}")), address)
+        self.rack.callback(phone.close)
+        return Line(f"10.77.0.{210 + number}", address, phone.account)
+
+    def ring(self, since: float) -> float:
+        if silent := self.dialler.silent(self.lines, since, RINGS_WITHIN):
+            raise Failure(f"{len(silent)} phones do not ring within {RINGS_WITHIN} s")
+        return max(line.first_ring(since) or since for line in self.lines) - since
+
+    def new_mails(self) -> list[str]:
+        """The subjects of the mails since the last call."""
+        subjects = []
+        for mail in sorted((self.mailbox / "new").iterdir(), key=lambda file: file.stat().st_mtime):
+            subjects += re.findall(r"(?m)^Subject: (.*)", mail.read_text())[:1]
+            mail.unlink()
+        return subjects
+
+    def await_readiness(self, asked: Host) -> dict[str, Row]:
+        def answer() -> dict[str, Row] | None:
+            hosts = asked.read("/readiness")["hosts"]
+            is_ready = sum(len(host["fail_over"]) for host in hosts) == len(self.lines)
+            return {host["name"]: host for host in hosts} if is_ready else None
+
+        self.rack.settle()
+        return wait("every server would fail over", answer, pause=1)
+
+    def await_failovers(self, said: Row, other: Host) -> None:
+        targets = {server["name"]: server["to"]["name"] for server in said["servers"]}
+        wait(f"the servers are on {json.dumps(targets)}", lambda: targets.items() <= {
+            (server["name"], server["host"]["name"]) for server in other.servers() if server["state"] == "running"}, pause=1)
+
+    def pull_plug(self, dead: Host, other: Host) -> None:
+        said, before = self.await_readiness(other)[dead.name], self.new_mails()
+        died = time.monotonic()
+        dead.power_off()
+        seconds = self.ring(died + 1) + 1
+        self.await_failovers(said, other)
+        time.sleep(max(died + QUIET - time.monotonic(), 0))
+        mails = self.new_mails()
+        print(f"{dead.name}: {', '.join(said['fail_over'])} failed over; all phones rang after {seconds:.1f} s; "
+              f"mails: {mails}; before: {before}", flush=True)
+        if len([subject for subject in mails if dead.name in subject]) != 1 or len([subject for subject in mails if "[Notice]" not in subject]) != 1:
+            raise Failure("not one mail has told of it")
+        dead.power_on()
+        other.once_ready(f"vps failback --all-of {dead.name}")
+        self.ring(time.monotonic())
+
+    def shut_down(self, host: Host, other: Host) -> None:
+        said = self.await_readiness(other)[host.name]
+        for name in said["fail_over"]:
+            other.inside(name, "tee", "/last", given="the last write")
+        # The hosts of a rack have no systemd, which would say that the machine is stopping.
+        answer = host.folder / "systemctl"
+        answer.write_text("#!/bin/sh\necho stopping\n")
+        answer.chmod(0o755)
+        host.run("mount", "--bind", answer, "/usr/bin/systemctl")
+        began = time.monotonic()
+        host.signal("serve", signal.SIGTERM)
+        host.power_off()
+        self.await_failovers(said, other)
+        if lost := [name for name in said["fail_over"] if other.inside(name, "sh", "-c", "cat /last || true") != "the last write"]:
+            raise Failure(f"the shutdown of {host.name} has lost the last write of {', '.join(lost)}")
+        print(f"{host.name} was shut down in order, and lost no write; its servers ran after {time.monotonic() - began:.1f} s")
+        self.ring(time.monotonic())
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--palisade", type=Path, required=True)
+    parser.add_argument("--customers", type=int, choices=range(3, 10), default=6)
+    parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of a failure")
+    options = parser.parse_args()
+    exit_on_signals()
+    templates.fetch(options.palisade, TEMPLATE)
+    with Rack(options.palisade, options.dir) as rack:
+        try:
+            trial = Trial(rack, options.customers)
+            for place, host in enumerate(rack.hosts):
+                trial.pull_plug(host, rack.hosts[place - 1])
+            trial.shut_down(rack.hosts[0], rack.hosts[1])
+        except (Failure, SetupError) as error:
+            rack.keep_logs(options.dir / "test-plugs")
+            print(f"FAILED: {error}; logs in {options.dir / 'test-plugs'}", file=sys.stderr)
+            return 1 if isinstance(error, Failure) else 2
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

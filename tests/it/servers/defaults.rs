@@ -1,0 +1,44 @@
+//! A new cluster in which nobody sets anything up for safety.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use traffic::namespaces::Place::{Host1, Host2, Host3};
+
+use super::Lab;
+use super::lab::READY;
+use crate::support::wait_until;
+
+#[test]
+fn a_new_customer_is_copied_at_once_and_fails_over_as_readiness_says() {
+    let test = "a_new_customer_is_copied_at_once_and_fails_over_as_readiness_says";
+    let Some(mut lab) = Lab::with_defaults(test, "[vps]\nlease_seconds = 10\n") else { return };
+    lab.add_pools_at(&READY, "--loop 1G", false);
+    lab.run("vps create own --host host2 --memory 64M --grace 1");
+    assert!(lab.run("partition add acme --template registrar").contains("copied by acme-copies"));
+    let answer = || serde_json::from_str::<Value>(&lab.attempt(Host3, "readiness --format json").1).unwrap();
+    wait_until("both servers would fail over", || {
+        let hosts = answer()["hosts"].take();
+        [&hosts[0]["fail_over"], &hosts[1]["fail_over"]] == [&json!(["acme-pbx"]), &json!(["own"])]
+    });
+    lab.refused("readiness", 1, "acme-pbx, own: not backed up");
+
+    let points = || lab.rows("vps points own").into_iter().filter(|point| point["kind"] == "replica").count();
+    lab.run("vps stop own");
+    lab.run("replication run default_copies");
+    let before = points();
+    assert!(lab.run("replication run default_copies").contains("completed, 0 B"));
+    fs::write(lab.file("own", "mark"), "new").unwrap();
+    assert!(!lab.run("replication run default_copies").contains("completed, 0 B"));
+    assert!((1..=2).contains(&before) && points() == 2);
+
+    fs::write(lab.file("acme-pbx", "mark"), "copied").unwrap();
+    lab.run("vps replicate acme-pbx");
+    let address = lab.vps("acme-pbx")["address"].as_str().unwrap().to_owned();
+    lab.set_cable(Host1, "down");
+    lab.kill(Host1);
+    assert!(lab.shut_down(Host1));
+    lab.wait_until_it_runs("acme-pbx", Host2);
+    lab.register_at(&address);
+    assert_eq!(lab.run_at(Host2, "vps exec acme-pbx -- cat /mark"), "copied");
+}
