@@ -4,7 +4,7 @@
     tests/faults/plugs.py --palisade target/fast/palisade [--customers 6]
 
 Needs root. Before each death `readiness` must say that the host's servers fail over. Then every phone must ring
-again, and the administrator must get one mail. The host comes back, and so do its servers. At the end a host is
+again, and the administrator must get one alarm. The host comes back, and so do its servers. At the end a host is
 shut down in order, which must lose no write. Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
 
@@ -20,19 +20,33 @@ from pathlib import Path
 import templates
 from dialler import Dialler, Line
 from nat import Office
-from rack import GATEWAY, Failure, Host, Rack, Row, SetupError, answering, exit_on_signals, wait
+from rack import (
+    GATEWAY,
+    TESTS,
+    Failure,
+    Host,
+    Rack,
+    Row,
+    SetupError,
+    answering,
+    exit_on_signals,
+    wait,
+)
 from softphones import Baresip
 
 # `rack` has put tests/protection first on the path.
 # isort: split
 import sip
 
+PYTHON = TESTS.parent / "target/tools/aiosmtpd/bin/python"
 TEMPLATE = "asterisk"
 ADMINISTRATOR = "olga@example.net"
 MAIL_PORT = 2525
 RINGS_WITHIN = 120
 # Seconds for which further mails are awaited: longer than any alert waits for the one that explains it.
 QUIET = 100
+# Good news, and the notice that a cluster without a dataset gets.
+NO_ALARM = re.compile("Resolved|Phones Back After Takeover|Backups Lacking")
 
 
 class Trial:
@@ -51,7 +65,7 @@ class Trial:
         self.ring(time.monotonic())
 
     def receive_mail(self) -> None:
-        server = subprocess.Popen(["/usr/bin/python3", "-m", "aiosmtpd", "-n", "-l", f"{GATEWAY}:{MAIL_PORT}",
+        server = subprocess.Popen([PYTHON, "-m", "aiosmtpd", "-n", "-l", f"{GATEWAY}:{MAIL_PORT}",
                                    "-c", "aiosmtpd.handlers.Mailbox", self.mailbox])
         self.rack.callback(server.wait)
         self.rack.callback(server.kill)
@@ -110,7 +124,8 @@ class Trial:
         mails = self.new_mails()
         print(f"{dead.name}: {', '.join(said['fail_over'])} failed over; all phones rang after {seconds:.1f} s; "
               f"mails: {mails}; before: {before}", flush=True)
-        if len([subject for subject in mails if dead.name in subject]) != 1 or len([subject for subject in mails if "[Notice]" not in subject]) != 1:
+        alarms = [subject for subject in mails if not NO_ALARM.search(subject)]
+        if len(alarms) != 1 or dead.name not in alarms[0]:
             raise Failure("not one mail has told of it")
         dead.power_on()
         other.once_ready(f"vps failback --all-of {dead.name}")

@@ -1,4 +1,4 @@
-//! Whether the cluster would survive a failure, its defaults, and the moves that even out its hosts.
+//! Whether the cluster would survive a failure, its defaults, and moves that even out its hosts.
 
 use serde::{Deserialize, Serialize};
 

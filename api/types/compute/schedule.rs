@@ -20,7 +20,8 @@ pub struct Schedule {
     /// Whether its cycle, failover and dataset are the cluster's defaults, and it copies the
     /// servers that get those.
     pub follows_defaults: bool,
-    /// Whether the cluster has made it for its defaults. Such a job can only be run and paused.
+    /// Whether the cluster has made it for its defaults. It cannot be removed, and its cycle,
+    /// target, failover and servers cannot be changed.
     pub of_cluster: bool,
     /// The site that a replication job copies to, in place of a host.
     pub to_site: Option<String>,

@@ -35,7 +35,7 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
 
 pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
     let (compute, about) = (shown.compute, About::cluster());
-    let is_upgraded = compute.knows_defaults() && compute.defaults().is_none() && !compute.awaits_defaults();
+    let is_upgraded = compute.knows_defaults() && compute.defaults().is_none() && compute.is_upgraded();
     findings.found.extend(is_upgraded.then(|| {
         about.alert(
             AlertKind::NoDefaults,
@@ -92,14 +92,14 @@ fn has_own_alert(shown: Hosting<'_>, gap: GapKind, vps: &Vps) -> bool {
 
 /// It names no server, since these change while it lasts, and no customer can mend it.
 fn alert(shown: Hosting<'_>, kind: AlertKind, gaps: &[&Gap<'_>]) -> Option<Alert> {
-    let command = gaps.first()?.command(shown.compute);
+    let first = gaps.first()?;
     let in_words = |gap: &&Gap<'_>| match gap.servers.len() {
         0 => gap.kind.reason().to_owned(),
         count => format!("{}: {}", counted(count as u64, "server"), gap.kind.reason()),
     };
     let reasons = Vec::from_iter(gaps.iter().map(in_words)).join("; ");
     let (text, remedy) = if kind == AlertKind::AlertsReachNobody {
-        (reasons, format!("run `{command}`"))
+        (reasons, format!("run `{}`", first.command(shown.compute)))
     } else if matches!(kind, AlertKind::WouldNotSurvive | AlertKind::SafetyOff) {
         (
             format!("not every server would be back by itself after its host's death; {reasons}"),

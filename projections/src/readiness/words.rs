@@ -19,7 +19,9 @@ impl GapKind {
             Self::Manual => "the failover waits for a person",
             Self::NoLease => "no failover without a lease; set vps.lease_seconds in the host's configuration",
             Self::OldCopy => "the newest copy is too old for a failover",
-            Self::NoRoom => "the hosts with the copies lack the memory or the room for a failover",
+            Self::NoRoom => {
+                "the hosts with the copies lack the memory or the room; move servers, or add a host"
+            }
             Self::Held => "no further failover for up to an hour, after the recent failures",
             Self::Misplaced => "not apart from another server, or together with it, as asked",
             Self::NotBackedUp => "not backed up",
@@ -41,21 +43,22 @@ impl Gap<'_> {
             (compute.defaults().cloned().unwrap_or_default(), |is_so: &dyn Fn(&Vps) -> bool| {
                 self.servers.iter().all(|vps| is_so(vps))
             });
-        let has_own_job = |vps: &Vps, is_backup: bool| {
-            compute
-                .plans()
-                .any(|plan| !plan.follows_defaults && plan.is_replication() != is_backup && plan.selects(vps))
-        };
         let outside = compute.repositories().find(|(_, state)| state.is_open).map(|(name, _)| name);
-        let dataset = outside.or_else(|| compute.datasets().next().map(|dataset| &dataset.name));
-        let follow_backups =
-            || all(&|vps| *vps.profile.backup() == BackupTo::Default && !has_own_job(vps, true));
-        let back_up_in = |dataset: Option<&String>| match dataset {
-            None => "backup dataset add NAME --restic LOCATION".to_owned(),
-            Some(dataset) if follow_backups() => format!("readiness defaults --backup {dataset}"),
-            Some(dataset) => format!("vps set {name} --backup {dataset}"),
+        let paused = |is_backup: bool| {
+            let mut plans = compute.plans().filter(|plan| {
+                !plan.schedule.is_enabled
+                    && if is_backup { !plan.is_replication() } else { plan.schedule.destination.is_host() }
+            });
+            plans
+                .find(|plan| self.servers.iter().any(|vps| plan.selects(vps)))
+                .map(|plan| &plan.schedule.name)
         };
         let line = match self.kind {
+            GapKind::NotCopied | GapKind::NoCopy | GapKind::OldCopy if let Some(job) = paused(false) => {
+                format!("replication resume {job}")
+            }
+            GapKind::NotBackedUp if let Some(job) = paused(true) => format!("backup job resume {job}"),
+            GapKind::NoRoom if compute.balance().is_empty() => "cluster token issue".to_owned(),
             GapKind::NoOtherHost if compute.engine_hosts().nth(1).is_some() => {
                 "storage init --host HOST".to_owned()
             }
@@ -63,7 +66,7 @@ impl Gap<'_> {
             GapKind::NotCopied
                 if defaults.copy_minutes.is_none()
                     && all(&|vps| {
-                        vps.profile.copy_every() == CopyEvery::Default && !has_own_job(vps, false)
+                        vps.profile.copy_every() == CopyEvery::Default && !has_own_job(compute, vps, false)
                     }) =>
             {
                 "readiness defaults --copy-every 5m --failover automatic".to_owned()
@@ -74,7 +77,7 @@ impl Gap<'_> {
             GapKind::Manual
                 if defaults.failover != FailoverMode::Automatic
                     && all(&|vps| {
-                        vps.profile.failover() == OwnFailover::Default && !has_own_job(vps, false)
+                        vps.profile.failover() == OwnFailover::Default && !has_own_job(compute, vps, false)
                     }) =>
             {
                 "readiness defaults --failover automatic".to_owned()
@@ -83,13 +86,35 @@ impl Gap<'_> {
             GapKind::NoLease => "doctor".to_owned(),
             GapKind::NoRoom | GapKind::Misplaced => "cluster balance --apply".to_owned(),
             GapKind::Held => format!("tasks --vps {name}"),
-            GapKind::NotBackedUp => back_up_in(dataset),
+            GapKind::NotBackedUp => self.back_up_in(
+                compute,
+                name,
+                outside.or_else(|| compute.datasets().next().map(|own| &own.name)),
+            ),
             GapKind::NoFreshBackup => format!("vps backup {name}"),
-            GapKind::BackupInside => back_up_in(outside),
+            GapKind::BackupInside => self.back_up_in(compute, name, outside),
             GapKind::NoMailServer => "mail set --host SERVER --from ADDRESS".to_owned(),
             GapKind::NoRecipient => "notifications set --enabled on --recipients ADDRESS".to_owned(),
             GapKind::MailUnproven => "mail test".to_owned(),
         };
         format!("palisade {line}")
     }
+
+    fn back_up_in(&self, compute: &Compute, name: &str, dataset: Option<&String>) -> String {
+        let follows =
+            |vps: &&Vps| *vps.profile.backup() == BackupTo::Default && !has_own_job(compute, vps, true);
+        match dataset {
+            None => "backup dataset add NAME --restic LOCATION".to_owned(),
+            Some(dataset) if self.servers.iter().all(follows) => {
+                format!("readiness defaults --backup {dataset}")
+            }
+            Some(dataset) => format!("vps set {name} --backup {dataset}"),
+        }
+    }
+}
+
+fn has_own_job(compute: &Compute, vps: &Vps, is_backup: bool) -> bool {
+    compute
+        .plans()
+        .any(|plan| !plan.follows_defaults && plan.is_replication() != is_backup && plan.selects(vps))
 }

@@ -183,7 +183,7 @@ pub fn limit(pool: &File, subvolume: u64, bytes: Option<u64>) -> io::Result<()> 
     Argument::<48>::with(&[(0, fields.as_flattened())]).call::<QGROUP_LIMIT>(pool).map(drop)
 }
 
-/// Whether btrfs is counting the data of its quota groups anew.
+/// Whether btrfs is counting the data of its quota groups again.
 pub fn is_rescanning(pool: &File) -> io::Result<bool> {
     Ok(Argument::<64>::with(&[]).call::<QUOTA_RESCAN_STATUS>(pool)?.number(0) != 0)
 }

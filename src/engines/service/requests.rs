@@ -35,6 +35,7 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         checks::request(&request)?;
         let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
+        let unchanged = EngineResponse::Unchanged;
         let (started, tried) = (EngineResponse::Started, |answers_sip| EngineResponse::Tried { answers_sip });
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
@@ -75,9 +76,7 @@ impl Service {
                 self.add_image(image, &pool, &source, context).map(EngineResponse::Bytes)
             }
             EngineRequest::Start(fence, definition) => self.start(fence, &definition, context).map(started),
-            EngineRequest::Reconfigure(fence, definition) => {
-                self.reconfigure(fence, &definition, context).map(started)
-            }
+            EngineRequest::Reconfigure(fence, new) => self.reconfigure(fence, &new, context).map(started),
             EngineRequest::TestBoot(fence, definition) => self.run_test_boot(fence, definition, context),
             EngineRequest::Stop(fence, seconds) => self.stop(fence, Duration::from_secs(seconds.into())),
             EngineRequest::SetMac(fence, mac) => self.set_mac(fence, mac, context).map(started),
@@ -85,7 +84,7 @@ impl Service {
             EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
             EngineRequest::IsUnchanged(fence, point, round) => {
-                self.is_unchanged(fence, point, round).map(EngineResponse::Unchanged)
+                self.is_unchanged(fence, point, round).map(unchanged)
             }
             EngineRequest::DropSnapshot { vps, pool, point } => {
                 self.pools.get(&pool)?.drop_snapshot(vps, point).map(done)

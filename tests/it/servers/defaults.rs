@@ -40,5 +40,7 @@ fn a_new_customer_is_copied_at_once_and_fails_over_as_readiness_says() {
     assert!(lab.shut_down(Host1));
     lab.wait_until_it_runs("acme-pbx", Host2);
     lab.register_at(&address);
-    assert_eq!(lab.run_at(Host2, "vps exec acme-pbx -- cat /mark"), "copied");
+    let mark = lab.directory(Host2).with_extension("mark");
+    lab.run_at(Host2, &format!("vps cp acme-pbx:/mark {}", mark.display()));
+    assert_eq!(fs::read_to_string(mark).unwrap(), "copied");
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use api_types::Time;
 use api_types::compute::{
-    Firmware, ServerState, Service, ServiceState, Vps, VpsAddress, VpsEndings, VpsLoad, VpsNic, VpsProcess,
-    VpsRecovery, VpsStop, VpsStorage, VpsWithUsage, WantedState,
+    Firmware, RuleMode, ServerState, Service, ServiceState, Vps, VpsAddress, VpsEndings, VpsLoad, VpsNic,
+    VpsProcess, VpsRecovery, VpsStop, VpsStorage, VpsWithUsage, WantedState,
 };
 use engine_protocol::Usage;
 use log_format::event::{self, Condition, VpsOption};
@@ -21,7 +21,7 @@ impl ComputeView<'_> {
         let running_mac = if let Condition::Running(mac) = &vps.condition.0 { *mac } else { None };
         let failure = if let Condition::Failed(problem) = &vps.condition.0 { Some(problem) } else { None };
         let (options, is_container) = (&profile.options, profile.engine == event::EngineKind::Lxc);
-        let modes = profile.rules.modes.iter();
+
         let task = self.compute.open_jobs().rfind(|job| job.vps() == Some(vps.id));
         Vps {
             id: vps.id.to_string(),
@@ -72,7 +72,7 @@ impl ComputeView<'_> {
             nics: profile.nics.iter().map(|card| self.nic(card)).collect(),
             running_mac: running_mac.map(|mac| mac.to_string()),
             last_stop: vps.last_stop.map(vps_stop),
-            rules: modes.map(|(rule, mode)| (rule.name().to_owned(), mode.name().into())).collect(),
+            rules: own_rules(profile),
             bad_registrations_per_minute: profile.rules.bad_registrations_per_minute,
             exclude_from_backup: profile.exclusion.name().into(),
             safety: self.safety(vps, false),
@@ -180,6 +180,10 @@ impl ComputeView<'_> {
             stale_since: stale.map(Time::from),
         }
     }
+}
+
+fn own_rules(profile: &event::VpsSpec) -> Vec<(String, RuleMode)> {
+    profile.rules.modes.iter().map(|(rule, mode)| (rule.name().to_owned(), mode.name().into())).collect()
 }
 
 pub(super) fn vps_stop(stop: event::Stop) -> VpsStop {

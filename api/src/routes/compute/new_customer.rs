@@ -12,13 +12,13 @@ use api_types::compute::{
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
-    BackupTo, CopyEvery, Destination, LoginMailOrdered, PartitionCreated, PartitionRemoved, Privilege,
-    Profile, Schedule, Selection, Source, UserCreated, UserRemoved, VpsOption,
+    BackupTo, CopyEvery, Defaults, Destination, LoginMailOrdered, PartitionCreated, PartitionRemoved,
+    Privilege, Profile, Schedule, Selection, Source, UserCreated, UserRemoved, VpsOption,
 };
 use log_format::ids::{LogIndex, UserId, VpsId};
 use projections::decide::{
-    Calendar, CommandBody, ComputeCommand, DEFAULT_POINTS_KEPT, NewVps, NicRequest, PartitionCommand, SYSTEM,
-    ScheduleState, Vps, plain_email, plain_name,
+    Calendar, CommandBody, Compute, ComputeCommand, DEFAULT_POINTS_KEPT, NewVps, NicRequest,
+    PartitionCommand, SYSTEM, ScheduleState, Vps, plain_email, plain_name,
 };
 use projections::read::ReadModels;
 use warp::reply::Response;
@@ -291,12 +291,20 @@ fn job_command(
         time_zone: zone.name().to_owned(),
         limit_mbps: None,
     };
-    let command = if compute.defaults().is_some() {
+    let command = if followed_defaults(compute, is_backup).is_some() {
         ComputeCommand::AddFollowingJob
     } else {
         ComputeCommand::add_schedule
     };
     Some((kind, code, command(schedule)))
+}
+
+/// The defaults that such a job follows. An upgraded cluster goes on adding hourly replication jobs
+/// until its defaults have copies.
+fn followed_defaults(compute: &Compute, is_backup: bool) -> Option<&Defaults> {
+    compute
+        .defaults()
+        .filter(|defaults| is_backup || defaults.copy_minutes.is_some() || !compute.is_upgraded())
 }
 
 /// Where such a job copies to. The error has the code and the words for what is lacking.
@@ -305,7 +313,7 @@ fn destination_for(
     vps: &Vps,
     is_backup: bool,
 ) -> Result<Destination, (Option<NoteCode>, &'static str)> {
-    let defaults = views.compute.defaults();
+    let defaults = followed_defaults(&views.compute, is_backup);
     if !is_backup {
         let host =
             other_host(views, vps).ok_or((Some(NoteCode::NoOtherHost), "there is no other host with a pool"));

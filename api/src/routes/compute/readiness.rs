@@ -1,4 +1,4 @@
-//! Routes for the answer to "would we survive?", for the defaults, and for the balance of the hosts.
+//! Routes for the answer to "would we survive?", for the defaults, and for the hosts' balance.
 
 use api_types::compute::{Balance, BalanceMove, DefaultsEffect, PostBalance, PutDefaults};
 use http::StatusCode;

@@ -77,7 +77,7 @@ impl Mail {
         all.into_values().filter(|_| self.notifications.is_enabled).cloned().collect()
     }
 
-    /// One mail for each customer whose users have chosen alerts, and whom one of these concerns.
+    /// One mail for each customer that one of these alerts concerns, if its users have chosen them.
     /// An address gets them only once its user has signed in, since it may be a stranger's.
     pub(super) fn alert_mails_for_customers(
         &self,

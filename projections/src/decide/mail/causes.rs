@@ -76,6 +76,7 @@ impl Mail {
     pub(super) fn administrators(&self, accounts: &Accounts) -> Option<Addressees> {
         let mut addresses = BTreeSet::from_iter(addresses_among(self, accounts, |choice| choice.each_attack));
         addresses.extend(self.notifications.recipients.iter().cloned());
+
         (!addresses.is_empty()).then(|| Addressees::Mail(Vec::from_iter(addresses)))
     }
 }
@@ -110,7 +111,15 @@ fn abuse_mail(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Opti
         return None;
     }
     let topics = vec![Topic::Abuse { ordinal: 0, kind, system }];
-    Some(MessagesQueued { topics, to: model.mail.administrators(&model.accounts)? })
+    // In a cluster with defaults, all who get alerts hear of it too.
+    let others =
+        model.compute.defaults().map(|_| model.mail.alert_addresses(&model.accounts, &model.compute));
+    let mut addresses = BTreeSet::from_iter(others.into_iter().flatten());
+    if let Some(Addressees::Mail(listed)) = model.mail.administrators(&model.accounts) {
+        addresses.extend(listed);
+    }
+    (!addresses.is_empty())
+        .then(|| MessagesQueued { topics, to: Addressees::Mail(Vec::from_iter(addresses)) })
 }
 
 /// One mail for each new block, or else one for the attack, within the rate limits.

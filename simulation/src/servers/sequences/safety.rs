@@ -1,4 +1,4 @@
-//! The steps in which people work with the defaults, and with a server's own settings for its safety.
+//! The steps in which people work with the defaults, and with a server's own safety.
 
 use log_format::event::{Destination, Schedule, Selection};
 use projections::decide::{ComputeCommand, IdleWork, VpsChange};

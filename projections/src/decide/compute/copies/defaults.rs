@@ -26,6 +26,11 @@ impl Compute {
         self.has(Feature::Defaults)
     }
 
+    /// Whether an earlier version has begun the log.
+    pub fn is_upgraded(&self) -> bool {
+        self.is_new == Some(false)
+    }
+
     /// Whether the cluster is new, and has yet to get the safe defaults.
     pub fn awaits_defaults(&self) -> bool {
         self.is_new == Some(true) && self.defaults.is_none() && self.knows_defaults()

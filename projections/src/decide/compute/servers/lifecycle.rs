@@ -69,7 +69,7 @@ impl<'a> Rules<'a> {
         let names_others = !(profile.apart_from().is_empty() && profile.together_with().is_empty());
         let is_spread =
             (is_anywhere || names_others) && new.host.is_none() && !matches!(new.source, Source::Image(_));
-        let place = match is_spread.then(|| self.place_anywhere(needs, |_| true)).flatten() {
+        let place = match is_spread.then(|| self.place_for_spread(needs)).flatten() {
             Some(place) => place,
             None if may_move => self.place_near(host, needs)?,
             None => self.place_on(host, needs)?,

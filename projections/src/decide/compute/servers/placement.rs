@@ -1,5 +1,7 @@
 //! Which host and pool can take a virtual server, and what the others lack.
 
+use std::cmp::Reverse;
+
 use engine_protocol::LackSentence;
 use log_format::event::{
     EngineKind, HostCapabilities, MissingPrerequisite, Nic, Pool, PoolRef, Source, StoreKind, Virtualization,
@@ -265,5 +267,20 @@ impl Rules<'_> {
             Ok(place) if has_spare(&place) => Ok(place),
             near => self.place_anywhere(needs, |_| true).map_or(near, Ok),
         }
+    }
+
+    /// Chooses among the suitable hosts: first by room in the pool, then by the memory that no
+    /// server has, then by the fewest servers.
+    pub(in crate::decide::compute) fn place_anywhere(
+        &self,
+        needs: Needs<'_>,
+        suits: impl Fn(HostId) -> bool,
+    ) -> Option<PoolRef> {
+        let hosts = self.compute.hosts.keys().filter(|host| suits(**host));
+        let places = hosts.filter_map(|host| self.place_on(*host, needs).ok());
+        places.min_by_key(|place| {
+            let servers = self.compute.servers().filter(|vps| vps.place.host == place.host).count();
+            (self.compute.is_nearly_full(place), Reverse(self.compute.unbooked_memory(place.host)), servers)
+        })
     }
 }

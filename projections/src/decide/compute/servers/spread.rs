@@ -193,18 +193,13 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Chooses among the suitable hosts for a new server: first as its settings ask, then by room
-    /// in the pool, and then the one whose memory is least full with it.
-    pub(in crate::decide::compute) fn place_anywhere(
-        &self,
-        needs: Needs<'_>,
-        suits: impl Fn(HostId) -> bool,
-    ) -> Option<PoolRef> {
+    /// Chooses the host of a new server: first as its settings ask, then by room in the pool, and
+    /// then the one whose memory is least full with it.
+    pub(super) fn place_for_spread(&self, needs: Needs<'_>) -> Option<PoolRef> {
         let (mut loads, id) = (Loads::of(self.compute), self.new_id());
         needs.must_fit.inspect(|spec| loads.relate(id, spec));
         let memory = needs.must_fit.map_or(0, |spec| spec.memory_bytes);
-        let hosts = self.compute.engine_hosts().filter(|host| suits(*host));
-        hosts.filter_map(|host| self.place_on(host, needs).ok()).min_by_key(|place| {
+        self.compute.engine_hosts().filter_map(|host| self.place_on(host, needs).ok()).min_by_key(|place| {
             let (host, share) =
                 (place.host, self.compute.share_of(place.host, loads.booked(place.host) + memory));
             (self.compute.is_away(host), loads.misfits(id, host), self.compute.is_nearly_full(place), share)
