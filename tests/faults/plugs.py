@@ -83,6 +83,8 @@ class Trial:
         wait(f"{name} answers", lambda: answering([address]))
         first.inside(name, "sh", "-c", f"cat >/etc/{TEMPLATE}/accounts && systemctl reload {TEMPLATE}",
                      given="".join(f"{account} {sip.password_of(account)}\n" for account in range(100, 110)))
+        # The accounts would otherwise be in no copy for up to five minutes.
+        first.palisade(f"vps replicate {name}")
         phone = Baresip(self.rack.folder / f"phone-{name}", self.rack.enter_context(Office(f"10.77.0.{240 + number}")), address)
         self.rack.callback(phone.close)
         return Line(f"10.77.0.{210 + number}", address, phone.account)
