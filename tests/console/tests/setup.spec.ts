@@ -1,6 +1,7 @@
 import type { Page } from '@playwright/test';
 import { read, write } from '../support/api.ts';
 import { checkLooks } from '../support/looks.ts';
+import { aGap, withReadiness } from '../support/readiness.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, test } from '../support/test.ts';
 
@@ -50,7 +51,18 @@ test('the first run asks in short steps, and applies the answers', async ({ watc
   await skip();
   await expect(page.getByText('Backups need a host with a pool.')).toBeVisible();
   await skip();
-  await expect(page.getByRole('heading', { name: 'All set' })).toBeVisible();
+  await expect(
+    page.getByText(/loses the other hosts for 15 seconds.*a bond over two switches/s),
+  ).toBeVisible();
+  await expect(page.getByRole('group', { name: 'Defaults' })).toContainText(
+    /done.*every 5 minutes, failover by itself/s,
+  );
+  await expect(page.getByRole('group', { name: 'A copy on another host' })).toContainText('not set up yet');
+  await checkLooks(page, 'setup-copies');
+  await skip();
+  await expect(page.getByRole('heading', { name: 'Not all set: 1 gap remains' })).toBeVisible();
+  await expect(page.getByRole('list', { name: 'Gaps' })).toContainText('Alerts reach nobody.');
+  await checkLooks(page, 'setup-gaps');
   // Other browsers invite while the version is 0.
   expect((await read(page, '/settings/firewall')).version).toBeGreaterThan(0);
   await expect(page.getByRole('link', { name: 'Test the protection' })).toBeVisible();
@@ -61,11 +73,45 @@ test('the first run asks in short steps, and applies the answers', async ({ watc
   await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
 });
 
+test(
+  'the step for mail is done only when alerts reach a person, and then all is set',
+  EXTRA,
+  async ({ watch }) => {
+    const page = await watch.open('about:blank');
+    const alerts = {
+      ok: false,
+      addresses: [] as string[],
+      has_mail_server: true,
+      mail_accepted_at: null,
+      has_webhook: false,
+    };
+    const answer = { ok: false, alerts, gaps: [aGap('no_recipient', [])] };
+    await withReadiness(page, answer);
+    await page.route('**/api/v1/notifications', (route) => {
+      if (route.request().method() !== 'PUT') return route.fallback();
+      alerts.addresses = route.request().postDataJSON().recipients;
+      return route.fulfill({ json: { log_index: 1 } });
+    });
+    await page.goto('/setup?step=mail');
+    await page.getByLabel('E-mail address for alerts').fill('noc@example.com');
+    await page.getByRole('button', { name: 'Add the recipient' }).click();
+    await expect(page.getByRole('group', { name: 'Recipients' })).toContainText(
+      'Alerts are mailed to noc@example.com.',
+    );
+    await expect(page.getByRole('button', { name: 'Skip this step' })).toBeVisible();
+    await checkLooks(page, 'setup-mail');
+    Object.assign(answer, { ok: true, gaps: [], alerts: { ...alerts, ok: true } });
+    await expect(page.getByRole('button', { name: 'Continue' })).toBeVisible();
+    await page.goto('/setup?step=done');
+    await expect(page.getByRole('heading', { name: 'All set', exact: true })).toBeVisible();
+  },
+);
+
 test('on a phone the first run fits, and one tap skips it', EXTRA, async ({ watch }) => {
   const page = await watch.open('about:blank', { viewport: { width: 390, height: 844 } });
   await page.route('**/api/v1/setup', (route) => route.fulfill({ json: FOUND }));
   await page.goto('/setup?step=devices');
-  await expect(page.getByText('Step 2 of 8')).toBeVisible();
+  await expect(page.getByText('Step 2 of 9')).toBeVisible();
   expect(
     await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth),
   ).toBe(0);

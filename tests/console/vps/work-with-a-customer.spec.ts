@@ -35,6 +35,7 @@ test('the provider adds a customer with a working telephone system in one form',
   await dialog.getByLabel('E-mail of the first user').fill('mia@dental.example');
   await dialog.getByLabel('Telephone system').selectOption(TEMPLATE);
   await dialog.getByLabel('Network').selectOption('LAN');
+  await expect(dialog).toContainText('As the cluster’s defaults say:');
   await checkLooks(page, 'new-customer');
   await dialog.getByRole('button', { name: 'Add', exact: true }).click();
   await expect(dialog.locator('code')).toContainText('10.77.0.');
@@ -123,6 +124,13 @@ test('the customer unblocks the office on a phone, for the own systems only', as
     await page.goto(path);
     await checkLooks(page, `own${path.replace(/\W+/g, '-')}`);
   }
+  await page.goto('/vps/dental-care-pbx');
+  await expect(page.getByRole('region', { name: 'Service' })).toContainText(
+    /If host\d dies now, this server/,
+  );
+  await page.goto('/account');
+  await page.getByLabel('Alerts about this customer’s servers').check();
+  await expect.poll(() => read(page, '/me/notifications')).toMatchObject({ alerts: true });
   await page.goto('/vps');
   await page.getByRole('button', { name: 'Create a server' }).click();
   await expect(page.getByRole('dialog').getByLabel('Network')).toHaveValue('LAN');
@@ -135,12 +143,14 @@ test('the provider suspends, resumes and removes the customer', EXTRA, async ({ 
   await dialog.getByLabel('E-mail').fill('desk@dental.example');
   await dialog.getByRole('button', { name: 'Notifications' }).click();
   await dialog.getByLabel('The daily summary').check();
+  await dialog.getByLabel('Alerts about this customer’s servers').check();
   await checkLooks(page, 'add-user-notifications');
   await dialog.getByRole('button', { name: 'Add', exact: true }).click();
   await dialog.getByRole('button', { name: 'Done' }).click();
   expect(await read(page, '/users/desk@dental.example/notifications')).toMatchObject({
     each_attack: false,
     daily_summary: true,
+    alerts: true,
   });
 
   const state = async () => (await read(page, '/vps/dental-care-pbx')).state;

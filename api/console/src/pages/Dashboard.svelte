@@ -33,9 +33,12 @@
   });
   const named = new Polled<Page<Endpoint>>(() => (isNow ? '/endpoints' : null), { idleMs });
   const attention = laterWithTexts(() => import('./alerts/Attention.svelte'), 'alerts');
+  const hasAnswer = $derived(isNow && may('host.read'));
+  const survival = laterWithTexts(() => import('./safety/Answer.svelte'), ['compute', 'safety']);
   $effect(() => servers.follow());
   $effect(() => named.follow());
   $effect(() => (hasAlerts ? void attention.load() : undefined));
+  $effect(() => (hasAnswer ? void survival.load() : undefined));
 
   /** The first source of the service's figures that has failed or has not answered yet. */
   const lacking = $derived(
@@ -112,6 +115,7 @@
 {#if hasAlerts}<div class="alerts">
     {#if attention.Component !== null}<attention.Component />{/if}
   </div>{/if}
+{#if hasAnswer && survival.Component !== null}<survival.Component />{/if}
 {#if isYoung && invitation.Component !== null}<invitation.Component />{/if}
 
 <div class="top">

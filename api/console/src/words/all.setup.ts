@@ -20,6 +20,7 @@ const PARTS: readonly Part[] = [
   'partitions',
   'readiness',
   'repositories',
+  'safety',
   'service',
   'setup',
   'sites',

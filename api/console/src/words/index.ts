@@ -34,6 +34,7 @@ export type Part =
   | 'archives'
   | 'readiness'
   | 'repositories'
+  | 'safety'
   | 'server-forms'
   | 'sites'
   | 'tasks'

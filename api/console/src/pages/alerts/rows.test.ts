@@ -127,3 +127,15 @@ test('limits lead to their pages, and a server whose phones get no response has 
   ]);
   expect(rows[3]?.what).toBe('Phones of a get no response.');
 });
+
+test('a gap leads to the answer on the dashboard, and needs no English details', () => {
+  const alerts = ['would-not-survive', 'no-defaults', 'alerts-reach-nobody'].map((kind) =>
+    alert(kind, 'cluster', ''),
+  );
+  expect(rowsOf(alerts).map(({ link }) => link?.href)).toEqual([
+    '#survival',
+    '#survival',
+    '/settings/notifications',
+  ]);
+  expect(alerts.map(detailOf)).toEqual([null, null, null]);
+});

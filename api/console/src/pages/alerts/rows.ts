@@ -35,6 +35,8 @@ const ALONE =
 /** Kinds of which the console's own words say all. */
 const COMPLETE =
   /^(?:host-(?:inactive|stalled)|engines-down|failover-held|pool-(?:gone|read-only)|server-(?:silent|paused)|job-empty|watch-only|no-leader)$/;
+/** Kinds whose details and buttons are in the dashboard's answer to "would we survive?". */
+const GAPS = /^(?:would-not-survive|alerts-reach-nobody|no-defaults|safety-off|backups-lacking|misplaced)$/;
 /** Kinds that take the servers of a host out of service. */
 const LOSES_SERVERS = /^(?:host-(?:inactive|stalled)|failover-held|uplink-down)$/;
 const COUNTRIES = '/settings/firewall?part=countries';
@@ -47,6 +49,7 @@ const PLACES: Record<string, Place> = {
   'messages-failed': ['outbox', '/settings/notifications?part=outbox'],
   'repository-failing': ['datasets', '/backups'],
   license: ['license', '/hosts'],
+  'alerts-reach-nobody': ['notifications', '/settings/notifications'],
 };
 /** The tab of a server that mends a kind, unless it is the first. */
 const TABS: Record<string, [text: Place[0], part: string]> = {
@@ -113,7 +116,7 @@ export function told(alerts: Row['alerts']): Pick<Row, 'what' | 'advice'> {
 
 /** What only the host's English words say, such as figures; null if nothing. */
 export function detailOf(alert: Alert): string | null {
-  if (COMPLETE.test(alert.kind)) return null;
+  if (COMPLETE.test(alert.kind) || GAPS.test(alert.kind)) return null;
   if (!hasFates(alert)) return alert.text;
   // The text would repeat the table.
   return wordsOf(alert) === undefined ? null : alert.headline;
@@ -152,6 +155,7 @@ export function isMendedByTakeover(alert: Alert): boolean {
 function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place | null {
   const id = encodeURIComponent(subject.id);
   if (Object.hasOwn(PLACES, kind)) return PLACES[kind] ?? null;
+  if (GAPS.test(kind)) return ['gaps', '#survival'];
   switch (subject.type) {
     case 'host':
       if (kind === 'engines-down') return ['pools', isOne ? `/storage?host=${id}` : '/storage'];

@@ -11,6 +11,7 @@
   import type { Dataset } from '../compute/dto';
   import { mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
+  import DefaultsButton from '../safety/DefaultsButton.svelte';
 
   const datasets = new Polled<Page<Dataset>>(() => (may('host.read') ? '/datasets' : null));
   $effect(() => datasets.follow());
@@ -24,6 +25,7 @@
 </script>
 
 <Head title={words.titles.backups}>
+  <DefaultsButton />
   {#if mayAct('replication.edit') && may('host.read')}
     <Act
       kind="main"

@@ -2,22 +2,25 @@
 <script lang="ts">
   import { words } from '../../words';
   import { visible } from '../../lib/text';
-  import { Resource } from '../../state/resource.svelte';
+  import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
   import ShownOnce from '../../components/ShownOnce.svelte';
-  import type { PartitionAdded, Vps } from '../compute/dto';
+  import type { PartitionAdded, VpsWithUsage } from '../compute/dto';
   import { worded } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
   import Remark from '../compute/Remark.svelte';
+  import Fate from '../safety/Fate.svelte';
 
   const { added, onclose }: { added: PartitionAdded; onclose: () => void } = $props();
 
   const say = words.partitions;
   const { name, admin, server: created, jobs, notes } = $derived(added);
-  // The host has chosen the address.
-  const server = new Resource<Vps>(() => `/vps/${created?.vps}`);
-  $effect(() => (created?.vps ? server.follow() : undefined));
+  // The host has chosen the address, and the first copy ends while this is open.
+  const server = new Polled<VpsWithUsage>(() => (created?.vps ? `/vps/${created.vps}` : null), {
+    idleMs: 2000,
+  });
+  $effect(() => server.follow());
 
   const lines = $derived([
     ...(admin?.link ? [say.linkFor(visible(admin.email)), location.origin + admin.link, ''] : []),
@@ -40,5 +43,6 @@
 <ShownOnce title={say.handOver(name)} secret={lines.join('\n').trim()} onclose={close}>
   {#if admin !== null}<p>{admin.mailed ? say.linkMailed : say.linkNotMailed}</p>{/if}
   {#if jobs.length > 0}<p>{say.copiedBy(jobs.join(', '))}</p>{/if}
+  {#if server.value !== null}<Fate vps={server.value} withCause />{/if}
   {#each notes as note, place (note)}<Remark><Reason {...noteOf(note, place)} /></Remark>{/each}
 </ShownOnce>

@@ -10,12 +10,13 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { Network, PartitionAdded, Templates } from '../compute/dto';
+  import type { DefaultsEffect, Network, PartitionAdded, Templates } from '../compute/dto';
   import { given, refuse } from '../compute/fields';
   import Missing from '../compute/Missing.svelte';
   import { aboutTemplate } from '../compute/readiness';
   import Remark from '../compute/Remark.svelte';
   import { began, done } from '../compute/writes';
+  import { summary } from '../safety/settings';
   import Handover from './Handover.svelte';
   import { AMOUNTS, isSize, readQuota, type TypedQuotas } from '../partitions/quotas';
 
@@ -30,6 +31,11 @@
     fetch: getAll,
     idleMs: 60_000,
   });
+  const cluster = new Polled<DefaultsEffect>(
+    () => (hasServers && may('host.read') ? '/readiness/defaults' : null),
+    { idleMs: 60_000 },
+  );
+  $effect(() => cluster.follow());
   $effect(() => templates.follow());
   $effect(() => networks.follow());
 
@@ -41,6 +47,12 @@
   const offered = $derived((templates.value?.items ?? []).filter(({ engine }) => engine === 'lxc'));
   const template = $derived(offered.find(({ name }) => name === wish.template));
   const lack = $derived(templates.value?.missing ?? template?.missing);
+  const jobsHint = $derived.by(() => {
+    const defaults = cluster.value?.defaults;
+    if (!wish.jobs) return say.withoutJobs;
+    if (defaults === undefined) return '';
+    return defaults.chosen ? say.asDefaults(summary(defaults)) : say.withoutDefaults;
+  });
   const shareable = $derived((networks.value ?? []).filter(({ partition }) => partition === 'system'));
   $effect(() => {
     if (!shareable.some(({ name }) => name === wish.network)) wish.network = shareable[0]?.name ?? '';
@@ -119,7 +131,10 @@
       {:else if networks.value !== null}<Remark>
           {shared.noNetwork} <a href="/storage">{words.titles.storage}</a>
         </Remark>{/if}
-      <Check label={say.withJobs} bind:checked={wish.jobs} />
+      <div>
+        <Check label={say.withJobs} bind:checked={wish.jobs} />
+        <p class="dim small hint">{jobsHint}</p>
+      </div>
       {#if lack}<Missing {lack} about={words.vps.notReady} />{/if}
     {/if}
     <details bind:open={isUnfolded}>
@@ -141,6 +156,10 @@
 {/if}
 
 <style>
+  .hint {
+    padding-inline-start: 24px;
+  }
+
   .fields {
     display: grid;
     grid-template-columns: repeat(2, minmax(0, 1fr));

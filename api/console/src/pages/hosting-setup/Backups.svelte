@@ -1,15 +1,20 @@
-<!-- The first run's step for a dataset and a backup job. -->
+<!-- The first run's step for backups. It is done when the defaults name a dataset. -->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
+  import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
   import { Polled } from '../../state/polled.svelte';
   import Act from '../../components/Act.svelte';
   import Loading from '../../components/Loading.svelte';
-  import type { Dataset, HostStorage, Job } from '../compute/dto';
+  import type { Dataset, DefaultsEffect, HostStorage } from '../compute/dto';
   import { placesOf } from '../compute/places';
   import Remark from '../compute/Remark.svelte';
+  import { act } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
+  import { whyNoDefaults } from '../safety/actions';
+  import { laterDefaults } from '../safety/later';
+  import { usableDatasets } from '../safety/settings';
   import Need from './Need.svelte';
 
   const { buttons }: { buttons: Snippet<[boolean]> } = $props();
@@ -17,56 +22,62 @@
   const say = words.setup.backups;
   const storage = new Polled<Page<HostStorage>>(() => '/storage');
   const datasets = new Polled<Page<Dataset>>(() => '/datasets');
-  const schedules = new Polled<Page<Job>>(() => '/schedules');
+  const cluster = new Polled<DefaultsEffect>(() => '/readiness/defaults');
   $effect(() => storage.follow());
   $effect(() => datasets.follow());
-  $effect(() => schedules.follow());
+  $effect(() => cluster.follow());
 
   const hasNoPool = $derived(storage.value !== null && placesOf(storage.value.items).size === 0);
-  const jobs = $derived((schedules.value?.items ?? []).filter(({ kind }) => kind === 'backup'));
-  let adding = $state<'dataset' | 'job' | null>(null);
-  const onclose = () => (adding = null);
+  const defaults = $derived(cluster.value?.defaults);
+  const best = $derived(usableDatasets(datasets.value?.items ?? [])[0]);
+  let open = $state<'dataset' | 'defaults' | null>(null);
 
   const datasetForm = new Later(() => import('../backups/DatasetForm.svelte'));
-  $effect(() => (adding === 'dataset' ? void datasetForm.load() : undefined));
-  const jobForm = new Later(() => import('../replication/JobForm.svelte'));
-  $effect(() => (adding === 'job' ? void jobForm.load() : undefined));
+  $effect(() => (open === 'dataset' ? void datasetForm.load() : undefined));
+  const defaultsForm = laterDefaults();
+  $effect(() => (open === 'defaults' ? void defaultsForm.load() : undefined));
+
+  /** Names the first dataset in the defaults. An upgraded cluster gets defaults only by their dialog. */
+  async function useNewDataset(): Promise<void> {
+    open = null;
+    // Not `datasets`: the refresh after the form's write may drop its request.
+    const added = await api.get<Page<Dataset>>('/datasets').catch(() => null);
+    const [backup] = usableDatasets(added?.items ?? []);
+    if (backup === undefined || !defaults?.chosen || defaults.backup !== null || whyNoDefaults() !== null)
+      return;
+    await act(say.daily, say.named(backup), () => api.write('PUT', '/readiness/defaults', { backup }));
+  }
 </script>
 
 <p>{say.about}</p>
-<Loading of={datasets.value === null ? datasets : schedules} />
+<Loading of={datasets.value === null ? datasets : cluster} />
 {#if hasNoPool}<Remark tone="plain">
     {say.poolFirst} <a href="/setup?step=storage">{words.setup.names.storage}</a>
   </Remark>{/if}
-{#if datasets.value !== null && schedules.value !== null}
+{#if datasets.value !== null && defaults !== undefined}
   {@const { items, total } = datasets.value}
   <Need name={words.compute.dataset} isDone={total > 0}>
     <p class="dim">{items.map(({ name }) => name).join(', ') || words.backups.noneMore}</p>
-    {#snippet action()}<Act refused={hasNoPool ? say.poolFirst : null} onclick={() => (adding = 'dataset')}>
+    {#snippet action()}<Act refused={hasNoPool ? say.poolFirst : null} onclick={() => (open = 'dataset')}>
         {words.backups.add}
       </Act>{/snippet}
   </Need>
-  <Need name={say.job} isDone={jobs.length > 0}>
-    <p class="dim">
-      {jobs.map(({ name, every_minutes: minutes }) => `${name}: ${words.jobs.every(minutes)}`).join(', ') ||
-        words.jobs.noneMore.backup}
-    </p>
+  <Need name={say.daily} isDone={defaults.backup !== null}>
+    <p class="dim">{defaults.backup === null ? say.unnamed : say.named(defaults.backup)}</p>
     {#snippet action()}<Act
-        refused={total === 0 ? words.backups.datasetFirst : null}
-        onclick={() => (adding = 'job')}
+        refused={best === undefined ? words.backups.datasetFirst : whyNoDefaults()}
+        onclick={() => (open = 'defaults')}
       >
-        {words.jobs.add.backup}
+        {say.choose}
       </Act>{/snippet}
   </Need>
 {/if}
-{@render buttons(jobs.length > 0)}
+{@render buttons(Boolean(defaults?.backup))}
 
-{#if adding === 'dataset' && datasetForm.Component !== null}<datasetForm.Component
+{#if open === 'dataset' && datasetForm.Component !== null}<datasetForm.Component
     dataset={null}
-    {onclose}
-  />{:else if adding === 'job' && jobForm.Component !== null}<jobForm.Component
-    kind="backup"
-    job={null}
-    site={null}
-    {onclose}
+    onclose={useNewDataset}
+  />{:else if open === 'defaults' && defaultsForm.Component !== null}<defaultsForm.Component
+    proposed={best === undefined ? {} : { backup: best }}
+    onclose={() => (open = null)}
   />{/if}

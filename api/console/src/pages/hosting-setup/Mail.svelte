@@ -1,31 +1,50 @@
-<!-- The first run's step for the mail server. -->
+<!-- The first run's step for mail. It is done when alerts reach a person. -->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import type { components } from '$openapi';
   import { words } from '../../words';
+  import { shortTime } from '../../lib/format';
   import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
   import { Resource } from '../../state/resource.svelte';
   import Loading from '../../components/Loading.svelte';
+  import type { Readiness } from '../compute/dto';
   import Server from '../notifications/Server.svelte';
   import Need from './Need.svelte';
+  import Recipients from './Recipients.svelte';
 
   const { buttons }: { buttons: Snippet<[boolean]> } = $props();
 
   const say = words.notifications;
+  const own = words.setup.mail;
   const mail = new Resource<components['schemas']['MailSettings']>(() => '/mail/server');
+  const readiness = new Polled<Readiness>(() => '/readiness', { idleMs: 2000 });
   $effect(() => mail.follow());
+  $effect(() => readiness.follow());
+
+  const alerts = $derived(readiness.value?.alerts);
 </script>
 
-<p>{words.setup.mail.about}</p>
-<Loading of={mail} />
-{#if mail.value !== null}
+<p>{own.about}</p>
+<Loading of={mail.value === null ? mail : readiness} />
+{#if mail.value !== null && alerts !== undefined}
   {@const { server } = mail.value}
+  {@const { addresses, mail_accepted_at: acceptedAt } = alerts}
+  {#if alerts.has_webhook}<p class="dim">{own.hasWebhook}</p>{/if}
+  <Need name={say.recipients} isDone={addresses.length > 0}>
+    {#if addresses.length > 0}<p class="dim">{own.getAlerts(addresses.map(visible).join(', '))}</p>
+    {:else}<p class="dim">{own.noRecipient}</p>
+      <Recipients />{/if}
+  </Need>
   <Need name={say.parts.server} isDone={server !== null}>
-    <p class="dim">
-      {#if server === null}{say.noServer}{:else}{say.through(visible(server.host))}
-        <a href="/settings/notifications?part=reports">{words.setup.mail.recipients}</a>{/if}
-    </p>
+    <p class="dim">{server === null ? say.noServer : say.through(visible(server.host))}</p>
   </Need>
   <Server {server} reload={() => mail.load()} />
+  <Need name={own.proof} isDone={server !== null && acceptedAt !== null}>
+    <p class="dim">
+      {server === null || acceptedAt === null ? own.unproven : own.accepted(shortTime(acceptedAt, clock.now))}
+    </p>
+  </Need>
 {/if}
-{@render buttons(Boolean(mail.value?.server))}
+{@render buttons(alerts?.ok ?? false)}

@@ -3,12 +3,16 @@
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
 
-  const {
-    name,
-    isDone,
-    action,
-    children,
-  }: { name: string; isDone: boolean; action?: Snippet; children: Snippet } = $props();
+  interface Props {
+    name: string;
+    isDone: boolean;
+    /** Its button stays when it is done. */
+    isChangeable?: boolean;
+    action?: Snippet;
+    children: Snippet;
+  }
+
+  const { name, isDone, isChangeable = false, action, children }: Props = $props();
 </script>
 
 <div class="need" role="group" aria-label={name}>
@@ -19,7 +23,7 @@
     </p>
     {@render children()}
   </div>
-  {#if !isDone}{@render action?.()}{/if}
+  {#if !isDone || isChangeable}{@render action?.()}{/if}
 </div>
 
 <style>

@@ -5,9 +5,11 @@
   import { hosts } from '../../state/cluster.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
   import Head from '../../components/Head.svelte';
   import Reset from '../../components/Reset.svelte';
   import Search from '../../components/Search.svelte';
+  import { laterBalance } from '../safety/later';
   import AddHost from './AddHost.svelte';
   import HostRow from './HostRow.svelte';
   import { outdated, search } from './hosts';
@@ -18,6 +20,9 @@
   const say = words.hosts;
 
   let adding = $state(false);
+  let balancing = $state(false);
+  const balance = laterBalance();
+  $effect(() => (balancing ? void balance.load() : undefined));
   const all = $derived(hosts.cluster?.hosts ?? null);
   const query = $derived(route.params.get('q') ?? '');
   const rows = $derived(search(all ?? [], query));
@@ -35,6 +40,9 @@
 </script>
 
 <Head title={say.title} {about}>
+  {#if may('vps.takeover') && (all?.length ?? 0) > 1}<Act onclick={() => (balancing = true)}>
+      {say.balance}
+    </Act>{/if}
   {#if may('host.members')}
     <button
       type="button"
@@ -81,6 +89,7 @@
 {#if route.at === null && may('host.members')}<JoinTokens />{/if}
 
 {#if adding}<AddHost onclose={() => (adding = false)} />{/if}
+{#if balancing && balance.Component !== null}<balance.Component onclose={() => (balancing = false)} />{/if}
 
 <style>
   .state {

@@ -23,7 +23,10 @@
     idleMs: 30_000,
     isBusy: ({ items }) => items.some(({ state }) => state === 'removing'),
   });
-  const form = laterWithTexts(() => import('../customers/NewCustomer.svelte'), ['readiness', 'vps']);
+  const form = laterWithTexts(
+    () => import('../customers/NewCustomer.svelte'),
+    ['readiness', 'safety', 'vps'],
+  );
   let adding = $state(false);
 
   $effect(() => list.follow());

@@ -12,13 +12,16 @@
   import Check from '../../components/Check.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
+  import { isOfCustomer } from '../users/users';
 
-  type Choice = components['schemas']['MailChoice'];
+  type Kind = 'alerts' | 'each_attack' | 'daily_summary';
+  type Choice = Record<Kind, boolean>;
 
   const { user }: { user: User } = $props();
 
   const say = words.access.mails;
-  const KINDS = ['each_attack', 'daily_summary'] as const;
+  const OF_ATTACKS = ['each_attack', 'daily_summary'] as const;
+  const isCustomer = $derived(isOfCustomer(user.partitions));
   const isOwn = $derived(user.id === sessions.me?.user?.id);
   const path = $derived(`${isOwn ? '/me' : `/users/${user.id}`}/notifications`);
   /** What the user may get depends on these. */
@@ -31,11 +34,14 @@
 
   $effect(() => (void reach, stored.follow()));
 
-  function choose({ each_attack, daily_summary }: Choice): void {
-    const [choice, to] = [{ each_attack, daily_summary }, path];
+  function choose(before: Choice, kind: Kind, checked: boolean): void {
+    const [choice, to] = [{ ...before, [kind]: checked }, path];
+    const { each_attack, daily_summary, alerts } = choice;
+    // Until the user chooses, the role decides about alerts.
+    const body = { each_attack, daily_summary, ...(kind === 'alerts' && { alerts }) };
     wanted = choice;
     writes = writes.then(async () => {
-      if ((await attempt(to, () => api.write('PUT', to, choice))) !== null) toasts.say(to, say.saved);
+      if ((await attempt(to, () => api.write('PUT', to, body))) !== null) toasts.say(to, say.saved);
       await stored.load();
       if (wanted === choice) wanted = null;
     });
@@ -45,18 +51,19 @@
 <Section title={words.titles.notifications}>
   <Loading of={stored} />
   {#if stored.value !== null}
-    {@const { may_choose, cluster_sends } = stored.value}
+    {@const { may_choose, may_choose_alerts, cluster_sends } = stored.value}
     {@const choice = wanted ?? stored.value}
-    {#if may_choose}
+    {@const kinds = [...(may_choose_alerts ? (['alerts'] as const) : []), ...(may_choose ? OF_ATTACKS : [])]}
+    {#if kinds.length > 0}
       <fieldset
         disabled={hosts.writesRefused !== null || !(isOwn || may('user.edit'))}
         title={hosts.writesRefused}
       >
-        {#each KINDS as kind (kind)}
+        {#each kinds as kind (kind)}
           <div>
             <Check
-              label={say.kinds[kind]}
-              bind:checked={() => choice[kind], (checked) => choose({ ...choice, [kind]: checked })}
+              label={kind === 'alerts' && isCustomer ? say.ownAlerts : say.kinds[kind]}
+              bind:checked={() => choice[kind], (checked) => choose(choice, kind, checked)}
             />
             {#if !cluster_sends[kind]}<span class="dim small">{say.notSent}</span>{/if}
           </div>

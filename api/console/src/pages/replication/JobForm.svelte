@@ -1,4 +1,4 @@
-<!-- Adds a job, or changes `job`. The link of a new replication job is measured first. -->
+<!-- Adds a job, or changes `job`. The link of a new job to one host or site is measured first. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
@@ -22,6 +22,8 @@
   import FailoverFields from './FailoverFields.svelte';
   import Forecast from './Forecast.svelte';
   import {
+    ANY_HOST,
+    changedSettings,
     CYCLES,
     destination,
     failover,
@@ -68,7 +70,9 @@
   /** A measurement holds for the host and the servers that it was made with. */
   const link = $derived(JSON.stringify([wish.target, wish.selection, wish.listed]));
   let measured = $state.raw<{ link: string; answer: Measured | null } | null>(null);
-  const mustMeasure = $derived(job === null && !isBackup && measured?.link !== link);
+  const mustMeasure = $derived(
+    job === null && !isBackup && wish.target !== ANY_HOST && measured?.link !== link,
+  );
 
   $effect(() => {
     if (isBackup && wish.target === '' && targets.length === 1) wish.target = targets[0] ?? '';
@@ -80,7 +84,7 @@
       const target = wish.target === before.target ? {} : destination(wish, kind);
       return {
         ...target,
-        ...settings(wish, kind),
+        ...(job.follows_defaults ? changedSettings(wish, before, kind) : settings(wish, kind)),
         ...failover(wish, before, kind),
         ...(isSame ? {} : selection(wish)),
       };
@@ -131,6 +135,7 @@
   onsubmit={send}
   {onclose}
 >
+  {#if job?.follows_defaults}<Remark tone="plain">{say.leavesDefaults[kind]}</Remark>{/if}
   {#if job === null}
     <Field
       name="name"
@@ -147,6 +152,7 @@
       bind:value={wish.target}
     >
       <option value="">{say.choose}</option>
+      {#if !isBackup}<option value={ANY_HOST}>{say.anyHost}</option>{/if}
       {#each targets as name (name)}<option value={name} disabled={hasNoPool(name)}>
           {hasNoPool(name) ? say.withoutPool(name) : name}
         </option>{/each}

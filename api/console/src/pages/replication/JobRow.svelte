@@ -28,6 +28,13 @@
       ? job.vps.map((vps) => vps.name).join(', ')
       : shared.servers(job.vps.length),
   );
+  const target = $derived(
+    job.to_site !== null
+      ? say.site(job.to_site)
+      : job.to_auto
+        ? say.toAnyHost
+        : (job.dataset ?? job.to?.name),
+  );
   const toggles = $derived(job.enabled ? say.pause : say.resume);
 
   async function runNow(): Promise<void> {
@@ -54,11 +61,11 @@
 <tr>
   <th scope="row" class="wide">
     <a href={route.with({ job: name, runs: null })}><strong>{name}</strong></a>
+    {#if job.follows_defaults}<span class="mark small" title={job.of_cluster ? say.ofClusterMore : undefined}>
+        {job.of_cluster ? say.ofCluster : say.followsDefaults}
+      </span>{/if}
     <div class="dim small">
-      {servers} → {job.to_site === null ? (job.dataset ?? job.to?.name) : say.site(job.to_site)}{job.keep ===
-      null
-        ? ''
-        : ` · ${say.keeps(job.keep)}`}
+      {servers} → {target}{job.keep === null ? '' : ` · ${say.keeps(job.keep)}`}
     </div>
   </th>
   <td class="wide">
@@ -89,7 +96,7 @@
       >
         <State state={job.last_run.state} isTask />
       </a>{/if}
-    {#if job.without_servers}<div class="small warn">{say.empty}</div>{/if}
+    {#if job.without_servers && !job.follows_defaults}<div class="small warn">{say.empty}</div>{/if}
     {#if job.slow_link}<div class="small warn">{say.slowLink}</div>{/if}
     {#if job.cycle_too_short}<div class="small warn">{say.tooShort}</div>{/if}
   </td>
@@ -105,8 +112,10 @@
         >
           {toggles}
         </Act>
-        <Act kind="small" label={shared.named(shared.edit, name)} onclick={onedit}>{shared.edit}</Act>
-        <Act kind="small" label={shared.named(shared.remove, name)} onclick={remove}>{shared.remove}</Act>
+        {#if !job.of_cluster}
+          <Act kind="small" label={shared.named(shared.edit, name)} onclick={onedit}>{shared.edit}</Act>
+          <Act kind="small" label={shared.named(shared.remove, name)} onclick={remove}>{shared.remove}</Act>
+        {/if}
       </div>
     {/if}
   </td>
@@ -115,6 +124,14 @@
 <style>
   .warn {
     color: var(--warn-text);
+  }
+
+  .mark {
+    margin-inline-start: 6px;
+    padding: 1px 6px;
+    border-radius: var(--round);
+    background: var(--accent-wash);
+    white-space: nowrap;
   }
 
   .buttons {

@@ -105,6 +105,11 @@
       ]}
     />
     <h3>{shared.tasks} <span class="dim">{say.tally(run.completed, run.failed, run.waiting)}</span></h3>
+    {#if job.follows_defaults && run.completed > tasks.filter(({ state }) => state === 'completed').length && job.kind === 'replication'}<p
+        class="dim"
+      >
+        {say.routine}
+      </p>{/if}
     <ul>
       {#each tasks as task (task.id)}{@render one(task)}{/each}
     </ul>

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Job } from '../compute/dto';
-import { destination, failover, wishOf, type Wish } from './wish';
+import { changedSettings, destination, failover, wishOf, type Wish } from './wish';
 
 function sent(job: Partial<Job> | null, change: Partial<Wish>, kind: Job['kind'] = 'replication') {
   const before = wishOf(job as Job | null, kind);
@@ -44,4 +44,18 @@ test('a job to a site names the site, and has no failover even with a short cycl
     sent(null, { target: wish.target, every: 1 }),
     sent({ to_site: 'offsite', failover: null, every_minutes: 60 }, { every: 1 }),
   ]).toEqual([{}, {}]);
+});
+
+test('a job whose target the cluster chooses keeps that, though all its copies are on one host', () => {
+  const wish = wishOf({ to_auto: true, to: { id: '2', name: 'host2' }, to_site: null } as Job, 'replication');
+  expect(destination(wish, 'replication')).toEqual({ to: 'auto' });
+});
+
+test('a job that follows the defaults sends its cycle only if the user has changed it', () => {
+  const before = wishOf({ every_minutes: 5, to_site: null } as Job, 'replication');
+  const cycles = [{ keep: '3' }, { every: 15 }].map((change) =>
+    changedSettings({ ...before, ...change }, before, 'replication'),
+  );
+  expect(cycles[0]).toEqual({ enabled: true, keep: 3, limit_mbps: 0 });
+  expect(cycles[1]).toMatchObject({ every_minutes: 15 });
 });

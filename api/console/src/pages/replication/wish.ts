@@ -21,12 +21,16 @@ const SITE = 'site ';
 export const siteTarget = (name: string): string => SITE + name;
 export const isToSite = ({ target }: Wish): boolean => target.startsWith(SITE);
 
+/** The target with which the cluster chooses a host for each server. */
+export const ANY_HOST = 'auto';
+
 /** `site`: the target of a new job. */
 export function wishOf(job: Job | null, kind: Job['kind'], site: string | null = null) {
   const toSite = job?.to_site ?? site;
   return {
     name: job?.name ?? '',
-    target: toSite === null ? (job?.dataset ?? job?.to?.name ?? '') : siteTarget(toSite),
+    target:
+      toSite !== null ? siteTarget(toSite) : job?.to_auto ? ANY_HOST : (job?.dataset ?? job?.to?.name ?? ''),
     selection: job?.selection === 'partition' ? `partition ${job.partition}` : (job?.selection ?? 'all'),
     listed: job?.selection === 'listed' ? job.vps.map(({ name }) => name) : [],
     enabled: job?.enabled ?? true,
@@ -68,6 +72,16 @@ export function settings(wish: Wish, kind: Job['kind']) {
     keep: kind === 'backup' ? undefined : whole('keep', wish.keep, 1, MAX_KEPT),
     limit_mbps: wish.limit.trim() === '' ? 0 : whole('limit', wish.limit, 1, MAX_MBPS),
   };
+}
+
+/**
+ * The settings for a job that follows the defaults. Those may have changed since the form was opened, and the old cycle
+ * would then end the following.
+ */
+export function changedSettings(wish: Wish, before: Wish, kind: Job['kind']) {
+  const { every_minutes, at, time_zone, ...rest } = settings(wish, kind);
+  const isSame = wish.every === before.every && wish.at === before.at && wish.zone === before.zone;
+  return isSame ? rest : { every_minutes, at, time_zone, ...rest };
 }
 
 export const failoverOf = ({ failover, every }: Wish) =>

@@ -1,5 +1,6 @@
 <!-- A server's first tab: whether its phones work, what is wrong if not, and the figures behind that. -->
 <script lang="ts">
+  import type { Snippet } from 'svelte';
   import { words } from '../../words';
   import { shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
@@ -24,8 +25,12 @@
   import Troubles from './Troubles.svelte';
   import { blockedAddresses, copies, counts, flaws, timeAway, whyUnknown } from './verdict';
 
-  /** `load` is undefined while only the list's row is known. */
-  const { vps: reported, load }: { vps: Vps; load: VpsWithUsage['load'] | undefined } = $props();
+  /** `load` is undefined while only the list's row is known. `children` end the verdict. */
+  const {
+    vps: reported,
+    load,
+    children,
+  }: { vps: Vps; load: VpsWithUsage['load'] | undefined; children: Snippet } = $props();
 
   const say = words.service;
   const own = words.vps;
@@ -70,6 +75,7 @@
       {phonesBack(back)}
     </p>{/if}
   <p class={copied.isBad ? 'warn' : 'dim'}>{copied.text}</p>
+  {@render children()}
 </section>
 <Troubles {vps} {alerts} phones={phones.value?.items ?? []} />
 {#if open.problem !== null}<Loading of={open} />{/if}

@@ -12,9 +12,7 @@
   import { refresh } from '../../state/polled.svelte';
   import { may, mayInOwn } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
-  import Dismiss from '../alerts/Dismiss.svelte';
   import Item from '../alerts/Item.svelte';
-  import Silence from '../alerts/Silence.svelte';
   import type { Vps } from '../compute/dto';
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
@@ -55,6 +53,8 @@
   );
   const rows = new Later(() => import('../alerts/Rows.svelte'));
   $effect(() => (others.length > 0 ? void rows.load() : undefined));
+  const quiet = new Later(() => import('../alerts/Quiet.svelte'));
+  $effect(() => (alerts.length > 0 ? void quiet.load() : undefined));
 
   async function unblock(address: string): Promise<void> {
     if (!may('sip.block')) await loadWords(['own-protection']).then(() => unblockOwn(vps.partition, address));
@@ -64,8 +64,7 @@
 
 {#snippet silence(kind: string, what: string)}
   {@const own = alerts.filter((alert) => alert.kind === kind)}
-  <Dismiss alerts={own} {what} />
-  <Silence alerts={own} {what} />
+  {#if quiet.Component !== null}<quiet.Component alerts={own} {what} />{/if}
 {/snippet}
 
 {#if Object.values(told).includes(true)}

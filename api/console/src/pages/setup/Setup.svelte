@@ -2,10 +2,13 @@
   import { tick } from 'svelte';
   import { words } from '../../words';
   import type { SetupFacts } from '../../lib/dto';
+  import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import type { Readiness } from '../compute/dto';
   import { keep, kept } from '../firewall/keep';
   import type { Settings } from '../firewall/settings';
   import { laterWithTexts } from '../guest/later';
@@ -55,10 +58,24 @@
     mail: laterWithTexts(() => import('../hosting-setup/Mail.svelte'), 'notifications'),
     backups: laterWithTexts(
       () => import('../hosting-setup/Backups.svelte'),
-      ['compute', 'jobs', 'backups', 'repositories'],
+      ['compute', 'jobs', 'backups', 'repositories', 'safety'],
     ),
+    copies: laterWithTexts(() => import('../hosting-setup/Copies.svelte'), ['compute', 'safety', 'vps']),
   };
   $effect(() => (isFurther(step) ? void further[step].load() : undefined));
+
+  const isJudged = $derived(step === 'done' && may('host.read'));
+  const readiness = new Polled<Readiness>(() => (isJudged ? '/readiness' : null));
+  const gaps = laterWithTexts(() => import('../safety/Gaps.svelte'), ['compute', 'safety']);
+  $effect(() => readiness.follow());
+  $effect(() => (isJudged ? void gaps.load() : undefined));
+  const heading = $derived(
+    readiness.value === null
+      ? words.setup.questions[step]
+      : readiness.value.ok
+        ? words.setup.done.allSet
+        : words.setup.done.gaps(readiness.value.gaps.length),
+  );
 
   const pathOf = (to: Step | undefined) =>
     route.with({ job: null, step: to === undefined || to === 'phones' ? null : to });
@@ -119,7 +136,13 @@
         {/each}
       </ol>
     {/if}
-    <h2 tabindex="-1">{words.setup.questions[step]}</h2>
+    <h2 tabindex="-1">{heading}</h2>
+    {#if isJudged}
+      <Loading of={readiness} />
+      {#if readiness.value?.ok === false && gaps.Component !== null}<div class="gaps">
+          <gaps.Component gaps={readiness.value.gaps} />
+        </div>{/if}
+    {/if}
     {#if isFurther(step)}
       <!-- These steps have forms of their own, which cannot stand within the form below. -->
       {@const { Component } = further[step]}
@@ -209,6 +232,10 @@
     display: flex;
     gap: 8px;
     margin-top: 24px;
+  }
+
+  .gaps {
+    margin-bottom: 20px;
   }
 
   .failed {

@@ -40,11 +40,16 @@ test('devices are asked about only if the host names some', () => {
   expect(stepsWith(FACTS, () => true)).toContain('devices');
 });
 
-test('storage, mail and backups follow the protection, for a user who may set them up', () => {
-  expect(stepsWith(null, () => true).slice(-5)).toEqual(['summary', 'storage', 'mail', 'backups', 'done']);
-  expect(stepsWith(null, (privilege) => privilege === 'mail.edit').slice(-3)).toEqual([
+test('storage, mail, backups and copies follow the protection, for a user who may set them up', () => {
+  expect(stepsWith(null, () => true).slice(-6)).toEqual([
     'summary',
+    'storage',
     'mail',
+    'backups',
+    'copies',
     'done',
   ]);
+  expect(
+    stepsWith(null, (privilege) => ['host.read', 'sip.read', 'mail.edit'].includes(privilege)).slice(-3),
+  ).toEqual(['summary', 'mail', 'done']);
 });

@@ -13,15 +13,16 @@ export const STEPS = [
   'storage',
   'mail',
   'backups',
+  'copies',
   'done',
 ] as const;
 export type Step = (typeof STEPS)[number];
 
 /** The steps after the protection is applied. Each takes effect at once, and may be skipped. */
-export type FurtherStep = Extract<Step, 'storage' | 'mail' | 'backups'>;
+export type FurtherStep = Extract<Step, 'storage' | 'mail' | 'backups' | 'copies'>;
 
 export const isFurther = (step: Step): step is FurtherStep =>
-  step === 'storage' || step === 'mail' || step === 'backups';
+  step === 'storage' || step === 'mail' || step === 'backups' || step === 'copies';
 
 export interface Answers {
   /** Null: as suggested. */
@@ -66,8 +67,9 @@ export function deviceLine(devices: SetupFacts['devices']): string {
 export function stepsWith(facts: SetupFacts | null, may: (privilege: Privilege) => boolean): Step[] {
   const needs: Partial<Record<Step, Privilege[]>> = {
     storage: ['host.read', 'vps.read', 'storage.edit'],
-    mail: ['mail.edit'],
+    mail: ['host.read', 'sip.read', 'mail.edit'],
     backups: ['host.read', 'vps.read', 'replication.edit'],
+    copies: ['host.read', 'vps.read', 'replication.edit'],
   };
   return STEPS.filter((step) =>
     step === 'devices' ? facts !== null && facts.devices.length > 0 : (needs[step] ?? []).every(may),

@@ -7,6 +7,7 @@
   import { passwordProblem } from '../../lib/password';
   import { visible } from '../../lib/text';
   import { attempt } from '../../state/attempt';
+  import { Polled } from '../../state/polled.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { sessions } from '../../state/session.svelte';
@@ -16,8 +17,9 @@
   import Field from '../../components/Field.svelte';
   import NewPassword from '../../components/NewPassword.svelte';
   import Select from '../../components/Select.svelte';
+  import type { DefaultsEffect } from '../compute/dto';
   import type { LoginMail } from './login-mail.svelte';
-  import { changedFields, type Wish } from './users';
+  import { changedFields, isOfCustomer, mayGetAlerts, type Wish } from './users';
 
   interface Props {
     id: string | null;
@@ -43,6 +45,8 @@
   let repeated = $state('');
   let byMail = $state(true);
   const mails = $state({ each_attack: false, daily_summary: false });
+  /** Null until it is chosen: the role then decides. */
+  let alerts = $state<boolean | null>(null);
   let tab = $state<(typeof TABS)[number]>('general');
 
   $effect(() => roles.follow());
@@ -52,6 +56,13 @@
   const mayHaveAll = $derived(role?.global && sessions.me?.all_partitions);
   const mayMail = $derived(id === null && mail.isPossible && wish.status === 'active');
   const mayChoose = $derived(role?.privileges.includes('sip.read') ?? false);
+  const reach = $derived(isAdministrator ? [] : wish.partitions);
+  const mayChooseAlerts = $derived(role !== undefined && mayGetAlerts(role, reach));
+  /** Administrators get alerts unasked once the cluster has defaults. */
+  const cluster = new Polled<DefaultsEffect>(() =>
+    tab === 'notifications' && isAdministrator ? '/readiness/defaults' : null,
+  );
+  $effect(() => cluster.follow());
   const offered = $derived(
     (roles.value?.items ?? []).filter(({ name }) => name !== 'administrator' || sessions.me?.all_partitions),
   );
@@ -68,7 +79,7 @@
     tab = 'general';
     const wrong = mistake();
     if (wrong !== null) return sending.refuse(...wrong);
-    const after = { ...wish, email: wish.email.trim(), partitions: isAdministrator ? [] : wish.partitions };
+    const after = { ...wish, email: wish.email.trim(), partitions: reach };
     const body = id === null ? { ...after, ...(byLink ? {} : { password }) } : changedFields(before, after);
     if (Object.keys(body).length === 0) return onclose();
     const done = await sending.run(() =>
@@ -77,8 +88,13 @@
         : api.write<UserWritten>('PUT', `/users/${id}`, body),
     );
     if (done === null) return;
-    if (mayChoose && Object.values(mails).includes(true))
-      await attempt('notifications', () => api.write('PUT', `/users/${done.user.id}/notifications`, mails));
+    const choice = {
+      each_attack: mayChoose && mails.each_attack,
+      daily_summary: mayChoose && mails.daily_summary,
+      ...(mayChooseAlerts && alerts !== null && { alerts }),
+    };
+    if (choice.each_attack || choice.daily_summary || 'alerts' in choice)
+      await attempt('notifications', () => api.write('PUT', `/users/${done.user.id}/notifications`, choice));
     ondone(done, mayMail && byMail);
   }
 </script>
@@ -103,6 +119,12 @@
     </div>
   {/if}
   {#if tab === 'notifications'}
+    {#if mayChooseAlerts}<Check
+        label={isOfCustomer(reach) ? shared.mails.ownAlerts : shared.mails.kinds.alerts}
+        bind:checked={
+          () => alerts ?? cluster.value?.defaults.chosen ?? false, (checked) => (alerts = checked)
+        }
+      />{/if}
     {#if mayChoose}
       <Check label={shared.mails.kinds.each_attack} bind:checked={mails.each_attack} />
       <Check label={shared.mails.kinds.daily_summary} bind:checked={mails.daily_summary} />

@@ -1,7 +1,7 @@
 /** Users as the pages show and change them. Pure. */
 
 import { words } from '../../words';
-import type { User } from '../../lib/dto';
+import type { User, UserRole } from '../../lib/dto';
 
 export type Wish = Pick<
   User,
@@ -11,6 +11,21 @@ export type Wish = Pick<
 export const stateOf = (user: User) =>
   user.status === 'active' && !user.has_password ? 'invited' : user.status;
 export const partitionsOf = (user: User) => user.partitions.join(', ') || words.access.allPartitions;
+
+/** Without partitions, a user reaches all. */
+export const isOfCustomer = (partitions: readonly string[]): boolean =>
+  partitions.length > 0 && !partitions.includes('system');
+
+/** Whether a new user can choose alerts: a customer those of the own servers, the provider only all of them. */
+export function mayGetAlerts(
+  { privileges }: Pick<UserRole, 'privileges'>,
+  partitions: readonly string[],
+): boolean {
+  return (
+    privileges.includes('vps.read') &&
+    (isOfCustomer(partitions) || (partitions.length === 0 && privileges.includes('host.read')))
+  );
+}
 
 /** The fields of the form. */
 export function wishOf(user: Partial<Wish>): Wish {

@@ -46,6 +46,8 @@
   const anyway = $derived(
     replications
       .filter((job) => job.selection === 'all' || job.partition === vps.partition)
+      // Such a job selects only the servers that get the defaults.
+      .filter((job) => !job.follows_defaults || vps.replication_jobs.includes(job.name))
       .map(({ name }) => name),
   );
   const hint = $derived(
@@ -106,10 +108,10 @@
   {#if mayInclude}
     <Select label={form.include} {hint} bind:value={wish.replicate}>
       <option value="">{anyway.length > 0 ? form.noFurtherJob : form.notIncluded}</option>
-      {#each replications.filter(({ selection }) => selection === 'listed') as { name, to, to_site: site } (name)}<option
+      {#each replications.filter(({ selection }) => selection === 'listed') as { name, to, to_auto: isAuto, to_site: site } (name)}<option
           value={name}
         >
-          {name} → {site ?? to?.name}
+          {name} → {site ?? (isAuto ? form.anyHost : to?.name)}
         </option>{/each}
     </Select>
   {/if}

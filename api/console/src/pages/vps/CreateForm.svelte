@@ -20,6 +20,8 @@
   import { bytes, given, refuse } from '../compute/fields';
   import { began } from '../compute/writes';
   import { laterWithTexts } from '../guest/later';
+  import Fields from '../safety/Fields.svelte';
+  import { AS_DEFAULTS, differences } from '../safety/settings';
   import { forms } from './asked.svelte';
   import { readCpus } from './cpus';
   import ZoneField from './ZoneField.svelte';
@@ -63,6 +65,7 @@
     firmware: 'bios',
     userData: '',
   });
+  let safety = $state({ ...AS_DEFAULTS });
   let partition = $state(partitions.includes('system') ? 'system' : (partitions[0] ?? ''));
   const later = laterWithTexts(() => import('../limits/NewLimits.svelte'), 'limits');
   let limits = $state<{ request: () => object }>();
@@ -127,7 +130,8 @@
       ...limits?.request(),
       ...(isIso && { disk_bytes: bytes('disk_bytes', wish.disk) }),
       partition: given(partition),
-      host: given(wish.host),
+      host: given(wish.host) ?? 'auto',
+      ...differences(AS_DEFAULTS, safety),
       network: given(wish.network),
       address: given(wish.address),
       allow_emulation: kind === 'qemu' && wish.emulate,
@@ -248,7 +252,7 @@
     </Select>
   {/if}
   {#if may('host.read')}
-    <Select label={shared.host} bind:value={wish.host}>
+    <Select label={shared.host} hint={wish.host === '' ? form.anyHostHint : ''} bind:value={wish.host}>
       <option value="">{form.anyHost}</option>
       {#each storage.value?.items ?? [] as row (row.host.id)}
         <option value={row.host.name} disabled={!canRun(row, kind)}>
@@ -262,6 +266,7 @@
     <ZoneField hint={form.timeZoneHint} {sending} bind:value={wish.zone} />
     <Lines name="env" label={form.variables} hint={form.variablesHint} {sending} bind:value={wish.env} />
   {/if}
+  {#if may('replication.edit')}<Fields isOfServer bind:wish={safety} />{/if}
   <details bind:open={isUnfolded}>
     <summary>{say.parts.limits}</summary>
     {#if later.Component !== null}<later.Component

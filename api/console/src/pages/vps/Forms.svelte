@@ -10,7 +10,7 @@
   import StopForm from './StopForm.svelte';
 
   const onclose = () => (forms.open = null);
-  const create = laterWithTexts(() => import('./CreateForm.svelte'), 'readiness');
+  const create = laterWithTexts(() => import('./CreateForm.svelte'), ['readiness', 'safety']);
   const move = laterWithTexts(() => import('./MoveForm.svelte'));
   const takeover = laterWithTexts(() => import('../failover/TakeoverForm.svelte'), 'failover');
   const importing = laterWithTexts(() => import('../archives/ImportForm.svelte'), 'archives');

@@ -60,6 +60,8 @@
   const network = new Later(() => import('./Network.svelte'));
   const limits = laterWithTexts(() => import('../limits/Limits.svelte'), 'limits');
   const recovery = new Later(() => import('./Recovery.svelte'));
+  const fate = laterWithTexts(() => import('../safety/Fate.svelte'), 'safety');
+  const safety = laterWithTexts(() => import('../safety/OfServer.svelte'), 'safety');
   const attacks = new Later(() => import('./Attacks.svelte'));
   const tasks = laterWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
   const fetchedLater: Record<string, { load: () => Promise<void> }> = {
@@ -78,6 +80,9 @@
   let entered = $state<string | null>(null);
 
   $effect(() => void fetchedLater[part]?.load());
+  $effect(() =>
+    part === 'overview' ? void fate.load() : part === 'recovery' ? void safety.load() : undefined,
+  );
   $effect(() => (vps?.task ? void tasks.load() : undefined));
   $effect(() => {
     if (part === 'terminal') entered = vps?.id ?? null;
@@ -103,7 +108,9 @@
 {/if}
 {#if shown?.trunks === 'off'}<TrunksOff vps={shown} />{/if}
 {#if shown !== null && part === 'overview' && overview.Component !== null}
-  {#key shown.id}<overview.Component vps={shown} load={vps?.load} />{/key}
+  {#key shown.id}<overview.Component vps={shown} load={vps?.load}>
+      {#if vps !== null && fate.Component !== null}<fate.Component {vps} />{/if}
+    </overview.Component>{/key}
 {/if}
 {#if vps !== null}
   {#if part !== 'overview'}
@@ -130,7 +137,9 @@
   {:else if part === 'storage'}
     <Facts facts={[[words.compute.host, vps.host.name], ...storageFacts(vps)]} />
     <p class="dim more">{say.storageMore}</p>
-  {:else if part === 'recovery'}{#if recovery.Component !== null}<recovery.Component {vps} />{/if}
+  {:else if part === 'recovery'}{#if safety.Component !== null && recovery.Component !== null}<safety.Component
+        {vps}
+      /><recovery.Component {vps} />{/if}
   {:else if part === 'attacks'}{#if attacks.Component !== null}<attacks.Component {vps} />{/if}
   {/if}
   {#if mayEnter && entered === typed && terminal.Component !== null}<terminal.Component

@@ -38,7 +38,12 @@ export const access: Words['access'] = {
   wrongCode:
     'Der Code ist falsch oder schon benutzt. Warten Sie auf den nächsten und prüfen Sie die Uhr Ihres Telefons.',
   mails: {
-    kinds: { each_attack: 'Eine E-Mail zu jedem Angriff', daily_summary: 'Der Tagesbericht' },
+    kinds: {
+      alerts: 'Alarme, etwa zu einem ausgefallenen Host',
+      each_attack: 'Eine E-Mail zu jedem Angriff',
+      daily_summary: 'Der Tagesbericht',
+    },
+    ownAlerts: 'Alarme zu den Servern dieses Kunden',
     notSent: 'Der Cluster sendet das zurzeit nicht.',
     mayNot: 'Mails über Angriffe brauchen das Recht sip.read.',
     ofOwn: 'Der Benutzer eines Kunden erfährt nur von Angriffen auf die Telefonanlagen dieses Kunden.',

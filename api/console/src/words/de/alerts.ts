@@ -276,6 +276,18 @@ export const alerts: Words['alerts'] = {
       () => 'Nachrichten ließen sich nicht zustellen.',
       'Der Postausgang nennt den Grund und kann es erneut versuchen.',
     ],
+    'would-not-survive': [
+      () => 'Bei einigen Servern würde der Failover scheitern.',
+      'Fällt ihr Host jetzt aus, stehen sie.',
+    ],
+    'alerts-reach-nobody': [
+      () => 'Alarme erreichen niemanden.',
+      'Richten Sie Mailserver und Empfänger ein, oder einen Webhook.',
+    ],
+    'no-defaults': [() => 'Der Cluster hat keine Vorgaben für Kopien, Failover und Sicherungen.', ''],
+    'safety-off': [() => 'Einige Server haben keinen Failover.', ''],
+    'backups-lacking': [() => 'Einige Server haben keine frische Sicherung außerhalb des Clusters.', ''],
+    misplaced: [() => 'Einige Server sind nicht wie verlangt getrennt oder zusammen.', ''],
     license: [
       () => 'Die Lizenz muss erneuert werden.',
       'Ohne eine gültige kann kein Host beitreten. Der Schutz läuft weiter.',
@@ -310,6 +322,8 @@ export const alerts: Words['alerts'] = {
     settings: 'Zu den Einstellungen',
     countries: 'Datenbank aktualisieren',
     license: 'Zur Lizenz',
+    notifications: 'Zu den Mitteilungen',
+    gaps: 'Zu den Lücken',
   },
 
   counted: (n, isFirst) => `${count.format(n)}${isFirst ? ' Server' : ''}`,

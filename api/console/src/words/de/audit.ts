@@ -152,6 +152,7 @@ export const audit: Words['audit'] = {
     'pool.remove': 'Pool entfernen',
     'pool.adopt': 'Pool aufnehmen',
     'capacity.set-overbooking': 'Überbuchung geändert',
+    'readiness.set-defaults': 'Vorgaben geändert',
     'image.add': 'Image hinzufügen',
     'image.define': 'Image bereitgestellt',
     'image.remove': 'Image entfernt',

@@ -128,6 +128,7 @@ export const errors: Words['errors'] = {
     too_many_snapshots: 'Der Server hat zu viele Snapshots. Entfernen Sie einen.',
     guest_unreachable: 'Der Host des Servers antwortet nicht.',
     never_moved: 'Dieser Server war nie auf einem anderen Host.',
+    no_job: 'Kein Auftrag kann diesen Server jetzt kopieren oder sichern.',
     no_recovery_point: 'Dort gibt es keine Kopie dieses Servers.',
     cannot_cancel: 'Diese Aufgabe lässt sich nicht mehr abbrechen.',
     target_fixed: 'Das Ziel eines Auftrags lässt sich nicht ändern.',

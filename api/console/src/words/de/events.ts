@@ -155,6 +155,7 @@ export const events: Words['events'] = {
     settings: 'Einstellungen',
     hosts: 'Hosts',
     servers: 'Virtuelle Server',
+    copies: 'Regelmäßige Kopien',
     alerts: 'Alarme',
     access: 'Anmeldungen',
     mail: 'E-Mail und Webhook',
@@ -268,6 +269,9 @@ export const events: Words['events'] = {
         : `E-Mails gehen über ${of('server')}, Port ${of('port')}.`,
     NotificationsSet: () => 'Die Mitteilungen wurden geändert.',
     MailChosen: ({ of }) => `Die Auswahl der Mitteilungen für ${of('email')} wurde geändert.`,
+    AlertMailsChosen: ({ of }) =>
+      `${of('email')} erhält ${of('alerts') === 'true' ? '' : 'keine '}E-Mails über Alarme.`,
+    MailTested: ({ of }) => `Der Mailserver „${of('server')}“ hat eine Test-E-Mail angenommen.`,
     LoginMailOrdered: ({ of }) => `${of('email')} erhält Zugangsdaten per E-Mail.`,
     MessagesQueued: ({ of }) =>
       `Der Postausgang hat neue ${of('to') === 'webhook' ? 'Nachrichten für den Webhook' : 'E-Mails'}.`,
@@ -455,6 +459,18 @@ export const events: Words['events'] = {
       `Die Termine des Auftrags „${of('schedule')}“ zählen ab ${moment.format(Date.parse(of('after')))} neu.`,
     RunClaimed: ({ of }) =>
       `Ein Lauf des Auftrags „${of('schedule')}“ ${of('skipped') === '' ? `begann, mit ${many(Number(of('servers')), 'Server', 'Servern')}` : 'fiel aus'}.`,
+    DefaultsSet: ({ of }) =>
+      `Die Vorgaben sind: Kopien ${of('copy_every') === 'off' ? 'aus' : `alle ${of('copy_every')}`}, Failover ${FAILOVERS[of('failover')] ?? of('failover')}, Sicherungen ${['off', 'default'].includes(of('backup')) ? 'aus' : `in „${of('backup')}“`}.`,
+    DefaultsFollowed: ({ of }) =>
+      `Der Auftrag „${of('schedule')}“ folgt ${of('follows') === 'true' ? '' : 'nicht mehr '}den Vorgaben.`,
+    RoundClaimed: ({ of }) =>
+      `Eine Runde von Kopien begann, mit ${many(Number(of('servers')), 'Server', 'Servern')}.`,
+    RoutinesBegun: ({ of }) =>
+      `Die regelmäßigen Kopien von ${many(Number(of('servers')), 'Server', 'Servern')} begannen.`,
+    RoutinesAdvanced: ({ of }) =>
+      `Regelmäßige Kopien: ${of('unchanged')} unverändert, ${of('changed')} verändert, ${of('copied')} kopiert, ${of('dropped')} aufgegeben.`,
+    SpentPointsRemoved: ({ of, host }) =>
+      `${host(of('host'))} entfernte ${many(Number(of('servers')), 'alten Snapshot', 'alte Snapshots')}.`,
     LinkJudged: ({ of }) =>
       `Die Leitung des Auftrags „${of('schedule')}“ zu ${of('target')} ist ${of('slow') === 'true' ? 'langsam' : 'wieder schnell genug'}.`,
     MessagesRetried: ({ of }) =>

@@ -102,6 +102,7 @@ export const hosts: Words['hosts'] = {
   notRenewed: 'Der Lizenzserver hat keine neuere Lizenz.',
 
   add: 'Host hinzufügen',
+  balance: 'Hosts ausgleichen',
   addText:
     'Auf der neuen Maschine muss Palisade installiert sein, und sie muss Port 7100 der anderen Hosts erreichen.',
   name: 'Name',

@@ -38,6 +38,20 @@ export const jobs: Words['jobs'] = {
     backup: 'Seine Sicherungen bleiben in ihrem Dataset.',
   },
 
+  changeDefaults: 'Vorgaben ändern',
+  anyHost: 'Vom Cluster gewählt',
+  toAnyHost: 'vom Cluster gewählter Host',
+  followsDefaults: 'folgt den Vorgaben',
+  ofCluster: 'Auftrag des Clusters',
+  ofClusterMore:
+    'Er folgt den Vorgaben und den Einstellungen der Server, und lässt sich nur starten und pausieren.',
+  leavesDefaults: {
+    replication:
+      'Dieser Auftrag folgt den Vorgaben. Das endet, wenn Sie Ziel, Server, Zyklus, Beginn, Grenze oder Failover ändern.',
+    backup: 'Dieser Auftrag folgt den Vorgaben. Das endet, wenn Sie Dataset, Server oder Zyklus ändern.',
+  },
+  routine: 'Regelmäßige Kopien werden gezählt, haben aber keine eigene Aufgabe.',
+
   noneToSite: (site) =>
     `Ein Auftrag kopiert Server zu festen Zeiten nach ${site}, damit der Standort übernehmen kann, wenn dieser Cluster verloren ist.`,
   toHostOrSite: 'Ziel-Host oder Standort',

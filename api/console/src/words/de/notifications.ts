@@ -101,7 +101,7 @@ export const notifications: Words['notifications'] = {
     'E-Mails zum eigenen Konto, etwa zu einem neuen API-Token, werden auch gesendet, wenn das aus ist.',
   recipients: 'Empfänger',
   recipientsMore:
-    'Sie erhalten jeden eingeschalteten Bericht. Benutzer können Berichte auch in ihrem Konto wählen.',
+    'Sie erhalten Alarme und jeden eingeschalteten Bericht. Benutzer können beides auch in ihrem Konto wählen.',
   addresses: 'E-Mail-Adressen',
   addressesHint: 'Durch Kommas getrennt, höchstens 32.',
   attacks: 'Angriffe',

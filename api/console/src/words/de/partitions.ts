@@ -16,7 +16,11 @@ export const partitions: Words['partitions'] = {
   firstServer: 'Telefonanlage',
   noServer: 'Noch keine',
   networkHint: 'Der Kunde kann darin weitere Server anlegen.',
-  withJobs: 'Stündlich replizieren und täglich sichern',
+  withJobs: 'Server kopieren und sichern',
+  asDefaults: (summary) => `Nach den Vorgaben des Clusters: ${summary}.`,
+  withoutDefaults:
+    'Der Cluster hat keine Vorgaben: Der Server wird stündlich kopiert und täglich gesichert, und ein Failover wartet auf Sie.',
+  withoutJobs: 'Der Server bekommt keine Aufträge. Ohne Kopie geht er mit seinem Host verloren.',
   systemOf: (name) => `Server von ${name}`,
   handOver: (name) => `Zur Übergabe an ${name}`,
   linkFor: (email) => `Link, mit dem ${email} ein Passwort setzt:`,

@@ -11,6 +11,7 @@ export const serverForms: Words['serverForms'] = {
     'Mindestens 8 Zeichen; darf mit einem SSH-Schlüssel leer bleiben. Das Passwort des Images gilt nie.',
   emulate: 'Emulation ohne Hardware-Virtualisierung erlauben (langsam)',
   anyHost: 'Automatisch',
+  anyHostHint: 'Der Cluster verteilt seine Server so, dass die übrigen Hosts die eines jeden tragen können.',
   startNow: 'Gleich starten',
   images: 'Images',
   sshKeys: 'SSH-Schlüssel von root',

@@ -25,6 +25,7 @@ export const setup: Words['setup'] = {
     storage: 'Speicher',
     mail: 'E-Mail',
     backups: 'Sicherungen',
+    copies: 'Failover',
     done: 'Fertig',
   },
   questions: {
@@ -34,8 +35,9 @@ export const setup: Words['setup'] = {
     mode: 'Erst beobachten oder gleich sperren?',
     summary: 'Ist das richtig so?',
     storage: 'Wo sollen Server laufen?',
-    mail: 'Wie sendet Palisade E-Mails?',
+    mail: 'Wer erhält die Alarme?',
     backups: 'Wohin kommen Sicherungen?',
+    copies: 'Was, wenn ein Host ausfällt?',
     done: 'Fertig',
   },
 
@@ -105,16 +107,40 @@ export const setup: Words['setup'] = {
   mail: {
     about:
       'E-Mails bringen Alarme, Angriffe, den Tagesbericht und die Links, mit denen Benutzer ihr Passwort setzen.',
-    recipients: 'Empfänger wählen',
+    hasWebhook: 'Alarme gehen schon an den Webhook.',
+    getAlerts: (addresses) => `Alarme gehen per E-Mail an ${addresses}.`,
+    noRecipient: 'Keine Adresse erhält E-Mails über Alarme.',
+    address: 'E-Mail-Adresse für Alarme',
+    addressMissing: 'Geben Sie eine E-Mail-Adresse ein.',
+    addRecipient: 'Empfänger hinzufügen',
+    proof: 'Zustellung',
+    unproven:
+      'Senden Sie eine Test-E-Mail. Der Schritt ist erledigt, sobald der Mailserver eine angenommen hat.',
+    accepted: (time) =>
+      `Der Mailserver hat eine E-Mail angenommen (${time}). Prüfen Sie, ob sie angekommen ist.`,
   },
   backups: {
     about:
-      'Ein Auftrag kann alle Server sichern, auch künftige. Legen Sie die Sicherungen auf einen anderen Host oder in ein Repository außerhalb des Clusters.',
+      'Alle Server, auch künftige, werden in dem Dataset gesichert, das Sie hier anlegen. Nur ein restic-Repository außerhalb des Clusters übersteht dessen Verlust.',
     poolFirst: 'Sicherungen brauchen einen Host mit einem Pool.',
-    job: 'Sicherungsauftrag',
+    daily: 'Tägliche Sicherungen',
+    unnamed: 'Die Vorgaben nennen kein Dataset, daher sichert nur ein Auftrag einen Server.',
+    named: (dataset) => `Server werden in ${dataset} gesichert, sofort und dann täglich.`,
+    choose: 'Dataset wählen',
+  },
+  copies: {
+    about:
+      'Der Cluster kopiert jeden Server auf einen anderen Host. Ab drei Hosts startet er diese Kopie von selbst, wenn der Host des Servers ausfällt.',
+    first: 'Eine Kopie auf einem anderen Host',
+    noServer:
+      'Es gibt noch keinen Server zu kopieren. Soll Palisade nur schützen, überspringen Sie diesen Schritt.',
+    copied: (n, lacking) =>
+      `${n} von ${many(n + lacking, 'Server', 'Servern')} ${n === 1 ? 'hat' : 'haben'} eine.`,
   },
 
   done: {
+    allSet: 'Alles eingerichtet',
+    gaps: (n) => `Noch nicht alles eingerichtet: ${many(n, 'Lücke bleibt', 'Lücken bleiben')}`,
     block: 'Palisade schützt Ihre Telefonanlagen auf allen Hosts.',
     watch:
       'Palisade beobachtet Ihre Telefonanlagen auf allen Hosts und sperrt niemanden. Haben Sie genug gesehen, schalten Sie in den Firewall-Einstellungen um.',

@@ -37,7 +37,12 @@ export const access = {
   wrongCode:
     'The code is wrong or was used already. Wait for the next one, and check the clock of your phone.',
   mails: {
-    kinds: { each_attack: 'A mail for every attack', daily_summary: 'The daily summary' },
+    kinds: {
+      alerts: 'Alerts, such as a dead host',
+      each_attack: 'A mail for every attack',
+      daily_summary: 'The daily summary',
+    },
+    ownAlerts: 'Alerts about this customer’s servers',
     notSent: 'The cluster does not send this at present.',
     mayNot: 'Mails about attacks need the privilege sip.read.',
     ofOwn: 'A customer’s user is told only of attacks on that customer’s systems.',

@@ -251,6 +251,12 @@ const kinds = {
   'watch-only': [() => 'The cluster only watches.', 'Attacks are recorded, but not blocked.'],
   'countries-on-trial': [() => 'A rule for countries is on trial.', 'Keep it, or it is taken back.'],
   'messages-failed': [() => 'Messages could not be delivered.', 'The outbox shows why, and can try again.'],
+  'would-not-survive': [() => 'Some servers would not fail over.', 'If their host dies now, they stay down.'],
+  'alerts-reach-nobody': [() => 'Alerts reach nobody.', 'Set a mail server and a recipient, or a webhook.'],
+  'no-defaults': [() => 'The cluster has no defaults for copies, failover and backups.', ''],
+  'safety-off': [() => 'Some servers have no failover.', ''],
+  'backups-lacking': [() => 'Some servers have no fresh backup outside the cluster.', ''],
+  misplaced: [() => 'Some servers are not apart or together as asked.', ''],
   license: [
     () => 'The licence needs renewing.',
     'Without a valid one, no host can join. Protection goes on.',
@@ -301,6 +307,8 @@ export const alerts = {
     settings: 'See the settings',
     countries: 'Update the database',
     license: 'See the licence',
+    notifications: 'See the notifications',
+    gaps: 'See the gaps',
   },
 
   /** The first number of a headline has the noun. */

@@ -30,6 +30,7 @@ export const events = {
     settings: 'Settings',
     hosts: 'Hosts',
     servers: 'Virtual servers',
+    copies: 'Routine copies',
     alerts: 'Alerts',
     access: 'Sign-ins',
     mail: 'Mail and webhook',

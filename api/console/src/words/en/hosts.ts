@@ -101,6 +101,7 @@ export const hosts = {
   notRenewed: 'The licence server has no newer licence.',
 
   add: 'Add a host',
+  balance: 'Balance the hosts',
   addText: 'The new machine needs Palisade installed, and must reach port 7100 of the other hosts.',
   name: 'Name',
   nameHint: 'Lower-case letters, digits and hyphens, such as proc4',

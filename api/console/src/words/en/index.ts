@@ -31,6 +31,7 @@ import type { profile } from './profile';
 import type { readiness } from './readiness';
 import type { repositories } from './repositories';
 import type { roles } from './roles';
+import type { safety } from './safety';
 import type { serverForms } from './server-forms';
 import type { service } from './service';
 import type { sessions } from './sessions';
@@ -82,6 +83,7 @@ export type Words = typeof common & {
   sites: typeof sites;
   archives: typeof archives;
   readiness: typeof readiness;
+  safety: typeof safety;
   serverForms: typeof serverForms;
   tasks: typeof tasks;
   adoption: typeof adoption;

@@ -39,6 +39,19 @@ export const jobs = {
     backup: 'Its backups stay in their dataset.',
   },
 
+  changeDefaults: 'Change the defaults',
+  anyHost: 'Chosen by the cluster',
+  toAnyHost: 'host chosen by the cluster',
+  followsDefaults: 'follows the defaults',
+  ofCluster: 'the cluster’s own job',
+  ofClusterMore: 'It follows the defaults and the servers’ own settings, and can only be run and paused.',
+  leavesDefaults: {
+    replication:
+      'This job follows the defaults. That ends if you change its target, servers, cycle, start, limit or failover.',
+    backup: 'This job follows the defaults. That ends if you change its dataset, servers or cycle.',
+  },
+  routine: 'Routine copies are counted, but have no task of their own.',
+
   noneToSite: (site: string) =>
     `A job copies servers to ${site} at fixed times, so that it can take over when this cluster is lost.`,
   toHostOrSite: 'To host or site',

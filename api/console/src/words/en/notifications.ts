@@ -96,7 +96,8 @@ export const notifications = {
   enabled: 'Send notifications',
   enabledMore: 'Mails about a user’s own account, such as a new API token, are sent even when this is off.',
   recipients: 'Recipients',
-  recipientsMore: 'They get every report that is on. Users can also choose reports on their account page.',
+  recipientsMore:
+    'They get alerts, and every report that is on. Users can also choose these on their account page.',
   addresses: 'E-mail addresses',
   addressesHint: 'Separated by commas, 32 at most.',
   attacks: 'Attacks',

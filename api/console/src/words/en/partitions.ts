@@ -14,7 +14,11 @@ export const partitions = {
   firstServer: 'Telephone system',
   noServer: 'None yet',
   networkHint: 'The customer can put further servers on it.',
-  withJobs: 'Replicate it every hour, and back it up every day',
+  withJobs: 'Copy the server, and back it up',
+  asDefaults: (summary: string) => `As the cluster’s defaults say: ${summary}.`,
+  withoutDefaults:
+    'The cluster has no defaults: the server is copied every hour and backed up every day, and a failover waits for you.',
+  withoutJobs: 'The server gets no jobs. Without a copy, it is lost with its host.',
   systemOf: (name: string) => `the server of ${name}`,
   handOver: (name: string) => `Hand this to ${name}`,
   linkFor: (email: string) => `Link for ${email} to set a password:`,

@@ -10,6 +10,7 @@ export const serverForms = {
     'At least 8 characters; may be empty with an SSH key. The image’s own password never works.',
   emulate: 'Allow emulation without hardware virtualization (slow)',
   anyHost: 'Automatic',
+  anyHostHint: 'The cluster spreads its servers, so that the other hosts can carry those of any one.',
   startNow: 'Start it now',
   images: 'Images',
   sshKeys: 'SSH keys of root',

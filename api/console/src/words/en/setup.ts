@@ -24,6 +24,7 @@ export const setup = {
     storage: 'Storage',
     mail: 'Mail',
     backups: 'Backups',
+    copies: 'Failover',
     done: 'Done',
   },
   questions: {
@@ -33,9 +34,10 @@ export const setup = {
     mode: 'Watch first, or block at once?',
     summary: 'Is this right?',
     storage: 'Where are servers to run?',
-    mail: 'How does Palisade send mail?',
+    mail: 'Who gets the alerts?',
     backups: 'Where do backups go?',
-    done: 'All set',
+    copies: 'What if a host dies?',
+    done: 'Done',
   },
 
   phones: {
@@ -95,16 +97,36 @@ export const setup = {
   mail: {
     about:
       'Mails bring alerts, attacks, the daily summary and the links with which users set their passwords.',
-    recipients: 'Choose who gets them',
+    hasWebhook: 'Alerts go to the webhook already.',
+    getAlerts: (addresses: string) => `Alerts are mailed to ${addresses}.`,
+    noRecipient: 'No address gets mails about alerts.',
+    address: 'E-mail address for alerts',
+    addressMissing: 'Enter an e-mail address.',
+    addRecipient: 'Add the recipient',
+    proof: 'Delivery',
+    unproven: 'Send a test mail. This step is done once the mail server has accepted one.',
+    accepted: (time: string) => `The mail server accepted a mail (${time}). Check that it has arrived.`,
   },
   backups: {
     about:
-      'One job can back up all servers, also future ones. Keep the backups on another host, or in a repository outside the cluster.',
+      'All servers, also future ones, are backed up in the dataset that you add here. Only a restic repository outside the cluster outlives the cluster.',
     poolFirst: 'Backups need a host with a pool.',
-    job: 'Backup job',
+    daily: 'Daily backups',
+    unnamed: 'The defaults name no dataset, so only a job backs a server up.',
+    named: (dataset: string) => `Servers are backed up in ${dataset}, at once and then every day.`,
+    choose: 'Choose the dataset',
+  },
+  copies: {
+    about:
+      'The cluster copies each server to another host. With three hosts or more, it starts that copy by itself when the server’s host dies.',
+    first: 'A copy on another host',
+    noServer: 'There is no server to copy yet. If Palisade is only to protect, skip this step.',
+    copied: (n: number, lacking: number) => `${n} of ${many(n + lacking, 'server has', 'servers have')} one.`,
   },
 
   done: {
+    allSet: 'All set',
+    gaps: (n: number) => `Not all set: ${many(n, 'gap remains', 'gaps remain')}`,
     block: 'Palisade protects your telephone systems on all hosts.',
     watch:
       'Palisade watches your telephone systems on all hosts, and blocks no one. When you have seen enough, switch over in the firewall settings.',

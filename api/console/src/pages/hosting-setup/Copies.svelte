@@ -1,0 +1,65 @@
+<!-- The first run's step for copies and failover. It is done when the servers have a copy on another host. -->
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { words } from '../../words';
+  import { Polled } from '../../state/polled.svelte';
+  import Act from '../../components/Act.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import type { Readiness } from '../compute/dto';
+  import { lacking, whyNoDefaults } from '../safety/actions';
+  import { copyCounts, hasServers } from '../safety/answer';
+  import Gaps from '../safety/Gaps.svelte';
+  import { laterDefaults } from '../safety/later';
+  import Lease from '../safety/Lease.svelte';
+  import { capital, SAFE, summary } from '../safety/settings';
+  import { forms } from '../vps/asked.svelte';
+  import OpenForm from '../vps/OpenForm.svelte';
+  import Need from './Need.svelte';
+
+  const { buttons }: { buttons: Snippet<[boolean]> } = $props();
+
+  const say = words.setup.copies;
+  const readiness = new Polled<Readiness>(() => '/readiness', { idleMs: 2000 });
+  $effect(() => readiness.follow());
+
+  const answer = $derived(readiness.value);
+  const counts = $derived(copyCounts({ hosts: answer?.hosts ?? [] }));
+  const isDone = $derived(counts.copied > 0 && counts.lacking === 0);
+  /** The other gaps belong to other steps. */
+  const kinds = $derived(new Set(answer?.hosts.flatMap(({ servers }) => servers.map(({ gap }) => gap))));
+  const form = laterDefaults();
+  let isAsked = $state(false);
+  $effect(() => (isAsked ? void form.load() : undefined));
+</script>
+
+<p>{say.about}</p>
+<Lease />
+<Loading of={readiness} />
+{#if answer !== null}
+  {@const { defaults } = answer}
+  {@const isOn = defaults.copy_every !== 'off'}
+  <Need name={words.safety.defaults} isDone={isOn} isChangeable>
+    <p class="dim">{defaults.chosen ? `${capital(summary(defaults))}.` : words.safety.noDefaults}</p>
+    {#snippet action()}<Act refused={whyNoDefaults()} onclick={() => (isAsked = true)}>
+        {isOn ? words.safety.changeDefaults : words.safety.switchOn.copies}
+      </Act>{/snippet}
+  </Need>
+  <Need name={say.first} {isDone}>
+    <p class="dim">{hasServers(answer) ? say.copied(counts.copied, counts.lacking) : say.noServer}</p>
+    {#snippet action()}
+      {#if !hasServers(answer)}<Act
+          refused={lacking('vps.edit')}
+          onclick={() => (forms.open = { form: 'create' })}
+        >
+          {words.vps.add}
+        </Act>{/if}
+    {/snippet}
+  </Need>
+  <Gaps gaps={answer.gaps.filter(({ kind }) => kinds.has(kind))} />
+  {#if isAsked && form.Component !== null}<form.Component
+      proposed={isOn ? {} : SAFE}
+      onclose={() => (isAsked = false)}
+    />{/if}
+{/if}
+{@render buttons(isDone)}
+<OpenForm />

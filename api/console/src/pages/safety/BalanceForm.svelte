@@ -1,0 +1,67 @@
+<!-- The moves that would spread the servers better, and the button that makes them. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { visible } from '../../lib/text';
+  import { Polled } from '../../state/polled.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import Field from '../../components/Field.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import type { Balance, HostTasks } from '../compute/dto';
+  import { deadlineOf } from '../compute/spans';
+  import WholeHostForm from '../failover/WholeHostForm.svelte';
+
+  const { onclose }: { onclose: () => void } = $props();
+
+  const say = words.safety;
+  const sending = new Sending();
+  const balance = new Polled<Balance>(() => '/balance');
+  $effect(() => balance.follow());
+
+  const moves = $derived(balance.value?.moves ?? []);
+  // The longest that the API takes: no move here is worth a call.
+  let deadline = $state('24h');
+</script>
+
+<WholeHostForm
+  title={say.balance}
+  submit={say.move(moves.length)}
+  refused={moves.length > 0 ? null : balance.value === null ? '' : say.balanced}
+  {sending}
+  request={() => api.write<HostTasks>('POST', '/balance', { deadline_seconds: deadlineOf(deadline) })}
+  {onclose}
+>
+  <Loading of={balance} />
+  {#if moves.length > 0}
+    <p>{say.balanceMore}</p>
+    <ul aria-label={say.moves}>
+      {#each moves as { vps, name, from, to, reason } (vps)}
+        <li>
+          <strong>{visible(name)}</strong>
+          {visible(from.name)} → {visible(to.name)}
+          <div class="dim small">{say.moveReasons[reason]}</div>
+        </li>
+      {/each}
+    </ul>
+    <Field
+      name="deadline_seconds"
+      autocapitalize="off"
+      label={words.compute.deadline}
+      hint={words.compute.deadlineHint}
+      {sending}
+      bind:value={deadline}
+    />
+  {:else if balance.value !== null}<p>{say.balanced}</p>{/if}
+</WholeHostForm>
+
+<style>
+  li {
+    padding-block: 6px;
+    border-top: 1px solid var(--line);
+    overflow-wrap: anywhere;
+  }
+
+  strong {
+    margin-inline-end: 8px;
+  }
+</style>

@@ -1,0 +1,17 @@
+<!-- The button of the job pages that opens the cluster's defaults. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { may, reachesAll } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import { mayAct } from '../compute/writes';
+  import { laterDefaults } from './later';
+
+  const form = laterDefaults();
+  let isAsked = $state(false);
+  $effect(() => (isAsked ? void form.load() : undefined));
+</script>
+
+{#if mayAct('replication.edit') && may('host.read') && reachesAll()}<Act onclick={() => (isAsked = true)}>
+    {words.jobs.changeDefaults}
+  </Act>{/if}
+{#if isAsked && form.Component !== null}<form.Component onclose={() => (isAsked = false)} />{/if}

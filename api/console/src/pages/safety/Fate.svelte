@@ -1,0 +1,28 @@
+<!-- What would become of a server if its host died, in one sentence. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { showsPast } from '../../state/past.svelte';
+  import type { VpsWithUsage } from '../compute/dto';
+  import { fateInWords } from './answer';
+
+  /** `withCause`: a second sentence says why it would not be back by itself. */
+  const { vps, withCause = false }: { vps: VpsWithUsage; withCause?: boolean } = $props();
+
+  const { survival } = $derived(vps);
+</script>
+
+<!-- In the state `unknown` the host may be dead already, and the page says what happens. -->
+{#if survival !== null && vps.state !== 'unknown' && !showsPast()}
+  <p class={survival.gap === null ? 'dim' : 'warn'}>
+    {fateInWords(survival, vps.host.name)}
+    {#if withCause && survival.gap !== null && survival.gap !== 'not_copied'}
+      {words.safety.gaps[survival.gap]?.[1]}
+    {/if}
+  </p>
+{/if}
+
+<style>
+  .warn {
+    color: var(--warn-text);
+  }
+</style>

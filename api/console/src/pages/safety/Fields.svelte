@@ -1,0 +1,52 @@
+<!-- The choices of copies, failover and backup: the cluster's defaults, or a server's own settings. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Page } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { Polled } from '../../state/polled.svelte';
+  import { may } from '../../state/session.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { Dataset, DefaultsEffect } from '../compute/dto';
+  import { capital, COPY_CYCLES, every, summary, usableDatasets, type Choice } from './settings';
+
+  /** `isOfServer`: each choice can be left to the defaults. */
+  let { wish = $bindable(), isOfServer = false }: { wish: Choice; isOfServer?: boolean } = $props();
+
+  const say = words.safety;
+  const first = wish.backup;
+  const datasets = new Polled<Page<Dataset>>(() => (may('host.read') ? '/datasets' : null));
+  const cluster = new Polled<DefaultsEffect>(() =>
+    isOfServer && may('host.read') ? '/readiness/defaults' : null,
+  );
+  $effect(() => datasets.follow());
+  $effect(() => cluster.follow());
+
+  // The chosen dataset is offered before the list has come, and to a user who cannot read it.
+  const names = $derived(
+    [...new Set([first, ...usableDatasets(datasets.value?.items ?? [])])].filter(
+      (name) => name !== 'off' && name !== 'default',
+    ),
+  );
+  const defaults = $derived(cluster.value?.defaults);
+  const hint = $derived(
+    defaults === undefined ? '' : defaults.chosen ? say.defaultsAre(summary(defaults)) : say.noDefaults,
+  );
+</script>
+
+{#snippet usual()}{#if isOfServer}<option value="default">{say.asDefaults}</option>{/if}{/snippet}
+
+<Select label={say.copies} {hint} bind:value={wish.copy_every}>
+  {@render usual()}
+  {#each COPY_CYCLES as cycle (cycle)}<option value={cycle}>{capital(every(cycle))}</option>{/each}
+  <option value="off">{say.off}</option>
+</Select>
+<Select label={say.failover} bind:value={wish.failover}>
+  {@render usual()}
+  <option value="automatic">{say.failovers.automatic}</option>
+  <option value="manual">{say.failovers.manual}</option>
+</Select>
+<Select label={say.backup} hint={datasets.value?.total === 0 ? say.noDataset : ''} bind:value={wish.backup}>
+  {@render usual()}
+  {#each names as name (name)}<option value={name}>{say.inDataset(visible(name))}</option>{/each}
+  <option value="off">{say.off}</option>
+</Select>

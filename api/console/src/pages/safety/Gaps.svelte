@@ -1,0 +1,91 @@
+<!-- The gaps in the answer, each with its servers and the button that closes it. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import Act from '../../components/Act.svelte';
+  import type { Gap } from '../compute/dto';
+  import { copyNow, lacking, resume, setOwn, testMail, whyNoDefaults } from './actions';
+  import { remedyOf, told, type Remedy } from './answer';
+  import { laterBalance, laterDefaults } from './later';
+  import Names from './Names.svelte';
+
+  const { gaps }: { gaps: readonly Gap[] } = $props();
+
+  const defaults = laterDefaults();
+  const balance = laterBalance();
+  /** The remedy whose dialog is open. It outlives its gap. */
+  let asked = $state.raw<Remedy | null>(null);
+  const onclose = () => (asked = null);
+  $effect(() => (asked === null ? undefined : void (asked.is === 'balance' ? balance : defaults).load()));
+
+  function whyNot({ is }: Remedy): string | null {
+    if (is === 'defaults') return whyNoDefaults();
+    if (is === 'settings') return lacking('vps.edit', 'replication.edit');
+    return lacking(
+      is === 'balance' ? 'vps.takeover' : is === 'test-mail' ? 'settings.edit' : 'replication.edit',
+    );
+  }
+
+  async function close(remedy: Remedy, { servers }: Gap): Promise<void> {
+    if (remedy.is === 'settings') await setOwn(remedy.text, remedy.change, servers);
+    else if (remedy.is === 'replicate' || remedy.is === 'backup') await copyNow(remedy.is, servers);
+    else if (remedy.is === 'resume') await resume(remedy.job);
+    else if (remedy.is === 'test-mail') await testMail();
+    else asked = remedy;
+  }
+</script>
+
+{#if gaps.length > 0}
+  <ul aria-label={words.safety.gapList}>
+    {#each gaps as gap (gap.kind)}
+      {@const { what, advice } = told(gap)}
+      {@const remedy = remedyOf(gap)}
+      <li>
+        <div>
+          <p><strong>{what}</strong> {advice}</p>
+          {#if gap.servers.length > 0}<Names names={gap.servers} />{/if}
+        </div>
+        {#if remedy?.is === 'link'}<a class="button small" href={remedy.href}>{remedy.text}</a>
+        {:else if remedy !== null}<Act
+            kind="small"
+            refused={whyNot(remedy)}
+            onclick={() => close(remedy, gap)}
+          >
+            {remedy.text}
+          </Act>{/if}
+      </li>
+    {/each}
+  </ul>
+{/if}
+
+{#if asked?.is === 'defaults' && defaults.Component !== null}<defaults.Component
+    proposed={asked.change}
+    {onclose}
+  />{:else if asked?.is === 'balance' && balance.Component !== null}<balance.Component {onclose} />{/if}
+
+<style>
+  ul {
+    margin-top: 12px;
+  }
+
+  li {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 4px 24px;
+    margin-top: 4px;
+    padding: 6px 8px 6px 12px;
+    border-inline-start: 3px solid var(--warn);
+  }
+
+  /* A button may name a job or a dataset, and must still fit a phone. */
+  li > :global(.button) {
+    white-space: normal;
+    overflow-wrap: anywhere;
+  }
+
+  div {
+    flex: 1 1 360px;
+    min-width: 0;
+    overflow-wrap: anywhere;
+  }
+</style>

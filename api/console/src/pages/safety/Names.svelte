@@ -1,0 +1,38 @@
+<!-- The names of some servers. A long list is folded. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { visible } from '../../lib/text';
+  import { serverPage } from './answer';
+
+  /** `isPlain`: without links, which would leave a form. */
+  const { names, isPlain = false }: { names: readonly string[]; isPlain?: boolean } = $props();
+
+  const FIRST = 6;
+  let isOpen = $state(false);
+</script>
+
+<span class="names">
+  {#each isOpen ? names : names.slice(0, FIRST) as name (name)}
+    {#if isPlain}<span>{visible(name)}</span>{:else}<a href={serverPage(name)}>{visible(name)}</a>{/if}
+  {/each}
+  {#if names.length > FIRST}
+    <button type="button" class="link" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>
+      {isOpen ? words.safety.fewer : words.safety.more(names.length - FIRST)}
+    </button>
+  {/if}
+</span>
+
+<style>
+  .names {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 0 14px;
+    overflow-wrap: anywhere;
+  }
+
+  a {
+    min-width: 24px;
+    padding-block: 2px;
+  }
+</style>

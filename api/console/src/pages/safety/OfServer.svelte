@@ -1,0 +1,46 @@
+<!-- A server's fate, its settings for copies, failover and backups, and the buttons that copy it now. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { isProvider } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { VpsWithUsage } from '../compute/dto';
+  import { mayAct } from '../compute/writes';
+  import { Later } from '../dashboard/later.svelte';
+  import { copyNow } from './actions';
+  import Fate from './Fate.svelte';
+  import { factsOf } from './settings';
+
+  const { vps }: { vps: VpsWithUsage } = $props();
+
+  const say = words.safety;
+  const form = new Later(() => import('./ServerForm.svelte'));
+  let isAsked = $state(false);
+  $effect(() => (isAsked ? void form.load() : undefined));
+</script>
+
+<Section title={say.ofServer}>
+  {#snippet actions()}
+    {#if mayAct('replication.edit')}
+      <Act
+        kind="small"
+        refused={vps.replication_jobs.length === 0 ? say.notCopied : null}
+        onclick={() => copyNow('replicate', [vps.name])}
+      >
+        {say.copyNow}
+      </Act>
+      <Act
+        kind="small"
+        refused={vps.backup_jobs.length === 0 ? say.notBackedUp : null}
+        onclick={() => copyNow('backup', [vps.name])}
+      >
+        {say.backUpNow}
+      </Act>
+      {#if mayAct('vps.edit')}<Act kind="small" onclick={() => (isAsked = true)}>{say.change}</Act>{/if}
+    {/if}
+  {/snippet}
+  <Fate {vps} withCause={isProvider()} />
+  <Facts facts={factsOf(vps.safety)} />
+</Section>
+{#if isAsked && form.Component !== null}<form.Component {vps} onclose={() => (isAsked = false)} />{/if}

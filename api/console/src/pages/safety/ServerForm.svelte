@@ -1,0 +1,62 @@
+<!-- A server's own settings for copies, failover, backups and its place. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Vps } from '../compute/dto';
+  import { done } from '../compute/writes';
+  import Fields from './Fields.svelte';
+  import { differences, namesIn, type Choice } from './settings';
+
+  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+
+  const say = words.safety;
+  const sending = new Sending();
+  const { copy_every, failover, backup, apart_from, together_with } = untrack(() => vps.safety);
+  const before: Choice = { copy_every, failover, backup };
+  let wish = $state({ ...before });
+  let apart = $state(apart_from.join(', '));
+  let together = $state(together_with.join(', '));
+
+  async function send(): Promise<void> {
+    const change = differences(
+      { ...before, apart_from, together_with },
+      { ...wish, apart_from: namesIn(apart), together_with: namesIn(together) },
+    );
+    if (Object.keys(change).length === 0) return onclose();
+    if ((await sending.run(() => api.write('PATCH', `/vps/${vps.id}`, change))) === null) return;
+    done(vps.name, words.compute.saved(vps.name));
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={say.settingsOf(vps.name)}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <p class="dim">{say.jobsFirst}</p>
+  <Fields isOfServer bind:wish />
+  <Field
+    name="apart_from"
+    autocapitalize="off"
+    label={say.apart}
+    hint={say.apartHint}
+    {sending}
+    bind:value={apart}
+  />
+  <Field
+    name="together_with"
+    autocapitalize="off"
+    label={say.together}
+    hint={say.togetherHint}
+    {sending}
+    bind:value={together}
+  />
+</DialogForm>

@@ -1,0 +1,107 @@
+/** The writes that close a gap. Each says how it went. */
+
+import { words } from '../../words';
+import { getAll } from '../../lib/all';
+import * as api from '../../lib/api';
+import type { Privilege, Trial } from '../../lib/dto';
+import { Problem } from '../../lib/problem';
+import { visible } from '../../lib/text';
+import { attempt } from '../../state/attempt';
+import { refresh } from '../../state/polled.svelte';
+import { questions } from '../../state/questions.svelte';
+import { may, reachesAll } from '../../state/session.svelte';
+import { toasts } from '../../state/toasts.svelte';
+import type { Vps } from '../compute/dto';
+import { act, done } from '../compute/writes';
+import type { Choice } from './settings';
+
+/** A job takes 16 runs at once, and each server's request is one. More servers are copied by their whole jobs. */
+const MAX_SINGLE_RUNS = 8;
+const MAX_NAMES_IN_QUESTION = 12;
+
+/** Why the user cannot do what needs these privileges; null if nothing is lacking. */
+export function lacking(...privileges: Privilege[]): string | null {
+  const lacked = privileges.find((privilege) => !may(privilege));
+  return lacked === undefined ? null : words.safety.needs(lacked);
+}
+
+export const whyNoDefaults = (): string | null =>
+  lacking('replication.edit') ?? (reachesAll() ? null : words.safety.needsAll);
+
+/** One refusal does not hold the other requests back. */
+async function forEach(
+  about: string,
+  text: string,
+  names: readonly string[],
+  write: (name: string) => Promise<unknown>,
+): Promise<void> {
+  const refusals: string[] = [];
+  for (const name of names) {
+    try {
+      await write(encodeURIComponent(name));
+    } catch (problem) {
+      if (!(problem instanceof Problem)) throw problem;
+      refusals.push(visible(problem.message));
+    }
+  }
+  const [first] = refusals;
+  if (first === undefined) return done(about, text);
+  toasts.complain(
+    about,
+    names.length === 1
+      ? words.blocks.didNotWork(first)
+      : words.safety.refused(refusals.length, names.length, first),
+  );
+  await refresh();
+}
+
+export async function copyNow(verb: 'replicate' | 'backup', names: readonly string[]): Promise<void> {
+  const [only = '', second] = names;
+  const text = words.safety.begun[verb](
+    second === undefined ? visible(only) : words.compute.servers(names.length),
+  );
+  if (names.length <= MAX_SINGLE_RUNS)
+    return forEach(verb, text, names, (name) => api.write('POST', `/vps/${name}/${verb}`));
+  const all = await attempt(verb, () => getAll<Vps>('/vps'));
+  if (all === null) return;
+  const wanted = new Set(names);
+  const jobs = all
+    .filter(({ name }) => wanted.has(name))
+    .flatMap((vps) => (verb === 'backup' ? vps.backup_jobs : vps.replication_jobs));
+  // Without a job, the answer for one server says why.
+  if (jobs.length === 0) return copyNow(verb, [only]);
+  await forEach(verb, text, [...new Set(jobs)], (job) => api.write('POST', `/schedules/${job}/runs`));
+}
+
+/** It asks first, since a person may have chosen the present settings. */
+export async function setOwn(
+  title: string,
+  change: Partial<Choice>,
+  names: readonly string[],
+): Promise<void> {
+  const say = words.safety;
+  const rest = names.length - MAX_NAMES_IN_QUESTION;
+  const isAgreed = await questions.ask({
+    title,
+    text: change.copy_every === undefined ? say.ownSettingMore : `${say.lease} ${say.ownSettingMore}`,
+    items: [...names.slice(0, MAX_NAMES_IN_QUESTION).map(visible), ...(rest > 0 ? [say.more(rest)] : [])],
+    yes: title,
+  });
+  if (isAgreed)
+    await forEach(title, say.changed(names.length), names, (name) =>
+      api.write('PATCH', `/vps/${name}`, change),
+    );
+}
+
+export const resume = (job: string): Promise<void> =>
+  act(job, words.compute.saved(visible(job)), () =>
+    api.write('PATCH', `/schedules/${encodeURIComponent(job)}`, { enabled: true }),
+  );
+
+export async function testMail(): Promise<void> {
+  const say = words.safety;
+  const trial = await attempt('test mail', () => api.write<Trial>('POST', '/mail/test', {}));
+  if (trial === null) return;
+  if (trial.accepted) done('test mail', say.mailAccepted(visible(trial.to)));
+  else toasts.complain('test mail', say.mailFailed(visible(trial.error ?? '')));
+}

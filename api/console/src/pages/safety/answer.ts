@@ -1,0 +1,141 @@
+/** The answer to "would we survive?" in the reader's language, and what closes each gap. Pure. */
+
+import { words } from '../../words';
+import { duration } from '../../lib/countdown';
+import { escapeInvisible, visible } from '../../lib/text';
+import type { Gap, HostReadiness, Readiness, Survival } from '../compute/dto';
+import type { Choice } from './settings';
+
+export type Remedy =
+  /** A change of the defaults, or of each server's own settings. */
+  | { is: 'defaults' | 'settings'; text: string; change: Partial<Choice> }
+  | { is: 'replicate' | 'backup' | 'balance' | 'test-mail'; text: string }
+  | { is: 'resume'; text: string; job: string }
+  | { is: 'link'; text: string; href: string };
+
+const MAX_ADDRESSES = 3;
+
+export const serverPage = (name: string, part = 'recovery'): string =>
+  `/vps/${encodeURIComponent(name)}?part=${part}`;
+
+export const hasServers = ({ hosts }: Pick<Readiness, 'hosts'>): boolean =>
+  hosts.some(({ servers }) => servers.length > 0);
+
+/** The hosts whose death would hurt most come first. */
+export function worstFirst(hosts: readonly HostReadiness[]): HostReadiness[] {
+  return hosts.toSorted(
+    (a, b) => b.no_copy.length - a.no_copy.length || b.need_a_person.length - a.need_a_person.length,
+  );
+}
+
+/** How many servers another host could start from a copy, and how many lack one. */
+export function copyCounts({ hosts }: Pick<Readiness, 'hosts'>): { copied: number; lacking: number } {
+  const servers = hosts.flatMap((host) => host.servers);
+  const uncopied = servers.filter(({ fate }) => fate === 'no_copy');
+  // A server that is left out for good has no gap.
+  return {
+    copied: servers.length - uncopied.length,
+    lacking: uncopied.filter(({ gap }) => gap !== null).length,
+  };
+}
+
+/** A kind that this console does not know has the host's words. */
+export function told({ kind, servers, reason, command }: Gap): { what: string; advice: string } {
+  if (!Object.hasOwn(words.safety.gaps, kind))
+    return { what: escapeInvisible(reason), advice: escapeInvisible(command) };
+  const [what, advice] = words.safety.gaps[kind];
+  return { what: what(servers.length), advice };
+}
+
+/** The settings that a command of the host names, and whether they are the defaults. */
+function changeIn(command: string): Remedy | null {
+  const say = words.safety.switchOn;
+  const options = [...command.matchAll(/ --(copy-every|failover|backup) (\S+)/g)];
+  if (options.length === 0) return null;
+  const change: Partial<Choice> = Object.fromEntries(
+    options.map(([, name = '', value]) => [name.replace('-', '_'), value]),
+  );
+  const text = change.backup
+    ? say.backup(visible(change.backup))
+    : change.copy_every
+      ? say.copies
+      : say.failover;
+  return { is: command.startsWith('palisade readiness defaults ') ? 'defaults' : 'settings', text, change };
+}
+
+/** Where a kind has several remedies, the host's command says which one fits. */
+export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
+  const say = words.safety;
+  const link = (text: keyof typeof say.see, href: string): Remedy => ({
+    is: 'link',
+    text: say.see[text],
+    href,
+  });
+  const [only, second] = servers;
+  const job = /^palisade (?:replication|backup job) resume (\S+)$/.exec(command)?.[1];
+  if (job !== undefined) return { is: 'resume', text: say.resume(visible(job)), job };
+  switch (kind) {
+    case 'no_other_host':
+      return command.startsWith('palisade storage ') ? link('pools', '/storage') : link('hosts', '/hosts');
+    case 'too_few_hosts':
+      return link('hosts', '/hosts');
+    case 'no_majority':
+    case 'no_lease':
+      return link('health', '/cluster');
+    case 'not_copied':
+    case 'manual':
+      return changeIn(command);
+    case 'not_backed_up':
+    case 'backup_inside':
+      return changeIn(command) ?? link('datasets', '/backups');
+    case 'no_copy':
+    case 'old_copy':
+      return { is: 'replicate', text: say.copyNow };
+    case 'no_fresh_backup':
+      return { is: 'backup', text: say.backUpNow };
+    case 'no_room':
+    case 'misplaced':
+      return command.startsWith('palisade cluster token ')
+        ? link('hosts', '/hosts')
+        : { is: 'balance', text: say.balance };
+    case 'held':
+      return only !== undefined && second === undefined
+        ? link('tasks', serverPage(only, 'tasks'))
+        : link('servers', '/vps');
+    case 'no_mail_server':
+      return link('mail', '/settings/notifications');
+    case 'no_recipient':
+      return link('recipients', '/settings/notifications?part=reports');
+    case 'mail_unproven':
+      return { is: 'test-mail', text: say.testMail };
+    default:
+      return null;
+  }
+}
+
+export function backupsInWords(backups: Readiness['backups']): string {
+  const say = words.safety;
+  const counts = (['fresh', 'late', 'no_backup', 'outside'] as const)
+    .filter((state) => backups[state].length > 0 || (state === 'outside' && backups.fresh.length > 0))
+    .map((state) => say.backupCounts[state](backups[state].length));
+  return counts.join(', ') || say.noneToBackUp;
+}
+
+export function alertsInWords(alerts: Readiness['alerts'], gaps: readonly Pick<Gap, 'kind'>[]): string {
+  const say = words.safety;
+  if (!alerts.ok)
+    return gaps.some(({ kind }) => kind === 'mail_unproven') ? say.alertsUnproven : say.alertsLost;
+  // Beside a webhook, the mail server may be missing or unproven.
+  const mailed = alerts.has_mail_server && alerts.mail_accepted_at !== null ? alerts.addresses : [];
+  const places = [
+    ...(alerts.has_webhook ? [say.webhook] : []),
+    ...mailed.slice(0, MAX_ADDRESSES).map(visible),
+  ];
+  const rest = mailed.length > MAX_ADDRESSES ? ` ${say.more(mailed.length - MAX_ADDRESSES)}` : '';
+  return places.length === 0 ? say.alertsArrive : say.alertsGoTo(places.join(', ') + rest);
+}
+
+/** What would become of a server if `host` died. */
+export function fateInWords({ fate, to, loss_seconds: loss }: Survival, host: string): string {
+  return words.safety.fates[fate](visible(host), visible(to?.name ?? ''), duration((loss ?? 0) * 1000));
+}

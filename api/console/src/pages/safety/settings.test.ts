@@ -1,0 +1,73 @@
+import { expect, test } from 'vitest';
+import type { Dataset, Defaults } from '../compute/dto';
+import { CYCLES } from '../replication/wish';
+import { readSpan } from '../compute/spans';
+import {
+  changeOfDefaults,
+  choiceOf,
+  COPY_CYCLES,
+  factsOf,
+  namesIn,
+  summary,
+  usableDatasets,
+} from './settings';
+
+const NEW: Defaults = { chosen: true, copy_every: '5m', failover: 'automatic', backup: null };
+const UPGRADED: Defaults = { chosen: false, copy_every: 'off', failover: 'manual', backup: null };
+
+test('only changed defaults are sent, but an upgraded cluster can choose to stay as it is', () => {
+  expect([
+    changeOfDefaults(NEW, choiceOf(NEW)),
+    changeOfDefaults(NEW, { ...choiceOf(NEW), backup: 'vault' }),
+    changeOfDefaults(UPGRADED, choiceOf(UPGRADED)),
+  ]).toEqual([{}, { backup: 'vault' }, { copy_every: 'off', failover: 'manual' }]);
+});
+
+test('defaults without copies promise no failover', () => {
+  expect(
+    [
+      { ...NEW, copy_every: '24h', backup: 'vault' },
+      { ...NEW, copy_every: 'off' },
+    ].map(summary),
+  ).toEqual([
+    'copied at once and then every 24 hours, failover by itself, backed up daily in vault',
+    'not copied, no dataset for backups',
+  ]);
+});
+
+test('a server has the cycles of a job', () => {
+  expect(COPY_CYCLES.map((cycle) => (readSpan(cycle) ?? 0) / 60)).toEqual(CYCLES);
+});
+
+test('an open repository is proposed before a pool, and one that is not open yet is left out', () => {
+  const datasets = [
+    { name: 'pool', repository: null },
+    { name: 'opening', repository: { open: false } },
+    { name: 'cloud', repository: { open: true } },
+  ];
+  expect(usableDatasets(datasets as Dataset[])).toEqual(['cloud', 'pool']);
+});
+
+test('typed names are sorted, and count once', () => {
+  expect([' b,a  b; ', ''].map(namesIn)).toEqual([['a', 'b'], []]);
+});
+
+test('a server shows what it gets, and which of it is its own setting', () => {
+  const facts = factsOf({
+    copy_every: 'default',
+    failover: 'manual',
+    backup: 'off',
+    apart_from: ['pbx2'],
+    together_with: [],
+    copied_every_minutes: 5,
+    taken_over: 'manual',
+    backed_up_in: [],
+  });
+  expect(facts.map(([, value]) => value)).toEqual([
+    'Every 5 minutes',
+    'By a person (own setting)',
+    'None (own setting)',
+    'pbx2',
+    '',
+  ]);
+});

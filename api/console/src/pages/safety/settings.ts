@@ -1,0 +1,81 @@
+/** The cluster's defaults and a server's own settings, as texts and as requests. Pure. */
+
+import { words } from '../../words';
+import { visible } from '../../lib/text';
+import type { Dataset, Defaults, DefaultsChange, Vps } from '../compute/dto';
+import { readSpan } from '../compute/spans';
+
+/** The times between two copies that the API takes. */
+export const COPY_CYCLES = ['1m', '5m', '15m', '30m', '1h', '2h', '4h', '6h', '8h', '12h', '24h'];
+
+/** What a new cluster has, and an upgraded one is offered. */
+export const SAFE = { copy_every: '5m', failover: 'automatic' } as const satisfies DefaultsChange;
+
+/** The three settings of a form, in the words of the API. */
+export interface Choice {
+  copy_every: string;
+  failover: string;
+  backup: string;
+}
+
+export const AS_DEFAULTS: Choice = { copy_every: 'default', failover: 'default', backup: 'default' };
+
+export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+export const every = (cycle: string): string => words.safety.every((readSpan(cycle) ?? 0) / 60);
+
+/** What the defaults give a server, as part of a sentence. */
+export function summary({ copy_every: cycle, failover, backup }: Defaults): string {
+  const say = words.safety.summary;
+  const copies =
+    cycle === 'off'
+      ? [say.noCopies]
+      : [say.copies(every(cycle)), failover === 'automatic' ? say.automatic : say.manual];
+  return [...copies, backup === null ? say.noBackup : say.backup(visible(backup))].join(', ');
+}
+
+export const choiceOf = ({ copy_every, failover, backup }: Defaults): Choice => ({
+  copy_every,
+  failover,
+  backup: backup ?? 'off',
+});
+
+/** Only these are sent, so that another user's change of the rest stays. */
+export function differences<Values extends object>(before: Values, after: Values): Partial<Values> {
+  return Object.fromEntries(
+    Object.entries(after).filter(([name, value]) => String(value) !== String(before[name as keyof Values])),
+  ) as Partial<Values>;
+}
+
+/** An upgraded cluster has chosen once it names a default, even one that stays off. */
+export function changeOfDefaults(present: Defaults, wish: Choice): Partial<Choice> {
+  const named = present.chosen ? {} : { copy_every: wish.copy_every, failover: wish.failover };
+  return { ...named, ...differences(choiceOf(present), wish) };
+}
+
+/** The datasets that can take backups. Repositories come first, since they outlive the cluster. */
+export function usableDatasets(all: readonly Pick<Dataset, 'name' | 'repository'>[]): string[] {
+  return [
+    ...all.filter(({ repository }) => repository?.open),
+    ...all.filter(({ repository }) => !repository),
+  ].map(({ name }) => name);
+}
+
+/** The names of a field, in the order in which the API lists them. */
+export const namesIn = (text: string): string[] =>
+  [...new Set(text.split(/[\s,;]+/).filter((name) => name !== ''))].toSorted();
+
+/** What a server really gets, by its own settings, its jobs or the defaults. */
+export function factsOf(safety: Vps['safety']): [string, string][] {
+  const say = words.safety;
+  const { copied_every_minutes: minutes, taken_over: mode, backed_up_in: datasets } = safety;
+  const marked = (setting: keyof Choice, value: string) =>
+    safety[setting] === 'default' ? value : say.own(value);
+  return [
+    [say.copies, marked('copy_every', minutes === null ? say.none : capital(say.every(minutes)))],
+    [say.failover, mode === null ? '' : marked('failover', say.failovers[mode])],
+    [say.backups, marked('backup', datasets.length === 0 ? say.none : say.inDataset(datasets.join(', ')))],
+    [say.apart, safety.apart_from.join(', ')],
+    [say.together, safety.together_with.join(', ')],
+  ];
+}

@@ -1,0 +1,216 @@
+/** Whether the servers would survive their host, the cluster's defaults, and the balance of the hosts, in German. */
+import type { Words } from '../en';
+import { count, many } from './counts';
+
+const have = (n: number) => many(n, 'Server hat', 'Server haben');
+const become = (n: number) => many(n, 'Server wird', 'Server werden');
+const would = (n: number) => many(n, 'Server würde', 'Server würden');
+
+export const safety: Words['safety'] = {
+  title: 'Überstehen wir einen Ausfall?',
+  yes: 'Ja.',
+  yesMore: 'Jeder laufende Server käme von selbst zurück, die Sicherungen sind frisch, und Alarme kommen an.',
+  no: (gaps) => `Noch nicht: ${many(gaps, 'Lücke', 'Lücken')}.`,
+  byHost: 'Wenn ein Host ausfällt',
+  columns: {
+    host: 'Wenn dieser Host ausfällt',
+    fail_over: 'Mit Failover',
+    need_a_person: 'Warten auf Sie',
+    no_copy: 'Ohne Kopie',
+    loss: 'Verlust',
+  },
+  upTo: (time) => `bis zu ${time}`,
+  switchedOff: (n) => `${count.format(n)} ausgeschaltet`,
+  noMajority: 'der Rest hat keine Mehrheit',
+  allHosts: (n) => `Alle ${count.format(n)} Hosts zeigen`,
+  more: (n) => `und ${many(n, 'weiterer', 'weitere')}`,
+  fewer: 'Weniger zeigen',
+
+  backups: 'Sicherungen',
+  backupCounts: {
+    fresh: (n) => `${count.format(n)} frisch`,
+    late: (n) => `${count.format(n)} überfällig`,
+    no_backup: (n) => `${count.format(n)} Server ohne Sicherung`,
+    outside: (n) => `${count.format(n)} außerhalb des Clusters`,
+  },
+  noneToBackUp: 'Kein Server braucht eine',
+  alerts: 'Alarme',
+  alertsGoTo: (places) => `Sie gehen an ${places}`,
+  webhook: 'den Webhook',
+  alertsArrive: 'Sie werden per E-Mail gesendet',
+  alertsUnproven: 'Ob E-Mails ankommen, ist unbekannt',
+  alertsLost: 'Sie erreichen niemanden',
+
+  gapList: 'Lücken',
+  gaps: {
+    no_other_host: [
+      (n) => `${have(n)} keinen Host für eine Kopie.`,
+      'Kein anderer Host hat einen Pool derselben Art.',
+    ],
+    not_copied: [
+      (n) => `${become(n)} auf keinen anderen Host kopiert.`,
+      'Ohne Kopie kann kein anderer Host einen Server starten.',
+    ],
+    no_copy: [(n) => `${have(n)} noch keine Kopie.`, 'Die erste Kopie ist noch nicht fertig.'],
+    too_few_hosts: [
+      (n) => `${have(n)} keinen Failover.`,
+      'Ein Failover braucht einen Cluster aus drei Hosts.',
+    ],
+    no_majority: [
+      (n) => `${have(n)} keinen Failover, solange ein anderer Host fehlt.`,
+      'Die übrigen Hosts hätten keine Mehrheit.',
+    ],
+    manual: [(n) => `${would(n)} auf einen Menschen warten.`, 'Der Failover steht nicht auf automatisch.'],
+    no_lease: [
+      (n) => `${have(n)} keine Lease.`,
+      'Ein Failover braucht eine. Prüfen Sie vps.lease_seconds in der Konfiguration des Hosts.',
+    ],
+    old_copy: [(n) => `${have(n)} nur eine alte Kopie.`, 'Ein Failover braucht eine aktuelle.'],
+    no_room: [
+      (n) => `${would(n)} keinen Platz finden.`,
+      'Den Hosts mit den Kopien fehlt Arbeitsspeicher oder Platz auf der Platte.',
+    ],
+    held: [
+      (n) => `${have(n)} vorerst keinen weiteren Failover.`,
+      'Nach den letzten Ausfällen wartet ein Failover bis zu einer Stunde lang auf einen Menschen.',
+    ],
+    misplaced: [
+      (n) => `${many(n, 'Server ist', 'Server sind')} auf dem falschen Host.`,
+      'Server, die getrennt bleiben sollen, teilen einen Host, oder zusammengehörige tun es nicht.',
+    ],
+    not_backed_up: [(n) => `${become(n)} nicht gesichert.`, 'Eine Kopie bringt Gelöschtes nicht zurück.'],
+    no_fresh_backup: [
+      (n) => `${have(n)} keine frische Sicherung.`,
+      'Die Sicherung läuft noch oder ist fehlgeschlagen.',
+    ],
+    backup_inside: [
+      (n) => `${have(n)} Sicherungen nur im Cluster.`,
+      'Sie gingen mit ihm verloren. Ein restic-Repository oder ein Standort bewahrt sie außerhalb auf.',
+    ],
+    no_mail_server: [() => 'Alarme erreichen niemanden.', 'Der Cluster hat weder Mailserver noch Webhook.'],
+    no_recipient: [
+      () => 'Alarme erreichen niemanden.',
+      'E-Mails sind abgeschaltet oder haben keinen Empfänger.',
+    ],
+    mail_unproven: [
+      () => 'Alarme kommen vielleicht nicht an.',
+      'Der Mailserver hat noch keine E-Mail angenommen, oder keine seit dem letzten Fehler.',
+    ],
+  },
+  see: {
+    pools: 'Pool anlegen',
+    hosts: 'Host hinzufügen',
+    health: 'Zum Cluster',
+    tasks: 'Zu den Aufgaben',
+    servers: 'Zu den Servern',
+    datasets: 'Dataset anlegen',
+    mail: 'Mailserver einrichten',
+    recipients: 'Empfänger wählen',
+  },
+  copyNow: 'Jetzt kopieren',
+  backUpNow: 'Jetzt sichern',
+  resume: (job) => `Auftrag ${job} fortsetzen`,
+  begun: {
+    replicate: (names) => `Das Kopieren hat begonnen: ${names}.`,
+    backup: (names) => `Die Sicherung hat begonnen: ${names}.`,
+  },
+  switchOn: {
+    copies: 'Kopien einschalten',
+    failover: 'Failover einschalten',
+    backup: (dataset) => `In ${dataset} sichern`,
+  },
+  ownSettingMore: 'Das wird die eigene Einstellung dieser Server, unabhängig von den Vorgaben.',
+  changed: (n) => `${many(n, 'Server ist', 'Server sind')} geändert.`,
+  refused: (n, of, first) =>
+    `Fehlgeschlagen: ${count.format(n)} von ${many(of, 'Anfrage', 'Anfragen')}. ${first}`,
+  testMail: 'Test-E-Mail senden',
+  mailAccepted: (to) => `Der Mailserver hat eine E-Mail an ${to} angenommen.`,
+  mailFailed: (error) => `Die Test-E-Mail ist fehlgeschlagen: ${error}`,
+  needs: (privilege) => `Das braucht das Recht ${privilege}`,
+  needsAll: 'Das braucht Zugriff auf alle Kunden',
+
+  defaults: 'Vorgaben',
+  changeDefaults: 'Vorgaben ändern',
+  defaultsTitle: 'Vorgaben für alle Server',
+  defaultsMore:
+    'Sie gelten für jeden Server, solange seine Einstellungen oder ein Auftrag nichts anderes sagen.',
+  defaultsSaved: 'Die Vorgaben sind gespeichert.',
+  noDefaults: 'Dieser Cluster hat noch keine Vorgaben.',
+  noDefaultsMore: 'Kopien, Failover und Sicherungen gibt es nur dort, wo ein Auftrag sie verlangt.',
+  seeSafe: 'Sichere Vorgaben ansehen',
+  copies: 'Kopien auf einen anderen Host',
+  failover: 'Failover',
+  backup: 'Tägliche Sicherung',
+  every: (minutes) =>
+    minutes === 1
+      ? 'jede Minute'
+      : minutes === 60
+        ? 'jede Stunde'
+        : minutes < 60
+          ? `alle ${minutes} Minuten`
+          : `alle ${minutes / 60} Stunden`,
+  off: 'Aus',
+  failovers: { automatic: 'Automatisch', manual: 'Von Hand', forced: 'Von Hand, erzwungen' },
+  inDataset: (dataset) => `In ${dataset}`,
+  noDataset: 'Es gibt noch kein Dataset.',
+  summary: {
+    copies: (every) => `Kopie sofort und dann ${every}`,
+    noCopies: 'keine Kopien',
+    automatic: 'Failover von selbst',
+    manual: 'Failover von Hand',
+    backup: (dataset) => `tägliche Sicherung in ${dataset}`,
+    noBackup: 'kein Dataset für Sicherungen',
+  },
+  effect: 'Was sich ändert',
+  effects: {
+    copied: (n) => `${become(n)} ab jetzt kopiert:`,
+    failing_over: (n) => `${have(n)} ab jetzt einen Failover:`,
+    backed_up: (n) => `${become(n)} ab jetzt gesichert:`,
+    no_longer_copied: (n) => `${become(n)} nicht mehr kopiert, und die Kopien werden entfernt:`,
+    no_longer_failing_over: (n) => `${have(n)} keinen Failover mehr:`,
+    no_longer_backed_up: (n) => `${become(n)} nicht mehr gesichert:`,
+  },
+  mailsAdministrators: 'Administratoren erhalten E-Mails über Alarme, wenn sie diese nicht abbestellen.',
+  noEffect: 'Kein Server bekommt oder verliert seine Kopien, seinen Failover oder seine Sicherungen.',
+  unchanged: 'Noch ist nichts geändert.',
+  lease:
+    'Der Failover hat einen Preis. Ein Server mit einer Kopie auf einem anderen Host geht vom Netz, wenn sein Host die anderen Hosts 15 Sekunden lang nicht erreicht, auch wenn Telefone ihn noch erreichen.',
+  leaseMore:
+    'Verbinden Sie die Hosts daher nicht über ein einziges Kabel oder einen einzigen Switch, sondern mit einem Bond über zwei Switches.',
+
+  balance: 'Hosts ausgleichen',
+  balanceMore: 'Jeder Server zieht in einem Moment ohne Gespräch um, und behält Daten und Adressen.',
+  balanced: 'Kein Umzug würde die Server besser verteilen.',
+  moves: 'Vorgeschlagene Umzüge',
+  move: (n) => (n === 0 ? 'Umziehen' : `${count.format(n)} Server umziehen`),
+  moveReasons: {
+    apart: 'um von einem anderen Server getrennt zu sein',
+    together: 'um bei einem anderen Server zu sein',
+    load: 'um den Arbeitsspeicher auszugleichen',
+  },
+
+  ofServer: 'Wenn sein Host ausfällt',
+  fates: {
+    fails_over: (host, to, loss) =>
+      `Fällt ${host} jetzt aus, startet dieser Server von selbst auf ${to} und verliert die Änderungen von bis zu ${loss}.`,
+    needs_person: (host, to, loss) =>
+      `Fällt ${host} jetzt aus, steht dieser Server, bis ein Mensch ihn auf ${to} startet, und verliert die Änderungen von bis zu ${loss}.`,
+    no_copy: (host) =>
+      `Fällt ${host} jetzt aus, steht dieser Server: Kein anderer Host hat eine Kopie zum Starten.`,
+    switched_off: (host, to) => `Fällt ${host} jetzt aus, bleibt dieser Server aus; ${to} hat seine Kopie.`,
+  },
+  change: 'Einstellungen ändern',
+  settingsOf: (name) => `Kopien, Failover und Sicherungen von ${name}`,
+  asDefaults: 'Wie die Vorgaben',
+  defaultsAre: (summary) => `Die Vorgaben: ${summary}.`,
+  jobsFirst: 'Ein Auftrag, der den Server auswählt, tritt an die Stelle der Vorgabe.',
+  own: (value) => `${value} (eigene Einstellung)`,
+  none: 'Keine',
+  notCopied: 'Kein Auftrag kopiert diesen Server',
+  notBackedUp: 'Kein Auftrag sichert diesen Server',
+  apart: 'Getrennt von',
+  apartHint: 'Server, mit denen er keinen Host teilen soll, durch Kommas getrennt. Darf leer sein.',
+  together: 'Zusammen mit',
+  togetherHint:
+    'Server, mit denen er einen Host teilen soll. Er zieht erst um, wenn die Hosts ausgeglichen werden.',
+};

@@ -1,0 +1,206 @@
+/** Whether the servers would survive their host, the cluster's defaults, and the balance of the hosts, in English. */
+import type { GapKind } from '../../pages/compute/dto';
+import { count, many } from './counts';
+
+/** The headline of a gap that concerns `n` servers, and its cause or what closes it. */
+type Worded = [what: (n: number) => string, advice: string];
+
+const have = (n: number) => many(n, 'server has', 'servers have');
+const are = (n: number) => many(n, 'server is', 'servers are');
+const would = (n: number) => many(n, 'server would', 'servers would');
+
+export const safety = {
+  title: 'Would we survive?',
+  yes: 'Yes.',
+  yesMore: 'Each running server would be back by itself, the backups are fresh, and alerts arrive.',
+  no: (gaps: number) => `Not yet: ${many(gaps, 'gap', 'gaps')}.`,
+  byHost: 'If a host dies',
+  columns: {
+    host: 'If this host dies',
+    fail_over: 'Fail over',
+    need_a_person: 'Wait for you',
+    no_copy: 'Have no copy',
+    loss: 'Writes lost',
+  },
+  upTo: (time: string) => `up to ${time}`,
+  switchedOff: (n: number) => `${count.format(n)} switched off`,
+  noMajority: 'the rest has no majority',
+  allHosts: (n: number) => `Show all ${count.format(n)} hosts`,
+  more: (n: number) => `and ${count.format(n)} more`,
+  fewer: 'Show fewer',
+
+  backups: 'Backups',
+  backupCounts: {
+    fresh: (n: number) => `${count.format(n)} fresh`,
+    late: (n: number) => `${count.format(n)} late`,
+    no_backup: (n: number) => `${many(n, 'server', 'servers')} without one`,
+    outside: (n: number) => `${count.format(n)} outside the cluster`,
+  },
+  noneToBackUp: 'No server needs one',
+  alerts: 'Alerts',
+  alertsGoTo: (places: string) => `They go to ${places}`,
+  webhook: 'the webhook',
+  alertsArrive: 'They are mailed',
+  alertsUnproven: 'No mail is known to have arrived',
+  alertsLost: 'They reach nobody',
+
+  gapList: 'Gaps',
+  gaps: {
+    no_other_host: [(n) => `${have(n)} no host for a copy.`, 'No other host has a pool of the same kind.'],
+    not_copied: [
+      (n) => `${are(n)} not copied to another host.`,
+      'Without a copy, no other host can start a server.',
+    ],
+    no_copy: [(n) => `${have(n)} no copy yet.`, 'The first copy has not finished.'],
+    too_few_hosts: [(n) => `${would(n)} not fail over.`, 'A failover needs a cluster of three hosts.'],
+    no_majority: [
+      (n) => `${would(n)} not fail over while another host is out.`,
+      'The remaining hosts would have no majority.',
+    ],
+    manual: [(n) => `${would(n)} wait for a person.`, 'The failover is not set to automatic.'],
+    no_lease: [
+      (n) => `${have(n)} no lease.`,
+      'A failover needs one. Check vps.lease_seconds in the host’s configuration.',
+    ],
+    old_copy: [(n) => `${have(n)} only an old copy.`, 'A failover needs a recent one.'],
+    no_room: [
+      (n) => `${would(n)} find no room.`,
+      'The hosts with the copies lack the memory or the disk space.',
+    ],
+    held: [
+      (n) => `${would(n)} not fail over again yet.`,
+      'After the recent failures, a failover waits for a person for up to an hour.',
+    ],
+    misplaced: [
+      (n) => `${are(n)} on the wrong host.`,
+      'Servers that are to stay apart share a host, or those that belong together do not.',
+    ],
+    not_backed_up: [(n) => `${are(n)} not backed up.`, 'A copy does not bring back what was deleted.'],
+    no_fresh_backup: [(n) => `${have(n)} no fresh backup.`, 'The backup is still on its way, or has failed.'],
+    backup_inside: [
+      (n) => `${have(n)} backups only inside the cluster.`,
+      'They would be lost with it. A restic repository or a site keeps them outside.',
+    ],
+    no_mail_server: [() => 'Alerts reach nobody.', 'The cluster has no mail server and no webhook.'],
+    no_recipient: [() => 'Alerts reach nobody.', 'Mails are switched off, or have no recipient.'],
+    mail_unproven: [
+      () => 'Alerts may not arrive.',
+      'The mail server has accepted no mail yet, or none since one failed.',
+    ],
+  } as Record<GapKind, Worded>,
+  see: {
+    pools: 'Add a pool',
+    hosts: 'Add a host',
+    health: 'See the cluster',
+    tasks: 'See the tasks',
+    servers: 'See the servers',
+    datasets: 'Add a dataset',
+    mail: 'Set a mail server',
+    recipients: 'Choose recipients',
+  },
+  copyNow: 'Copy now',
+  backUpNow: 'Back up now',
+  resume: (job: string) => `Resume the job ${job}`,
+  begun: {
+    replicate: (names: string) => `The copy of ${names} has begun.`,
+    backup: (names: string) => `The backup of ${names} has begun.`,
+  },
+  switchOn: {
+    copies: 'Switch copies on',
+    failover: 'Switch failover on',
+    backup: (dataset: string) => `Back up in ${dataset}`,
+  },
+  ownSettingMore: 'These servers then keep this setting, whatever the defaults say.',
+  changed: (n: number) => `${are(n)} changed.`,
+  refused: (n: number, of: number, first: string) =>
+    `${count.format(n)} of ${many(of, 'request', 'requests')} failed. ${first}`,
+  testMail: 'Send a test mail',
+  mailAccepted: (to: string) => `The mail server accepted a mail to ${to}.`,
+  mailFailed: (error: string) => `The test mail failed: ${error}`,
+  needs: (privilege: string) => `This needs the privilege ${privilege}`,
+  needsAll: 'This needs access to all customers',
+
+  defaults: 'Defaults',
+  changeDefaults: 'Change the defaults',
+  defaultsTitle: 'Defaults for all servers',
+  defaultsMore: 'A server gets these unless its own settings or a job say otherwise.',
+  defaultsSaved: 'The defaults are saved.',
+  noDefaults: 'This cluster has no defaults yet.',
+  noDefaultsMore: 'Its servers are copied, failed over and backed up only where a job says so.',
+  seeSafe: 'See what safe defaults would change',
+  copies: 'Copies to another host',
+  failover: 'Failover',
+  backup: 'Daily backup',
+  every: (minutes: number) =>
+    minutes === 1
+      ? 'every minute'
+      : minutes === 60
+        ? 'every hour'
+        : minutes < 60
+          ? `every ${minutes} minutes`
+          : `every ${minutes / 60} hours`,
+  off: 'Off',
+  failovers: { automatic: 'Automatic', manual: 'By a person', forced: 'By a person, with force' },
+  inDataset: (dataset: string) => `In ${dataset}`,
+  noDataset: 'There is no dataset yet.',
+  summary: {
+    copies: (every: string) => `copied at once and then ${every}`,
+    noCopies: 'not copied',
+    automatic: 'failover by itself',
+    manual: 'failover by a person',
+    backup: (dataset: string) => `backed up daily in ${dataset}`,
+    noBackup: 'no dataset for backups',
+  },
+  effect: 'What this changes',
+  effects: {
+    copied: (n: number) => `${are(n)} copied from now on:`,
+    failing_over: (n: number) => `${many(n, 'server fails', 'servers fail')} over from now on:`,
+    backed_up: (n: number) => `${are(n)} backed up from now on:`,
+    no_longer_copied: (n: number) => `${are(n)} no longer copied, and the copies are removed:`,
+    no_longer_failing_over: (n: number) =>
+      `${many(n, 'server no longer fails', 'servers no longer fail')} over:`,
+    no_longer_backed_up: (n: number) => `${are(n)} no longer backed up:`,
+  },
+  mailsAdministrators: 'Administrators get mails about alerts, unless they opt out.',
+  noEffect: 'No server gains or loses its copies, its failover or its backups.',
+  unchanged: 'Nothing is changed yet.',
+  lease:
+    'Failover has a price. A server with a copy on another host leaves the network when its host loses the other hosts for 15 seconds, even if phones still reach it.',
+  leaseMore: 'So do not link the hosts by a single cable or switch: use a bond over two switches.',
+
+  balance: 'Balance the hosts',
+  balanceMore: 'Each server moves at a moment without a call, and keeps its data and its addresses.',
+  balanced: 'No move would spread the servers better.',
+  moves: 'Proposed moves',
+  move: (n: number) => (n === 0 ? 'Move' : `Move ${many(n, 'server', 'servers')}`),
+  moveReasons: {
+    apart: 'to stay apart from another server',
+    together: 'to join another server',
+    load: 'to even out the memory',
+  },
+
+  ofServer: 'If its host dies',
+  fates: {
+    fails_over: (host: string, to: string, loss: string) =>
+      `If ${host} dies now, this server starts by itself on ${to}, and loses up to ${loss} of writes.`,
+    needs_person: (host: string, to: string, loss: string) =>
+      `If ${host} dies now, this server is down until a person starts it on ${to}, and loses up to ${loss} of writes.`,
+    no_copy: (host: string) => `If ${host} dies now, this server is down: no other host has a copy to start.`,
+    switched_off: (host: string, to: string) =>
+      `If ${host} dies now, this server stays off; ${to} has its copy.`,
+  },
+  change: 'Change these settings',
+  settingsOf: (name: string) => `Copies, failover and backups of ${name}`,
+  asDefaults: 'As the defaults say',
+  defaultsAre: (summary: string) => `The defaults: ${summary}.`,
+  jobsFirst: 'A job that selects the server takes the place of the default.',
+  own: (value: string) => `${value} (own setting)`,
+  none: 'None',
+  notCopied: 'No job copies this server',
+  notBackedUp: 'No job backs this server up',
+  apart: 'Apart from',
+  apartHint: 'Servers with which it is to share no host, separated by commas. May be empty.',
+  together: 'Together with',
+  togetherHint:
+    'Servers with which it is to share a host. A change moves nothing until the hosts are balanced.',
+};

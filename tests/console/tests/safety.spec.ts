@@ -1,0 +1,125 @@
+/** The answer to "would we survive?". These hosts run no servers, so the tests answer for them. */
+
+import { checkLooks } from '../support/looks.ts';
+import { aGap, withReadiness } from '../support/readiness.ts';
+import { EXTRA } from '../support/share.ts';
+import { expect, loaded, test } from '../support/test.ts';
+
+const MANY = Array.from({ length: 12 }, (_, n) => `pbx${n + 10}`);
+const HOST = {
+  id: '1',
+  name: 'host1',
+  keeps_majority: true,
+  fail_over: ['bank'],
+  need_a_person: ['clinic', 'shop'],
+  no_copy: MANY,
+  switched_off: [],
+  loss_seconds: 200,
+  servers: [{ name: 'bank', fate: 'fails_over', to: null, loss_seconds: 200, gap: null, reason: null }],
+};
+
+test('an upgraded cluster sees what safe defaults would change before it saves them', async ({ watch }) => {
+  const page = await watch.open('/');
+  const answer = page.getByRole('region', { name: 'Would we survive?' });
+  await loaded(page);
+  await expect(answer).toBeHidden();
+
+  const defaults = { chosen: false, copy_every: 'off', failover: 'manual', backup: null };
+  await withReadiness(page, { defaults });
+  const saved: unknown[] = [];
+  await page.route('**/api/v1/readiness/defaults*', (route) => {
+    const request = route.request();
+    const gains = new URL(request.url()).searchParams.get('copy_every') === '5m' ? MANY : [];
+    if (request.method() === 'PUT') {
+      saved.push(request.postDataJSON());
+      defaults.chosen = true;
+    }
+    const losses = { no_longer_copied: [], no_longer_failing_over: [], no_longer_backed_up: [] };
+    return route.fulfill({
+      json: {
+        defaults,
+        copied: gains,
+        failing_over: gains,
+        backed_up: [],
+        ...losses,
+        mails_administrators: true,
+      },
+    });
+  });
+  await page.reload();
+  await loaded(page);
+  await answer.getByRole('button', { name: 'See what safe defaults would change' }).click();
+  const dialog = page.getByRole('dialog', { name: 'Defaults for all servers' });
+  await expect(dialog.getByRole('status')).toContainText(
+    /12 servers are copied from now on:.*pbx10.*and 6 more.*Administrators get mails/s,
+  );
+  await expect(dialog).toContainText('even if phones still reach it');
+  await checkLooks(page, 'defaults');
+  expect(saved).toEqual([]);
+  await dialog.getByRole('button', { name: 'Save' }).click();
+  await expect(answer).toBeHidden();
+  expect(saved).toEqual([{ copy_every: '5m', failover: 'automatic' }]);
+});
+
+test(
+  'each gap has the button that closes it, and one refusal stops no other request',
+  EXTRA,
+  async ({ watch }) => {
+    watch.expectError(/status of 409/);
+    const page = await watch.open('about:blank');
+    await withReadiness(page, {
+      hosts: [HOST, { ...HOST, id: '2', name: 'host2' }],
+      gaps: [
+        aGap('no_copy', MANY),
+        aGap('manual', ['clinic', 'shop'], 'palisade vps set NAME --failover automatic'),
+        aGap('misplaced', ['bank']),
+      ],
+    });
+    const sent: string[] = [];
+    const items = MANY.map((name) => ({ id: name, name, replication_jobs: ['default_copies'] }));
+    const moves = [{ vps: '7', name: 'bank', from: HOST, to: { id: '2', name: 'host2' }, reason: 'apart' }];
+    await page.route(/\/api\/v1\/(?:balance|vps\/\w+|schedules\/\w+\/runs)$/, (route) => {
+      const request = route.request();
+      if (request.method() === 'GET') return route.fulfill({ json: { moves } });
+      sent.push(`${request.url().split('/v1')[1]} ${request.postData() ?? ''}`.trim());
+      return request.url().endsWith('/clinic')
+        ? route.fulfill({ status: 409, json: { code: 'vps_busy', detail: 'clinic is <b>busy</b>' } })
+        : route.fulfill({ json: { tasks: [{}], skipped: [] } });
+    });
+    await page.goto('/');
+    await loaded(page);
+    const answer = page.getByRole('region', { name: 'Would we survive?' });
+    await expect(answer.getByRole('row', { name: /^host1/ }).getByRole('cell')).toHaveText([
+      '1',
+      '2',
+      '12',
+      'up to 3 min 20 s',
+    ]);
+    await checkLooks(page, 'survival');
+
+    const gaps = answer.getByRole('list', { name: 'Gaps' });
+    const dialog = page.getByRole('dialog');
+    await gaps.getByRole('button', { name: 'Switch failover on' }).click();
+    await dialog.getByRole('button', { name: 'Switch failover on' }).click();
+    await expect(page.getByText('1 of 2 requests failed. clinic is <b>busy</b>')).toBeVisible();
+    await gaps.getByRole('button', { name: 'Balance the hosts' }).click();
+    await expect(dialog.getByRole('listitem')).toHaveText(/bank\s+host1 → host2\s+to stay apart/);
+    await checkLooks(page, 'balance');
+    await dialog.getByRole('button', { name: 'Move 1 server' }).click();
+    await expect(dialog).toBeHidden();
+
+    // These rows have only what the button reads, so the dashboard must not poll them.
+    await page.getByRole('button', { name: /^Pause/ }).click();
+    await page.route(/\/api\/v1\/vps\?/, (route) => route.fulfill({ json: { items, total: items.length } }), {
+      times: 1,
+    });
+    await gaps.getByRole('button', { name: 'Copy now' }).click();
+    await expect(page.getByText('The copy of 12 servers has begun.')).toBeVisible();
+    expect(sent).toEqual([
+      '/vps/clinic {"failover":"automatic"}',
+      '/vps/shop {"failover":"automatic"}',
+      '/balance {"deadline_seconds":86400}',
+      '/schedules/default_copies/runs',
+    ]);
+  },
+);

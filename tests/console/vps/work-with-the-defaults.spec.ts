@@ -1,0 +1,49 @@
+/** The defaults, and a server's own settings. Runs last, because it has the cluster copy every server. */
+
+import { read, write } from '../support/api.ts';
+import { checkLooks } from '../support/looks.ts';
+import { expect, loaded, test } from '../support/test.ts';
+
+test('the dashboard switches copies on, and a server then says what the death of its host would mean', async ({
+  watch,
+}) => {
+  const page = await watch.open('/');
+  const dialog = page.getByRole('dialog');
+  const submit = async (name: string) => {
+    await dialog.getByRole('button', { name, exact: true }).click();
+    await expect(dialog).toBeHidden();
+  };
+  await loaded(page);
+  const answer = page.getByRole('region', { name: 'Would we survive?' });
+  await expect(answer.getByRole('list', { name: 'Gaps' })).toContainText('not copied to another host');
+  await checkLooks(page, 'dashboard-with-gaps');
+  await answer.getByRole('button', { name: 'Change the defaults' }).click();
+  await dialog.getByLabel('Copies to another host').selectOption('Every 15 minutes');
+  await expect(dialog.getByRole('status')).toContainText('copied from now on:');
+  await submit('Save');
+  await expect
+    .poll(async () => (await read(page, '/vps/pbx1')).survival.fate, { timeout: 120_000 })
+    .toBe('fails_over');
+
+  await page.goto('/vps/pbx1?part=recovery');
+  const own = page.getByRole('region', { name: 'If its host dies' });
+  await expect(own).toContainText(
+    /If host\d dies now, this server starts by itself on host\d.*Every 15 minutes/s,
+  );
+  await loaded(page);
+  await own.getByRole('button', { name: 'Copy now' }).click();
+  await expect(page.getByText('The copy of pbx1 has begun.')).toBeVisible();
+  await expect.poll(async () => (await read(page, '/vps/pbx1')).task).toBeNull();
+  await own.getByRole('button', { name: 'Change these settings' }).click();
+  await dialog.getByLabel('Failover', { exact: true }).selectOption('By a person');
+  await checkLooks(page, 'server-safety');
+  await submit('Save');
+  await expect(own).toContainText(/is down until a person starts it.*By a person \(own setting\)/s);
+
+  await page.goto('/replication');
+  const job = page.getByRole('table', { name: 'Jobs' }).getByRole('row', { name: /^default_copies/ });
+  await expect(job).toContainText(/the cluster’s own job.*host chosen by the cluster/s);
+  await expect(job.getByRole('button')).toHaveText(['Run now', 'Pause']);
+  await checkLooks(page, 'default-job');
+  await write(page, 'PUT', '/readiness/defaults', { copy_every: 'off' });
+});
