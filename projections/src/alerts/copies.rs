@@ -39,12 +39,14 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
                 "its cycle is shorter than a run".to_owned(),
             ),
             (
-                !plan.follows_defaults && shown.compute.is_without_servers(plan),
+                shown.compute.is_without_servers(plan),
                 AlertKind::JobEmpty,
                 "it has no server to copy".to_owned(),
             ),
         ];
-        let troubles = troubles.into_iter().filter(|(is_there, ..)| *is_there);
+        // A job of the defaults waits for servers, and its link says nothing meanwhile.
+        let is_waiting = plan.follows_defaults && shown.compute.is_without_servers(plan);
+        let troubles = troubles.into_iter().filter(|(is_there, ..)| *is_there && !is_waiting);
         for (_, kind, trouble) in troubles {
             let is_displaced = |vps: &Vps| plan.selects(vps) && awaits_copy_after_takeover(shown, vps);
             let is_explained = kind == AlertKind::JobEmpty && shown.compute.servers().any(is_displaced);
