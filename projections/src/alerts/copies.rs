@@ -141,18 +141,15 @@ fn failed_run(
             || cluster.hosts.iter().any(|seen| seen.id == host && seen.unknown_since.is_some())
             || failure.is_some_and(|(at, _)| was_away(shown, host, at))
     };
-    // The failure was on a host that the server has left since.
+    // The failure was on a host that the server has left since, or at a target that was replaced.
     let is_outdated = |vps: &Vps| {
-        let mut jobs = plan
-            .runs
-            .iter()
-            .rev()
-            .flat_map(|run| run.jobs.iter().rev())
-            .filter_map(|id| shown.compute.job(*id));
+        let jobs = plan.runs.iter().rev().flat_map(|run| run.jobs.iter().rev());
         let is_failed =
-            |job: &Job| job.vps() == Some(vps.id) && matches!(job.end, Some((_, JobOutcome::Failed(_))));
-        vps.former_place.is_some()
-            && jobs.find(|job| is_failed(job)).is_some_and(|job| job.at.host != vps.place.host)
+            |job: &&Job| job.vps() == Some(vps.id) && matches!(job.end, Some((_, JobOutcome::Failed(_))));
+        jobs.filter_map(|id| shown.compute.job(*id)).find(is_failed).is_some_and(|job| {
+            (vps.former_place.is_some() && job.at.host != vps.place.host)
+                || job.work.target().is_some_and(|to| is_away(to.host))
+        })
     };
     let is_explained = failing().all(|vps| {
         target_of(shown, plan, vps).is_some_and(is_away)

@@ -1,5 +1,7 @@
 //! The cluster's defaults, the jobs that follow them, and their routine copies.
 
+use projections::plan::servers::transfer_request;
+
 use super::*;
 
 impl Cluster {
@@ -99,6 +101,34 @@ fn a_dead_target_is_replaced_at_once() {
     cluster.lose(dead);
     cluster.settle_copies();
     assert_ne!(cluster.replicas_of("pbx").last().unwrap().place.host, dead);
+}
+
+#[test]
+fn a_failover_and_its_failback_cost_one_full_copy() {
+    for waits_for_a_round in [false, true] {
+        let mut cluster = Cluster::safe();
+        let expect_changes_for = |cluster: &mut Cluster, host| {
+            cluster.work_until(Some(Step::Send));
+            let transfer = transfer_request(cluster.state(), &cluster.job()).unwrap();
+            assert_eq!((transfer.to_host, transfer.expected_base.is_some()), (host, true));
+            cluster.work_until(None);
+        };
+        cluster.fail_over();
+        cluster.settle_copies();
+        cluster.revive(ONE);
+        if waits_for_a_round {
+            cluster.world.pass(300);
+            cluster.start_due();
+            expect_changes_for(&mut cluster, ONE);
+        }
+        cluster.grant(ComputeCommand::Move(cluster.pbx, None));
+        expect_changes_for(&mut cluster, ONE);
+        cluster.clean(TWO);
+        cluster.observe("pbx", Condition::Running(None));
+        cluster.start_due();
+        expect_changes_for(&mut cluster, TWO);
+        assert!(cluster.state().points().all(|point| point.place.host != THREE));
+    }
 }
 
 #[test]

@@ -143,8 +143,20 @@ impl Rules<'_> {
             Some(Destination::Dataset(_) | Destination::Site(..)) | None => return Vec::new(),
         };
         let points = self.compute.points_of(vps.id);
-        let is_stand_in =
-            |point: &Point| point.keeper == *keeper && ![to.host, *target].contains(&point.place.host);
+        // What the server shares with its former host spares a full copy when that is back.
+        let former = vps.former_place.as_ref().filter(|former| {
+            former.host != to.host
+                && plan.is_some_and(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))
+        });
+        let is_shared = |point: &Point| {
+            point.place == vps.place
+                && former.is_some_and(|former| {
+                    self.compute.point(vps.id, point.id, former).is_some_and(|twin| twin.keeper != *keeper)
+                })
+        };
+        let is_stand_in = |point: &Point| {
+            point.keeper == *keeper && ![to.host, *target].contains(&point.place.host) && !is_shared(point)
+        };
         let is_needless = |point: &&Point| match &point.keeper {
             SnapshotPurpose::Base(of) if point.place == *to => *of == vps.place,
             SnapshotPurpose::Base(of) => {

@@ -28,8 +28,8 @@ use crate::decide::compute::state::{Compute, ScheduleState, Vps};
 
 /// The most results in one report of a host.
 pub(crate) const MAX_RESULTS: usize = 512;
-/// The most servers whose copies go to a better host in one round. Each needs a full copy, and
-/// changes what is best for the others.
+/// The most servers that get a full copy on a better host in one round. Each changes what is best
+/// for the others.
 const MAX_NEW_TARGETS: usize = 4;
 
 /// Whether two times lie in different periods of so many minutes.
@@ -101,11 +101,13 @@ impl Compute {
                 && !busy.contains(&vps.id)
                 && self.point(vps.id, base.id, &vps.place).is_some()
                 && self.kept_target(plan, vps) == Some(base.place.host);
-            let has_better = is_sound
-                && new_targets < MAX_NEW_TARGETS
-                && self.best_target(plan, vps, &loads) != Some(base.place.host);
-            new_targets += usize::from(has_better);
-            is_sound && !has_better
+            let better = is_sound
+                .then(|| self.best_target(plan, vps, &loads))
+                .flatten()
+                .filter(|host| *host != base.place.host);
+            let needs_all = better.is_some_and(|host| !self.needs_only_changes(vps, host));
+            new_targets += usize::from(needs_all);
+            is_sound && (better.is_none() || (needs_all && MAX_NEW_TARGETS < new_targets))
         };
         servers.iter().filter(is_routine).map(|(_, vps)| vps.id).collect()
     }

@@ -78,8 +78,16 @@ impl Compute {
             && !self.open_jobs().any(|job| job.is_failover() && Some(job.at.host) == last)
     }
 
+    /// Whether a host is the one that a server has left, and needs only the changes since.
+    pub(super) fn needs_only_changes(&self, vps: &Vps, host: HostId) -> bool {
+        let mut own = self.points_of(vps.id).iter().filter(|point| point.place == vps.place);
+        let former = vps.former_place.as_ref().filter(|former| former.host == host);
+        former.is_some_and(|former| own.any(|point| self.point(vps.id, point.id, former).is_some()))
+    }
+
     /// The host for a server's next copy. The present one stays, unless another could take the
-    /// server over and it could not, or it breaks what the server's settings ask for.
+    /// server over and it could not, or it breaks what the server's settings ask for. The server's
+    /// former host comes before it, so that a failback has little to copy.
     pub(super) fn best_target(&self, plan: &ScheduleState, vps: &Vps, loads: &Loads) -> Option<HostId> {
         let (present, store) = (self.kept_target(plan, vps), self.pool(&vps.place).map(|pool| pool.kind));
         let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
@@ -92,7 +100,8 @@ impl Compute {
                 !self.has_room_beside(place, &vps.profile, carried.saturating_sub(vps.profile.memory_bytes)),
                 is_other && (self.is_draining(host) || self.is_nearly_full(place)),
             );
-            (unfit, loads.misfits_of_copy(vps, host), is_other, self.share_of(host, carried))
+            let is_former = self.needs_only_changes(vps, host) && !self.is_draining(host);
+            (unfit, loads.misfits_of_copy(vps, host), !is_former, is_other, self.share_of(host, carried))
         };
         self.candidates(plan, vps).into_iter().min_by_key(rank).map(|place| place.host)
     }
