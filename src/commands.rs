@@ -67,7 +67,7 @@ enum Command {
     Registrar,
     /// Show the hosts, what is dropped, and what needs attention
     Status(status::Arguments),
-    /// Show whether each host's death would be survived, backups are fresh and alerts reach a person
+    /// Show whether the servers would survive each host, and what is missing
     Readiness(compute::readiness::Arguments),
     /// List attacks, the newest first
     Attacks(attacks::Arguments),
