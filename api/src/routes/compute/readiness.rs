@@ -44,11 +44,22 @@ fn parse_change(
     })
 }
 
+/// The error about a field of the change, for a request that has it in its query.
+fn as_parameter(error: ApiError) -> ApiError {
+    let of = |field: &str| {
+        ApiError::invalid_parameter(field, error.detail().trim_start_matches(&format!("{field}: ")))
+    };
+    error.field().map(of).unwrap_or(error)
+}
+
 /// With parameters, it shows the defaults after that change.
 async fn show_defaults(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (change, rights, now) = (parse_change(call.query()?)?, call.rights()?, context.now());
-    context.view(|views| views.compute.check_defaults(&change))?;
+    let (change, rights, now) =
+        (parse_change(call.query()?).map_err(as_parameter)?, call.rights()?, context.now());
+    context
+        .view(|views| views.compute.check_defaults(&change))
+        .map_err(|refused| as_parameter(refused.into()))?;
     context.json(&context.view(|views| ComputeView::new(views, now).defaults_effect(&change, rights)))
 }
 
