@@ -164,11 +164,11 @@ fn past_the_budget_a_phones_port_buys_no_guess_for_each_of_many_accounts() {
     let mut wire = line();
     ask("REGISTER", 3_000, "trial").attempt(&mut wire, 200);
     guess(&mut wire, PBX, 50);
-    for account in 31..36 {
-        assert!(!dropped(&wire).contains(&(Scope::PortAtSystem(3_000), Sanction::Block)), "{account}");
+    let is_dropped = |account: &u16| {
         ask("REGISTER", 3_000, account).attempt(&mut wire, 401);
-    }
-    assert!(dropped(&wire).contains(&(Scope::PortAtSystem(3_000), Sanction::Block)));
+        dropped(&wire).contains(&(Scope::PortAtSystem(3_000), Sanction::Block))
+    };
+    assert_eq!((5_001..5_020).find(is_dropped), Some(5_010), "sixty passwords in all");
 }
 
 #[test]

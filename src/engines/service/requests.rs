@@ -35,7 +35,7 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         checks::request(&request)?;
         let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
-        let unchanged = EngineResponse::Unchanged;
+
         let (started, tried) = (EngineResponse::Started, |answers_sip| EngineResponse::Tried { answers_sip });
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
@@ -83,9 +83,7 @@ impl Service {
             EngineRequest::Isolate(rules) => self.filters.isolate(&rules).map(EngineResponse::Filtered),
             EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
-            EngineRequest::IsUnchanged(fence, point, round) => {
-                self.is_unchanged(fence, point, round).map(unchanged)
-            }
+            EngineRequest::IsUnchanged(fence, point, round) => self.is_unchanged(fence, point, round),
             EngineRequest::DropSnapshot { vps, pool, point } => {
                 self.pools.get(&pool)?.drop_snapshot(vps, point).map(done)
             }
@@ -343,12 +341,17 @@ impl Service {
     }
 
     /// A server with a hook may have data in its memory, which only the hook writes.
-    fn is_unchanged(&self, fence: Fence, point: PointId, round: Timestamp) -> Result<bool, Problem> {
+    fn is_unchanged(
+        &self,
+        fence: Fence,
+        point: PointId,
+        round: Timestamp,
+    ) -> Result<EngineResponse, Problem> {
         self.fences.admit(fence)?;
         let found = self.pools.find_volume(fence.vps)?;
         let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
-        Ok(hooks::container_with_hook(&self.places.of(fence.vps)).is_none()
-            && store.is_unchanged(fence.vps, point, round)?)
+        let has_hook = hooks::container_with_hook(&self.places.of(fence.vps)).is_some();
+        Ok(EngineResponse::Unchanged(!has_hook && store.is_unchanged(fence.vps, point, round)?))
     }
 
     /// Takes a snapshot of a server's volume. After a takeover, the host wipes a volume if this

@@ -21,8 +21,6 @@ impl ComputeView<'_> {
         let running_mac = if let Condition::Running(mac) = &vps.condition.0 { *mac } else { None };
         let failure = if let Condition::Failed(problem) = &vps.condition.0 { Some(problem) } else { None };
         let (options, is_container) = (&profile.options, profile.engine == event::EngineKind::Lxc);
-
-        let task = self.compute.open_jobs().rfind(|job| job.vps() == Some(vps.id));
         Vps {
             id: vps.id.to_string(),
             name: profile.name.clone(),
@@ -82,9 +80,13 @@ impl ComputeView<'_> {
             backup: self.newest_backup(vps),
             exposure: self.exposure(vps),
             drilled_at: vps.drilled_at.map(Time::from),
-            task: task.map(|job| job.id.to_string()),
+            task: self.newest_task(vps),
             created_at: vps.created_at.into(),
         }
+    }
+
+    fn newest_task(self, vps: &decide::Vps) -> Option<String> {
+        self.compute.open_jobs().rfind(|job| job.vps() == Some(vps.id)).map(|job| job.id.to_string())
     }
 
     fn endings_without_output(self, vps: &decide::Vps) -> Option<VpsEndings> {
