@@ -25,8 +25,8 @@ use super::rows::Rows;
 /// The host's own address.
 const PEERS: u16 = 7_090;
 const CONSOLE: u16 = 7_091;
-/// Entries per batch: some megabytes, so that syncs take little of the time.
-const BATCH: usize = 16_384;
+/// Bytes per batch: so many that syncs take little of the time, and half of what the log allows.
+const BATCH_BYTES: usize = 4 << 20;
 const TERM: Term = Term::new(1);
 const SEED: u64 = 1;
 
@@ -80,13 +80,16 @@ pub(super) fn write_host(folder: &Path, log: impl Iterator<Item = Envelope>) -> 
         }),
     };
     let mut wal = Wal::create(Arc::new(StdDisk), &config.data, setup, config.cluster.first_members())?;
-    let (mut log, mut entries) = (log.peekable(), Vec::new());
+    let (mut log, mut entries, mut bytes) = (log.peekable(), Vec::new(), 0);
     for index in (1..).map(LogIndex::new) {
         let Some(envelope) = log.next() else { break };
-        entries.push(LogEntry { index, term: TERM, kind: EntryKind::Normal, data: envelope.encode()? });
-        if entries.len() == BATCH || log.peek().is_none() {
+        let data = envelope.encode()?;
+        bytes += data.len();
+        entries.push(LogEntry { index, term: TERM, kind: EntryKind::Normal, data });
+        if BATCH_BYTES <= bytes || log.peek().is_none() {
             append(&mut wal, config.host, &entries)?;
             entries.clear();
+            bytes = 0;
         }
     }
     Ok(configuration.clone())
