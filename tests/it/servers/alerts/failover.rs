@@ -28,7 +28,13 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     }
     site.run("replication run auto");
     site.run("replication run manual");
-    let mails = |site: &Site| site.mail.mails_to(RECIPIENT, "").len();
+    // The job with `--failover manual` earns a notice, which is mailed before the death or just after it.
+    let is_notice =
+        |mail: &&serde_json::Value| mail["subject"].to_string().contains("Servers Without Failover");
+    let mails =
+        |site: &Site| site.mail.mails_to(RECIPIENT, "").iter().filter(|mail| !is_notice(mail)).count();
+    let is_noticed = || site.run("alerts").contains("the failover waits for a person");
+    wait_until("the notice about the manual failover is open", is_noticed);
     let before = mails(&site);
 
     site.lab.kill(Host2);
