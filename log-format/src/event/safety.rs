@@ -77,7 +77,7 @@ impl Display for OwnFailover {
 /// Where a server is backed up every day.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub enum BackupTo {
-    /// As the cluster's defaults say. In those: nobody has chosen yet.
+    /// As the cluster's defaults say. In the defaults themselves: not chosen yet.
     #[default]
     Default,
     /// Only by a job of its own.

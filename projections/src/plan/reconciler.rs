@@ -31,7 +31,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(15);
 const SHORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The most actions of one kind at once, so a booting host starts its servers in batches.
 const MAX_ACTIONS_PER_KIND: usize = 16;
-/// The most routine copies at once. Nobody waits for them, and the servers need the disk.
+/// The most routine copies at once. No order waits for them, and the servers need the disk.
 const MAX_ROUTINES: usize = 3;
 
 /// What the reconciler asks of its shell.

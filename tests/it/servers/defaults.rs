@@ -1,4 +1,4 @@
-//! A new cluster in which nobody sets anything up for safety.
+//! A new cluster whose operator sets nothing up for safety.
 
 use std::fs;
 

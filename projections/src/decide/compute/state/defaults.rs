@@ -74,7 +74,7 @@ impl ScheduleState {
 }
 
 impl Compute {
-    /// The cluster's defaults; `None`: it was upgraded, and nobody has chosen any.
+    /// The cluster's defaults; `None`: it was upgraded, and no operator has chosen any.
     pub const fn defaults(&self) -> Option<&Defaults> {
         self.defaults.as_ref()
     }
