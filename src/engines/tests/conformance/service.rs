@@ -40,22 +40,22 @@ fn connect(host: &Host) -> UnixStream {
     UnixStream::connect(format!("/proc/self/fd/{}/orders.sock", folder.as_raw_fd())).unwrap()
 }
 
-/// Makes `btrfs` wait when it is called with this word, as it would on a saturated disk.
-fn close_gate(host: &Host, word: &str) {
+/// Makes a program wait when it is called with this word, as it would on a saturated disk.
+fn close_gate(host: &Host, program: &str, word: &str) {
     let scratch = host.scratch.0.display();
     let script = format!(
         "#!/bin/sh\ncase \" $* \" in *' {word} '*)\n  echo $$ >{scratch}/waiting\n  \
-         while [ -e {scratch}/gate ]; do sleep 0.05; done\nesac\nPATH=${{PATH#*:}} exec btrfs \"$@\"\n"
+         while [ -e {scratch}/gate ]; do sleep 0.05; done\nesac\nPATH=${{PATH#*:}} exec {program} \"$@\"\n"
     );
     // Another process writes it: a fork by some other test could keep it open for writing.
-    let write = "printf %s \"$0\" >bin/btrfs; chmod +x bin/btrfs; : >gate; : >waiting";
-    output_of(Command::new("sh").args(["-c", write, &script]).current_dir(&host.scratch.0));
+    let write = "printf %s \"$0\" >bin/$1; chmod +x bin/$1; : >gate; : >waiting";
+    output_of(Command::new("sh").args(["-c", write, &script, program]).current_dir(&host.scratch.0));
 }
 
 /// The process that waits at the gate.
 fn wait_at_gate(host: &Host) -> String {
     let waiting = || fs::read_to_string(host.scratch.0.join("waiting")).unwrap();
-    wait_until("btrfs waits", || waiting().ends_with('\n'));
+    wait_until("the program waits", || waiting().ends_with('\n'));
     waiting().trim().to_owned()
 }
 
@@ -213,7 +213,9 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.make_script(2, "trap 'echo >/asked' TERM; echo >/ready; while :; do sleep 0.1; done", "");
-    close_gate(&host, "snapshot");
+    // A guest's own subvolume is copied into the snapshot, which can take long.
+    output_of(Command::new("btrfs").args(["subvolume", "create"]).arg(host.volume(1).join("rootfs/own")));
+    close_gate(&host, "cp", "--archive");
     let copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
     let program = wait_at_gate(&host);
     host.ok(lease(HOUR, 1, 60));
@@ -231,13 +233,14 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
     wait_until("a stop goes on without its client", || host.running().is_empty());
 }
 
+/// On ZFS, where a program takes the snapshot and can be held up.
 #[test]
 fn a_frozen_container_thaws_when_the_service_is_killed() {
     need_root!();
-    let mut host = Host::new(StoreKind::Btrfs);
+    let mut host = Host::new(StoreKind::Zfs);
     host.make_script(1, COUNTER, "");
     host.start(1);
-    close_gate(&host, "snapshot");
+    close_gate(&host, "zfs", "snapshot");
     let _copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
     let program = wait_at_gate(&host);
     host.kill_service();
@@ -248,10 +251,10 @@ fn a_frozen_container_thaws_when_the_service_is_killed() {
 #[test]
 fn a_container_is_frozen_for_its_snapshot_but_never_for_long() {
     need_root!();
-    let host = Host::new(StoreKind::Btrfs);
+    let host = Host::new(StoreKind::Zfs);
     host.make_script(1, COUNTER, "");
     host.start(1);
-    close_gate(&host, "snapshot");
+    close_gate(&host, "zfs", "snapshot");
     let _copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
     let states = r#"for folder in $(find . -name "lxc.payload.$0"); do cat "$folder/cgroup.events" "$folder/freezer.state"; done"#;
     let is_frozen = || ["frozen 1", "FROZEN"].iter().any(|state| host.in_cgroups(1, states).contains(state));
@@ -268,7 +271,7 @@ fn usage_is_answered_in_time_and_late_figures_are_marked_stale() {
     let host = Host::new(StoreKind::Btrfs);
     host.make_script(1, "exec sleep 1000", "");
     host.start(1);
-    close_gate(&host, "du");
+    close_gate(&host, "btrfs", "du");
     wait_until("the processes come without the sizes", || {
         let usage = host.usage(1);
         assert!(usage.stale_millis.is_some() && usage.referenced_bytes.is_none(), "{usage:?}");
