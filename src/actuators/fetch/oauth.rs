@@ -51,7 +51,8 @@ pub struct AccessToken {
 #[serde(default)]
 struct Answer {
     access_token: String,
-    expires_in: u64,
+    /// Some providers give the number as a text.
+    expires_in: serde_json::Value,
     error: String,
     error_description: String,
 }
@@ -74,7 +75,8 @@ impl Fetcher {
         let is_token = !answer.access_token.is_empty()
             && answer.access_token.bytes().all(|byte| byte.is_ascii_graphic());
         if status.is_success() && is_token {
-            let life = Duration::from_secs(answer.expires_in).min(MAX_LIFE);
+            let seconds = answer.expires_in.as_u64().or_else(|| answer.expires_in.as_str()?.parse().ok());
+            let life = Duration::from_secs(seconds.unwrap_or_default()).min(MAX_LIFE);
             return Ok(AccessToken { text: answer.access_token, life });
         }
         let said = match answer.error_description.lines().next() {
