@@ -139,8 +139,18 @@ fn unreadable(source: &str, error: &io::Error) -> Failure {
 
 fn upload(host: &Host, source: &str, target: &InServer<'_>) -> Result<(), Failure> {
     let found = (source != STANDARD_STREAM).then(|| fs::canonicalize(source)).transpose();
-    let (found, typed) = (found.map_err(|error| unreadable(source, &error))?, PathBuf::from(source));
-    let url = target.url(source);
+    let (found, mut typed) = (found.map_err(|error| unreadable(source, &error))?, PathBuf::from(source));
+    let (mut url, folder) = (target.url(source), Path::new(target.path));
+    // As with `cp`, `conf/.` means the contents: they arrive as the target itself, in its parent.
+    if source.ends_with("/.") {
+        let advice = "the contents of a folder cannot be copied to /; copy each of its entries";
+        let path = folder.file_name().and(folder.parent()).and_then(Path::to_str);
+        let path = path.ok_or_else(|| Failure::Usage(advice.to_owned()))?;
+        (url, typed) = (
+            InServer { path: &format!("{}/.", path.trim_end_matches('/')), ..*target }.url(source),
+            folder.to_owned(),
+        );
+    }
     let total = found
         .as_ref()
         .and_then(|found| found.metadata().ok())

@@ -130,6 +130,9 @@ fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, here
     lab.run_at(Host3, &format!("vps cp {} pbx1:/tmp", conf.display()));
     lab.run_at(Host3, &format!("vps cp pbx1:/tmp/conf {}", back.display()));
     assert_eq!(fs::read_to_string(back.join("deep/ä b")).unwrap(), "text");
+    lab.run(&format!("vps cp {}/. pbx1:/tmp", conf.display()));
+    lab.run(&format!("vps cp pbx1:/tmp/deep/. {}", back.display()));
+    assert_eq!(fs::read_to_string(back.join("ä b")).unwrap(), "text", "`/.` means what the folder holds");
 
     lab.inside(
         "pbx1",

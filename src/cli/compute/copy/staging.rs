@@ -7,11 +7,13 @@ use std::io::{self, BufReader, Read};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
+use rustix::fs::{AtFlags, CWD, FallocateFlags, Timespec, Timestamps, fallocate, utimensat};
 use tar::EntryType;
 
 /// The time, in seconds since 1970, that marks a link as a guest's.
 const COPIED_LINK_TIME: i64 = 86_400;
+/// So many zeros in a row become a hole.
+const HOLE_BYTES: usize = 64 << 10;
 
 /// Refuses a destination whose path leads through a link that an earlier copy has brought.
 pub(crate) fn refuse_copied_link(typed: &Path) -> io::Result<()> {
@@ -44,13 +46,15 @@ impl Staging {
                 return Err(io::Error::other("it is a link; remove it, or name the file that it leads to"));
             }
             _ if !typed.is_dir() => std::path::absolute(typed)?,
+            _ if guest_path.as_os_str().as_encoded_bytes().ends_with(b"/.") => fs::canonicalize(typed)?,
             Some(name) => typed.join(name),
             None => return Err(io::Error::other("it exists; name a new folder for this copy")),
         };
         if fs::metadata(&destination).is_ok_and(|found| !found.is_dir() && !found.is_file()) {
             return Err(io::Error::other("it is no file and no folder; write - for standard output"));
         }
-        let folder = destination.with_file_name(format!(".palisade-cp-{}", std::process::id()));
+        let name = format!(".palisade-cp-{}", std::process::id());
+        let folder = if typed.is_dir() { typed.join(name) } else { destination.with_file_name(name) };
         DirBuilder::new().mode(0o700).create(&folder)?;
         Ok(Self { folder, destination })
     }
@@ -72,10 +76,11 @@ impl Staging {
             }
         }
         io::copy(&mut archive.into_inner(), &mut io::sink())?;
-        self.mark_links()
+        self.finish_entries()
     }
 
-    fn mark_links(&self) -> io::Result<()> {
+    /// Marks the links, and gives the files their holes again.
+    fn finish_entries(&self) -> io::Result<()> {
         let time = Timespec { tv_sec: COPIED_LINK_TIME, tv_nsec: 0 };
         let (times, mut folders) =
             (Timestamps { last_access: time, last_modification: time }, vec![self.folder.clone()]);
@@ -87,7 +92,7 @@ impl Staging {
                         utimensat(CWD, entry.path(), &times, AtFlags::SYMLINK_NOFOLLOW)?
                     }
                     kind if kind.is_dir() => folders.push(entry.path()),
-                    _ => {}
+                    _ => drop(punch_holes(&entry.path())),
                 }
             }
         }
@@ -128,6 +133,20 @@ impl Staging {
         }
         Ok(())
     }
+}
+
+/// After a failure the file has the same contents, and only takes more room.
+fn punch_holes(path: &Path) -> io::Result<()> {
+    let mut file = fs::File::options().read(true).write(true).open(path)?;
+    let (found, step) = (file.metadata()?, HOLE_BYTES as u64);
+    let (mut block, zeros) = (vec![0; HOLE_BYTES], vec![0; HOLE_BYTES]);
+    for number in 0..found.len() / step {
+        file.read_exact(&mut block)?;
+        if block == zeros {
+            fallocate(&file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, number * step, step)?;
+        }
+    }
+    file.set_modified(found.modified()?)
 }
 
 impl Drop for Staging {
