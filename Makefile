@@ -219,10 +219,21 @@ test-failover: setup-test fast
 # Needs rclone 1.65 or newer for its S3 server. RCLONE=FILE names another one than that in PATH.
 ## loses a whole cluster, and brings a telephone system back from a site, from S3 and from one pool
 test-sites: setup-test
-	scripts/packages.sh rclone
+	scripts/setup.sh restic
 	scripts/cargo.sh build --locked --workspace --all-targets
 	scripts/cargo.sh test --locked --workspace --test conformance -- restic:: --include-ignored
 	scripts/cargo.sh test --locked --workspace --test hosts -- servers::restic servers::sites servers::archives servers::telephone::lost browser::the_consoles_of_two --include-ignored
+
+## 50 damaged files and an append-only server, with the installed restic and that of Debian 13 (SEED=2 ROUNDS=9)
+test-repositories: setup-test
+	scripts/setup.sh restic
+	scripts/cargo.sh build --locked --workspace --all-targets
+	export PALISADE_SEED=$(or $(SEED),1) PALISADE_DAMAGE_ROUNDS=$(or $(ROUNDS),50); \
+	for PATH in "$$PATH" "$(CURDIR)/target/tools/restic-13/usr/bin:$$PATH"; do \
+	    restic version; \
+	    scripts/cargo.sh test --locked --workspace --test conformance -- restic:: --include-ignored; \
+	    scripts/cargo.sh test --locked --workspace --test hosts -- servers::restic append_only --include-ignored --nocapture; \
+	done
 
 # MINUTES: how long each of the three runs of the measured server lasts at least.
 ## usage beside the kernel's counters, through a move, a failover and a new month

@@ -5,6 +5,7 @@
 #   scripts/setup.sh compile  what scripts/test.sh needs to start its build
 #   scripts/setup.sh test     that, and what `make test` needs
 #   scripts/setup.sh hosting  what `make test-hosting` needs beside that
+#   scripts/setup.sh restic   what `make test-repositories` needs beside that
 #   scripts/setup.sh check    what `make check` needs
 #   scripts/setup.sh package  what `make deb` needs beside the program
 set -euo pipefail
@@ -117,19 +118,19 @@ need_guest_agent() {
         say "apt has no qemu-guest-agent: no test enters a virtual machine"
 }
 
-# Unpacks packages from the backports for Debian 12 into a folder, with the libraries that this machine lacks.
+# Unpacks packages from a suite of Debian into a folder, with the libraries that this Debian 12 lacks.
 # Nothing is installed, and apt's own lists stay as they are.
-unpack_backports() {
-    local root=$1 apt=$1.apt options package
-    shift
+unpack_packages() {
+    local root=$1 apt=$1.apt suite=$2 options package
+    shift 2
     rm -rf "$root" "$apt"
     mkdir -p "$apt"/{lists/partial,archives/partial,root}
     printf 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian %s main\n' \
-        bookworm bookworm-backports >"$apt/sources.list"
+        bookworm "$suite" >"$apt/sources.list"
     options=(-qq -o "Dir::Etc::SourceList=$apt/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::Cache=$apt"
         -o "Dir::State::Lists=$apt/lists" -o Debug::NoLocking=true -o "APT::Sandbox::User=$(id -un)")
     apt-get "${options[@]}" update
-    apt-get "${options[@]}" install -y --download-only --reinstall --no-install-recommends -t bookworm-backports "$@" >/dev/null
+    apt-get "${options[@]}" install -y --download-only --reinstall --no-install-recommends -t "$suite" "$@" >/dev/null
     for package in "$apt"/archives/*.deb; do dpkg -x "$package" "$apt/root"; done
     mv "$apt/root" "$root"
     rm -rf "$apt"
@@ -140,7 +141,7 @@ need_btrfs_progs_6_14() {
     local folder=$PWD/target/tools/btrfs-progs-6.14
     [ -x "$folder/bin/btrfs" ] && return
     say "fetching btrfs-progs 6.14 from bookworm-backports into target/tools/btrfs-progs-6.14"
-    unpack_backports "$folder" btrfs-progs
+    unpack_packages "$folder" bookworm-backports btrfs-progs
 }
 
 # QEMU 10, as Debian 13 has it, for scripts/with-qemu-10.sh.
@@ -148,7 +149,7 @@ need_qemu_10() {
     local folder=$PWD/target/tools/qemu-10 program
     [ -x "$folder/bin/qemu-system-x86_64" ] && return
     say "fetching QEMU 10 (about 25 MB) from bookworm-backports into target/tools/qemu-10"
-    unpack_backports "$folder/root" qemu-system-x86 qemu-system-common qemu-system-data qemu-utils seabios
+    unpack_packages "$folder/root" bookworm-backports qemu-system-x86 qemu-system-common qemu-system-data qemu-utils seabios
     mkdir -p "$folder/bin"
     # QEMU finds its modules beside itself, but not its firmware.
     for program in qemu-img qemu-io qemu-system-x86_64; do
@@ -160,6 +161,14 @@ LD_LIBRARY_PATH=$usr/lib/x86_64-linux-gnu exec "$usr/bin/$program" "$@"
 WRAPPER
         chmod +x "$folder/bin/$program"
     done
+}
+
+# restic and its server, as Debian 13 has them.
+need_restic_of_debian_13() {
+    local folder=$PWD/target/tools/restic-13
+    [ -x "$folder/usr/bin/restic" ] && return
+    say "fetching restic and its server from trixie into target/tools/restic-13"
+    unpack_packages "$folder" trixie restic restic-rest-server
 }
 
 need_rust
@@ -216,12 +225,16 @@ hosting)
     tests/guest/machine.sh
     tests/guest/cloud.sh
     ;;
+restic)
+    need_packages rclone
+    need_restic_of_debian_13
+    ;;
 package)
     need_packages dpkg-dev xz-utils
     need_cargo_deb
     ;;
 *)
-    say "unknown: $1 (build, demo, compile, test, hosting, check or package)"
+    say "unknown: $1 (build, demo, compile, test, hosting, restic, check or package)"
     exit 2
     ;;
 esac

@@ -6,12 +6,13 @@
 # The rows cloud-… boot a Debian with cloud-init, by BIOS and by UEFI, with that version of QEMU.
 # They also move a telephone system in it live, and take it over. The rows live-… strike at each step of a live move,
 # measure its gap in a call and the cost of a snapshot, and fail a machine over.
+# The row identity brings that Debian back by every way, and clones it.
 # Each other row copies, moves and restores the reference guest on one store, with one version of its tools.
 # PALISADE_BINARY and PALISADE_TESTS name the program and the test program `hosts`, if they are built already.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-rows=(asterisk kamailio templates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10 cloud-7.2 cloud-10 live-7.2 live-10)
+rows=(asterisk kamailio templates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10 cloud-7.2 cloud-10 identity live-7.2 live-10)
 tools=$PWD/target/tools
 # The exit code of a row that cannot run here; its last line says why.
 not_run=77
@@ -87,6 +88,9 @@ row() {
     cloud-10)
         needs 10 scripts/with-qemu-10.sh qemu-system-x86_64 --version
         cloud uefi scripts/with-qemu-10.sh
+        ;;
+    identity)
+        "$PALISADE_TESTS" --ignored --nocapture servers::identity::
         ;;
     live-7.2)
         needs 7.2 qemu-system-x86_64 --version

@@ -32,15 +32,16 @@ pub use self::figures::{BusiestProcesses, Counters};
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::lease::LeaseGrant;
 pub use self::manifest::{Manifest, ManifestAddress, ManifestCard};
-pub use self::migration::{Hardware, MigrationRequest, MigrationSession};
+pub use self::migration::{Devices, Hardware, MigrationRequest, MigrationSession};
 pub use self::repository::{
-    RepositoryAccess, RepositoryRequest, RepositorySecrets, RepositorySession, StoredBackup,
+    DAMAGE_PREFIX, RepositoryAccess, RepositoryCare, RepositoryFindings, RepositoryRequest,
+    RepositorySecrets, RepositorySession, StoredBackup,
 };
 pub use self::sentences::{FailureSentence, FallbackSentence, LackSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::vitals::{
     Ask, Connection, Ending, EndingCause, Fill, Gauges, Pause, PoolFault, PoolVitals, Question, Reply,
-    ServerVitals, Vitals,
+    ServerVitals, SnapshotTrouble, Vitals,
 };
 pub use self::wake::{DeadConnection, HiddenResets};
 
@@ -510,6 +511,8 @@ pub enum EngineResponse {
     Holdings(Vec<Holding>),
     /// The backups in a repository, the oldest first.
     Backups(Vec<StoredBackup>),
+    /// The same, and what else was found.
+    Tidied(Vec<StoredBackup>, RepositoryFindings),
     /// Whether a live move has brought a machine that has run here, with the milliseconds for which
     /// it stood still. If not, that move never starts it here.
     Arrived(Option<u32>),

@@ -1,5 +1,6 @@
 //! Requests for a live move. docs/internals/machines.md has the order of events.
 
+use log_format::event::CpuModel;
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
@@ -54,8 +55,26 @@ pub struct Hardware {
     pub vendor: String,
     /// The features of the processor that the guest may use.
     pub features: Vec<String>,
+    /// The width of the processor's physical addresses. Version 0.1.0 does not tell it.
+    #[serde(default)]
+    pub address_bits: Option<u8>,
+    /// What its settings leave open.
+    #[serde(default)]
+    pub devices: Devices,
     /// The size of the disk, as the guest sees it.
     pub disk_bytes: u64,
     /// The room that disk and files take in a pool.
     pub data_bytes: u64,
+}
+
+/// What a machine got at its start. The default is what version 0.1.0 gave it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Devices {
+    /// Its processor.
+    pub cpu_model: CpuModel,
+    /// Whether it has a pointer with absolute positions.
+    pub has_tablet: bool,
+    /// Whether the kernel passes its packets, and not QEMU.
+    pub has_vhost: bool,
 }

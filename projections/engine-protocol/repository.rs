@@ -1,10 +1,14 @@
 //! Requests about a restic repository.
 
+use log_format::event::{DataShare, Integrity, Problem};
 use log_format::ids::{PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use crate::session::GuestPath;
-use crate::{Fence, Manifest, Password};
+use crate::{Fence, Manifest, Password, is_default};
+
+/// How an error begins whose cause is a lost or changed file of a repository.
+pub const DAMAGE_PREFIX: &str = "damage in the repository";
 
 /// The secrets of a repository. The log has their JSON sealed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,13 +35,16 @@ pub struct RepositoryAccess {
 #[serde(deny_unknown_fields)]
 pub enum RepositoryRequest {
     /// Removes these backups and the data that only they need, and lists the others. Answered by
-    /// [`crate::EngineResponse::Backups`]. No other request of the cluster uses the repository
-    /// meanwhile.
+    /// [`crate::EngineResponse::Tidied`], or by [`crate::EngineResponse::Backups`] if the list is all
+    /// that there is to tell. No other request of the cluster uses the repository meanwhile.
     Tidy {
         /// The backups to remove; those that are gone already are no error.
         expired: Vec<PointId>,
         /// Whether the repository is made if there is none.
         may_create: bool,
+        /// What else is done, and what is left out.
+        #[serde(default, skip_serializing_if = "is_default")]
+        care: RepositoryCare,
     },
     /// Stores a snapshot as the backup that the manifest names, unless the repository has that
     /// backup. Answered by [`crate::EngineResponse::Bytes`] with the size of its files.
@@ -63,6 +70,29 @@ pub enum RepositoryRequest {
     },
 }
 
+/// How a repository is tidied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RepositoryCare {
+    /// Whether nothing but locks may be removed, which also rules a repair out.
+    pub keeps_all: bool,
+    /// Whether it is checked.
+    pub is_checked: bool,
+    /// The data that the check reads. Without a share, it trusts this host's cache of the index.
+    pub share: Option<DataShare>,
+}
+
+/// What the tidying of a repository has found beside its backups.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct RepositoryFindings {
+    /// Whether its server has refused a removal.
+    pub refuses_removal: bool,
+    /// The result of its check.
+    pub integrity: Option<Integrity>,
+    /// Why the removal or the check has not come to its end.
+    pub problem: Option<Problem>,
+}
+
 /// A session with a repository. Its pool lends the room for what has to be fetched first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -73,6 +103,8 @@ pub enum RepositorySession {
     Export(String, Box<Manifest>),
     /// Receives the state of the cluster, and stores it once it is whole.
     StoreState,
+    /// The same, without the removal of older states.
+    AppendState,
 }
 
 impl RepositorySession {
@@ -81,7 +113,7 @@ impl RepositorySession {
         match self {
             Self::Download(_, file, _) => Some(file.vps),
             Self::Export(_, manifest) => Some(manifest.id),
-            Self::StoreState => None,
+            Self::StoreState | Self::AppendState => None,
         }
     }
 }

@@ -37,6 +37,9 @@ pub struct GuestSetup {
     pub accounts: Vec<SipAccount>,
     /// Whether the volume is a copy of another server, whose identity the new one must not keep.
     pub is_clone: bool,
+    /// The id that a machine has in the cluster from which its snapshot has come.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id_at_source: Option<log_format::ids::VpsId>,
     /// What the user gives to cloud-init in a virtual machine.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub user_data: String,

@@ -45,6 +45,20 @@ pub struct Gauges {
     pub disk: Option<Fill>,
     /// A container's processes and threads.
     pub processes: Option<Fill>,
+    /// What its last snapshot has left to mend; `None` also if there is nothing.
+    #[serde(default)]
+    pub snapshot: Option<SnapshotTrouble>,
+}
+
+/// What has gone wrong in a guest around a snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SnapshotTrouble {
+    /// A machine's file systems are not thawed yet.
+    StillFrozen,
+    /// A container's hook fails with `after`.
+    HookFails,
+    /// A machine's agent has not frozen its file systems, so the snapshot is as after a power cut.
+    NotFrozen,
 }
 
 /// Whether a running server is on the network.

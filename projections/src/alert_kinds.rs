@@ -89,6 +89,8 @@ kinds! {
     TrunksOff = "trunks-off", Warning, SET_UP, "Trunks Off";
     RepositoryFailing = "repository-failing", Warning, Some(2), "Repository Failing";
     CheckFailed = "check-failed", Warning, Some(0), "Check Failed";
+    ProofLate = "proof-late", Warning, SET_UP, "Backups Not Proven";
+    SnapshotUnclean = "snapshot-unclean", Warning, Some(10), "Snapshot Not Clean";
     WouldNotSurvive = "would-not-survive", Warning, SET_UP, "Servers Would Not Fail Over";
     AlertsReachNobody = "alerts-reach-nobody", Warning, SET_UP, "Alerts Reach Nobody";
     LateCopy = "late-copy", Warning, Some(30), "Copy Late";

@@ -46,6 +46,12 @@ pub enum GapKind {
     NoFreshBackup,
     /// Its backups would be lost with the cluster.
     BackupInside,
+    /// Its backups are never restored and booted.
+    NotProven,
+    /// A proof of its backups is late.
+    ProofLate,
+    /// A proof has failed, or the repository with its backups is damaged.
+    ProofFailed,
     /// There is neither a mail server nor a webhook.
     NoMailServer,
     /// No address gets mails about alerts.
@@ -72,6 +78,9 @@ impl GapKind {
             Self::NotBackedUp => "not_backed_up",
             Self::NoFreshBackup => "no_fresh_backup",
             Self::BackupInside => "backup_inside",
+            Self::NotProven => "not_proven",
+            Self::ProofLate => "proof_late",
+            Self::ProofFailed => "proof_failed",
             Self::NoMailServer => "no_mail_server",
             Self::NoRecipient => "no_recipient",
             Self::MailUnproven => "mail_unproven",
@@ -119,6 +128,8 @@ pub struct BackedUp<'a> {
     pub state: BackupState,
     /// Whether a repository or a site has a copy, and gets the next ones.
     pub is_outside: bool,
+    /// What is wrong with their proofs.
+    pub proof_gap: Option<GapKind>,
 }
 
 /// Where alerts go.
@@ -197,7 +208,8 @@ impl<'a> Readiness<'a> {
                     .filter(|vps| sees(vps))
                     .map(|vps| (GapKind::Misplaced, vps)),
             )
-            .chain(backups.iter().filter_map(|own| Some((gap_of_backups(shown, own)?, own.vps))));
+            .chain(backups.iter().filter_map(|own| Some((gap_of_backups(shown, own)?, own.vps))))
+            .chain(backups.iter().filter_map(|own| Some((own.proof_gap?, own.vps))));
         let mut by_kind = BTreeMap::from_iter(alerts.gap().map(|kind| (kind, Vec::new())));
         found.for_each(|(kind, vps)| by_kind.entry(kind).or_default().push(vps));
         by_kind.values_mut().for_each(|servers| servers.sort_by_key(|vps| &vps.profile.name));
@@ -271,6 +283,7 @@ fn backed_up<'a>(shown: Hosting<'a>, vps: &'a Vps) -> BackedUp<'a> {
     BackedUp {
         vps,
         state,
+        proof_gap: gap_of_proofs(shown, vps),
         is_outside: shown.compute.points_of(vps.id).iter().rev().filter(is_outside).any(is_kept_up),
     }
 }
@@ -282,5 +295,16 @@ fn gap_of_backups(shown: Hosting<'_>, own: &BackedUp<'_>) -> Option<GapKind> {
             Some(GapKind::NoFreshBackup)
         }
         BackupState::None | BackupState::Late => Some(GapKind::NotBackedUp),
+    }
+}
+
+fn gap_of_proofs(Hosting { compute, now, .. }: Hosting<'_>, vps: &Vps) -> Option<GapKind> {
+    let is_unchecked = |name: &String| compute.dataset(name).is_some_and(|own| !own.is_checked);
+    if compute.has_failed_proof(vps) {
+        Some(GapKind::ProofFailed)
+    } else if compute.proof_cycle().is_none() && vps.proofs.keys().any(is_unchecked) {
+        Some(GapKind::NotProven)
+    } else {
+        compute.has_late_proof(vps, now).then_some(GapKind::ProofLate)
     }
 }

@@ -15,8 +15,22 @@ const PIECE: u64 = 64 << 10;
 
 /// The file in UTF-8 with line feeds. Bytes of other encodings are left as they are.
 pub fn read(path: &Path) -> io::Result<Vec<u8>> {
+    read_all(File::open(path)?)
+}
+
+/// The same for a file that may be packed with gzip.
+pub fn read_unpacked(path: &Path) -> io::Result<Vec<u8>> {
+    let mut file = BufReader::new(File::open(path)?);
+    if !file.fill_buf()?.starts_with(b"\x1f\x8b") {
+        return read_all(file);
+    }
+    read_all(flate2::bufread::MultiGzDecoder::new(file))
+        .map_err(|error| invalid(format!("its gzip cannot be unpacked: {error}")))
+}
+
+fn read_all(input: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    reader(File::open(path)?).take(LARGEST + 1).read_to_end(&mut bytes)?;
+    reader(input).take(LARGEST + 1).read_to_end(&mut bytes)?;
     if LARGEST < bytes.len() as u64 {
         return Err(invalid(format!("it has more than {} MiB", LARGEST >> 20)));
     }

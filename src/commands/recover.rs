@@ -11,6 +11,7 @@ use clap::Args;
 use cli::{Failure, output};
 use palisade::recover::state_file::MAX_STATE_BYTES;
 use palisade::recover::{self, Accepted, Forced, Others, RecoverError, Refusal, Restored};
+use projections::plan::state::LACKS;
 use serde::Serialize;
 
 /// The flags are the order: the command asks no question.
@@ -100,6 +101,7 @@ struct RestoredResult<'a> {
     users: usize,
     jobs_switched_off: &'a [String],
     jobs_left_out: Vec<UnpairedJob<'a>>,
+    lacks: &'a [&'a str],
 }
 
 #[derive(Serialize)]
@@ -117,6 +119,7 @@ fn print_restored(restored: &Restored) {
         users: *users,
         jobs_switched_off: jobs,
         jobs_left_out,
+        lacks: &LACKS,
     });
     println!("restored: the state of cluster {previous} as of {saved_at}");
     println!("users: {users}");
@@ -126,6 +129,7 @@ fn print_restored(restored: &Restored) {
     for (job, site) in left_out {
         println!("left out: job {job}; pair the site {site} again, and add the job");
     }
+    println!("a state lacks: {}", LACKS.join("; "));
     println!("Start the host. `palisade backup list` then has the backups of its repositories.");
 }
 

@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-pub use actuators::text_file::{read, read_pem, reader};
+pub use actuators::text_file::{read, read_pem, read_unpacked, reader};
 
 /// The cause and the remedy, for a line that is not UTF-8.
 pub const NOT_UTF8: &str = "it is not UTF-8, perhaps Windows-1252 (ANSI); save the file as UTF-8";

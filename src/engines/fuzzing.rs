@@ -6,7 +6,7 @@ use std::path::Component;
 use crate::context::CallContext;
 use crate::images::archive;
 use crate::qemu::agent::{self, Ending};
-use crate::qemu::convert;
+use crate::qemu::ova;
 
 /// Reads bytes as the answers of a guest agent.
 ///
@@ -42,9 +42,14 @@ pub fn export(bytes: &[u8]) {
 ///
 /// # Panics
 ///
-/// If its disk is larger than itself.
+/// If its disk is larger than gzip can make these bytes.
 pub fn ova(bytes: &[u8]) {
-    let mut disk = Vec::new();
-    let _refused_or_whole = convert::unpack(Cursor::new(bytes), &mut disk, &CallContext::default());
-    assert!(disk.len() <= bytes.len());
+    const MAX_RATIO_OF_GZIP: usize = 1_032;
+    let mut disk_bytes = 0;
+    let count = |piece: &[u8]| {
+        disk_bytes += piece.len();
+        Ok(())
+    };
+    let _refused_or_whole = ova::unpack(Cursor::new(bytes), count, &CallContext::default());
+    assert!(disk_bytes <= bytes.len() * MAX_RATIO_OF_GZIP);
 }

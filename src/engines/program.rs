@@ -38,6 +38,12 @@ pub(crate) fn search_path() -> OsString {
     path
 }
 
+/// The service's variables that name a proxy, in upper and in lower case.
+pub(crate) fn proxy_variables() -> impl Iterator<Item = (OsString, OsString)> {
+    let names = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
+    std::env::vars_os().filter(move |(name, _)| names.iter().any(|own| name.eq_ignore_ascii_case(own)))
+}
+
 /// Whether a program is installed.
 pub(crate) fn is_installed(name: &str) -> bool {
     find(name).is_some()

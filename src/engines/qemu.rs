@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! volume/disk.qcow2           the disk
+//! volume/identity.json        UUID, id for cloud-init, machine type and processor
 //! volume/vmlinuz, initrd      optional: started directly, in place of the disk's boot loader
 //! volume/cloud-init.json      optional: keys, password hash and user data for cloud-init
 //! volume/uefi-variables       from the first start with UEFI
@@ -17,10 +18,14 @@ pub(crate) mod convert;
 mod copy;
 pub(crate) mod events;
 pub(crate) mod hardware;
+pub(crate) mod identity;
 pub(crate) mod image;
 pub(crate) mod iso;
 mod jobs;
+mod length;
 pub(crate) mod migration;
+pub(crate) mod ova;
+mod processor;
 mod qmp;
 pub(crate) mod reader;
 pub(crate) mod screen;
@@ -34,14 +39,14 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{NicConfig, RunConfig};
+use engine_protocol::{Hardware, NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{
-    EngineKind, Mac, MissingPrerequisite, Nic, Problem, Virtualization, VpsOption, VpsSpec,
-};
+use log_format::event::{EngineKind, Mac, MissingPrerequisite, Nic, Problem, VpsOption, VpsSpec};
 use log_format::ids::PointId;
 use serde_json::{Value, json};
 
+use self::hardware::Build;
+use self::identity::Identity;
 use self::qmp::Qmp;
 use crate::context::CallContext;
 use crate::engine::{
@@ -83,7 +88,7 @@ impl VpsEngine for Qemu {
     }
 
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem> {
-        cpu_arguments(definition).and_then(|_| uefi::admit(definition))?;
+        processor::accelerator(definition).and_then(|_| uefi::admit(definition))?;
         // An installer has no other way to learn its address.
         if iso::is_inserted(definition) { dhcp::check(definition) } else { Ok(()) }
     }
@@ -119,6 +124,7 @@ impl VpsEngine for Qemu {
         let volume = store.volume(place.vps)?.ok_or_else(|| missing("the machine has no volume"))?;
         // Close leftover files first: they take up space, and the store checks its free space.
         Machine::find(place).inspect(|machine| machine.recover());
+        identity::note(place, &volume)?;
         let mut copy_disk = |order: &DiskOrder<'_>| copy::disk(place, &volume.join(DISK), order, context);
         store.snapshot(place.vps, point, Some(&mut copy_disk), context)
     }
@@ -135,17 +141,25 @@ impl VpsEngine for Qemu {
     }
 }
 
-/// Starts QEMU. With the machine type of a running machine, it waits for that machine to arrive.
+/// Starts QEMU. With the hardware of a running machine, it waits for that machine to arrive.
 pub(crate) fn launch(
     place: &InstanceDir,
     definition: &RunConfig,
     volume: &Path,
-    arriving: Option<&str>,
+    arriving: Option<&Hardware>,
 ) -> Result<Box<dyn Guest>, Problem> {
     let _no_reader = reader::end(place)?;
-    let mut command = command(place, definition, volume)?;
+    let build = arriving.map_or_else(|| Build::for_start(place, definition, volume), Build::for_arrival)?;
+    let (mut command, identity) = (command(place, definition, volume, &build)?, Identity::of(place, volume)?);
     let memory = if arriving.is_some() { definition.memory_bytes } else { memory_bytes(definition)? };
-    command.args(["-m", &format!("{}k", memory >> 10), "-machine", arriving.unwrap_or("q35")]);
+    command.args([
+        "-m",
+        &format!("{}k", memory >> 10),
+        "-machine",
+        &build.machine_type,
+        "-uuid",
+        &identity.uuid(),
+    ]);
     match arriving {
         Some(_) => _ = command.args(["-incoming", "defer", "-S"]),
         None => image::grow(volume, &definition.options)?,
@@ -153,11 +167,12 @@ pub(crate) fn launch(
     // A guest names its cards by their slots, so later devices follow them or have slots of their own.
     command
         .args(uefi::arguments(volume, definition)?)
-        .args(cloud_init::arguments(place, volume, definition)?);
+        .args(cloud_init::arguments(place, volume, definition, &identity)?);
     command.args(iso::arguments(volume, definition)?).args(screen::arguments()).args(agent::arguments());
+    command.args(screen::TABLET.iter().filter(|_| build.devices.has_tablet));
     Qemu.clean_up(place);
     agent::forget(place);
-    hardware::record(place, definition)?;
+    hardware::record(place, definition, &build)?;
     crate::console::mark_start(&place.folder);
     let bridges = || {
         definition.cards().filter_map(|card| Some((card.number, card.bridge.as_deref()?))).zip(taps(place))
@@ -195,15 +210,21 @@ fn with_port(tap: &str, work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>
     work(&links, port)
 }
 
-fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result<Command, Problem> {
+fn command(
+    place: &InstanceDir,
+    definition: &RunConfig,
+    volume: &Path,
+    build: &Build,
+) -> Result<Command, Problem> {
     let has_kernel = image::check(volume)?;
     let is_isolated = definition.card.as_ref().is_some_and(|card| card.bridge.is_none());
     let mut command = program::command(if is_isolated { "unshare" } else { PROGRAM });
     if is_isolated {
         command.args(["--net", PROGRAM]);
     }
-    command.current_dir(&place.folder).args(basic_arguments(place)?).args(["-uuid", &uuid(place)]);
-    command.args(cpu_arguments(definition)?);
+    command.current_dir(&place.folder).args(basic_arguments(place)?);
+    let model = processor::argument(build.devices.cpu_model, &build.hidden_features, build.address_bits);
+    command.args(["-accel", processor::accelerator(definition)?, "-cpu", &model]);
     command.args([events::SOCKET, migration::SOCKET].map(qmp_arguments).concat());
     // The console goes to a ring buffer, since a guest could fill the host's disk through a file.
     command.args([
@@ -223,8 +244,12 @@ fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result
     if let Some(count) = VpsOption::cpus(&definition.options).and_then(|cpus| cpus.whole()) {
         command.args(["-smp", &count.to_string()]);
     }
+    let vhost = if build.devices.has_vhost { "on" } else { "off" };
     for (NicConfig { number, mac, .. }, tap) in definition.cards().zip(taps(place)) {
-        command.args(["-netdev", &format!("tap,id=net{number},ifname={tap},script=no,downscript=no")]);
+        command.args([
+            "-netdev",
+            &format!("tap,id=net{number},ifname={tap},script=no,downscript=no,vhost={vhost}"),
+        ]);
         command.args([
             "-device",
             &format!("virtio-net-pci,id=card{number},netdev=net{number},romfile=,mac={mac}"),
@@ -254,7 +279,11 @@ fn qmp_arguments(socket: &str) -> [String; 2] {
 
 fn disk_arguments(disk: &Path) -> Result<[String; 2], Problem> {
     let path = disk.to_str().ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
-    Ok(["-blockdev".to_owned(), qcow2_options(copy::DISK_NODE, path).to_string()])
+    let mut options = qcow2_options(copy::DISK_NODE, path);
+    if let Some(members) = options.as_object_mut() {
+        members.insert("discard".to_owned(), json!("unmap"));
+    }
+    Ok(["-blockdev".to_owned(), options.to_string()])
 }
 
 /// QEMU's options for a qcow2 disk. A backing file is never opened, whatever the header says.
@@ -269,27 +298,6 @@ fn raw_file_arguments(node: &str, path: &Path, is_read_only: bool) -> Result<[St
     Ok(["-blockdev".to_owned(), options.to_string()])
 }
 
-/// The machine's UUID. It is the same on every host, since software licences are bound to it.
-fn uuid(place: &InstanceDir) -> String {
-    let mut digits = place.vps.to_string();
-    [20, 16, 12, 8].into_iter().for_each(|at| digits.insert(at, '-'));
-    digits
-}
-
-fn cpu_arguments(definition: &RunConfig) -> Result<[&'static str; 4], Problem> {
-    let result = virtualization::current();
-    if result == Virtualization::Active {
-        Ok(["-accel", "kvm", "-cpu", "host"])
-    } else if definition.may_emulate {
-        Ok(["-accel", "tcg", "-cpu", "qemu64"])
-    } else {
-        Err(missing(format!(
-            "hardware-assisted virtualization is not active on this host: {result}; \
-             turn it on in the firmware, or allow emulation for this server"
-        )))
-    }
-}
-
 fn help() -> Result<String, Problem> {
     program::run(program::command(PROGRAM).arg("-help"), &CallContext::default())
 }
@@ -298,7 +306,7 @@ fn help() -> Result<String, Problem> {
 /// a migration, unless the size is no multiple of 256 KiB.
 fn memory_bytes(definition: &RunConfig) -> Result<u64, Problem> {
     let major = |help: String| help.split_once("version ")?.1.split('.').next()?.parse::<u32>().ok();
-    let loses_writes = virtualization::current() != Virtualization::Active && major(help()?) < Some(9);
+    let loses_writes = processor::is_emulated() && major(help()?) < Some(9);
     Ok((definition.memory_bytes >> 20 << 20) + if loses_writes { 8 << 10 } else { 0 })
 }
 

@@ -5,32 +5,34 @@
 
 mod backup;
 mod call;
+mod check;
 mod failure;
 mod holes;
 mod location;
+mod locks;
 mod restore;
 mod sandbox;
 mod snapshots;
 mod state;
+mod tidy;
 
 use std::fs::{self, DirBuilder};
 use std::net::ToSocketAddrs;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
-use engine_protocol::{RepositoryAccess, StoredBackup};
+use engine_protocol::RepositoryAccess;
 use log_format::event::Problem;
 use log_format::ids::PointId;
 
 use self::call::Call;
-use self::failure::{Cause, Failure, PATIENCE};
+use self::failure::Failure;
 use self::location::{Location, Place};
+use self::locks::Locks;
 pub(crate) use self::snapshots::Backup;
 use self::snapshots::Listing;
 use crate::context::CallContext;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
-use crate::process::wait_for;
 use crate::program;
 use crate::stores::folder_flaw;
 
@@ -41,16 +43,13 @@ const CACHE_FOLDER: &str = "cache";
 const ROOT_FOLDER: &str = "root";
 /// What `restic init` makes in a folder, and what a new file system has.
 const REPOSITORY_ENTRIES: [&str; 7] = ["config", "data", "index", "keys", "locks", "snapshots", "lost+found"];
-/// The pause before a repository that another restic has locked is tried again.
-const LOCK_RETRY_DELAY: Duration = Duration::from_secs(2);
-/// The most snapshots that one call removes, so that their ids fit on a command line.
-const MAX_FORGOTTEN_PER_CALL: usize = 4_096;
 
 /// A repository whose address is checked, for the time of one request.
 pub(crate) struct Repository<'a> {
     location: Location,
     program: PathBuf,
     home: PathBuf,
+    locks: Locks,
     context: &'a CallContext,
 }
 
@@ -80,29 +79,7 @@ impl<'a> Repository<'a> {
                 .create(home.join(name))
                 .doing("make restic's cache")?;
         }
-        Ok(Self { location, program, home, context })
-    }
-
-    /// Removes these backups and lists the others. It makes the repository only if the server says
-    /// that there is none.
-    pub(crate) fn tidy(&self, expired: &[PointId], may_create: bool) -> Result<Vec<StoredBackup>, Problem> {
-        let Listing { backups, waste } = match self.list(snapshots::TAG) {
-            Err(Failure { cause: Cause::Absent, .. }) if may_create => {
-                self.run(&Call::writing(&["init"]), &mut |_| {})?;
-                return Ok(Vec::new());
-            }
-            listed => listed?,
-        };
-        let is_expired =
-            |backup: &Backup| backup.stored.manifest.point.is_some_and(|id| expired.contains(&id));
-        let (old, kept): (Vec<_>, Vec<_>) = backups.into_iter().partition(is_expired);
-        let forgotten: Vec<_> =
-            waste.iter().chain(old.iter().map(|old| &old.id)).map(String::as_str).collect();
-        self.run(&Call::writing(&["unlock", "--cleanup-cache"]), &mut |_| {})?;
-        for ids in forgotten.chunks(MAX_FORGOTTEN_PER_CALL) {
-            self.run_when_unlocked(&Call::writing(&[&["forget", "--prune"], ids].concat()), &mut |_| {})?;
-        }
-        Ok(kept.into_iter().map(|backup| backup.stored).collect())
+        Ok(Self { locks: Locks::of(&location.shown, &home)?, location, program, home, context })
     }
 
     /// The backup with this id.
@@ -110,6 +87,11 @@ impl<'a> Repository<'a> {
         self.list(&snapshots::point_tag(point))?.backups.into_iter().next().ok_or_else(|| {
             missing(format!("the repository {} has no backup {point}", quoted(&self.location.shown)))
         })
+    }
+
+    /// restic's help for a command, which tells what this version can do.
+    fn help(&self, command: &str) -> Result<String, Problem> {
+        program::run(program::command(&self.program).args(command.split(' ')).arg("--help"), self.context)
     }
 
     fn list(&self, tag: &str) -> Result<Listing, Failure> {
@@ -120,20 +102,6 @@ impl<'a> Repository<'a> {
             }
         })?;
         Ok(listing.ok_or_else(|| failed("restic has printed no list of snapshots that can be read"))?)
-    }
-
-    /// Like [`Self::run`], but removes stale locks that are in the way, and waits for live ones.
-    fn run_when_unlocked(&self, call: &Call<'_>, read: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
-        let began = Instant::now();
-        loop {
-            match self.run(call, read) {
-                Err(Failure { cause: Cause::Locked, .. }) if began.elapsed() < PATIENCE => {
-                    self.run(&Call::writing(&["unlock"]), &mut |_| {})?;
-                    wait_for(LOCK_RETRY_DELAY, || self.context.check().is_err());
-                }
-                ended => return ended,
-            }
-        }
     }
 }
 

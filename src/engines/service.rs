@@ -47,6 +47,7 @@ mod shutdown;
 mod sip_reports;
 mod snapshot_folder;
 mod test_boot;
+mod undoing;
 mod usage;
 mod vitals;
 mod wake;
@@ -129,6 +130,7 @@ pub(crate) struct Service {
     runs: Arc<Runs>,
     pool_checks: PoolChecks,
     readings: gauges::Readings,
+    troubles: undoing::Troubles,
     checks: RunningChecks,
     private_links: PrivateLinks,
     meters: Meters,
@@ -182,6 +184,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         runs,
         pool_checks: PoolChecks::default(),
         readings: gauges::Readings::default(),
+        troubles: undoing::Troubles::default(),
         checks: RunningChecks::default(),
         private_links: PrivateLinks::default(),
         meters: Meters::default(),
@@ -204,6 +207,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     spawn_background(&service, Service::watch_pool_faults)?;
     spawn_background(&service, Service::watch_limits)?;
     spawn_background(&service, Service::watch_gauges)?;
+    spawn_background(&service, Service::keep_undoing)?;
     spawn_background(&service, Service::watch_output)?;
     spawn_background(&service, Service::watch_pools)?;
     spawn_background(&service, Service::watch_networks)?;

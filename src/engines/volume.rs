@@ -13,3 +13,4 @@ pub(crate) const INITRD: &str = "initrd";
 /// A machine without this file gets no disk for cloud-init.
 pub(crate) const CLOUD_INIT_RECORD: &str = "cloud-init.json";
 pub(crate) const UEFI_VARIABLES: &str = "uefi-variables";
+pub(crate) const IDENTITY: &str = "identity.json";

@@ -32,6 +32,7 @@ pub(super) mod storage;
 pub(super) mod switch;
 pub(super) mod tasks;
 pub(super) mod usage;
+mod user_data;
 pub(super) mod vps;
 mod websocket;
 

@@ -124,6 +124,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         || path == "/usage/time-zone"
         || (route.method == Method::PUT && path == "/readiness/defaults")
         || (route.method == Method::PATCH && path == "/datasets/{dataset}")
+        || path == "/datasets/{dataset}/check"
         || ([Method::PATCH, Method::DELETE].contains(&route.method) && path.starts_with("/sites/"));
     let is_too_narrow = via != Via::Session && is_about_all;
     let is_foreign_token = path == "/me/tokens/{token}";

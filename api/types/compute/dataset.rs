@@ -40,6 +40,14 @@ pub struct DatasetRepository {
     pub state_backed_up_at: Option<Time>,
     /// Why the repository could not be tidied the last time.
     pub problem: Option<VpsProblem>,
+    /// Whether the removal of backups was left to others.
+    pub never_delete: bool,
+    /// Whether the server has refused a removal. No backup expires then, until the dataset is saved again.
+    pub refuses_removal: bool,
+    /// When a check has last read a share of its data.
+    pub verified_at: Option<Time>,
+    /// What is lost or changed in it.
+    pub damage: Option<VpsProblem>,
 }
 
 /// The response to a request that adds or changes a dataset.
@@ -88,6 +96,9 @@ pub struct PostDataset {
     /// Whether the cluster's users, settings, lists and jobs are backed up in the repository too.
     #[serde(default, skip_serializing_if = "is_false")]
     pub with_state: bool,
+    /// Whether the cluster leaves the removal of the repository's backups to others.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub never_delete: bool,
 }
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -119,4 +130,7 @@ pub struct PatchDataset {
     /// Whether the cluster's users, settings, lists and jobs are backed up there too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub with_state: Option<bool>,
+    /// Whether the cluster leaves the removal of backups to others.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub never_delete: Option<bool>,
 }

@@ -65,7 +65,7 @@ pub struct ServerSurvival {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct BackupReadiness {
-    /// Whether each has a fresh backup, and a fresh copy outside the cluster.
+    /// Whether each has a fresh backup, a fresh copy outside the cluster, and no gap in their proofs.
     pub ok: bool,
     pub fresh: Vec<String>,
     /// Their newest backup is too old, or no job makes another.
@@ -73,6 +73,17 @@ pub struct BackupReadiness {
     pub no_backup: Vec<String>,
     /// A repository or a site has a fresh copy of them.
     pub outside: Vec<String>,
+    /// Each server that has a backup.
+    pub proofs: Vec<ServerProof>,
+}
+
+/// When a backup of a server was last restored and booted.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct ServerProof {
+    pub name: String,
+    pub proven_at: Option<Time>,
 }
 
 /// Where alerts go.
@@ -116,6 +127,8 @@ pub struct SafetyDefaults {
     pub failover: FailoverMode,
     /// The dataset for daily backups.
     pub backup: Option<String>,
+    /// The time between two proofs of a server's backups, such as 30d, or off.
+    pub prove_every: String,
 }
 
 /// New defaults. Those that are left out stay; in an upgraded cluster they stay off.
@@ -132,6 +145,9 @@ pub struct PutDefaults {
     /// The name of a dataset, or off.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<String>,
+    /// A time up to 45d, or off, which also ends the checks of repositories.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prove_every: Option<String>,
 }
 
 /// Defaults, and what they change against the present ones. The lists hold names of servers.
@@ -150,6 +166,9 @@ pub struct DefaultsEffect {
     pub no_longer_failing_over: Vec<String>,
     pub backed_up: Vec<String>,
     pub no_longer_backed_up: Vec<String>,
+    /// Their backups begin to be restored and booted.
+    pub proven: Vec<String>,
+    pub no_longer_proven: Vec<String>,
     /// Whether administrators begin to get mails about alerts.
     pub mails_administrators: bool,
 }
@@ -175,6 +194,8 @@ pub struct VpsSafety {
     pub taken_over: Option<FailoverMode>,
     /// The datasets in which it is backed up.
     pub backed_up_in: Vec<String>,
+    /// When one of its backups was last restored and booted.
+    pub backup_proven_at: Option<Time>,
 }
 
 /// The runs that copy one server.
@@ -253,6 +274,9 @@ words! {
         NotBackedUp = "not_backed_up",
         NoFreshBackup = "no_fresh_backup",
         BackupInside = "backup_inside",
+        NotProven = "not_proven",
+        ProofLate = "proof_late",
+        ProofFailed = "proof_failed",
         NoMailServer = "no_mail_server",
         NoRecipient = "no_recipient",
         MailUnproven = "mail_unproven",

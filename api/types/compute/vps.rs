@@ -41,6 +41,8 @@ pub struct Vps {
     pub priority: u32,
     /// How a virtual machine boots: bios or uefi. Null for a container.
     pub firmware: Option<Firmware>,
+    /// The processor that was chosen for a virtual machine. Null: it keeps that of its first start.
+    pub cpu_model: Option<String>,
     /// The name or the path of the ISO in a virtual machine's drive.
     pub iso: Option<String>,
     /// Set while the server's host is down, its failover is automatic, and no takeover is at work.

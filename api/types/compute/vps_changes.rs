@@ -41,6 +41,9 @@ pub struct PostVps {
     /// How a virtual machine boots. Defaults to bios.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub firmware: Option<Firmware>,
+    /// The processor that a virtual machine sees from its next start on: host, x86-64-v2, x86-64-v3 or qemu64.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpu_model: Option<String>,
     /// The container's time zone, such as Europe/Berlin. Defaults to that of its first host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
@@ -193,6 +196,9 @@ pub struct PatchVps {
     /// How a virtual machine boots from its next start on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub firmware: Option<Firmware>,
+    /// The processor that a virtual machine sees from its next start on: host, x86-64-v2, x86-64-v3 or qemu64.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpu_model: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grace_seconds: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -7,6 +7,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use super::named::named;
 use super::{
     AddressFilter, AllowedAddresses, BackupTo, CopyEvery, OtherServers, OwnFailover, ServiceCheck, Swap,
     Trunks, VpsSpec,
@@ -100,6 +101,8 @@ vps_options! {
     ApartFrom(OtherServers) = apart_from, level 16;
     /// The servers with which it shares a host.
     TogetherWith(OtherServers) = together_with, level 16;
+    /// The processor that a virtual machine sees.
+    CpuModel(CpuModel) = cpu_model, level 16;
 }
 
 impl VpsOption {
@@ -166,6 +169,30 @@ impl VpsSpec {
                 || option.is_about_safety()
         };
         self.options.iter().filter(move |option| !is_of_host(option))
+    }
+}
+
+named! {
+    /// The processor that a virtual machine sees.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+    pub enum CpuModel {
+        /// The one that its volume names.
+        #[default]
+        Kept = "kept",
+        /// That of its host, with all features.
+        Host = "host",
+        /// QEMU's basic one.
+        Qemu64 = "qemu64",
+        /// That level of the architecture, and AES.
+        V2 = "x86-64-v2",
+        /// The next level, which has AVX2.
+        V3 = "x86-64-v3",
+    }
+}
+
+impl Display for CpuModel {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        out.write_str(self.name())
     }
 }
 

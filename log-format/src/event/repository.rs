@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Actor, Fields, Sealed, Subject};
+use super::{Actor, Fields, Problem, Sealed, Subject};
 use crate::ids::{ClusterId, Epoch};
 use crate::time::Timestamp;
 
@@ -31,6 +31,110 @@ impl RepositoryDefined {
         out.string("name", &self.dataset);
         out.string("repository", &self.repository.location);
         out.word("keeps_state", self.repository.keeps_state);
+    }
+}
+
+/// The cluster leaves the removal of a repository's backups to others, or no longer does.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RepositoryRemovalSet {
+    /// The dataset's name.
+    pub dataset: String,
+    /// Whether the cluster removes nothing there.
+    pub never_deletes: bool,
+}
+
+impl RepositoryRemovalSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("name", &self.dataset);
+        out.word("never_deletes", self.never_deletes);
+    }
+}
+
+/// One of the equal shares into which a repository's data is divided.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DataShare {
+    /// Which share it is, from 1.
+    pub number: u8,
+    /// How many shares there are.
+    pub of: u8,
+}
+
+impl DataShare {
+    /// All data.
+    pub const WHOLE: Self = Self { number: 1, of: 1 };
+}
+
+impl std::fmt::Display for DataShare {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "{}/{}", self.number, self.of)
+    }
+}
+
+/// The task that tidies a repository, and starts in the same entry, also reads a share of its data.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RepositoryCheckBegun {
+    /// The dataset's name.
+    pub dataset: String,
+    /// What is read.
+    pub share: DataShare,
+}
+
+impl RepositoryCheckBegun {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("name", &self.dataset);
+        out.word("share", self.share);
+    }
+}
+
+/// What a check of a repository has found, after the repairs that were possible.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Integrity {
+    /// Nothing is wrong.
+    Whole,
+    /// Backups lack data. The index is right, so new backups store that data again.
+    LacksData(Problem),
+    /// Damaged files are still in use, and can spoil new backups.
+    Damaged(Problem),
+}
+
+impl Integrity {
+    /// The name in the API.
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Whole => "whole",
+            Self::LacksData(_) => "lacks_data",
+            Self::Damaged(_) => "damaged",
+        }
+    }
+
+    /// What is wrong.
+    pub const fn problem(&self) -> Option<&Problem> {
+        match self {
+            Self::Whole => None,
+            Self::LacksData(problem) | Self::Damaged(problem) => Some(problem),
+        }
+    }
+}
+
+/// The task that tidies a repository has learnt something about it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RepositoryExamined {
+    /// The dataset's name.
+    pub dataset: String,
+    /// Whether its server has refused a removal.
+    pub refuses_removal: bool,
+    /// The result of its check, if it had one.
+    pub integrity: Option<Integrity>,
+}
+
+impl RepositoryExamined {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("name", &self.dataset);
+        out.word("refuses_removal", self.refuses_removal);
+        if let Some(integrity) = &self.integrity {
+            out.word("integrity", integrity.name());
+            integrity.problem().iter().for_each(|problem| problem.list_fields(out));
+        }
     }
 }
 

@@ -37,6 +37,9 @@ impl Display for CopyEvery {
         match *self {
             Self::Default => out.write_str("default"),
             Self::Off => out.write_str("off"),
+            Self::Minutes(minutes @ 2_880..) if minutes.is_multiple_of(1_440) => {
+                write!(out, "{}d", minutes / 1_440)
+            }
             Self::Minutes(minutes @ 60..) if minutes.is_multiple_of(60) => write!(out, "{}h", minutes / 60),
             Self::Minutes(minutes) => write!(out, "{minutes}m"),
         }
@@ -136,6 +139,9 @@ pub struct Defaults {
     pub failover: FailoverMode,
     /// Where servers are backed up every day.
     pub backup: BackupTo,
+    /// The minutes between two test boots of a server's backups; `None`: there are none, and no
+    /// repository is checked.
+    pub proof_minutes: Option<u16>,
 }
 
 impl Defaults {
@@ -146,7 +152,13 @@ impl Defaults {
         copy_minutes: Some(Self::COPY_MINUTES),
         failover: FailoverMode::Automatic,
         backup: BackupTo::Default,
+        proof_minutes: Some(30 * 1_440),
     };
+
+    /// How often backups are proven.
+    pub fn prove_every(&self) -> CopyEvery {
+        self.proof_minutes.map_or(CopyEvery::Off, CopyEvery::Minutes)
+    }
 
     /// How often servers are copied.
     pub fn copy_every(&self) -> CopyEvery {
@@ -166,6 +178,7 @@ impl DefaultsSet {
         out.word("copy_every", self.defaults.copy_every());
         out.word("failover", self.defaults.failover.name());
         out.string("backup", &self.defaults.backup.to_string());
+        out.word("prove_every", self.defaults.prove_every());
     }
 }
 

@@ -531,5 +531,11 @@ events! {
         0x0c52 RoutinesAdvanced(RoutinesAdvanced), schema 1, Control, level 16;
         /// A host has removed the snapshots that such copies displaced.
         0x0c53 SpentPointsRemoved(SpentPointsRemoved), schema 1, Control, level 16;
+        /// The cluster leaves the removal of a repository's backups to others, or no longer does.
+        0x0c54 RepositoryRemovalSet(RepositoryRemovalSet), schema 1, Audit, level 16;
+        /// A task reads a share of a repository's data.
+        0x0c55 RepositoryCheckBegun(RepositoryCheckBegun), schema 1, Control, level 16;
+        /// A repository is whole or damaged, or refuses removals.
+        0x0c56 RepositoryExamined(RepositoryExamined), schema 1, Control, level 16;
     }
 }

@@ -52,6 +52,8 @@ pub enum Feature {
     PhonesBack,
     /// The cluster has defaults for copies, failover and backups, and chooses hosts for servers.
     Defaults,
+    /// The log records what is known of a repository: its damage, and that it refuses removals.
+    RepositoryChecks,
 }
 
 impl Feature {
@@ -66,6 +68,7 @@ impl Feature {
             | Self::ImportOrigin
             | Self::CustomerTerms
             | Self::HostFaults
+            | Self::RepositoryChecks
             | Self::BlocksAtSystems
             | Self::MailsAboutPhones
             | Self::PhonesBack

@@ -1,6 +1,6 @@
 //! The troubles that only one host can see: those of its servers, pools, tasks and named systems.
 
-use engine_protocol::{Connection, Fill, Gauges, Pause, PoolFault, PoolVitals};
+use engine_protocol::{Connection, Fill, Gauges, Pause, PoolFault, PoolVitals, SnapshotTrouble};
 use log_format::event::{Alert, PoolRef, ServiceCheck, SubjectKind, VpsOption};
 use log_format::ids::{HostId, VpsId};
 use serde::{Deserialize, Serialize};
@@ -245,6 +245,7 @@ fn of_server(
     if facts.gauges.connection != Some(Connection::Connected) {
         findings.undecided.insert(about.id(AlertKind::ServerOffNetwork));
     }
+    of_snapshot(&about, facts, findings);
     of_limits(shown, (vps, &about), facts.gauges, findings);
     let (listing, advice) = (
         &format!("`palisade vps phones {name}` lists the phones"),
@@ -273,6 +274,15 @@ fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&Serv
             let remedy = "it goes on once the pool has room: delete snapshots, or move another machine";
             about.alert(AlertKind::ServerPaused, &text, remedy)
         }
+        ServerCondition::Paused if facts.gauges.snapshot == Some(SnapshotTrouble::StillFrozen) => {
+            let text =
+                format!("{name} can write nothing, since its file systems are still frozen for a snapshot");
+            about.alert(
+                AlertKind::ServerPaused,
+                &text,
+                &format!("its host keeps trying to thaw them, and {restart}"),
+            )
+        }
         ServerCondition::Paused => {
             about.alert(AlertKind::ServerPaused, &format!("{name} is paused"), &restart)
         }
@@ -282,6 +292,26 @@ fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&Serv
             &output,
         ),
     })
+}
+
+fn of_snapshot(about: &About, facts: &ServerFacts, findings: &mut Findings) {
+    let name = about.name();
+    let (text, remedy) = match facts.gauges.snapshot {
+        Some(SnapshotTrouble::HookFails) => (
+            "its snapshot hook fails with `after`, so what `before` has locked may still be locked",
+            format!("its host keeps trying; `palisade vps logs {name}` shows what the hook has printed"),
+        ),
+        Some(SnapshotTrouble::NotFrozen) => (
+            "its guest agent has not frozen it in time, so its last snapshot is as after a power cut",
+            "look at the log of qemu-guest-agent inside, and at its limit --io-mbps".to_owned(),
+        ),
+        None if facts.condition.is_some() => return,
+        Some(SnapshotTrouble::StillFrozen) | None => {
+            findings.undecided.insert(about.id(AlertKind::SnapshotUnclean));
+            return;
+        }
+    };
+    findings.found.push(about.alert(AlertKind::SnapshotUnclean, &format!("{name}: {text}"), &remedy));
 }
 
 fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &About), gauges: Gauges, findings: &mut Findings) {

@@ -26,7 +26,12 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
             AlertKind::WouldNotSurvive
         }
         GapKind::Misplaced => AlertKind::Misplaced,
-        GapKind::NotBackedUp | GapKind::NoFreshBackup | GapKind::BackupInside => AlertKind::BackupsLacking,
+        GapKind::NotBackedUp | GapKind::NoFreshBackup | GapKind::BackupInside | GapKind::NotProven => {
+            AlertKind::BackupsLacking
+        }
+        GapKind::ProofLate => AlertKind::ProofLate,
+        // The server or the repository has an alert.
+        GapKind::ProofFailed => return None,
         GapKind::NoMailServer | GapKind::NoRecipient => AlertKind::AlertsReachNobody,
         // The first mail of any kind proves the server, and one that fails has an alert.
         GapKind::MailUnproven => return None,
@@ -39,7 +44,7 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
     findings.found.extend(is_upgraded.then(|| {
         about.alert(
             AlertKind::NoDefaults,
-            "the cluster has no defaults for copies, failover and backups",
+            "the cluster has no defaults for copies, failover, backups and their proofs",
             "`palisade readiness defaults` shows what the safe ones would change",
         )
     }));
@@ -62,6 +67,7 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
     for kind in [
         AlertKind::WouldNotSurvive,
         AlertKind::AlertsReachNobody,
+        AlertKind::ProofLate,
         AlertKind::SafetyOff,
         AlertKind::BackupsLacking,
         AlertKind::Misplaced,

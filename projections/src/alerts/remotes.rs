@@ -6,7 +6,7 @@ use super::tracker::AT_LIMIT_PERCENT;
 use super::{About, AlertKind, Findings, with_error, with_servers};
 use crate::decide::{RepositoryState, SiteState, Vps};
 use engine_protocol::Fill;
-use log_format::event::{Alert, SubjectKind};
+use log_format::event::{Alert, Integrity, SubjectKind};
 use log_format::time::seconds_in_words;
 
 use super::is_working;
@@ -37,6 +37,21 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 
 fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Alert> {
     let about = About::named(SubjectKind::Cluster, &format!("dataset/{name}"), name);
+    if let Some(problem) = state.checks.damage() {
+        let (text, remedy) = if matches!(state.checks.integrity, Some(Integrity::LacksData(_))) {
+            ("backups in its repository lack data", "run its jobs, which store that data again; then remove the backups that still fail `palisade backup check`".to_owned())
+        } else {
+            let first = if state.keeps_all() { "repair it where it is pruned, then " } else { "" };
+            (
+                "its repository is damaged, which can spoil new backups",
+                format!("{first}run `palisade backup dataset check {name}`"),
+            )
+        };
+        return Some(with_error(
+            about.alert(AlertKind::RepositoryFailing, &format!("dataset {name}: {text}"), &remedy),
+            &problem.detail,
+        ));
+    }
     if let Some(problem) = &state.problem {
         let text = format!("dataset {name}: its repository cannot be tidied");
         let remedy = format!("`palisade backup dataset set {name}` tries again, and takes new keys");

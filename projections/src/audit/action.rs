@@ -139,6 +139,8 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::FailoverSet => ("schedule.set-failover", SCHEDULE),
         Kind::DrainSet => ("host.drain", HOST),
         Kind::RepositoryDefined => ("dataset.set-repository", &[("name", "dataset")]),
+        Kind::RepositoryRemovalSet => ("dataset.set-removal", &[("name", "dataset")]),
+        Kind::RepositoryCheckBegun | Kind::RepositoryExamined => return None,
         Kind::StateRestored => ("cluster.restore", &[]),
         Kind::VpsAdopted => ("vps.adopt", &[("vps", "vps")]),
         Kind::SiteDefined => ("site.define", &[("site", "site")]),

@@ -498,7 +498,11 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
     let options =
         machine.iter().flat_map(|vps| &vps.profile.options).filter(is_about_disk).cloned().collect();
     let is_clone = matches!(job.work, JobKind::Clone { .. });
-    let setup = GuestSetup { is_clone, options, ..GuestSetup::default() };
+    let source = compute
+        .source_server(fence.vps)
+        .filter(|_| machine.is_some() && matches!(job.work, JobKind::Restore { .. }));
+    let id_at_source = source.and_then(|own| Some(compute.site(&own.site)?.site.other_id(fence.vps)));
+    let setup = GuestSetup { is_clone, id_at_source, options, ..GuestSetup::default() };
     Some(Action::Request(EngineRequest::MakeVolume { fence, pool, contents, password: None, setup }, secret))
 }
 

@@ -8,11 +8,22 @@ use std::collections::BTreeSet;
 use ipnet::IpNet;
 use log_format::event::{
     AccountEvent, ComputeEvent, DatasetDefined, DefaultsFollowed, DefaultsSet, Destination, Event, FeedEvent,
-    Kind, Pool, PoolRef, RepositoryDefined, ScheduleDefined, SettingsEvent,
+    Kind, Pool, PoolRef, RepositoryDefined, RepositoryRemovalSet, ScheduleDefined, SettingsEvent,
 };
 use log_format::ids::HostId;
 
 use crate::decide::{Accounts, Compute, SITE_FEED_SCHEME};
+
+/// What a state does not have, in words.
+pub const LACKS: [&str; 7] = [
+    "the servers' data, which only their backups have",
+    "hosts and their palisade.toml",
+    "images",
+    "pairings with sites",
+    "recorded usage",
+    "attacks and the blocks that end by themselves",
+    "the audit log",
+];
 
 /// The kinds whose whole history is part of the state.
 const KEPT: [Kind; 43] = [
@@ -97,6 +108,9 @@ pub fn datasets_and_jobs(compute: &Compute) -> Vec<Event> {
     let repositories = compute.repositories().map(|(dataset, state)| {
         RepositoryDefined { dataset: dataset.clone(), repository: state.repository.clone() }.into()
     });
+    let protected = compute.repositories().filter(|(_, state)| state.never_deletes);
+    let protected = protected
+        .map(|(dataset, _)| RepositoryRemovalSet { dataset: dataset.clone(), never_deletes: true }.into());
     let jobs = compute.plans().map(|plan| ScheduleDefined { schedule: plan.schedule.clone() }.into());
     let defaults = compute.defaults().map(|defaults| DefaultsSet { defaults: defaults.clone() }.into());
     let following = compute.plans().filter(|plan| plan.follows_defaults);
@@ -104,6 +118,7 @@ pub fn datasets_and_jobs(compute: &Compute) -> Vec<Event> {
         .map(|plan| DefaultsFollowed { schedule: plan.schedule.name.clone(), is_following: true }.into());
     datasets
         .chain(repositories)
+        .chain(protected)
         .chain(jobs)
         .chain(defaults)
         .chain(following)

@@ -93,7 +93,10 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::DefaultsSet(set) => {
             let (every, failover) = (set.defaults.copy_every(), set.defaults.failover.name());
             let backups = set.defaults.backup.dataset().map_or("off".to_owned(), |name| named(name));
-            format!("The defaults are: copies {every}, failover {failover}, backups {backups}.")
+            format!(
+                "The defaults are: copies {every}, failover {failover}, backups {backups}, proofs {}.",
+                set.defaults.prove_every()
+            )
         }
         ComputeEvent::DefaultsFollowed(set) => format!(
             "The job {} {}follows the defaults.",
@@ -174,6 +177,29 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 named(&defined.dataset),
                 named(&defined.repository.location)
             )
+        }
+        ComputeEvent::RepositoryRemovalSet(set) => {
+            format!(
+                "The cluster removes {} backups from {}.",
+                if set.never_deletes { "no" } else { "expired" },
+                named(&set.dataset)
+            )
+        }
+        ComputeEvent::RepositoryCheckBegun(begun) => {
+            format!("A check reads the share {} of the repository of {}.", begun.share, named(&begun.dataset))
+        }
+        ComputeEvent::RepositoryExamined(found) => {
+            let finding = match &found.integrity {
+                Some(integrity) => {
+                    if integrity.problem().is_some() {
+                        "is damaged"
+                    } else {
+                        "has passed its check"
+                    }
+                }
+                None => "keeps all its backups",
+            };
+            format!("The repository of {} {finding}.", named(&found.dataset))
         }
         ComputeEvent::StateBackedUp(done) => {
             format!("The cluster's state is backed up in {}.", named(&done.dataset))

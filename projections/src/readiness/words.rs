@@ -27,6 +27,9 @@ impl GapKind {
             Self::NotBackedUp => "not backed up",
             Self::NoFreshBackup => "no fresh backup",
             Self::BackupInside => "all backups are inside the cluster",
+            Self::NotProven => "the backups are never proven by a restore",
+            Self::ProofLate => "the proof of the backups is late",
+            Self::ProofFailed => "a backup has failed its check, or its repository is damaged",
             Self::NoMailServer => "alerts reach nobody: there is no mail server and no webhook",
             Self::NoRecipient => "alerts reach nobody: mails are off or have no recipient",
             Self::MailUnproven => "no mail has got through the mail server yet, or since one failed",
@@ -93,11 +96,26 @@ impl Gap<'_> {
             ),
             GapKind::NoFreshBackup => format!("vps backup {name}"),
             GapKind::BackupInside => self.back_up_in(compute, name, outside),
+            GapKind::NotProven => "readiness defaults --prove-every 30d".to_owned(),
+            GapKind::ProofLate | GapKind::ProofFailed => self.prove(compute, name),
             GapKind::NoMailServer => "mail set --host SERVER --from ADDRESS".to_owned(),
             GapKind::NoRecipient => "notifications set --enabled on --recipients ADDRESS".to_owned(),
             GapKind::MailUnproven => "mail test".to_owned(),
         };
         format!("palisade {line}")
+    }
+
+    fn prove(&self, compute: &Compute, name: &str) -> String {
+        let has_trouble = |dataset: &&String| {
+            compute
+                .repository(dataset)
+                .is_some_and(|own| own.checks.damage().or(own.problem.as_ref()).is_some())
+        };
+        let dataset = self.servers.iter().flat_map(|vps| vps.proofs.keys()).find(has_trouble);
+        dataset.map_or_else(
+            || format!("backup check {name}"),
+            |dataset| format!("backup dataset check {dataset}"),
+        )
     }
 
     fn back_up_in(&self, compute: &Compute, name: &str, dataset: Option<&String>) -> String {

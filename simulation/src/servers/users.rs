@@ -81,6 +81,7 @@ pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
         copy_every: prng.pick(&cycles).copied(),
         failover: Some(if prng.chance(800) { FailoverMode::Automatic } else { FailoverMode::Manual }),
         backup: prng.pick(&datasets).cloned().filter(|_| prng.chance(600)),
+        prove_every: Some(CopyEvery::Minutes(1)),
     }
 }
 

@@ -5,12 +5,12 @@ mod env_file;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use api_types::compute::{Dataset, DatasetWritten, PatchDataset, PostDataset};
+use api_types::compute::{Dataset, DatasetWritten, PatchDataset, PostDataset, VpsTaskStarted};
 use clap::{Args, Subcommand};
 
 use super::tasks::wait_until_task_ends;
 use super::{List, NameArguments, format_time, get_items, is_on, problem_text, resource_path, submit_empty};
-use crate::ask::{Received, send};
+use crate::ask::{Received, send, send_empty};
 use crate::print::{counted, plain};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output, secret};
@@ -39,8 +39,18 @@ const TABLE: Table<Dataset, 6> = Table {
 };
 
 /// The table if any dataset is in a repository.
-const REPOSITORY_TABLE: Table<Dataset, 8> = Table {
-    headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED", "REPOSITORY", "CLUSTER STATE"],
+const REPOSITORY_TABLE: Table<Dataset, 9> = Table {
+    headings: [
+        "DATASET",
+        "HOST",
+        "POOL",
+        "BACKUPS",
+        "KEEPS",
+        "CHECKED",
+        "REPOSITORY",
+        "CLUSTER STATE",
+        "VERIFIED",
+    ],
     row: |dataset| {
         let ([name, host, pool, backups, keeps, checked], repository) =
             ((TABLE.row)(dataset), dataset.repository.as_ref());
@@ -48,7 +58,26 @@ const REPOSITORY_TABLE: Table<Dataset, 8> = Table {
         let state = repository
             .filter(|own| own.with_state)
             .map(|own| own.state_backed_up_at.as_ref().map_or_else(|| "not yet".to_owned(), format_time));
-        [name, host, pool, backups, keeps, checked, location, state.unwrap_or_default()]
+        let keeps = match repository {
+            Some(own) if own.never_delete => "all".to_owned(),
+            Some(own) if own.refuses_removal => "all (its server deletes nothing)".to_owned(),
+            Some(_) | None => keeps,
+        };
+        let verified = repository.map(|own| match own.damage {
+            Some(_) => "damaged".to_owned(),
+            None => own.verified_at.as_ref().map_or_else(|| "not yet".to_owned(), format_time),
+        });
+        [
+            name,
+            host,
+            pool,
+            backups,
+            keeps,
+            checked,
+            location,
+            state.unwrap_or_default(),
+            verified.unwrap_or_default(),
+        ]
     },
     empty: TABLE.empty,
 };
@@ -85,6 +114,9 @@ pub enum Command {
         /// Back the cluster's users, settings, lists and jobs up in the repository too
         #[arg(long, requires = "restic")]
         with_state: bool,
+        /// Remove nothing from the repository, and leave that to a machine with other keys
+        #[arg(long, requires = "restic")]
+        never_delete: bool,
     },
     /// Change the settings or keys of a dataset in a restic repository, and open the repository
     /// again
@@ -107,7 +139,13 @@ pub enum Command {
         /// Whether the cluster's users, settings, lists and jobs are backed up there too
         #[arg(long, value_parser = ["on", "off"], num_args = 0..=1, default_missing_value = "on", value_name = "STATE")]
         with_state: Option<String>,
+        /// Whether the removal of backups is left to a machine with other keys
+        #[arg(long, value_parser = ["on", "off"], num_args = 0..=1, default_missing_value = "on", value_name = "STATE")]
+        never_delete: Option<String>,
     },
+    /// Read all data in a dataset's repository, and repair what can be repaired. The exit code is 1
+    /// if damage is left
+    Check(NameArguments),
     /// List the datasets
     List(List),
     /// Remove a dataset that no job uses. The backups in a restic repository stay there
@@ -165,7 +203,7 @@ impl Keys {
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Add { dataset, on, pool, keep, check, restic, keys, with_state } => {
+        Command::Add { dataset, on, pool, keep, check, restic, keys, with_state, never_delete } => {
             if restic.is_none() && (keys.password_stdin || keys.env_file.is_some()) {
                 return Err(Failure::Usage(
                     "a password and keys are for a repository; add --restic REPOSITORY".to_owned(),
@@ -185,10 +223,20 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 password,
                 variables,
                 with_state: *with_state,
+                never_delete: *never_delete,
             };
             add(dataset, &form)?;
         }
-        Command::Set { dataset: NameArguments { name, host }, on, pool, keep, check, keys, with_state } => {
+        Command::Set {
+            dataset: NameArguments { name, host },
+            on,
+            pool,
+            keep,
+            check,
+            keys,
+            with_state,
+            never_delete,
+        } => {
             let (password, variables) = keys.read()?;
             let form = PatchDataset {
                 host: on.clone(),
@@ -201,17 +249,11 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 password,
                 variables,
                 with_state: is_on(with_state),
+                never_delete: is_on(never_delete),
             };
-            let written: DatasetWritten = send(host, "PATCH", &resource_path("datasets", name), &form)?;
-            println!("changed the dataset {name}");
-            if let Some(task) = &written.task {
-                wait_until_task_ends(host, task)?;
-                println!(
-                    "its repository opens, and has {}",
-                    counted(count_backups(host, name)?, "backup", "backups")
-                );
-            }
+            change(host, name, &form)?;
         }
+        Command::Check(dataset) => check(dataset)?,
         Command::List(List { format, host }) => list(host, *format)?,
         Command::Remove { dataset: NameArguments { name, host }, with_backups } => {
             let path = format!("{}?with_backups={with_backups}", resource_path("datasets", name));
@@ -248,7 +290,45 @@ fn add(NameArguments { name, host }: &NameArguments, form: &PostDataset) -> Resu
             );
         }
     }
+    if form.with_state {
+        print_what_a_state_lacks();
+    }
     println!("added the dataset {name}; `palisade backup job add JOB --dataset {name}` fills it");
+    Ok(())
+}
+
+fn change(host: &Host, name: &str, form: &PatchDataset) -> Result<(), Failure> {
+    let written: DatasetWritten = send(host, "PATCH", &resource_path("datasets", name), form)?;
+    println!("changed the dataset {name}");
+    if let Some(task) = &written.task {
+        wait_until_task_ends(host, task)?;
+        println!(
+            "its repository opens, and has {}",
+            counted(count_backups(host, name)?, "backup", "backups")
+        );
+    }
+    if form.with_state == Some(true) {
+        print_what_a_state_lacks();
+    }
+    Ok(())
+}
+
+fn print_what_a_state_lacks() {
+    println!("a backup of the cluster's state lacks: {}", projections::plan::state::LACKS.join("; "));
+}
+
+fn check(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
+    let started: VpsTaskStarted =
+        send_empty(host, "POST", &format!("{}/check", resource_path("datasets", name)))?;
+    started.task.iter().try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
+    let all: Vec<Dataset> = get_items(host, "/datasets")?;
+    if let Some(damage) = all.into_iter().find(|own| own.name == *name).and_then(|own| own.repository?.damage)
+    {
+        return Err(
+            anyhow::anyhow!("{}; `palisade alerts` says what to do", problem_text(Some(&damage))).into()
+        );
+    }
+    println!("read all data in the repository of {name}: it is whole");
     Ok(())
 }
 
@@ -265,7 +345,9 @@ fn list(host: &Host, format: Format) -> Result<(), Failure> {
     }
     REPOSITORY_TABLE.print(&all, format);
     for dataset in &all {
-        if let Some(problem) = dataset.repository.as_ref().and_then(|own| own.problem.as_ref()) {
+        if let Some(problem) =
+            dataset.repository.as_ref().and_then(|own| own.damage.as_ref().or(own.problem.as_ref()))
+        {
             println!(
                 "the repository of {} has a problem: {}",
                 plain(&dataset.name),

@@ -56,6 +56,10 @@ struct Defaults {
     /// The dataset in which each server is backed up every day, or off
     #[arg(long, value_name = "DATASET")]
     backup: Option<String>,
+    /// How often a backup of each server is restored and booted: a time such as 30d; or off, which also
+    /// ends the checks of repositories
+    #[arg(long, value_name = "TIME")]
+    prove_every: Option<String>,
     /// Only show what would change
     #[arg(long)]
     dry_run: bool,
@@ -88,6 +92,7 @@ fn print_answer(answer: &Readiness) {
     println!("");
     print_name_value_rows(&[
         ("backups", backups_in_words(&answer.backups)),
+        ("proven", proofs_in_words(&answer.backups)),
         ("alerts", alerts_in_words(&answer.alerts)),
         ("defaults", defaults_in_words(&answer.defaults)),
     ]);
@@ -107,6 +112,21 @@ fn backups_in_words(BackupReadiness { fresh, late, no_backup, outside, .. }: &Ba
     match fresh.len() + late.len() + no_backup.len() {
         0 => "no server needs one".to_owned(),
         all => format!("{} of {all} fresh, {} outside the cluster", fresh.len(), outside.len()),
+    }
+}
+
+fn proofs_in_words(BackupReadiness { proofs, .. }: &BackupReadiness) -> String {
+    let proven = Vec::from_iter(proofs.iter().filter_map(|own| Some((own.proven_at.as_ref()?, &own.name))));
+    match proven.iter().min_by_key(|(at, _)| &at.0) {
+        _ if proofs.is_empty() => String::new(),
+        None => "no backup was restored and booted yet".to_owned(),
+        Some((at, name)) => format!(
+            "{} of {}; longest ago {}, at {}",
+            proven.len(),
+            proofs.len(),
+            plain(name),
+            format_time(at)
+        ),
     }
 }
 
@@ -137,7 +157,12 @@ fn defaults_in_words(defaults: &SafetyDefaults) -> String {
     };
     let backups =
         defaults.backup.as_ref().map_or("no backups".to_owned(), |name| format!("a daily backup in {name}"));
-    plain(&format!("{copies}, {} failover, {backups}", defaults.failover))
+    let proofs = if defaults.prove_every == "off" {
+        "no proofs".to_owned()
+    } else {
+        format!("a proof every {}", defaults.prove_every)
+    };
+    plain(&format!("{copies}, {} failover, {backups}, {proofs}", defaults.failover))
 }
 
 fn preview(host: &Host, form: &PutDefaults) -> Result<Received<DefaultsEffect>, Failure> {
@@ -146,13 +171,20 @@ fn preview(host: &Host, form: &PutDefaults) -> Result<Received<DefaultsEffect>, 
         ("copy_every", form.copy_every.as_deref()),
         ("failover", failover),
         ("backup", form.backup.as_deref()),
+        ("prove_every", form.prove_every.as_deref()),
     ];
     get(host, &format!("/readiness/defaults?{}", query_string(&given)))
 }
 
-fn defaults(Defaults { copy_every, failover, backup, dry_run, host }: &Defaults) -> Result<(), Failure> {
-    let form =
-        PutDefaults { copy_every: copy_every.clone(), failover: word(failover), backup: backup.clone() };
+fn defaults(
+    Defaults { copy_every, failover, backup, prove_every, dry_run, host }: &Defaults,
+) -> Result<(), Failure> {
+    let form = PutDefaults {
+        copy_every: copy_every.clone(),
+        failover: word(failover),
+        backup: backup.clone(),
+        prove_every: prove_every.clone(),
+    };
     let only_shows = form == PutDefaults::default();
     let effect = if only_shows || *dry_run {
         preview(host, &form)?
@@ -165,9 +197,10 @@ fn defaults(Defaults { copy_every, failover, backup, dry_run, host }: &Defaults)
             copy_every: Some("5m".to_owned()),
             failover: Some("automatic".into()),
             backup: None,
+            prove_every: Some("30d".to_owned()),
         };
         println!("this cluster was upgraded, and has no defaults. The safe ones are set by");
-        println!("  palisade readiness defaults --copy-every 5m --failover automatic");
+        println!("  palisade readiness defaults --copy-every 5m --failover automatic --prove-every 30d");
         print_effect(&*preview(host, &safe)?, "would");
         return Ok(());
     }
@@ -190,9 +223,11 @@ fn print_effect(effect: &DefaultsEffect, verb: &str) {
         ),
         (&effect.failing_over, "fail over where there are three hosts"),
         (&effect.backed_up, "be backed up"),
+        (&effect.proven, "have a backup restored and booted now and then"),
         (&effect.no_longer_copied, "lose their copies on other hosts"),
         (&effect.no_longer_failing_over, "no longer fail over"),
         (&effect.no_longer_backed_up, "no longer be backed up"),
+        (&effect.no_longer_proven, "no longer have their backups proven"),
     ];
     for (names, what) in changes.iter().filter(|(names, _)| !names.is_empty()) {
         println!("these servers {verb} {what}: {}", named(names));

@@ -99,6 +99,7 @@ pub(super) fn rows(vps: &Vps, survival: Option<&ServerSurvival>) -> Vec<(&'stati
         .map(|minutes| format!("every {}", seconds_in_words(u64::from(minutes) * 60)));
     vec![
         ("if its host dies", survival.map(fate_in_words).unwrap_or_default()),
+        ("backup proven", vps.safety.backup_proven_at.as_ref().map(super::format_time).unwrap_or_default()),
         (
             "own safety",
             plain(&Vec::from_iter(settings.map(|(name, value)| format!("{name} {value}"))).join(", ")),

@@ -4,8 +4,8 @@ use std::cell::OnceCell;
 use std::time::{Duration, Instant};
 
 use api_types::compute::{
-    BackupExclusion, EngineKind, Lack, Point, PointKind, ServerState, TaskKind, Trunks, Vps, VpsNic,
-    VpsProcess, VpsRecovery, VpsStop, VpsTask, VpsWithUsage, WantedState,
+    BackupExclusion, CheckState, EngineKind, Lack, Point, PointKind, ServerState, TaskKind, Trunks, Vps,
+    VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsTask, VpsWithUsage, WantedState,
 };
 use engine_protocol::bytes_in_words;
 
@@ -81,7 +81,12 @@ pub(super) const POINT_TABLE: Table<Point, 9> = Table {
             if point.repository.is_some() { "(repository)".to_owned() } else { plain(&point.pool) },
             kept,
             format_bytes(point.size_bytes),
-            text_or_empty(point.check.as_ref().map(|check| &check.state)),
+            point.check.as_ref().map_or_else(String::new, |check| {
+                match check.at.as_ref().filter(|_| check.state == CheckState::Passed) {
+                    Some(at) => format!("passed {}", format_time(at)),
+                    None => text_or_empty(Some(&check.state)),
+                }
+            }),
         ]
     },
     empty: "none yet",
@@ -236,6 +241,7 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load, survival }: &
     ];
     let last = vec![
         ("firmware", text_or_empty(vps.firmware.as_ref())),
+        ("processor model", text_or_empty(vps.cpu_model.as_ref())),
         ("ISO", vps.iso.as_deref().map(plain).unwrap_or_default()),
         ("time zone", text_or_empty(vps.time_zone.as_ref())),
         ("grace period", format!("{} s", vps.grace_seconds)),

@@ -203,6 +203,10 @@ pub struct Create {
     /// How a virtual machine boots [default: bios]
     #[arg(long, value_parser = ["bios", "uefi"])]
     firmware: Option<String>,
+    /// The processor that a virtual machine sees. Only a named one moves live between unlike hosts
+    /// [default: host]
+    #[arg(long, value_name = "MODEL", value_parser = CPU_MODELS)]
+    cpu_model: Option<String>,
     /// Set a variable for the container's first process. It can be repeated
     #[arg(long, value_name = "NAME=VALUE")]
     env: Vec<String>,
@@ -290,8 +294,11 @@ pub struct Set {
     safety: Safety,
 }
 
+const CPU_MODELS: [&str; 4] = ["host", "x86-64-v2", "x86-64-v3", "qemu64"];
+
 /// The ids of the options in [`Changes`].
-const CHANGES: [&str; 12] = [
+const CHANGES: [&str; 13] = [
+    "cpu_model",
     "trunks",
     "firmware",
     "partition",
@@ -332,6 +339,9 @@ struct Changes {
     /// How a virtual machine boots from its next start on
     #[arg(long, value_parser = ["bios", "uefi"])]
     firmware: Option<String>,
+    /// The processor that a virtual machine sees from its next start on
+    #[arg(long, value_name = "MODEL", value_parser = CPU_MODELS)]
+    cpu_model: Option<String>,
     /// A container's time zone, such as Europe/Berlin; '' leaves it to the guest
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
@@ -459,6 +469,7 @@ impl Create {
             env: self.env.clone(),
             user_data: self.user_data.as_deref().map(read_user_data).transpose()?.unwrap_or_default(),
             firmware: word(&self.firmware),
+            cpu_model: self.cpu_model.clone(),
             time_zone: self.time_zone.clone(),
             root_password: self.root_password_stdin.then(secret::password).transpose()?,
             network: self.card.network.clone(),
@@ -524,7 +535,7 @@ fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 /// The text of a file for cloud-init. A script with the line ends of Windows would not run.
 fn read_user_data(file: &Path) -> Result<String, Failure> {
     let unusable = |why: String| Failure::Usage(format!("read the user data '{}': {why}", file.display()));
-    let bytes = config::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
+    let bytes = config::text_file::read_unpacked(file).map_err(|error| unusable(error.to_string()))?;
     let text = String::from_utf8(bytes).map_err(|_| unusable(config::text_file::NOT_UTF8.to_owned()))?;
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
@@ -608,6 +619,7 @@ fn change_settings(
         priority: changes.priority,
         trunks: word(&changes.trunks),
         firmware: word(&changes.firmware),
+        cpu_model: changes.cpu_model.clone(),
         time_zone: changes.time_zone.clone(),
         exclude_from_backup: word(&changes.exclude_from_backup),
         protection,

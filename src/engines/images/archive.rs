@@ -11,12 +11,13 @@ pub(crate) use self::read::{Incoming, paths_in};
 pub(crate) use self::write::write;
 use crate::guest;
 use crate::stores::{DISK, ISO, RAW_DISK};
-use crate::volume::{CLOUD_INIT_RECORD, INITRD, KERNEL, UEFI_VARIABLES, launch};
+use crate::volume::{CLOUD_INIT_RECORD, IDENTITY, INITRD, KERNEL, UEFI_VARIABLES, launch};
 
 /// The files of a container's volume beside its root folder.
 const CONTAINER_FILES: [&str; 2] = [launch::FILE, guest::RECORD_FILE];
 /// The files of a virtual machine. It has one of the two disks, which come last.
-const MACHINE_FILES: [&str; 7] = [KERNEL, INITRD, CLOUD_INIT_RECORD, UEFI_VARIABLES, ISO, RAW_DISK, DISK];
+const MACHINE_FILES: [&str; 8] =
+    [IDENTITY, KERNEL, INITRD, CLOUD_INIT_RECORD, UEFI_VARIABLES, ISO, RAW_DISK, DISK];
 const BUFFER_BYTES: usize = 256 << 10;
 
 /// Makes a problem from the functions of images name what they were given here.

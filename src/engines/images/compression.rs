@@ -16,7 +16,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 const START_BYTES: u64 = 33 << 10;
 const XZ_MEMORY_LIMIT: &str = "--memlimit-decompress=512MiB";
 /// Files that are no image for a container: the offset and bytes of a signature, and the advice.
-const UNSUPPORTED_FORMATS: [(usize, &[u8], &str); 6] = [
+const UNSUPPORTED_FORMATS: [(usize, &[u8], &str); 7] = [
     (0, b"hsqs", "a squashfs; convert it: `sqfs2tar FILE >rootfs.tar`, from the package squashfs-tools-ng"),
     (0, b"QFI\xfb", "the qcow2 disk of a virtual machine; create the server in a pool of the store qcow2"),
     (
@@ -28,6 +28,11 @@ const UNSUPPORTED_FORMATS: [(usize, &[u8], &str); 6] = [
         510,
         b"\x55\xaa",
         "a raw disk; for a virtual machine convert it: `qemu-img convert -O qcow2 FILE disk.qcow2`",
+    ),
+    (
+        0,
+        b"VMA\0",
+        "a virtual machine of Proxmox; run `vma extract FILE FOLDER` there, and give its raw disk with --engine qemu",
     ),
     (0, b"BZh", "compressed with bzip2; unpack it with `bunzip2`, or use gzip, xz or zstd"),
     (0, b"PK\x03\x04", "a zip file; give a tar archive, such as rootfs.tar.gz"),

@@ -94,6 +94,8 @@ fn packer(
             Kind::Symlink(fs::read_link(place)?)
         } else if file_type.is_fifo() {
             Kind::Fifo
+        } else if file_type.is_char_device() && metadata.rdev() == 0 {
+            Kind::Whiteout
         } else if file_type.is_file() {
             let file = contents.insert(records::open_regular_file(place)?);
             Kind::File { size: metadata.len(), extents: extents(file, metadata)? }

@@ -29,6 +29,7 @@ use crate::volume::root::{Access, Root};
 /// The name of the temporary folder in a draft for an archive's files or a download.
 const SCRATCH_FOLDER: &str = "scratch";
 const INIT: &str = "sbin/init";
+const FIRST_SYSTEMD_FOR_CGROUP_V2: u32 = 232;
 /// The files that list the images of an OCI layout, and those of `docker save`.
 const IMAGE_INDEX_FILES: [&str; 2] = ["index.json", "manifest.json"];
 const BUFFER_BYTES: usize = 128 << 10;
@@ -182,6 +183,12 @@ fn recognise(top: &Path) -> Result<Form, Problem> {
         let has = |name: &str| fs::symlink_metadata(folder.join(name)).is_ok();
         if has_init(&folder) {
             return Ok(Form::RootFileSystem(inner));
+        } else if has("manifest.json") && has("version") && !has("index.json") {
+            return Err(invalid(
+                "the image is a folder of `skopeo copy … dir:`; convert it: `skopeo copy dir:FOLDER oci:NEW`",
+            ));
+        } else if has("index.yaml") {
+            return root_of_incus_export(&folder).map(|root| Form::RootFileSystem(inner.join(root)));
         } else if IMAGE_INDEX_FILES.into_iter().any(has) {
             return Ok(Form::Layout(inner));
         } else if has("metadata.yaml") && is_folder(&folder.join(ROOTFS)) && has_init(&folder.join(ROOTFS)) {
@@ -203,6 +210,42 @@ fn recognise(top: &Path) -> Result<Form, Problem> {
     ))
 }
 
+/// The root file system in the folder `backup` of `incus export` or `lxc export`.
+fn root_of_incus_export(backup: &Path) -> Result<PathBuf, Problem> {
+    let root = Path::new("container").join(ROOTFS);
+    if root.ancestors().all(|folder| is_folder(&backup.join(folder))) && has_init(&backup.join(&root)) {
+        return Ok(root);
+    }
+    Err(invalid(if backup.join("virtual-machine.img").exists() {
+        "the image is an exported virtual machine of Incus or LXD; extract its backup/virtual-machine.img, and \
+         give that disk with --engine qemu --firmware uefi"
+    } else {
+        "the export of Incus or LXD has no backup/container/rootfs with /sbin/init; export it without --optimized-storage"
+    }))
+}
+
+/// Refuses a system whose systemd would hang at its start, since this host has only cgroup v2.
+fn refuse_old_systemd(root: &Root) -> Result<(), Problem> {
+    let found =
+        root.find(Path::new(INIT), OFlags::empty()).and_then(|found| records::reopen_regular_file(&found));
+    let version = systemd_version(&found.and_then(records::contents).unwrap_or_default());
+    let has_cgroup_v1 =
+        || fs::read_to_string("/proc/self/cgroup").is_ok_and(|text| text.contains("name=systemd"));
+    version.filter(|version| *version < FIRST_SYSTEMD_FOR_CGROUP_V2 && !has_cgroup_v1()).map_or(Ok(()), |version| {
+        Err(invalid(format!(
+            "the image has systemd {version}, which does not start on a host with cgroup v2; upgrade it to \
+             {FIRST_SYSTEMD_FOR_CGROUP_V2} or newer, or run this system as a virtual machine"
+        )))
+    })
+}
+
+/// The version that the program systemd prints at a boot, or that of its library.
+fn systemd_version(program: &[u8]) -> Option<u32> {
+    let text = String::from_utf8_lossy(program.strip_prefix(b"\x7fELF")?);
+    let after = ["libsystemd-shared-", "systemd "].into_iter().flat_map(|start| text.split(start).skip(1));
+    after.filter_map(|rest| rest.get(..3)?.parse().ok()).max()
+}
+
 /// Whether a folder has a `/sbin/init`, with links resolved as in a container.
 fn has_init(folder: &Path) -> bool {
     Root::open(&folder.join(".")).is_ok_and(|root| root.find(Path::new(INIT), OFlags::empty()).is_ok())
@@ -219,6 +262,7 @@ fn refuse_tag(source: &Source<'_>) -> Result<(), Problem> {
 
 /// Makes a root file system fit for a container, and returns how it is started.
 fn prepare_system(root: &Root) -> Result<Launch, Problem> {
+    refuse_old_systemd(root)?;
     catalogue::mask_units(root)?;
     catalogue::keep_addresses(root)?;
     Ok(Launch { command: vec![format!("/{INIT}")], ..Launch::default() })
@@ -231,5 +275,17 @@ impl Read for ReportingFile<'_> {
         self.done_bytes += length as u64;
         self.context.report(self.done_bytes, Some(self.total_bytes));
         Ok(length)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_version_of_systemd_is_read_from_its_program() {
+        assert_eq!(systemd_version(b"\x7fELF\0systemd is\0systemd 219 running in %ssystem mode"), Some(219));
+        assert_eq!(systemd_version(b"\x7fELF\0libsystemd-shared-252.so\0since systemd 209"), Some(252));
+        assert_eq!(systemd_version(b"#!/bin/sh\n# unlike systemd 219"), None);
     }
 }

@@ -145,7 +145,9 @@ impl<'a> Unpacker<'a> {
     /// Writes one entry, whose contents `data` gives.
     pub(super) fn add(&mut self, entry: &Entry, data: &mut impl Read) -> io::Result<()> {
         let path = safe_relative_path(&entry.path)?;
-        if self.role == Role::Server && matches!(entry.kind, Kind::Folder | Kind::Symlink(_) | Kind::Fifo) {
+        if self.role == Role::Server
+            && matches!(entry.kind, Kind::Folder | Kind::Symlink(_) | Kind::Fifo | Kind::Whiteout)
+        {
             self.remember(path.as_os_str().len())?;
             self.times.push((path.clone(), entry.modified));
         }
@@ -176,9 +178,11 @@ impl<'a> Unpacker<'a> {
                 let original = self.root.resolve(&target)?;
                 return fs::hard_link(&original.path, &self.root.resolve_and_remove(&path)?.path);
             }
-            Kind::Fifo => {
+            Kind::Fifo | Kind::Whiteout => {
+                let kind =
+                    if matches!(entry.kind, Kind::Fifo) { FileType::Fifo } else { FileType::CharacterDevice };
                 let spot = self.root.resolve_and_remove(&path)?;
-                mknodat(CWD, &spot.path, FileType::Fifo, Mode::empty(), 0)?;
+                mknodat(CWD, &spot.path, kind, Mode::empty(), 0)?;
                 access.apply(&spot.path)?;
             }
             Kind::Folder => self.make_folder(&path, access)?,

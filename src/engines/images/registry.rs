@@ -23,8 +23,6 @@ const MOUNT_SCRIPT: &str = r#"mount --no-mtab --bind "$0" "$1" && shift && exec 
 /// How long a registry may take to answer for a manifest, and for a whole image.
 const MANIFEST_TIMEOUT: &str = "--command-timeout=2m";
 const DOWNLOAD_TIMEOUT: &str = "--command-timeout=6h";
-/// The variables of the service that skopeo gets, in upper and in lower case.
-const INHERITED_VARIABLES: [&str; 3] = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
 /// The most characters of skopeo's error that are quoted. Its end has the cause.
 const MAX_REASON_CHARACTERS: usize = 300;
 
@@ -88,9 +86,7 @@ pub(super) fn download(
 fn set_environment(command: &mut Command, user: User, context: &CallContext) {
     let account = program::run(program::command("getent").args(["passwd", &user.uid.to_string()]), context);
     let account = account.unwrap_or_default();
-    let is_inherited =
-        |name: &std::ffi::OsStr| INHERITED_VARIABLES.iter().any(|own| name.eq_ignore_ascii_case(own));
-    command.env_clear().envs(std::env::vars_os().filter(|(name, _)| is_inherited(name)));
+    command.env_clear().envs(program::proxy_variables());
     command.env("PATH", program::search_path()).env("HOME", account.split(':').nth(5).unwrap_or("/"));
     // Without this variable skopeo looks for logins in /run/containers, and fails if root has
     // closed that folder.

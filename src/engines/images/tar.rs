@@ -57,6 +57,8 @@ pub(super) enum Kind {
     Symlink(PathBuf),
     HardLink(PathBuf),
     Fifo,
+    /// The device 0:0, with which a layer of Docker or Podman marks a removed file.
+    Whiteout,
     Device,
 }
 

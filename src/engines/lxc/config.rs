@@ -50,6 +50,9 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
         // `start.sh` makes this device file.
         "mount.entry = /run/tun dev/net/tun none bind,optional,create=file 0 0".to_owned(),
         "pty.max = 1024".to_owned(),
+        // These work only in the host's user namespace. Units such as chrony's ask for them, and are
+        // skipped without them instead of failing.
+        "cap.drop = sys_time sys_module sys_rawio sys_pacct mac_admin mac_override syslog wake_alarm block_suspend audit_read".to_owned(),
         format!("console.logfile = /run/vps/{name}/console.log"),
         format!("console.size = {}", crate::console::FILE_BYTES),
         "console.rotate = 1".to_owned(),

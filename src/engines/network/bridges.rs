@@ -244,6 +244,9 @@ impl<'a> HostNetwork<'a> {
                      make the bridge in the host's network setup, or give the network another range"
                 )),
             },
+            Some(link) if link.kind == "openvswitch" => Err(invalid(format!(
+                "{bridge} is a bridge of Open vSwitch, which Palisade cannot use; name a Linux bridge, such as br0"
+            ))),
             Some(link) if link.kind != "bridge" => {
                 Err(invalid(format!("the interface {bridge} is not a bridge; name one, such as br0")))
             }

@@ -7,6 +7,7 @@ use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
 use data_encoding::BASE64;
+use engine_protocol::SnapshotTrouble;
 use log_format::event::Problem;
 use serde_json::{Value, json};
 
@@ -18,6 +19,8 @@ use crate::problem::{IoContext, failed, invalid, quoted};
 const SOCKET: &str = "agent.sock";
 /// The file in a machine's folder that exists while its file systems may be frozen.
 const FROZEN_MARKER: &str = "frozen";
+/// The file that exists if the agent has not frozen them for the last snapshot.
+const NOT_FROZEN_MARKER: &str = "not-frozen";
 /// How long the agent may take for one answer.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The same before a snapshot, which can do without the agent.
@@ -65,7 +68,13 @@ impl Agent {
 }
 
 pub(crate) fn refusal(why: &str) -> Problem {
-    invalid(format!("the guest agent refuses: {}", quoted(why.escape_debug())))
+    let is_forbidden = (why.contains("disabled") || why.contains("not allowed")) && !why.contains("frozen");
+    let advice = "; on Rocky, Alma and their kin, allow guest-exec and guest-file-* in /etc/sysconfig/qemu-ga, and restart the agent";
+    invalid(format!(
+        "the guest agent refuses: {}{}",
+        quoted(why.escape_debug()),
+        if is_forbidden { advice } else { "" }
+    ))
 }
 
 /// Whether a program in the guest has opened the agent's port; `None`: there is no such port.
@@ -184,6 +193,8 @@ pub(super) fn while_frozen(
     machine: &Machine,
     work: impl FnOnce() -> Result<(), Problem>,
 ) -> Result<(), Problem> {
+    // A frozen guest refuses a second freeze, which would look as if it had frozen nothing.
+    thaw(machine)?;
     if is_listening(machine) != Ok(Some(true)) || machine.state().pause.is_some() {
         return work();
     }
@@ -196,9 +207,14 @@ pub(super) fn while_frozen(
             .map(drop)
             .or_else(|why| fs::remove_file(&marker).and(Err(io::Error::other(quoted(why.escape_debug())))))
     };
-    if let Err(error) = freeze() {
-        tracing::warn!(%vps, "the guest agent does not freeze the file systems for a snapshot: {error}");
-    }
+    let not_frozen = machine.place.folder.join(NOT_FROZEN_MARKER);
+    let _the_snapshot_matters_more = match freeze() {
+        Ok(()) => fs::remove_file(not_frozen),
+        Err(error) => {
+            tracing::warn!(%vps, "the guest agent does not freeze the file systems for a snapshot: {error}");
+            fs::write(not_frozen, "")
+        }
+    };
     work().and(thaw(machine))
 }
 
@@ -208,21 +224,32 @@ pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
     if !marker.exists() {
         return Ok(());
     }
-    if is_listening(machine) != Ok(Some(false)) {
-        let answer =
-            Line::open(machine, TIMEOUT).and_then(|mut line| line.ask("guest-fsfreeze-thaw", json!({})));
-        answer
-            .and_then(|answer| answer.map_err(|why| io::Error::other(quoted(why.escape_debug()))))
-            .map_err(|error| {
-                failed(format!(
-                    "the guest agent does not thaw the machine's file systems: {error}; restart the machine"
-                ))
-            })?;
-    }
-    fs::remove_file(marker).doing("note that the machine is thawed")
+    // A freeze outlives the agent that has made it.
+    let answer = match is_listening(machine) {
+        Ok(Some(false)) => Err(io::Error::other("it does not run")),
+        _ => Line::open(machine, TIMEOUT).and_then(|mut line| line.ask("guest-fsfreeze-thaw", json!({}))),
+    };
+    answer.and_then(|answer| answer.map_err(|why| io::Error::other(quoted(why.escape_debug())))).map_err(|error| {
+        failed(format!("the guest agent has not thawed the machine's file systems yet: {error}; its host keeps trying"))
+    })?;
+    crate::records::remove(&marker).doing("note that the machine is thawed")
+}
+
+/// The same for any server; only a running machine can be frozen.
+pub(crate) fn thaw_at(place: &InstanceDir) -> Result<(), Problem> {
+    Machine::find(place).map_or(Ok(()), |machine| thaw(&machine))
+}
+
+/// What the last freeze has left, or has not ended yet.
+pub(crate) fn trouble(place: &InstanceDir) -> Option<SnapshotTrouble> {
+    let markers =
+        [(FROZEN_MARKER, SnapshotTrouble::StillFrozen), (NOT_FROZEN_MARKER, SnapshotTrouble::NotFrozen)];
+    markers.into_iter().find(|(name, _)| place.folder.join(name).exists()).map(|(_, trouble)| trouble)
 }
 
 /// Forgets the freeze of an earlier run.
-pub(super) fn forget(place: &InstanceDir) {
-    let _there_may_be_none = fs::remove_file(place.folder.join(FROZEN_MARKER));
+pub(crate) fn forget(place: &InstanceDir) {
+    for name in [FROZEN_MARKER, NOT_FROZEN_MARKER] {
+        let _there_may_be_none = fs::remove_file(place.folder.join(name));
+    }
 }

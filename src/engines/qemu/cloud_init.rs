@@ -1,6 +1,6 @@
 //! What cloud-init finds in a machine: a small disk in the form NoCloud, made again at each start.
 //!
-//! The instance's id is the server's, so cloud-init sets keys, password and user data once, and
+//! The instance's id is the volume's, so cloud-init sets keys, password and user data once, and
 //! again in a clone. Name and addresses follow the server's at every boot.
 
 use std::collections::BTreeMap;
@@ -14,6 +14,7 @@ use log_format::event::Problem;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::identity::Identity;
 use super::raw_file_arguments;
 use crate::context::CallContext;
 use crate::engine::{InstanceDir, VolumeSource};
@@ -47,6 +48,7 @@ pub(super) fn arguments(
     place: &InstanceDir,
     volume: &Path,
     definition: &RunConfig,
+    identity: &Identity,
 ) -> Result<Vec<String>, Problem> {
     let Some(record) = records::read::<Record>(&volume.join(CLOUD_INIT_RECORD))? else {
         return Ok(Vec::new());
@@ -54,13 +56,13 @@ pub(super) fn arguments(
     let folder = place.folder.join(FOLDER);
     let files = folder.join("files");
     DirBuilder::new().recursive(true).mode(0o700).create(&files).doing("make the disk for cloud-init")?;
-    let meta_data = json!({ "instance-id": place.vps.to_string(), "local-hostname": definition.name, "public-keys": record.ssh_keys });
+    let meta_data = json!({ "instance-id": identity.id.to_string(), "local-hostname": definition.name, "public-keys": record.ssh_keys });
     let network = network_config(definition, &name_servers::of_guest(&definition.name_servers));
     // JSON is YAML, and leaves no text a way out of its string.
     for (name, text) in [
         ("meta-data", meta_data.to_string()),
         ("network-config", network.to_string()),
-        ("vendor-data", format!("#cloud-config\n{}", vendor_data(&record))),
+        ("vendor-data", with_machine_id(format!("#cloud-config\n{}", vendor_data(&record)), identity)),
         ("user-data", record.user_data),
     ] {
         records::provide(&files.join(name), text.as_bytes())?;
@@ -71,6 +73,17 @@ pub(super) fn arguments(
     program::run(&mut make, &CallContext::default())?;
     let device = ["-device".to_owned(), format!("virtio-blk-pci,drive={FOLDER}")];
     Ok([raw_file_arguments(FOLDER, &folder.join(SEED), true)?, device].concat())
+}
+
+/// Adds a script to a clone's vendor data that renews its machine id; cloud-init does not.
+/// As `bootcmd`, the user's own list would replace it.
+fn with_machine_id(config: String, Identity { id, is_clone }: &Identity) -> String {
+    let hook = format!(
+        "#!/bin/sh\ncloud-init-per once machine-id-{id} sh -c 'for file in /etc/machine-id /var/lib/dbus/machine-id; \
+         do [ ! -f $file ] || echo {id} >$file; done; systemctl --no-block try-restart systemd-journald || :'\n"
+    );
+    let parts = json!([{ "type": "text/cloud-config", "content": config }, { "type": "text/cloud-boothook", "content": hook }]);
+    if *is_clone { format!("#cloud-config-archive\n{parts}") } else { config }
 }
 
 /// The settings that the user's own data can override.

@@ -5,7 +5,7 @@
 //! ever opened as root.
 
 use std::fs::{self, File};
-use std::io::{self, Read, Seek, Write};
+use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::{FileExt, chown, fchown};
 use std::path::Path;
 use std::process::Command;
@@ -13,9 +13,9 @@ use std::process::Command;
 use log_format::event::Problem;
 use serde_json::{Value, json};
 
-use super::image;
+use super::{image, length, ova};
 use crate::context::CallContext;
-use crate::problem::{IoContext, invalid, quoted, too_large_for};
+use crate::problem::{IoContext, invalid, too_large_for};
 use crate::stores::{Capacity, DISK, copy_with_holes};
 use crate::{program, records};
 
@@ -23,8 +23,6 @@ use crate::{program, records};
 const USER: u32 = super::USER + 1;
 const FOLDER: &str = "import";
 const SOURCE: &str = "source";
-/// The most members of an OVA that are looked at.
-const MAX_MEMBERS: usize = 64;
 /// The limits for reading a header: a small file can claim huge tables.
 const HEADER_LIMITS: [&str; 3] = ["prlimit", "--as=2147483648", "--cpu=60"];
 /// How `qemu-img check` ends if it finds only unused clusters, which do no harm.
@@ -41,14 +39,27 @@ enum Form {
     Refused(&'static str, &'static str),
 }
 
+const DESCRIPTOR: Form =
+    Form::Refused("is only the descriptor of an OVF", "give the disk that lies beside it, or the whole OVA");
+
 /// Bytes at an offset, and what they mean. The first that fit decide.
-const SIGNATURES: [(u64, &[u8], Form); 16] = [
+const SIGNATURES: [(u64, &[u8], Form); 19] = [
     (0, b"QFI\xfb", Form::Disk("qcow2")),
     (0, b"KDMV", Form::Disk("vmdk")),
     (0, b"vhdxfile", Form::Disk("vhdx")),
     (257, b"ustar", Form::Ova),
     (0, b"# Disk DescriptorFile", Form::Refused("only names other files", ADVICE)),
     (0, b"COWD", Form::Refused("is a VMDK of an old kind", ADVICE)),
+    (
+        0,
+        b"VMA\0",
+        Form::Refused(
+            "is a backup of Proxmox",
+            "run `vma extract FILE FOLDER` there, and give the raw disk from that folder",
+        ),
+    ),
+    (0, b"<?xml", DESCRIPTOR),
+    (3, b"<?xml", DESCRIPTOR),
     (0, b"conectix", Form::Refused("is a VHD", ADVICE)),
     (0, b"QED\0", Form::Refused("is in the format QED", ADVICE)),
     (64, b"\x7f\x10\xda\xbe", Form::Refused("is a VDI", ADVICE)),
@@ -84,11 +95,23 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
     fs::create_dir(&folder).doing(what)?;
     let copy = File::create_new(folder.join(SOURCE)).doing(what)?;
     match form {
-        Form::Ova => unpack(given, &copy, context)?,
+        Form::Ova => {
+            let (pool, mut written) = (Capacity::of(draft)?, 0);
+            let write = |piece: &[u8]| {
+                written += piece.len() as u64;
+                pool.admit("the machine's disk", written)?;
+                (&copy).write_all(piece).doing("unpack the OVA")
+            };
+            ova::unpack(given, write, context)?
+        }
         Form::Disk(_) | Form::Refused(..) => copy_with_holes(given, &copy, context).doing(what)?,
     }
     // The user's file may have changed meanwhile, so only the copy counts.
-    finish(draft, format_of(form_of(&copy))?, None, context)
+    let format = format_of(form_of(&copy))?;
+    if format == "raw" {
+        length::check_raw(&copy)?;
+    }
+    finish(draft, format, None, context)
 }
 
 /// Makes the disk of a draft from the one with this name and format that an archive or a backup has
@@ -125,8 +148,9 @@ fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallCon
     if let Some(most) = disk_bytes.filter(|most| *most < size) {
         return Err(too_large_for(most));
     }
-    if format == "qcow2" {
-        check_is_whole(&folder, context)?;
+    if format != "raw" {
+        check_tables(&folder, format, context)?;
+        length::check(&copy, "disk", end_of_data(&folder, format, context)?)?;
     }
     let measured = ask(&folder, &["measure", "-f", format, "-O", "qcow2"], context)?;
     let total = measured.get("required").and_then(Value::as_u64);
@@ -148,48 +172,6 @@ fn format_of(form: Form) -> Result<&'static str, Problem> {
     }
 }
 
-/// Copies the one disk of an OVA. Its description is not read, so it cannot name another file.
-pub(crate) fn unpack(
-    archive: impl Read + Seek,
-    mut target: impl Write,
-    context: &CallContext,
-) -> Result<(), Problem> {
-    let broken = |error: io::Error| invalid(format!("the OVA cannot be read: {error}"));
-    let (mut archive, mut disks) = (tar::Archive::new(archive), Vec::new());
-    for member in archive.entries_with_seek().map_err(broken)?.take(MAX_MEMBERS) {
-        let mut member = member.map_err(broken)?;
-        let name = String::from_utf8_lossy(&member.path_bytes()).into_owned();
-        let is_disk =
-            [".vmdk", ".vhdx", ".qcow2", ".img", ".raw"].iter().any(|end| name.to_lowercase().ends_with(end));
-        // Members that begin with `._` are what macOS adds to an archive.
-        if !is_disk
-            || !member.header().entry_type().is_file()
-            || name.rsplit('/').next().is_some_and(|own| own.starts_with("._"))
-        {
-            continue;
-        }
-        disks.push(quoted(&name));
-        let mut done = 0;
-        while disks.len() == 1 && done < member.size() {
-            context.check()?;
-            match io::copy(&mut (&mut member).take(image::BYTES_BETWEEN_REPORTS), &mut target)
-                .doing("unpack the OVA")?
-            {
-                0 => return Err(broken(io::ErrorKind::UnexpectedEof.into())),
-                bytes => done += bytes,
-            }
-            context.report(done, Some(member.size()));
-        }
-    }
-    match disks.as_slice() {
-        [_] => Ok(()),
-        [] => Err(invalid(format!("the OVA holds no disk; {FORMATS}"))),
-        [first, second, ..] => Err(invalid(format!(
-            "the OVA holds {first} and {second}, and a machine has one disk; unpack it with tar, and give one of them"
-        ))),
-    }
-}
-
 /// Refuses a disk of which a part is in another file.
 fn check_is_one_file(told: &Value) -> Result<(), Problem> {
     let data = |name: &str| told.pointer(&format!("/format-specific/data/{name}"));
@@ -208,15 +190,39 @@ fn check_is_one_file(told: &Value) -> Result<(), Problem> {
     Err(invalid(format!("the disk {flaw}; {ADVICE}")))
 }
 
-/// Refuses a qcow2 disk whose tables point past its end. A conversion would read zeros there.
-fn check_is_whole(folder: &Path, context: &CallContext) -> Result<(), Problem> {
+/// Refuses a disk whose tables point past its end. A conversion would read zeros there.
+fn check_tables(folder: &Path, format: &str, context: &CallContext) -> Result<(), Problem> {
     let mut command = confined(folder, &HEADER_LIMITS);
-    match program::run(command.args(["check", "-q", "-f", "qcow2", SOURCE]), context) {
+    match program::run(command.args(["check", "-q", "-f", format, SOURCE]), context) {
         Err(problem) if context.check().is_ok() && !problem.detail.contains(ONLY_LEAKS) => Err(invalid(
             "the disk is cut short or damaged, as `qemu-img check` shows; copy or download it again",
         )),
         _ => context.check(),
     }
+}
+
+/// Where the disk's data ends in its file. `qemu-img check` misses a cut inside the last cluster.
+fn end_of_data(folder: &Path, format: &str, context: &CallContext) -> Result<Option<u64>, Problem> {
+    let mut command = confined(folder, &HEADER_LIMITS);
+    let ended =
+        program::read_from(command.args(["map", "--output=json", "-f", format, SOURCE]), context, |pipe| {
+            BufReader::new(pipe).lines().try_fold(None, |end, line| {
+                let range: Value =
+                    serde_json::from_str(line?.trim_matches(['[', ']', ','])).unwrap_or_default();
+                let number = |name| {
+                    range
+                        .get(name)
+                        .and_then(Value::as_u64)
+                        .filter(|_| range.get("data") == Some(&json!(true)))
+                };
+                Ok(end.max(
+                    number("offset")
+                        .zip(number("length"))
+                        .map(|(offset, length)| offset.saturating_add(length)),
+                ))
+            })
+        });
+    ended.map_err(|problem| unreadable(problem, context))
 }
 
 /// What `qemu-img` says about the disk.

@@ -3,27 +3,80 @@
 use std::io::Write;
 use std::path::Path;
 
-use engine_protocol::{Hardware, RunConfig};
-use log_format::event::Problem;
+use engine_protocol::{Devices, Hardware, RunConfig};
+use log_format::event::{CpuModel, Problem, VpsOption};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::qmp::items;
-use super::{Machine, PROGRAM, cpu_arguments, image};
+use super::processor::{self, Processor};
+use super::qmp::{Qmp, items};
+use super::{Machine, PROGRAM, identity, image};
 use crate::context::CallContext;
 use crate::engine::InstanceDir;
 use crate::problem::{IoContext, failed, invalid, quoted};
 use crate::stores::{DISK, ISO, data_bytes};
-use crate::volume::{CLOUD_INIT_RECORD, INITRD, KERNEL, UEFI_VARIABLES};
+use crate::volume::{CLOUD_INIT_RECORD, IDENTITY, INITRD, KERNEL, UEFI_VARIABLES};
 use crate::{program, records};
 
 /// The file in a machine's folder with the settings of its last start.
 const FILE: &str = "machine.json";
+/// The file beside it with the [`Build`] of that start. Version 0.1.0 wrote none.
+const BUILD_FILE: &str = "build.json";
 /// The files that a volume may have beside its disk.
-pub(crate) const FILES: [&str; 5] = [KERNEL, INITRD, CLOUD_INIT_RECORD, UEFI_VARIABLES, ISO];
+pub(crate) const FILES: [&str; 6] = [IDENTITY, KERNEL, INITRD, CLOUD_INIT_RECORD, UEFI_VARIABLES, ISO];
 /// How many missing features of a processor a refusal names.
 const NAMED_FEATURES: usize = 5;
 
-pub(super) fn record(place: &InstanceDir, definition: &RunConfig) -> Result<(), Problem> {
+/// What QEMU gives one run of a machine, beyond its settings.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Build {
+    pub(super) machine_type: String,
+    pub(super) devices: Devices,
+    /// The features of this host that the machine did not have where it was started.
+    pub(super) hidden_features: Vec<String>,
+    pub(super) address_bits: Option<u8>,
+}
+
+impl Build {
+    pub(super) fn for_start(
+        place: &InstanceDir,
+        definition: &RunConfig,
+        volume: &Path,
+    ) -> Result<Self, Problem> {
+        let (machine_type, cpu_model) =
+            identity::settle(place, volume, VpsOption::cpu_model(&definition.options).copied())?;
+        Ok(Self {
+            machine_type,
+            devices: Devices { cpu_model, has_tablet: true, has_vhost: has_vhost() },
+            hidden_features: Vec::new(),
+            address_bits: processor::first_address_bits(cpu_model, definition.memory_bytes),
+        })
+    }
+
+    /// Exactly what a running machine has, so that it can also move back.
+    pub(super) fn for_arrival(hardware: &Hardware) -> Result<Self, Problem> {
+        let mut hidden_features = Vec::new();
+        if processor::resolved(hardware.devices.cpu_model, hardware.is_emulated) == CpuModel::Host {
+            hidden_features = offer(&hardware.definition, &CallContext::default())?.processor.features;
+            hidden_features.retain(|feature| !hardware.features.contains(feature));
+        }
+        Ok(Self {
+            machine_type: hardware.machine_type.clone(),
+            devices: Devices { has_vhost: hardware.devices.has_vhost && has_vhost(), ..hardware.devices },
+            hidden_features,
+            address_bits: hardware.address_bits,
+        })
+    }
+}
+
+/// Under emulation the packets pass QEMU in any case.
+fn has_vhost() -> bool {
+    !processor::is_emulated()
+        && std::fs::File::options().read(true).write(true).open("/dev/vhost-net").is_ok()
+}
+
+pub(super) fn record(place: &InstanceDir, definition: &RunConfig, build: &Build) -> Result<(), Problem> {
+    records::replace_without_sync(&place.folder.join(BUILD_FILE), build)?;
     records::replace_without_sync(&place.folder.join(FILE), definition)
 }
 
@@ -42,10 +95,14 @@ pub(crate) fn describe(place: &InstanceDir, volume: &Path) -> Result<Hardware, P
     let mut definition = started_with(place).ok_or_else(|| {
         invalid("an earlier version has started the machine, which can move live after a restart")
     })?;
-    let mut qmp = super::Qmp::connect(&machine.place.folder, super::jobs::TIMEOUT)?;
-    let kind = qmp.ask("qom-get", json!({"path": "/machine", "property": "type"}))?;
+    let mut qmp = Qmp::connect(&machine.place.folder, super::jobs::TIMEOUT)?;
+    let Build { devices, hidden_features, .. } =
+        records::read(&place.folder.join(BUILD_FILE))?.unwrap_or_default();
+    let (machine_type, address_bits) = (machine_type(&mut qmp)?, address_bits(&mut qmp)?);
     let is_emulated = qmp.ask("query-kvm", json!({}))?.get("enabled") != Some(&json!(true));
-    let processor = Processor::of(&qmp.ask("query-cpu-model-expansion", expansion(is_emulated))?);
+    let question = processor::question(devices.cpu_model, is_emulated);
+    let mut processor = Processor::of(&qmp.ask("query-cpu-model-expansion", question)?);
+    processor.features.retain(|feature| !hidden_features.contains(feature));
     let version = version_of(&qmp.ask("query-version", json!({}))?);
     let memory = qmp.ask("query-memory-size-summary", json!({}))?;
     definition.memory_bytes = memory.get("base-memory").and_then(Value::as_u64).unwrap_or_default();
@@ -53,18 +110,28 @@ pub(crate) fn describe(place: &InstanceDir, volume: &Path) -> Result<Hardware, P
     let files = FILES.iter().filter_map(|name| Some(volume.join(name).metadata().ok()?.len()));
     Ok(Hardware {
         definition,
-        machine_type: kind.as_str().unwrap_or_default().trim_end_matches("-machine").to_owned(),
+        machine_type,
         version,
         is_emulated,
         vendor: processor.vendor,
         features: processor.features,
+        address_bits,
+        devices,
         disk_bytes: image::disk_bytes(&volume.join(DISK))?,
         data_bytes: data_bytes(&volume.join(DISK), &CallContext::default()) + files.sum::<u64>(),
     })
 }
 
-fn expansion(is_emulated: bool) -> Value {
-    json!({"type": "static", "model": {"name": if is_emulated { "qemu64" } else { "host" }}})
+pub(super) fn machine_type(qmp: &mut Qmp) -> Result<String, Problem> {
+    let kind = qmp.ask("qom-get", json!({"path": "/machine", "property": "type"}))?;
+    Ok(kind.as_str().unwrap_or_default().trim_end_matches("-machine").to_owned())
+}
+
+fn address_bits(qmp: &mut Qmp) -> Result<Option<u8>, Problem> {
+    let processors = qmp.ask("query-cpus-fast", json!({}))?;
+    let bits =
+        qmp.ask("qom-get", json!({"path": processors.pointer("/0/qom-path"), "property": "phys-bits"}))?;
+    Ok(bits.as_u64().and_then(|bits| bits.try_into().ok()))
 }
 
 fn version_of(answer: &Value) -> (u64, u64) {
@@ -72,36 +139,13 @@ fn version_of(answer: &Value) -> (u64, u64) {
     (part("/qemu/major"), part("/qemu/minor"))
 }
 
-#[derive(Default)]
-struct Processor {
-    vendor: String,
-    features: Vec<String>,
-    /// The features that this QEMU knows, and that the processor lacks.
-    lacks: Vec<String>,
-}
-
-impl Processor {
-    fn of(expansion: &Value) -> Self {
-        let properties =
-            expansion.pointer("/model/props").and_then(Value::as_object).cloned().unwrap_or_default();
-        let named = |is_on| {
-            properties
-                .iter()
-                .filter(|(_, value)| **value == json!(is_on))
-                .map(|(name, _)| name.clone())
-                .collect()
-        };
-        let vendor = properties.get("vendor").and_then(Value::as_str).unwrap_or_default().to_owned();
-        Self { vendor, features: named(true), lacks: named(false) }
-    }
-}
-
-/// What this host's QEMU gives a new machine.
+/// The most that this host's QEMU can give a machine.
 struct Offer {
     version: (u64, u64),
     machine_types: Vec<String>,
     is_emulated: bool,
     processor: Processor,
+    address_bits: Option<u8>,
 }
 
 /// Refuses a machine that could not go on here.
@@ -110,14 +154,14 @@ pub(crate) fn admit(hardware: &Hardware, context: &CallContext) -> Result<(), Pr
 }
 
 fn offer(definition: &RunConfig, context: &CallContext) -> Result<Offer, Problem> {
-    let [_, accelerator, ..] = cpu_arguments(definition)?;
+    let accelerator = processor::accelerator(definition)?;
     let is_emulated = accelerator == "tcg";
     let (input, mut commands) = std::io::pipe().doing("make a pipe")?;
     for (name, arguments) in [
         ("qmp_capabilities", json!({})),
         ("query-version", json!({})),
         ("query-machines", json!({})),
-        ("query-cpu-model-expansion", expansion(is_emulated)),
+        ("query-cpu-model-expansion", processor::question(CpuModel::Host, is_emulated)),
         ("quit", json!({})),
     ] {
         writeln!(commands, "{}", json!({"execute": name, "id": name, "arguments": arguments}))
@@ -137,6 +181,7 @@ fn offer(definition: &RunConfig, context: &CallContext) -> Result<Offer, Problem
         machine_types: items(answer("query-machines")?).filter_map(name).collect(),
         is_emulated,
         processor: Processor::of(answer("query-cpu-model-expansion")?),
+        address_bits: processor::address_bits(),
     })
 }
 
@@ -163,6 +208,10 @@ fn misfit(hardware: &Hardware, offer: &Offer) -> Option<String> {
         )
     } else if !lacking.is_empty() {
         format!("its processor lacks {}, which the machine may use", lacking.join(", "))
+    } else if let Some((own, needed)) =
+        offer.address_bits.zip(hardware.address_bits).filter(|(own, needed)| own < needed)
+    {
+        format!("its processor has physical addresses of {own} bits, and the machine's have {needed}")
     } else {
         return None;
     })

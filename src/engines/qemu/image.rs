@@ -8,7 +8,7 @@ use std::path::Path;
 use engine_protocol::{Contents, bytes_in_words};
 use log_format::event::{Problem, VpsOption};
 
-use super::{bitmaps, boot, cloud_init, convert, iso};
+use super::{bitmaps, boot, cloud_init, convert, identity, iso};
 use crate::context::CallContext;
 use crate::engine::VolumeSource;
 use crate::problem::{IoContext, invalid, quoted};
@@ -32,6 +32,11 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
                 "a virtual machine cannot be given {what} from outside; leave them out"
             )));
         }
+    }
+    match source.contents {
+        Contents::Point { .. } if setup.is_clone => identity::renew(draft)?,
+        Contents::Point { of, .. } => identity::inherit(draft, setup.id_at_source.unwrap_or(*of))?,
+        Contents::Template(_) | Contents::Image(_) | Contents::Added(_) => identity::begin(draft)?,
     }
     match source.contents {
         Contents::Template(name) => {

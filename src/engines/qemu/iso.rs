@@ -30,6 +30,7 @@ pub(crate) fn import(file: File, draft: &Path, context: &CallContext) -> Result<
     if file.read_exact_at(&mut signature, SIGNATURE_OFFSET).is_err() || !SIGNATURES.contains(&signature) {
         return Err(invalid("the file is no ISO; give the image of a CD or a DVD, unpacked"));
     }
+    super::length::check_iso(&file)?;
     image::copy(file, &draft.join(ISO), context).map(|()| bytes)
 }
 

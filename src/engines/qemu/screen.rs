@@ -14,6 +14,9 @@ const SOCKET: &str = "screen.sock";
 /// How long QEMU may take to accept a connection, or what a user types.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// VNC sends absolute positions, from which the pointer of a mouse drifts away.
+pub(super) const TABLET: [&str; 4] = ["-device", "qemu-xhci,addr=0x1b", "-device", "usb-tablet"];
+
 pub(super) fn arguments() -> [String; 4] {
     ["-device", "VGA,addr=0x1c", "-vnc", &format!("unix:{SOCKET},share=force-shared")].map(str::to_owned)
 }

@@ -52,31 +52,38 @@ impl Repository<'_> {
         call.arguments.extend(
             limit_mbps.map(|mbps| format!("--limit-upload={}", u64::from(mbps) * 1_000_000 / 8 / 1_024)),
         );
+        match self.save(&call, point) {
+            // Reading every file again stores what the repository has lost. Version 0.14 does not
+            // say in JSON why a file has failed.
+            Err(Failure { cause: Cause::BadParent | Cause::Incomplete, .. }) => {
+                call.arguments.push("--force".to_owned());
+                Ok(self.save(&call, point)?)
+            }
+            saved => Ok(saved?),
+        }
+    }
+
+    fn save(&self, call: &Call<'_>, point: PointId) -> Result<u64, Failure> {
         let mut summary = Report::default();
-        let saved = self.run_when_unlocked(&call, &mut |line| match serde_json::from_slice(line) {
+        let saved = self.run_when_unlocked(call, &mut |line| match serde_json::from_slice(line) {
             Ok(Report { bytes_done: Some(done), total_bytes, .. }) => self.context.report(done, total_bytes),
             Ok(report @ Report { snapshot_id: Some(_), .. }) => summary = report,
             Ok(_) | Err(_) => {}
         });
         match (saved, summary.snapshot_id.filter(|id| snapshots::is_id(id))) {
             (Ok(()), Some(_)) => Ok(summary.total_bytes_processed),
-            (Ok(()), None) => Err(failed("restic has not named the snapshot that it saved")),
-            (Err(Failure { cause: Cause::Incomplete, problem }), Some(id)) => {
-                self.void(&id, point).and(Err(problem))
-            }
-            (Err(failure), _) => Err(failure.problem),
+            (Ok(()), None) => Err(failed("restic has not named the snapshot that it saved").into()),
+            (Err(failure), Some(id)) => self.void(&id, point).and(Err(failure)),
+            (Err(failure), None) => Err(failure),
         }
     }
 
     /// Makes sure that an incomplete snapshot never counts as a backup.
-    fn void(&self, id: &str, point: PointId) -> Result<(), Problem> {
-        if self.run(&Call::writing(&["forget", id]), &mut |_| {}).is_ok() {
-            return Ok(());
-        }
-        // Removing needs the repository alone, but adding works beside other backups.
+    fn void(&self, id: &str, point: PointId) -> Result<(), Failure> {
+        // Removing needs the repository alone and the right to delete, and adding needs neither.
         let tags = format!("--tag={TAG},{},{VOIDS}{id}", snapshots::point_tag(point));
-        let call = Call::writing(&["backup", "--host=palisade-incomplete", &tags, "/etc/passwd"]);
-        Ok(self.run_when_unlocked(&call, &mut |_| {})?)
+        let call = Call::writing(&["backup", "--force", "--host=palisade-incomplete", &tags, "/etc/passwd"]);
+        self.run_when_unlocked(&call, &mut |_| {})
     }
 }
 

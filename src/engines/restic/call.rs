@@ -46,6 +46,10 @@ pub(super) struct Call<'a> {
     pub(super) input: Option<Sender<ChildStdin>>,
     /// Gets the bytes that restic has written so far. Its error ends the call.
     pub(super) watch: Option<&'a dyn Fn(u64) -> Result<(), Problem>>,
+    /// Gets each line of restic's errors.
+    pub(super) errors: Option<&'a dyn Fn(&str)>,
+    /// The host name of an `unlock`, which sees no other process.
+    pub(super) unlocks_as: Option<&'a str>,
 }
 
 /// A restic that is ended when this is dropped.
@@ -79,10 +83,14 @@ impl Call<'_> {
 impl Repository<'_> {
     /// Runs restic to its end, and passes each line of its output to `read`.
     pub(super) fn run(&self, call: &Call<'_>, read: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
+        let _writer = (call.writes && call.unlocks_as.is_none()).then(|| self.locks.count_writer());
         let mut running = self.start(call)?;
         let mut output = Lines::of(running.0.stdout.take()).doing("read from restic")?;
         let mut errors = Lines::of(running.0.stderr.take()).doing("read from restic")?;
-        let (began, mut messages) = (Instant::now(), Messages::new(&self.location));
+        let (began, mut messages) = (
+            Instant::now(),
+            Messages::new(&self.location, call.arguments.first().map_or("", String::as_str)),
+        );
         let (mut work, mut checked_at) = (Work { at: began, bytes: 0, ticks: 0 }, began);
         let mut is_released = false;
         loop {
@@ -100,12 +108,18 @@ impl Repository<'_> {
                 }
             }
             for line in errors.take(end.is_some()).doing("read from restic")? {
-                if messages.add(&String::from_utf8_lossy(&line), began.elapsed()) {
+                let line = String::from_utf8_lossy(&line);
+                call.errors.inspect(|note| note(&line));
+                if messages.add(&line, began.elapsed()) {
                     return Err(messages.failure(None));
                 }
             }
             if let Some(status) = end {
-                return if status.success() { Ok(()) } else { Err(messages.failure(status.code())) };
+                return if status.success() && !messages.has_refused_removal() {
+                    Ok(())
+                } else {
+                    Err(messages.failure(status.code()))
+                };
             }
             if checked_at.elapsed() >= CHECK_INTERVAL {
                 checked_at = Instant::now();
@@ -134,6 +148,8 @@ impl Repository<'_> {
             server: call.folder,
             repository: if let Place::Folder(folder) = &self.location.place { Some(folder) } else { None },
             may_write_repository: call.writes,
+            host_name: call.unlocks_as.unwrap_or(&self.locks.host_name),
+            has_own_pids: call.unlocks_as.is_some(),
         });
         command.envs(self.location.environment.iter().cloned()).env("RESTIC_PROGRESS_FPS", "2");
         command.args(&call.arguments).args((!call.writes).then_some("--no-lock"));

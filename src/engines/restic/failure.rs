@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use engine_protocol::DAMAGE_PREFIX;
 use log_format::event::{Problem, ProblemCode};
 
 use super::location::Location;
@@ -18,14 +19,28 @@ const MAX_LINE_CHARACTERS: usize = 300;
 const MAX_RETRIED_REQUESTS: usize = 256;
 /// A shorter secret is not hidden: the gaps that it left in ordinary words would give it away.
 const MIN_HIDDEN_BYTES: usize = 4;
-/// restic's exit code for a snapshot that lacks files.
+/// The exit code of `backup` for a snapshot that lacks files.
 const INCOMPLETE: i32 = 3;
 const RETRY: &str = " returned error, retrying";
 /// How restic reports a file that it could not restore, in text and in JSON.
 const SKIPPED_FILE: [&str; 2] = ["ignoring error for", r#""during":"restore""#];
 
+/// How a request for a file of the repository fails if that file is lost or cut.
+const LOST_FILE: [&str; 7] =
+    ["no such file", "does not exist", "eof", "too short", "(404)", "(416)", "not satisfiable"];
+/// The commands that remove files, and the further words with which that is refused.
+const REMOVERS: [&str; 2] = ["unlock", "forget"];
+const NO_REMOVAL: [&str; 6] = [
+    "read-only file system",
+    "operation not permitted",
+    "permission denied",
+    "(405)",
+    "403 forbidden",
+    "worm protected",
+];
+
 /// The kinds of failure with their words in lower case. The first match counts.
-const SIGNS: [(Cause, &[&str]); 8] = [
+const SIGNS: [(Cause, &[&str]); 10] = [
     (Cause::WrongPassword, &["wrong password or no key found"]),
     (
         Cause::Full,
@@ -66,12 +81,31 @@ const SIGNS: [(Cause, &[&str]); 8] = [
             "repository does not exist",
             "<config/> does not exist",
             "config file: stat: the specified key does not exist",
-            "config file: stat: the specified bucket does not exist",
+            "the specified bucket does not exist",
             "config file: lstat: file does not exist",
             "/repository/config: no such file",
         ],
     ),
     (Cause::NoSession, &["unable to start the sftp session"]),
+    (
+        Cause::BadParent,
+        &["not found in the repository index", "is not known; the repo", "error loading snapshot"],
+    ),
+    (
+        Cause::Damaged,
+        &[
+            "repository contains errors",
+            "repository could be damaged",
+            "invalid data returned",
+            "ciphertext verification failed",
+            "pack id does not match",
+            "unexpected file size",
+            "not found in repository",
+            "not found in index",
+            "unknown blob",
+            "loadindex returned errors",
+        ],
+    ),
 ];
 
 /// Why a call of restic has failed.
@@ -89,6 +123,10 @@ pub(super) enum Cause {
     Absent,
     /// `ssh` has failed, and restic has ended before it passed the reason on.
     NoSession,
+    /// A backup cannot build on the one before, whose data is lost.
+    BadParent,
+    /// A file of the repository is lost or changed.
+    Damaged,
     Stalled,
     /// A snapshot was saved without some files.
     Incomplete,
@@ -116,21 +154,27 @@ impl From<Failure> for Problem {
 /// The last error messages of one call, without its secrets.
 pub(super) struct Messages<'a> {
     location: &'a Location,
+    command: &'a str,
     lines: VecDeque<(Option<Cause>, String)>,
     /// For each request that restic retries: when it first failed, and how often.
     retried: BTreeMap<String, (Duration, u32)>,
 }
 
 impl<'a> Messages<'a> {
-    pub(super) const fn new(location: &'a Location) -> Self {
-        Self { location, lines: VecDeque::new(), retried: BTreeMap::new() }
+    pub(super) const fn new(location: &'a Location, command: &'a str) -> Self {
+        Self { location, command, lines: VecDeque::new(), retried: BTreeMap::new() }
     }
 
     /// Notes a line that came at this time. Returns whether waiting for restic is pointless now.
     pub(super) fn add(&mut self, line: &str, now: Duration) -> bool {
-        let lower = line.to_lowercase();
-        let sign = SIGNS.iter().find(|(_, signs)| signs.iter().any(|words| lower.contains(words)));
-        let cause = sign.map(|(cause, _)| *cause);
+        // A check quotes the names of a guest's files, such as "timeout".
+        let around_name =
+            line.split_once(": file \"").zip(line.rsplit_once('"')).filter(|_| self.command == "check");
+        let line = &around_name.map_or_else(
+            || line.to_owned(),
+            |((before, _), (_, after))| format!("{}:{after}", before.trim()),
+        );
+        let cause = self.cause_in(&line.to_lowercase());
         let secrets = self.location.secrets.iter().filter(|secret| secret.len() >= MIN_HIDDEN_BYTES);
         let text = secrets.fold(text_of(line), |text, secret| text.replace(secret, "***"));
         if self.lines.len() >= MAX_LINES {
@@ -148,15 +192,37 @@ impl<'a> Messages<'a> {
         let (since, tries) = self.retried.entry(request.to_owned()).or_insert((now, 0));
         *tries += 1;
         matches!(cause, Some(Cause::Full | Cause::Refused | Cause::Untrusted))
+            || (cause == Some(Cause::Damaged) && *tries > MAX_TRIES_TO_OPEN)
             || (request.contains("<config/") && *tries >= MAX_TRIES_TO_OPEN)
             || (*tries > MAX_TRIES_TO_OPEN && now.saturating_sub(*since) >= PATIENCE / 2)
+    }
+
+    fn cause_in(&self, line: &str) -> Option<Cause> {
+        let has = |signs: &[&str]| signs.iter().any(|words| line.contains(words));
+        let is_lost = has(&["(<data/", "(<index/"]) && !has(&["save(<"]) && has(&LOST_FILE);
+        (SIGNS.iter().find(|(_, signs)| has(signs)).map(|(cause, _)| *cause))
+            .or((REMOVERS.contains(&self.command) && has(&NO_REMOVAL)).then_some(Cause::Refused))
+            .or(is_lost.then_some(Cause::Damaged))
+    }
+
+    /// Before version 0.19, `forget` ends with 0 although it could not remove a snapshot.
+    pub(super) fn has_refused_removal(&self) -> bool {
+        REMOVERS.contains(&self.command) && self.lines.iter().any(|(cause, _)| *cause == Some(Cause::Refused))
     }
 
     /// The failure of a call that has ended with this exit code, or that was ended.
     pub(super) fn failure(&self, exit_code: Option<i32>) -> Failure {
         let line_of = |cause| self.lines.iter().rev().find(|(own, _)| *own == Some(cause));
         match SIGNS.iter().find_map(|(cause, _)| line_of(*cause)) {
-            _ if exit_code == Some(INCOMPLETE) => self.explain(Cause::Incomplete, &self.last_lines()),
+            // The first line names a file, and the last one only sums up.
+            Some((Some(cause @ (Cause::Damaged | Cause::BadParent)), line)) => {
+                let first =
+                    self.lines.iter().find(|(own, text)| *own == Some(*cause) || text.starts_with("pack "));
+                self.explain(*cause, first.map_or(line, |(_, text)| text))
+            }
+            _ if exit_code == Some(INCOMPLETE) && self.command == "backup" => {
+                self.explain(Cause::Incomplete, &self.last_lines())
+            }
             Some((Some(cause), line)) => self.explain(*cause, line),
             Some(_) | None => self.explain(Cause::Other, &self.last_lines()),
         }
@@ -213,6 +279,9 @@ impl<'a> Messages<'a> {
             ),
             Cause::Incomplete => {
                 (ProblemCode::EngineFailed, format!("restic could not read all files of the server: {said}"))
+            }
+            Cause::Damaged | Cause::BadParent => {
+                (ProblemCode::EngineFailed, format!("{DAMAGE_PREFIX} {place}: {said}"))
             }
             Cause::Other => (ProblemCode::EngineFailed, format!("restic failed in {place}: {said}")),
         };

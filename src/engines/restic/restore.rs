@@ -14,7 +14,7 @@ use super::snapshots::Backup;
 use super::{Repository, sandbox};
 use crate::engine::FIRST_ID;
 use crate::problem::{IoContext, invalid, quoted};
-use crate::qemu::convert;
+use crate::qemu::{convert, identity};
 use crate::stores::{Capacity, DISK, RAW_DISK};
 use crate::volume::ROOTFS;
 use crate::volume::root::Root;
@@ -43,6 +43,7 @@ impl Repository<'_> {
         let is_container = backup.stored.manifest.engine == EngineKind::Lxc;
         take_top_files(draft, is_container)?;
         if !is_container {
+            identity::inherit(draft, backup.stored.manifest.id)?;
             return convert::in_draft((DISK, "qcow2"), draft, None, self.context);
         }
         // The only owner outside the container that the sandbox can give a file is the host's root.
@@ -100,7 +101,7 @@ impl Repository<'_> {
         let arguments = ["restore", &backup.id, "--target", sandbox::SERVER];
         let mut call = Call { folder: Some(draft), watch: Some(&watch), ..Call::reading(&arguments) };
         call.arguments.extend(only.map(|path| format!("--include={}", pattern(path))));
-        call.arguments.extend(self.can_restore_holes()?.then(|| "--sparse".to_owned()));
+        call.arguments.extend(self.help("restore")?.contains("--sparse").then(|| "--sparse".to_owned()));
         let fetched = self.run(&call, &mut |_| {});
         // A link in the backup may have led restic to the draft's own folder.
         close().doing("close the volume")?;
@@ -111,12 +112,6 @@ impl Repository<'_> {
             )),
             other => Ok(other?),
         }
-    }
-
-    /// Whether restic has the option `--sparse`, as it does from 0.15 on.
-    fn can_restore_holes(&self) -> Result<bool, Problem> {
-        let help = program::run(program::command(&self.program).args(["restore", "--help"]), self.context)?;
-        Ok(help.contains("--sparse"))
     }
 }
 

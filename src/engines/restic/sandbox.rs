@@ -43,13 +43,14 @@ mount -n --bind -o ro "$2" restic
 mount -n --bind "$3" cache
 [ -z "$4" ] || mount -n --bind "$4" server
 [ -z "$5" ] || mount -n --rbind -o "$6" "$5" repository
-shift 6
 mount -n -t proc proc proc
+echo "$7" >proc/sys/kernel/hostname
+shift 7
 pivot_root . old
 cd /server
 umount -n -c -l /old /proc
 exec unshare --user --keep-caps setpriv --pdeathsig KILL \
-    sh -c 'echo ready && read -r go && exec /restic "$@"' sh "$@""#;
+    sh -c 'echo ready && read -r go && exec "$@"' sh "$@""#;
 
 /// What a sandbox holds of the host.
 pub(super) struct Mounts<'a> {
@@ -60,16 +61,27 @@ pub(super) struct Mounts<'a> {
     pub(super) server: Option<&'a Path>,
     pub(super) repository: Option<&'a Path>,
     pub(super) may_write_repository: bool,
+    /// The name that restic writes into its locks.
+    pub(super) host_name: &'a str,
+    pub(super) has_own_pids: bool,
 }
 
 /// The command that makes a sandbox. Further arguments are restic's.
 pub(super) fn command(mounts: &Mounts<'_>) -> Command {
     let mut command = program::command("unshare");
-    command.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
+    command.env_clear().envs(program::proxy_variables()).env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
     command.envs([("LC_ALL", "C"), ("TZ", "UTC"), ("HOME", "/"), ("RESTIC_CACHE_DIR", "/cache")]);
-    command.args(["--mount", "sh", "-c", SCRIPT, "sh"]).args([mounts.root, mounts.program, mounts.cache]);
+    command.args(["--mount", "--uts", "sh", "-c", SCRIPT, "sh"]).args([
+        mounts.root,
+        mounts.program,
+        mounts.cache,
+    ]);
     command.args([mounts.server, mounts.repository].map(|folder| folder.unwrap_or(Path::new(""))));
-    command.arg(if mounts.may_write_repository { "rw" } else { "ro" });
+    command.arg(if mounts.may_write_repository { "rw" } else { "ro" }).arg(mounts.host_name);
+    if mounts.has_own_pids {
+        command.args(["unshare", "--pid", "--kill-child"]);
+    }
+    command.arg("/restic");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }

@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 /// The tag of every backup of a server.
 pub(super) const TAG: &str = "palisade";
-/// The start of the tag by which one snapshot voids another that could not be removed.
+/// The start of the tag by which one snapshot voids another.
 pub(super) const VOIDS: &str = "incomplete=";
 /// The start of an exclude pattern that matches no file, and carries the manifest. The list of
 /// snapshots has it in JSON, so one call lists all backups; as a tag it would flood restic's table.

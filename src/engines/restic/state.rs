@@ -22,11 +22,13 @@ const RETENTION: [&str; 2] = ["--keep-last=3", "--keep-within=14d"];
 const MAX_HEADING_BYTES: u64 = 128;
 
 impl Repository<'_> {
-    /// Stores a state as the file `state`, and forgets that cluster's older ones. A new cluster
-    /// never displaces the states of a lost one. `interrupt` makes a read of `state` fail.
+    /// Stores a state as the file `state`, and forgets that cluster's older ones unless it
+    /// `keeps_all`. A new cluster never displaces the states of a lost one. `interrupt` makes a
+    /// read of `state` fail.
     pub(crate) fn store_state(
         &self,
         state: impl Read + Send,
+        keeps_all: bool,
         interrupt: impl FnOnce(),
     ) -> Result<(), Problem> {
         let (mut state, mut heading) = (BufReader::with_capacity(MAX_BODY, state), String::new());
@@ -56,7 +58,7 @@ impl Repository<'_> {
         })?;
         // A backup may have begun meanwhile, or the server may allow no removal.
         let forget = Call::writing(&[&["forget", &host, &tags][..], &RETENTION].concat());
-        if let Err(Failure { problem, .. }) = self.run(&forget, &mut |_| {}) {
+        if !keeps_all && let Err(Failure { problem, .. }) = self.run(&forget, &mut |_| {}) {
             tracing::info!("older states of the cluster stay in the repository for now: {problem}");
         }
         Ok(())

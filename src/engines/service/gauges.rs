@@ -48,7 +48,7 @@ impl Service {
         let last = held(&self.readings.0).get(&vps).filter(|last| last.run == run.id).map(|last| last.gauges);
         let gauges = last.unwrap_or_default();
         let ended = self.leases.allow_start(vps).err().map(|_| Connection::LeaseEnded);
-        Gauges { connection: ended.or(gauges.connection), ..gauges }
+        Gauges { connection: ended.or(gauges.connection), snapshot: self.troubles.of(vps), ..gauges }
     }
 
     pub(super) fn watch_gauges(self: &Arc<Self>) {

@@ -14,6 +14,7 @@ use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::network::{bridges, ports};
 use crate::problem::{IoContext, failed, quoted};
+use crate::qemu::{identity, iso};
 use crate::stores::SPARE_BYTES;
 use crate::{lxc, records};
 
@@ -141,7 +142,9 @@ impl Service {
                 lxc::update_files(place, &volume, definition);
                 Ok(())
             }
-            (Some(volume), EngineKind::Qemu) => crate::qemu::iso::remove_if_ejected(&volume, definition),
+            (Some(volume), EngineKind::Qemu) => {
+                iso::remove_if_ejected(&volume, definition).and(identity::note(place, &volume))
+            }
             (None, _) => Ok(()),
         };
         if let Err(problem) =

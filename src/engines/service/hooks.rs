@@ -18,8 +18,8 @@ use crate::volume::launch::Launch;
 use crate::{console, records};
 
 const HOOK: &str = "/etc/palisade/snapshot-hook";
-/// The marker in a server's folder that exists from the start of the hook's `before` run to the end
-/// of its `after` run.
+/// The marker in a server's folder that exists from the start of the hook's `before` run until an
+/// `after` run has succeeded. It is empty unless one has failed.
 const HOOK_STARTED_MARKER: &str = "snapshot-hook-started";
 /// How long one run of a hook may take.
 const DEFAULT_LIMIT_SECONDS: u32 = 30;
@@ -48,7 +48,10 @@ impl Service {
         take_snapshot: impl FnOnce() -> Result<(), Problem>,
     ) -> Result<(), Problem> {
         let Some(container) = container_with_hook(place) else { return take_snapshot() };
-        fs::write(place.folder.join(HOOK_STARTED_MARKER), "")
+        File::options()
+            .create(true)
+            .append(true)
+            .open(place.folder.join(HOOK_STARTED_MARKER))
             .doing("record the start of the snapshot hook")?;
         // The pipe stays open until `after` has run, since a background process may write to it.
         let before = self.run_hook(place, container, "before", context);
@@ -63,10 +66,10 @@ impl Service {
             return Ok(());
         }
         let run = |container| self.run_hook(place, container, "after", &CallContext::default());
-        let result = container_with_hook(place).map(run).transpose();
-        records::remove(&place.folder.join(HOOK_STARTED_MARKER))
-            .doing("record the end of the snapshot hook")?;
-        result.map(drop)
+        let ended = container_with_hook(place).map(run).transpose();
+        let marker = place.folder.join(HOOK_STARTED_MARKER);
+        let noted = if ended.is_ok() { records::remove(&marker) } else { fs::write(marker, "failed") };
+        ended.and(noted.doing("record the end of the snapshot hook"))
     }
 
     fn run_hook(
@@ -114,9 +117,13 @@ impl Service {
     }
 }
 
-/// Whether the hook was started with `before`, and has not yet run with `after`.
+/// Whether the hook was started with `before`, and has not yet succeeded with `after`.
 pub(super) fn is_hook_due(place: &InstanceDir) -> bool {
     place.folder.join(HOOK_STARTED_MARKER).exists()
+}
+
+pub(super) fn has_hook_failed(place: &InstanceDir) -> bool {
+    fs::metadata(place.folder.join(HOOK_STARTED_MARKER)).is_ok_and(|marker| marker.len() != 0)
 }
 
 pub(super) fn container_with_hook(place: &InstanceDir) -> Option<RunningContainer> {

@@ -27,8 +27,11 @@ impl Service {
         let pools = may_create.then(|| self.pools.survey().into_iter().map(|pool| pool.location).collect());
         let repository = Repository::open(access, &self.places.directory, pools, context)?;
         match request {
-            RepositoryRequest::Tidy { expired, may_create } => {
-                repository.tidy(&expired, may_create).map(EngineResponse::Backups)
+            RepositoryRequest::Tidy { expired, may_create, care } => {
+                Ok(match repository.tidy(&expired, may_create, care)? {
+                    (backups, findings) if findings == Default::default() => EngineResponse::Backups(backups),
+                    (backups, findings) => EngineResponse::Tidied(backups, findings),
+                })
             }
             RepositoryRequest::Upload { pool, snapshot, manifest, limit_mbps } => {
                 let copy = self.open_snapshot(&pool, (manifest.id, snapshot), context)?;
@@ -65,10 +68,12 @@ impl Service {
                 })?;
                 self.send_archive(draft.path(), &manifest, session)
             }
-            RepositorySession::StoreState => session.cancelling(|context| {
+            RepositorySession::StoreState | RepositorySession::AppendState => session.cancelling(|context| {
                 let repository = Repository::open(access, directory, None, context)?;
                 session.accept()?;
-                repository.store_state(session.input(), || session.shut_down(Shutdown::Read))
+                repository.store_state(session.input(), request == RepositorySession::AppendState, || {
+                    session.shut_down(Shutdown::Read)
+                })
             }),
         }
     }

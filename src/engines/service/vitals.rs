@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{Pause, PoolFault, PoolVitals, Vitals};
+use engine_protocol::{Pause, PoolFault, PoolVitals, SnapshotTrouble, Vitals};
 use log_format::event::{ProblemCode, StoreKind};
 use log_format::ids::VpsId;
 
@@ -41,6 +41,9 @@ impl Service {
         let (mut servers, pools, runs) = (self.runs.vitals(), self.pools.kinds(), self.runs.live());
         for own in &mut servers {
             own.gauges = runs.get(&own.vps).map(|run| self.gauges_of(own.vps, run)).unwrap_or_default();
+            own.pause = own
+                .pause
+                .or((own.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(Pause::Other));
         }
         let checks = held(&self.pool_checks.0);
         let vitals = |(pool, _)| PoolVitals { fault: checks.get(&pool).and_then(|check| check.fault), pool };

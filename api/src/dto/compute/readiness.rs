@@ -3,7 +3,7 @@
 use api_types::Time;
 use api_types::compute::{
     AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, Readiness, ReadinessGap, SafetyDefaults,
-    ServerSurvival, SurvivalFate, VpsSafety,
+    ServerProof, ServerSurvival, SurvivalFate, VpsSafety,
 };
 use log_format::event::{BackupExclusion, Defaults, Destination, FailoverMode, Privilege};
 use log_format::ids::VpsId;
@@ -30,6 +30,7 @@ fn shown_defaults(defaults: &Defaults, chosen: bool) -> SafetyDefaults {
         copy_every: defaults.copy_every().to_string(),
         failover: defaults.failover.name().into(),
         backup: defaults.backup.dataset().cloned(),
+        prove_every: defaults.prove_every().to_string(),
     }
 }
 
@@ -48,15 +49,25 @@ impl ComputeView<'_> {
         };
         let mut hosts = Vec::from_iter(hosts.iter().map(|host| self.host_readiness(host, cluster)));
         hosts.sort_by(|one, other| one.name.cmp(&other.name));
+        let proof = |own: &BackedUp<'_>| ServerProof {
+            name: own.vps.profile.name.clone(),
+            proven_at: own.vps.proven_at().map(Time::from),
+        };
+        let mut proofs =
+            Vec::from_iter(backups.iter().filter(|own| own.state != BackupState::None).map(proof));
+        proofs.sort_by(|one, other| one.name.cmp(&other.name));
         Readiness {
             ok: gaps.is_empty(),
             hosts,
             backups: BackupReadiness {
-                ok: backups.iter().all(|own| own.state == BackupState::Fresh && own.is_outside),
+                ok: backups
+                    .iter()
+                    .all(|own| own.state == BackupState::Fresh && own.is_outside && own.proof_gap.is_none()),
                 fresh: those(|own| own.state == BackupState::Fresh),
                 late: those(|own| own.state == BackupState::Late),
                 no_backup: those(|own| own.state == BackupState::None),
                 outside: those(|own| own.is_outside),
+                proofs,
             },
             alerts: AlertReadiness {
                 ok: alerts.gap().is_none(),
@@ -133,6 +144,11 @@ impl ComputeView<'_> {
         let is_backed_up = |vps: &Vps, safety: &Safety| {
             safety.backups.is_some() && vps.profile.exclusion != BackupExclusion::Always
         };
+        let proofs = |gains: bool| {
+            let is_so =
+                after.proof_minutes.is_some() == gains && self.compute.proof_cycle().is_some() != gains;
+            names(servers.iter().map(|(vps, _)| *vps).filter(|vps| is_so && !vps.proofs.is_empty()))
+        };
         DefaultsEffect {
             log_index: None,
             defaults: shown_defaults(&after, is_chosen),
@@ -142,6 +158,8 @@ impl ComputeView<'_> {
             no_longer_failing_over: changes(fails_over, false),
             backed_up: changes(is_backed_up, true),
             no_longer_backed_up: changes(is_backed_up, false),
+            proven: proofs(true),
+            no_longer_proven: proofs(false),
             mails_administrators: !is_chosen && *change != DefaultsChange::default(),
         }
     }
@@ -169,6 +187,7 @@ impl ComputeView<'_> {
             copied_every_minutes: to_hosts().map(|plan| plan.cycle_of(vps)).min(),
             taken_over: mode.map(|mode| mode.name().into()),
             backed_up_in: plans.iter().filter_map(|plan| dataset(&plan.schedule.destination)).collect(),
+            backup_proven_at: vps.proven_at().map(Time::from),
         }
     }
 }

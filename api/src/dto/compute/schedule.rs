@@ -180,6 +180,10 @@ impl ComputeView<'_> {
                 with_state: state.repository.keeps_state,
                 state_backed_up_at: state.state_at.map(Time::from),
                 problem: state.problem.as_ref().map(vps_problem),
+                never_delete: state.never_deletes,
+                refuses_removal: state.refuses_removal,
+                verified_at: state.checks.proofs.proven_at.map(Time::from),
+                damage: state.checks.damage().map(vps_problem),
             }),
         }
     }

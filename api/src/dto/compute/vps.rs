@@ -39,6 +39,7 @@ impl ComputeView<'_> {
             trunks: vps.profile.trunks().name().into(),
             priority: profile.priority(),
             iso: VpsOption::iso(options).map(|name| escape_for_display(name)),
+            cpu_model: VpsOption::cpu_model(options).map(ToString::to_string),
             firmware: (!is_container)
                 .then(|| VpsOption::uefi(options).map_or(Firmware::Bios, |_| Firmware::Uefi)),
             failover: self.failover(vps),

@@ -75,16 +75,22 @@ async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
         Retention { last, daily, weekly, monthly },
     );
     let dataset = Dataset { name: form.name, place, retention, is_checked: form.check };
-    let PostDataset { restic, password, variables, with_state, .. } = form;
+    let PostDataset { restic, password, variables, with_state, never_delete, .. } = form;
     if let Some(location) = restic {
         let variables = variables.unwrap_or_default();
-        let new = NewRepository { location, password, variables, keeps_state: with_state };
+        let new = NewRepository {
+            location,
+            password,
+            variables,
+            keeps_state: with_state,
+            never_deletes: never_delete,
+        };
         return repositories::add(call, dataset, new).await;
     }
-    if password.is_some() || variables.is_some() || with_state {
+    if password.is_some() || variables.is_some() || with_state || never_delete {
         return Err(ApiError::invalid_field(
             "restic",
-            "a password, variables and the state need a repository",
+            "a password, variables, the state and never_delete need a repository",
         ));
     }
     let index = call.submit(CommandBody::compute(ComputeCommand::AddDataset(dataset))).await?;
@@ -135,7 +141,7 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
         let mut all: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.partition)).collect();
         all.retain(|point| matches!(&point.keeper, SnapshotPurpose::Backup(name) if dataset.as_ref().is_none_or(|asked| asked == name)));
         all.retain(|point| vps.as_ref().is_none_or(|typed| is_meant(point, typed)));
-        all.sort_by_key(|point| Reverse(views.compute.facts(point).map(|facts| facts.order)));
+        all.sort_by_key(|point| Reverse((views.compute.facts(point).map(|facts| facts.order), point.taken_at)));
         let shown = ComputeView::new(views, now);
         Ok(paginate(shown, all, page, |point| shown.point(point)))
     })?)

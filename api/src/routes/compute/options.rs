@@ -2,8 +2,8 @@
 
 use api_types::compute::{self as dto, Firmware};
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, BackupTo, CopyEvery, Cpus, OtherServers, OwnFailover,
-    ServiceCheck, Swap, Trunks, VpsOption,
+    AddressFilter, AllowedAddress, AllowedAddresses, BackupTo, CopyEvery, CpuModel, Cpus, OtherServers,
+    OwnFailover, ServiceCheck, Swap, Trunks, VpsOption,
 };
 use projections::decide::quoted;
 
@@ -27,6 +27,7 @@ pub(super) struct TypedOptions {
     pub(super) priority: Option<u32>,
     pub(super) trunks: Option<dto::Trunks>,
     pub(super) firmware: Option<Firmware>,
+    pub(super) cpu_model: Option<String>,
 }
 
 impl TypedOptions {
@@ -46,6 +47,8 @@ impl TypedOptions {
                 })
             };
         let trunks = |typed: dto::Trunks| parse_choice("trunks", typed.as_str(), &Trunks::ALL, Trunks::name);
+        let models = [CpuModel::Host, CpuModel::V2, CpuModel::V3, CpuModel::Qemu64];
+        let model = |typed: String| parse_choice("cpu_model", &typed, &models, CpuModel::name);
         let options = [
             self.cpus.map(parse_cpus).transpose()?.map(VpsOption::Cpus),
             self.time_zone.map(VpsOption::TimeZone),
@@ -61,6 +64,7 @@ impl TypedOptions {
             self.priority.map(VpsOption::Priority),
             self.trunks.map(trunks).transpose()?.map(VpsOption::Trunks),
             self.firmware.map(firmware).transpose()?.map(VpsOption::Uefi),
+            self.cpu_model.map(model).transpose()?.map(VpsOption::CpuModel),
         ];
         Ok(options.into_iter().flatten().collect())
     }

@@ -2,9 +2,11 @@
 
 use api_types::compute::{Balance, BalanceMove, DefaultsEffect, PostBalance, PutDefaults};
 use http::StatusCode;
-use log_format::event::{BackupTo, FailoverMode, Privilege};
+use log_format::event::{BackupTo, CopyEvery, FailoverMode, Privilege};
 use log_format::ids::{HostId, VpsId};
-use projections::decide::{CommandBody, ComputeCommand, DefaultsChange, IdleWork, MAX_DEADLINE_SECONDS};
+use projections::decide::{
+    CommandBody, ComputeCommand, DefaultsChange, IdleWork, MAX_DEADLINE_SECONDS, quoted,
+};
 use warp::reply::Response;
 
 use super::batch::{Batch, Next};
@@ -32,15 +34,20 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 }
 
 fn parse_change(
-    PutDefaults { copy_every, failover, backup }: PutDefaults,
+    PutDefaults { copy_every, failover, backup, prove_every }: PutDefaults,
 ) -> Result<DefaultsChange, ApiError> {
     let modes = [FailoverMode::Automatic, FailoverMode::Manual];
+    let cycle = |typed: &str| {
+        let advice = || format!("{} is no cycle; use a time up to 45d, such as 7d, or off", quoted(typed));
+        CopyEvery::parse(typed.trim()).ok_or_else(|| ApiError::invalid_field("prove_every", advice()))
+    };
     Ok(DefaultsChange {
         copy_every: copy_every.as_deref().map(parse_copy_every).transpose()?,
         failover: failover
             .map(|typed| parse_choice("failover", typed.as_str(), &modes, FailoverMode::name))
             .transpose()?,
         backup: backup.as_deref().map(BackupTo::parse),
+        prove_every: prove_every.as_deref().map(cycle).transpose()?,
     })
 }
 

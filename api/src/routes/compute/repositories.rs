@@ -21,8 +21,10 @@ use crate::routes::call::Call;
 use crate::routes::respond;
 use crate::routes::route::Route;
 
-pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::patch("/datasets/{dataset}", |call| Box::pin(change(call))).may(Privilege::ReplicationEdit)];
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::patch("/datasets/{dataset}", |call| Box::pin(change(call))).may(Privilege::ReplicationEdit),
+    Route::post("/datasets/{dataset}/check", |call| Box::pin(check(call))).may(Privilege::ReplicationEdit),
+];
 
 /// The most bytes of a password and its keys together. A large SSH key has 4 KiB.
 const MAX_SECRET_BYTES: usize = 16 << 10;
@@ -33,6 +35,7 @@ pub(super) struct NewRepository {
     pub(super) password: Option<String>,
     pub(super) variables: BTreeMap<String, String>,
     pub(super) keeps_state: bool,
+    pub(super) never_deletes: bool,
 }
 
 /// Checks what the leader will check, before an address is looked up or a secret is opened.
@@ -48,7 +51,7 @@ async fn check_rights(call: &mut Call, keeps_state: bool) -> Result<(), ApiError
 }
 
 pub(super) async fn add(mut call: Call, dataset: Dataset, new: NewRepository) -> Result<Response, ApiError> {
-    let NewRepository { location, password, variables, keeps_state } = new;
+    let NewRepository { location, password, variables, keeps_state, never_deletes } = new;
     call.hide_body()?;
     check_rights(&mut call, keeps_state).await?;
     check_repository_location(&location)?;
@@ -58,7 +61,11 @@ pub(super) async fn add(mut call: Call, dataset: Dataset, new: NewRepository) ->
     let password = checked_password(password.or_else(|| made.clone()).unwrap_or_default())?;
     let secrets =
         seal(&app, &RepositorySecrets { password, variables: checked_variables(variables)? }).await?;
-    let command = RemoteCommand::AddRepository(dataset, Repository { location, secrets, keeps_state });
+    let repository = Repository { location, secrets, keeps_state };
+    let command = match never_deletes {
+        true => RemoteCommand::DefineRepository { dataset, repository, is_new: true, never_deletes },
+        false => RemoteCommand::AddRepository(dataset, repository),
+    };
     let started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
     let answer = DatasetWritten { log_index: started.log_index, task: started.task, password: made };
     respond::json(StatusCode::CREATED, &answer)
@@ -107,12 +114,25 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     if let Some(secrets) = secrets {
         repository.secrets = seal(&app, &secrets).await?;
     }
-    let command = ComputeCommand::Remote(RemoteCommand::ChangeRepository(dataset, repository));
+    let command = ComputeCommand::Remote(match form.never_delete {
+        Some(never_deletes) => {
+            RemoteCommand::DefineRepository { dataset, repository, is_new: false, never_deletes }
+        }
+        None => RemoteCommand::ChangeRepository(dataset, repository),
+    });
     let started = start_task(&app, &write, command).await?;
     respond::json(
         StatusCode::OK,
         &DatasetWritten { log_index: started.log_index, task: started.task, password: None },
     )
+}
+
+async fn check(call: Call) -> Result<Response, ApiError> {
+    need_all_partitions(call.rights()?)?;
+    let command =
+        ComputeCommand::Remote(RemoteCommand::CheckRepository(call.path_value("dataset").to_owned()));
+    let (app, write) = (call.app.clone(), call.write()?);
+    respond::json(StatusCode::ACCEPTED, &start_task(&app, &write, command).await?)
 }
 
 /// restic drops the white space around a password that it reads from a file, but not from a

@@ -16,9 +16,6 @@ use crate::routes::call::Call;
 const ROOT_PASSWORD_LENGTH_RANGE: (usize, usize) = (8, 256);
 /// The most bytes of keys, variables and accounts together. One log event must hold them.
 const MAX_SETUP_BYTES: usize = 32 << 10;
-/// How the forms of user data begin that cloud-init knows.
-const USER_DATA_STARTS: [&str; 7] =
-    ["#cloud-", "#!", "#include", "#part-handler", "## template:", "content-type:", "mime-version:"];
 /// The characters of a SIP password. None is easily mistaken for another on a phone's screen.
 const PASSWORD_CHARACTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 
@@ -74,14 +71,14 @@ pub(super) async fn seal_setup(call: &mut Call, setup: &GuestSetup) -> Result<Op
 /// Refuses what this kind of server would ignore.
 pub(super) fn check_for_engine(setup: &GuestSetup, engine: Option<EngineKind>) -> Result<(), ApiError> {
     let is_machine = engine == Some(EngineKind::Qemu);
-    let start = setup.user_data.trim_start().to_ascii_lowercase();
-    let is_known = USER_DATA_STARTS.iter().any(|known| start.starts_with(known));
     let (field, advice) = if is_machine && !setup.environment.is_empty() {
         ("env", "a virtual machine takes no variables; write them in its user data")
-    } else if setup.user_data.is_empty() || (is_machine && is_known) {
+    } else if setup.user_data.is_empty() || (is_machine && MAX_SETUP_BYTES < setup.user_data.len()) {
+        // Too long a text is refused when it is sealed.
         return Ok(());
     } else if is_machine {
-        ("user_data", "cloud-init would ignore it; begin it with a line such as #cloud-config or #!/bin/sh")
+        return super::user_data::flaw(&setup.user_data)
+            .map_or(Ok(()), |flaw| Err(ApiError::invalid_field("user_data", flaw)));
     } else {
         ("user_data", "is for virtual machines; a container takes variables")
     };
@@ -127,7 +124,9 @@ fn check_ssh_key(line: &str) -> Result<(), ApiError> {
         // The decoded key must begin with the length of its type's name, in four bytes, and that
         // name.
         let start = [&u32::try_from(kind.len()).unwrap_or_default().to_be_bytes(), kind.as_bytes()].concat();
-        STANDARD.decode(key).is_ok_and(|key| key.starts_with(&start) && start.len() + 32 < key.len())
+        STANDARD
+            .decode(key)
+            .is_ok_and(|key| key.starts_with(&start) && start.len() + 32 < key.len() && is_whole(kind, &key))
     };
     let advice = if line.contains("PRIVATE KEY") || line.starts_with("PuTTY-User-Key-File") {
         "this is a private key; give its public one, such as ~/.ssh/id_ed25519.pub".to_owned()
@@ -142,6 +141,16 @@ fn check_ssh_key(line: &str) -> Result<(), ApiError> {
         return Ok(());
     };
     Err(ApiError::invalid_field("ssh_keys", advice))
+}
+
+/// Whether a key ends with its last field. Each has its length in front, except in a certificate.
+fn is_whole(kind: &str, mut key: &[u8]) -> bool {
+    while let Some(rest) =
+        key.split_first_chunk().and_then(|(length, rest)| rest.get(u32::from_be_bytes(*length) as usize..))
+    {
+        key = rest;
+    }
+    key.is_empty() || kind.contains("-cert-")
 }
 
 #[cfg(test)]
@@ -159,6 +168,7 @@ mod tests {
         let wrong = [
             (format!("ssh-rsa {key}"), "not a public key"),
             (format!("ssh-ed25519 {key:.40}"), "not a public key"),
+            (format!("ssh-ed25519 {key:.64}"), "not a public key"),
             (format!("ssh-ed25519 {key}\nssh-ed25519 {key}"), "not a public key"),
             ("-----BEGIN OPENSSH PRIVATE KEY-----".to_owned(), "private key"),
             ("---- BEGIN SSH2 PUBLIC KEY ----".to_owned(), "ssh-keygen -i"),

@@ -192,6 +192,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         priority: form.priority,
         trunks: None,
         firmware: form.firmware,
+        cpu_model: form.cpu_model,
     }
     .parse()?;
     let safety = TypedSafety {
@@ -293,6 +294,7 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         priority: form.priority,
         trunks: form.trunks,
         firmware: form.firmware,
+        cpu_model: form.cpu_model,
     }
     .parse()?;
     let safety = TypedSafety {

@@ -644,5 +644,26 @@ fn safety() -> Vec<Event> {
         .into(),
         SpentPointsRemoved { host: HostId::new(2), servers: vec![VPS] }.into(),
     ];
-    [&changes[..], &others].concat()
+    [&changes[..], &others, &repository_checks(), &CpuModel::ALL.map(with_model)].concat()
+}
+
+fn repository_checks() -> [Event; 6] {
+    let (dataset, problem) =
+        (|| "vault".to_owned(), || Problem::new(ProblemCode::EngineFailed, "a pack is lost"));
+    let examined =
+        |integrity| RepositoryExamined { dataset: dataset(), refuses_removal: true, integrity }.into();
+    [
+        RepositoryRemovalSet { dataset: dataset(), never_deletes: true }.into(),
+        RepositoryCheckBegun { dataset: dataset(), share: DataShare { number: 3, of: 64 } }.into(),
+        examined(None),
+        examined(Some(Integrity::Whole)),
+        examined(Some(Integrity::LacksData(problem()))),
+        examined(Some(Integrity::Damaged(problem()))),
+    ]
+}
+
+fn with_model(model: CpuModel) -> Event {
+    let before = profile(BackupExclusion::Never);
+    let after = VpsSpec { options: vec![VpsOption::CpuModel(model)], ..before.clone() };
+    VpsChanged { vps: VPS, after, before, is_live: false }.into()
 }

@@ -202,6 +202,8 @@ pub struct DefaultsChange {
     pub failover: Option<FailoverMode>,
     /// Where servers are backed up.
     pub backup: Option<BackupTo>,
+    /// How often their backups are proven.
+    pub prove_every: Option<CopyEvery>,
 }
 
 /// What a host has found or done in a routine copy.

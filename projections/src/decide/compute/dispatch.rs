@@ -1,6 +1,6 @@
 //! Hands each command about virtual servers to its rule.
 
-use log_format::event::{Event, PoolRef};
+use log_format::event::{Event, PoolRef, RepositoryRemovalSet};
 
 use super::command::{
     ComputeCommand, NetworkOffer, NewImport, NewRestore, PartitionCommand, RemoteCommand, RemoteReport,
@@ -130,6 +130,12 @@ fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
         RemoteCommand::AdoptPoints(place, found) => rules.adopt_points(&place, found),
         RemoteCommand::AddRepository(dataset, repository) => rules.add_repository(dataset, repository),
         RemoteCommand::ChangeRepository(dataset, repository) => rules.change_repository(dataset, repository),
+        RemoteCommand::DefineRepository { dataset, repository, is_new, never_deletes } => {
+            let set = RepositoryRemovalSet { dataset: dataset.name.clone(), never_deletes };
+            let define = if is_new { Rules::add_repository } else { Rules::change_repository };
+            Ok([define(rules, dataset, repository)?, vec![set.into()]].concat())
+        }
+        RemoteCommand::CheckRepository(name) => rules.check_repository(&name),
         RemoteCommand::Invite(new) => rules.invite(new),
         RemoteCommand::AddSite(name, pairing) => rules.add_site(name, pairing),
         RemoteCommand::ChangeSource(name, change) => rules.change_source(&name, change),
@@ -146,6 +152,7 @@ fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
         RemoteReport::Found(dataset, found) => rules.record_found_backups(&dataset, found),
         RemoteReport::Missing(dataset, missing) => rules.record_missing_backups(&dataset, &missing),
         RemoteReport::StateBackedUp(dataset) => rules.record_state_backup(dataset),
+        RemoteReport::Examined(found) => rules.record_examination(found),
         RemoteReport::Paired { site, secret_hash, pin } => rules.record_pairing(&site, secret_hash, pin),
         RemoteReport::Offered { site, copy, store, keep } => rules.expect_point(&site, &copy, (store, keep)),
         RemoteReport::Received { site, copy, answers_sip, keep } => {

@@ -95,6 +95,8 @@ pub struct Vps {
     pub last_stop: Option<Stop>,
     /// When a test boot of one of the server's copies last passed.
     pub drilled_at: Option<Timestamp>,
+    /// The test boots of its backups, for each dataset that has one.
+    pub proofs: BTreeMap<String, copies::Proofs>,
     /// The server from which this one was restored, and whether it ever had schedules and copies.
     pub(super) history: History,
     /// Since when the server may run without a lease although it is replicated.
@@ -311,6 +313,10 @@ pub struct Compute {
     pub(super) defaults: Option<Defaults>,
     /// Whether this version has begun the log; `None` until that shows.
     pub(super) is_new: Option<bool>,
+    /// When the defaults got their present time between two proofs.
+    pub(super) proof_cycle_set_at: Timestamp,
+    /// Until when each host rests after a test boot.
+    pub(super) rests_until: BTreeMap<HostId, Timestamp>,
     pub(super) routines: Routines,
     /// The log's level, for the features that the fold asks for.
     level: Level,

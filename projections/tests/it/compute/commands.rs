@@ -297,7 +297,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
         RemoteCommand::AdoptServer(main_pool(TWO), VPS, Epoch::new(2), new),
         RemoteCommand::AdoptPoints(main_pool(TWO), vec![found(1, 2, &spec)]),
         RemoteCommand::AddRepository(dataset.clone(), repository.clone()),
-        RemoteCommand::ChangeRepository(dataset, repository),
+        RemoteCommand::ChangeRepository(dataset.clone(), repository.clone()),
         RemoteCommand::Invite(invitation),
         RemoteCommand::AddSite(site(), Pairing { id, key: sealed(), pin: [8; 32], address: text("a:1") }),
         RemoteCommand::ChangeSource(site(), terms),
@@ -309,6 +309,8 @@ fn remote_commands() -> Vec<RemoteCommand> {
         RemoteCommand::ImportCopy(Box::new(import)),
         RemoteCommand::RestoreInto(restore.clone()),
         RemoteCommand::KeepSettings(Trusted::Restore(restore)),
+        RemoteCommand::DefineRepository { dataset, repository, is_new: true, never_deletes: true },
+        RemoteCommand::CheckRepository(text("vault")),
     ]
 }
 
@@ -337,6 +339,11 @@ fn remote_reports() -> Vec<RemoteReport> {
         RemoteReport::SiteAnswered { site: site(), told: vec![(VPS, POINT)], taken_over: Ok(vec![VPS]) },
         RemoteReport::ServersTold(site(), vec![told]),
         RemoteReport::PowerAtSite(site(), vec![(VPS, false)]),
+        RemoteReport::Examined(RepositoryExamined {
+            dataset: text("vault"),
+            refuses_removal: true,
+            integrity: Some(Integrity::Whole),
+        }),
     ]
 }
 
@@ -388,6 +395,7 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::SetBillingZone(text("UTC")),
             ComputeCommand::CreateAnywhere(new("a"), Vec::new(), None),
             ComputeCommand::SetDefaults(DefaultsChange {
+                prove_every: Some(CopyEvery::Off),
                 copy_every: Some(CopyEvery::Minutes(5)),
                 failover: Some(FailoverMode::Automatic),
                 backup: Some(BackupTo::Off),

@@ -9,7 +9,11 @@ impl Cluster {
     pub(super) fn choose_safe_defaults(&mut self) {
         [ONE, TWO, THREE].into_iter().for_each(|host| drop(self.promise(host, None)));
         let (copy_every, failover) = (Some(CopyEvery::Default), Some(FailoverMode::Automatic));
-        self.grant(ComputeCommand::SetDefaults(DefaultsChange { copy_every, failover, backup: None }));
+        self.grant(ComputeCommand::SetDefaults(DefaultsChange {
+            copy_every,
+            failover,
+            ..DefaultsChange::default()
+        }));
         self.settle_copies();
     }
 

@@ -89,3 +89,123 @@ fn the_state_is_due_after_each_run_and_after_a_day() {
     cluster.finish_runs();
     assert!(is_due_then_saved(&mut cluster, 1));
 }
+
+const DAY: u64 = 86_400;
+
+impl Cluster {
+    /// Nightly backups in a repository, and a proof every week.
+    pub(super) fn with_proofs() -> Self {
+        let mut cluster = with_repository();
+        cluster.run("nightly");
+
+        let prove_every = CopyEvery::parse("7d");
+        cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { prove_every, ..Default::default() }));
+        cluster
+    }
+
+    fn examine(&mut self, refuses_removal: bool, integrity: Option<Integrity>) {
+        let found = RepositoryExamined { dataset: "vault".to_owned(), refuses_removal, integrity };
+        self.learn(RemoteReport::Examined(found)).unwrap();
+    }
+
+    /// Returns the share that each task has read, or `boot`.
+    pub(super) fn do_what_is_due(&mut self, found: &Integrity) -> Vec<String> {
+        let mut done = Vec::new();
+        loop {
+            self.due();
+            let Some(work) = self.state().open_jobs().next().map(|job| job.work.clone()) else { return done };
+            if matches!(work, JobKind::Tidy(_)) {
+                done.extend(
+                    self.state().repository("vault").unwrap().checks.reading.map(|share| share.to_string()),
+                );
+                self.examine(false, Some(found.clone()));
+            }
+            done.extend(matches!(work, JobKind::Drill { .. }).then(|| "boot".to_owned()));
+            self.work_until(None);
+        }
+    }
+}
+
+#[test]
+fn another_share_is_read_each_day_and_a_backup_is_booted_each_cycle() {
+    let mut cluster = Cluster::with_proofs();
+    let days = [60, 3_600, DAY + 9, 3_600, 6 * DAY].map(|seconds| {
+        cluster.world.pass(seconds);
+        cluster.do_what_is_due(&Integrity::Whole).join(" ")
+    });
+    assert_eq!(days, ["", "1/64 boot", "2/64", "", "3/64 boot"]);
+    assert!(cluster.world.now.since(cluster.vps("pbx").proven_at().unwrap()).as_secs() < 60);
+}
+
+#[test]
+fn an_upgraded_cluster_proves_nothing_by_itself() {
+    let mut cluster = with_repository();
+    cluster.run("nightly");
+    cluster.world.pass(40 * DAY);
+    assert_eq!(cluster.do_what_is_due(&Integrity::Whole), [""; 0]);
+    assert!(!cluster.state().has_late_proof(cluster.vps("pbx"), cluster.world.now));
+}
+
+#[test]
+fn a_host_rests_three_times_as_long_as_its_test_boot_took() {
+    let mut cluster = Cluster::with_proofs();
+    let prove_every = CopyEvery::parse("1m");
+    cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { prove_every, ..Default::default() }));
+    let backup = cluster.state().points().next().unwrap().id;
+    cluster.grant(ComputeCommand::Check(backup));
+    cluster.world.pass(100);
+    cluster.work_until(None);
+    for (seconds, boots) in [(290, 0), (30, 1)] {
+        cluster.world.pass(seconds);
+        assert_eq!(cluster.do_what_is_due(&Integrity::Whole).len(), boots);
+    }
+}
+
+#[test]
+fn a_restore_that_meets_damage_has_all_data_read_and_only_such_a_check_clears_it() {
+    let mut cluster = Cluster::with_proofs();
+    let damage = Problem::new(ProblemCode::EngineFailed, engine_protocol::DAMAGE_PREFIX);
+    let is_damaged =
+        |cluster: &Cluster| cluster.state().repository("vault").unwrap().checks.damage().is_some();
+    let backup = cluster.state().points().next().unwrap().id;
+    cluster.grant(ComputeCommand::Check(backup));
+    cluster.answer(Err(damage.clone()));
+    assert_eq!(cluster.do_what_is_due(&Integrity::Damaged(damage)), ["1/1"]);
+    let RemoteCommand::AddRepository(dataset, repository) = vault() else { panic!() };
+    cluster.ask_remote(RemoteCommand::ChangeRepository(dataset, repository)).unwrap();
+    cluster.do_what_is_due(&Integrity::Whole);
+    assert!(is_damaged(&cluster));
+    cluster.ask_remote(RemoteCommand::CheckRepository("vault".to_owned())).unwrap();
+    cluster.do_what_is_due(&Integrity::Whole);
+    assert!(!is_damaged(&cluster));
+}
+
+#[test]
+fn what_an_append_only_repository_keeps_is_listed_in_its_order_until_another_machine_prunes_it() {
+    let mut cluster = with_repository();
+    let run = |cluster: &mut Cluster| {
+        cluster.world.pass(60);
+        cluster.run("nightly");
+        cluster.state().points().last().unwrap().clone()
+    };
+    let (first, second) = (run(&mut cluster), run(&mut cluster));
+    cluster.examine(true, None);
+    let copy = FoundCopy {
+        vps: first.vps,
+        point: first.id,
+        taken_at: first.taken_at,
+        ..found(0, 0, &first.profile)
+    };
+    cluster.learn(RemoteReport::Found("vault".to_owned(), vec![copy])).unwrap();
+    let third = run(&mut cluster);
+    assert_eq!(
+        Vec::from_iter(cluster.state().points().map(|point| point.id)),
+        [first.id, second.id, third.id]
+    );
+    cluster.refuse(ComputeCommand::RemovePoint(first.id), "still_in_use", "removes nothing");
+    for (gone, is_loss) in [(first, false), (third, true)] {
+        let events = cluster.learn(RemoteReport::Missing("vault".to_owned(), vec![gone.id])).unwrap();
+        assert_eq!(format!("{events:?}").contains("PointLost"), is_loss);
+    }
+    assert_eq!(cluster.state().points().count(), 1);
+}

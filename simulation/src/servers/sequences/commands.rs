@@ -81,6 +81,8 @@ commands! {
     "AdoptPoints": Asked::Remote(RemoteCommand::AdoptPoints(..)) => ADOPTION;
     "AddRepository": Asked::Remote(RemoteCommand::AddRepository(..)) => DRAWN;
     "ChangeRepository": Asked::Remote(RemoteCommand::ChangeRepository(..)) => DRAWN;
+    "DefineRepository": Asked::Remote(RemoteCommand::DefineRepository { .. }) => DRAWN;
+    "CheckRepository": Asked::Remote(RemoteCommand::CheckRepository(_)) => DRAWN;
     "Invite": Asked::Remote(RemoteCommand::Invite(_)) => DRAWN;
     "AddSite": Asked::Remote(RemoteCommand::AddSite(..)) => DRAWN;
     "ChangeSource": Asked::Remote(RemoteCommand::ChangeSource(..)) => DRAWN;

@@ -135,6 +135,21 @@ impl World {
         self.ask(Side::Source, &line, ComputeCommand::Remote(command(dataset, repository))).ok()
     }
 
+    pub(super) fn protect_repository(&mut self, _: &mut Choice) -> Option<()> {
+        let (dataset, state) =
+            (self.source.state().dataset(REPOSITORY)?.clone(), self.source.state().repository(REPOSITORY)?);
+        let (repository, never_deletes) = (state.repository.clone(), !state.never_deletes);
+        let command = RemoteCommand::DefineRepository { dataset, repository, is_new: false, never_deletes };
+        let line =
+            format!("backup dataset set cloud --never-delete {}", if never_deletes { "on" } else { "off" });
+        self.ask(Side::Source, &line, ComputeCommand::Remote(command)).ok()
+    }
+
+    pub(super) fn read_repository(&mut self, _: &mut Choice) -> Option<()> {
+        let command = RemoteCommand::CheckRepository(REPOSITORY.to_owned());
+        self.ask(Side::Source, "backup dataset check cloud", ComputeCommand::Remote(command)).ok()
+    }
+
     pub(super) fn remove_dataset(&mut self, choice: &mut Choice) -> Option<()> {
         let name = choice.among(self.source.state().datasets(), |own| own.name.clone())?.name.clone();
         let command = ComputeCommand::RemoveDataset(name.clone(), name != REPOSITORY);

@@ -148,7 +148,9 @@ impl World {
         let missing = || problem(ProblemCode::Missing);
         let engine = self.source.engine(host).ok_or_else(missing)?;
         match request {
-            RepositoryRequest::Tidy { expired, .. } => self.repository.retain(|id, _| !expired.contains(id)),
+            RepositoryRequest::Tidy { expired, care, .. } => {
+                self.repository.retain(|id, _| care.keeps_all || !expired.contains(id))
+            }
             RepositoryRequest::Upload { pool, snapshot, manifest, .. } => {
                 let data = *engine.snapshots.get(&(pool, manifest.id, snapshot)).ok_or_else(missing)?;
                 self.repository.insert(manifest.point.ok_or_else(missing)?, data);

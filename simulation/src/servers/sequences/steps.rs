@@ -28,6 +28,7 @@ kinds! {
     take_over 5, snapshot 3, remove_snapshot 1, roll_back 5, readdress 3, look 1, cancel 2,
     replicate 2, retarget 1, back_up 1, send_to_site 1, pause_job 1, remove_job 1, run_jobs 8, test_boot 1,
     remove_point 1, add_dataset 1, add_repository 1, remove_dataset 1, add_image 1, add_pool 1,
+    protect_repository 1, read_repository 1,
     suspend 3, resume 3, remove_customer 1, give_server 1,
     drain 3, undrain 2, remove_host 4, join 2, recover 1,
     take_over_all 4, take_over_one 2, fail_back 6, change_pairing 1,

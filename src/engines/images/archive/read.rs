@@ -116,7 +116,12 @@ impl<'a> Incoming<'a> {
                 }
             }
             Kind::Folder if entry.path.file_name().is_none() => entry.access.apply(&draft.join(ROOTFS))?,
-            Kind::Folder | Kind::File { .. } | Kind::Symlink(_) | Kind::Fifo | Kind::Device => {}
+            Kind::Folder
+            | Kind::File { .. }
+            | Kind::Symlink(_)
+            | Kind::Fifo
+            | Kind::Whiteout
+            | Kind::Device => {}
         }
         unpacker.add(&entry, &mut self.archive)
     }
@@ -140,9 +145,12 @@ impl<'a> Incoming<'a> {
                 unpacker.write_contents(&File::create(draft.join(path))?, *size, extents, &mut self.archive)
             }
             Kind::HardLink(target) if safe_relative_path(target)? == path => Ok(()),
-            Kind::HardLink(_) | Kind::Folder | Kind::Symlink(_) | Kind::Fifo | Kind::Device => {
-                Err(bad_data("it is not a plain file"))
-            }
+            Kind::HardLink(_)
+            | Kind::Folder
+            | Kind::Symlink(_)
+            | Kind::Fifo
+            | Kind::Whiteout
+            | Kind::Device => Err(bad_data("it is not a plain file")),
         }
     }
 }

@@ -123,6 +123,10 @@ impl<R: Read> Reader<R> {
             Kind::Folder
         } else if entry_type.is_fifo() {
             Kind::Fifo
+        } else if entry_type.is_character_special()
+            && matches!((header.device_major(), header.device_minor()), (Ok(Some(0)), Ok(Some(0))))
+        {
+            Kind::Whiteout
         } else if entry_type.is_block_special() || entry_type.is_character_special() {
             Kind::Device
         } else {

@@ -48,6 +48,7 @@ impl<W: Write> Writer<W> {
             Kind::Symlink(_) => (EntryType::Symlink, 0, &[]),
             Kind::HardLink(_) => (EntryType::Link, 0, &[]),
             Kind::Fifo => (EntryType::Fifo, 0, &[]),
+            Kind::Whiteout => (EntryType::Char, 0, &[]),
             Kind::Device => return Ok(&[]),
         };
         let (mut header, mut records, mut map) = (new_header(entry), records_of(entry), Vec::new());
@@ -81,6 +82,9 @@ impl<W: Write> Writer<W> {
     }
 
     fn write_header(&mut self, mut header: Header, entry_type: EntryType, size: u64) -> io::Result<()> {
+        if entry_type == EntryType::Char {
+            header.set_device_major(0).and(header.set_device_minor(0))?;
+        }
         header.set_entry_type(entry_type);
         header.set_size(size);
         header.set_cksum();

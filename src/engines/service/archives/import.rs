@@ -188,11 +188,11 @@ impl Service {
         }
         self.fences.record_volume(fence, Some(pool))?;
         let _removal = self.note_leftover(Leftover { pool: pool.to_owned(), vps, point: None })?;
-        let draft = store.draft(vps, None, context)?;
+        let (draft, original) = (store.draft(vps, None, context)?, archive.manifest.id);
         archive.unpack(&draft, disk_bytes, context)?;
         // As after a restore, the engine checks the files, and the guest keeps its identity.
         let source = VolumeSource {
-            contents: &Contents::Point { of: vps, point: PointId::default() },
+            contents: &Contents::Point { of: original, point: PointId::default() },
             password: None,
             setup: &GuestSetup::default(),
             reader: self.user,

@@ -13,18 +13,21 @@ use super::link::{Link, Message, with_link};
 use crate::engine::InstanceDir;
 use crate::problem::IoContext;
 use crate::process::millis;
-use crate::qemu::hardware;
 use crate::qemu::migration::{self, Mark, Side};
+use crate::qemu::{agent, hardware, identity};
 use crate::records;
 use crate::service::Service;
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
+use crate::volume::IDENTITY;
 
 impl Service {
     pub(super) fn send_machine(&self, fence: Fence, session: &Session) -> Result<(), Problem> {
         let lock = |kind| session.cancelling(|context| self.lock(fence, kind, context));
         let (_volume, _power, place) =
             (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.places.of(fence.vps));
+        // The target would not know that it has to thaw the machine.
+        agent::thaw_at(&place)?;
         let ((hardware, volume), mut side) = (self.describe_machine(fence.vps)?, Side::source(&place)?);
         let pair = || UnixStream::pair().doing("make a socket");
         let ((disk, its_disk), (memory, its_memory), disk_bytes) = (pair()?, pair()?, hardware.disk_bytes);
@@ -32,7 +35,7 @@ impl Service {
             let (check, patiently) = (|| link.check(), || Ok(()));
             pumps.start(disk, memory)?;
             link.send(&Message::Hardware(Box::new(hardware)))?;
-            send_files(link, &volume)?;
+            send_files(link, &place, &volume)?;
             link.expect(&Message::Ready, &patiently)?;
             side.mirror_disk(its_disk, disk_bytes, &check)?;
             link.send(&Message::Mirrored).and_then(|()| link.expect(&Message::Ready, &patiently))?;
@@ -51,8 +54,10 @@ impl Service {
     }
 }
 
-fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {
-    for name in hardware::FILES {
+fn send_files(link: &Link<'_>, place: &InstanceDir, volume: &Path) -> Result<(), Problem> {
+    for name in
+        hardware::FILES.into_iter().filter(|name| *name != IDENTITY || !identity::is_implied(place, volume))
+    {
         let file = match records::open_regular_file(&volume.join(name)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             opened => opened.doing(format_args!("read the machine's {name}"))?,

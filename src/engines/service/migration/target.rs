@@ -81,8 +81,7 @@ impl Service {
         receive_files(link, &draft, machine.data_bytes)?;
         image::make_disk(&draft.join(DISK), machine.disk_bytes, &context)?;
         let disk = store.finish(fence.vps)?.join(DISK);
-        let launch =
-            |volume: &Path| qemu::launch(&place, &machine.definition, volume, Some(&machine.machine_type));
+        let launch = |volume: &Path| qemu::launch(&place, &machine.definition, volume, Some(&machine));
         self.boot_with(fence, &machine.definition, launch)?;
         self.take_over_deadlines(fence.vps);
         self.filters.follow(&place, definition)?;

@@ -42,7 +42,10 @@ pub(super) fn follow(
                     console.extend(bytes);
                     console.drain(..console.len().saturating_sub(TAIL_BYTES));
                 }
-                Event::Reset => edit(&|entry| reset(entry, &console)),
+                Event::Reset => {
+                    crate::qemu::agent::forget(&place);
+                    edit(&|entry| reset(entry, &console));
+                }
                 Event::PowerOff => cause = EndingCause::Exit(0),
             }
         }

@@ -1,10 +1,13 @@
 //! A small Linux that gets its address by DHCP, and is entered through QEMU's guest agent.
 
+use std::io::{BufRead, BufReader, Write};
+use std::os::fd::AsRawFd;
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::Command;
 
-use engine_protocol::EngineRequest;
 use engine_protocol::session::{Exec, Frame, GuestPath, SessionRequest, TerminalSize};
+use engine_protocol::{Contents, EngineRequest, SnapshotTrouble};
 use log_format::event::{AddressFilter, ProblemCode, StoreKind};
 
 use crate::host::{
@@ -13,6 +16,7 @@ use crate::host::{
 use crate::machines::{ANSWER, PACK, empty_disk};
 use crate::ports::in_mode;
 use crate::session::script;
+use crate::vitals::vitals_once;
 
 /// The agent calls `/hook` before it freezes the file systems, and after it has thawed them.
 const INIT: &str = r#"#!/bin/busybox sh
@@ -66,12 +70,43 @@ fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
         host.beside_service("/usr/sbin/debugfs -R 'cat last' pools/*/*/points/*/files/disk.raw"),
         "unsynced\n"
     );
+    trimmed_data_leaves_the_next_snapshot(&host);
+    a_freeze_is_shown_and_undone_until_that_succeeds(&host);
 
     let server = host.beside_service("cat dhcp/br9/dnsmasq.pid");
     host.start_engine_service(&[]);
     host.stop(1, 0);
     let state = std::fs::read_to_string(format!("/proc/{}/cmdline", server.trim())).unwrap_or_default();
     assert_eq!(state, "", "dnsmasq ends with the last machine");
+}
+
+fn trimmed_data_leaves_the_next_snapshot(host: &Host) {
+    let lines_in_a_copy = |number| {
+        host.ok(EngineRequest::Snapshot(fence(1), point(number)));
+        host.ok(make(fence(number), Contents::Point { of: vps(1), point: point(number) }, None));
+        let disk = std::fs::read(host.volume(number).join("disk.qcow2")).unwrap();
+        String::from_utf8_lossy(&disk).matches("voicemail").count()
+    };
+    run(host, "yes voicemail | head -n 400000 >/disk/recording");
+    assert!(lines_in_a_copy(2) > 390_000);
+    run(host, "rm /disk/recording; sync; fstrim /disk");
+    // What shares a cluster with other data stays.
+    assert!(lines_in_a_copy(3) < 100_000);
+}
+
+/// The machine is left as after a freeze whose thaw has timed out. The agent's port takes one
+/// connection, so no thaw gets through until the test closes its own.
+fn a_freeze_is_shown_and_undone_until_that_succeeds(host: &Host) {
+    let folder = std::fs::File::open(host.folder(1)).unwrap();
+    let mut agent = UnixStream::connect(format!("/proc/self/fd/{}/agent.sock", folder.as_raw_fd())).unwrap();
+    writeln!(agent, r#"{{"execute": "guest-fsfreeze-freeze"}}"#).unwrap();
+    assert_eq!(BufReader::new(&agent).lines().next().unwrap().unwrap(), r#"{"return": 1}"#);
+    std::fs::write(host.folder(1).join("frozen"), "").unwrap();
+    let frozen = vitals_once(host, 1, |server| server.pause.is_some());
+    assert_eq!(frozen.gauges.snapshot, Some(SnapshotTrouble::StillFrozen));
+    drop(agent);
+    vitals_once(host, 1, |server| server.pause.is_none());
+    assert_eq!(run(host, "echo again | tee /disk/thawed"), "again\n");
 }
 
 fn commands_pass_through(host: &Host) {

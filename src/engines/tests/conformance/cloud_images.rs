@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::session::{Exec, SessionRequest};
 use engine_protocol::{Contents, EngineRequest, GuestSetup, Password, RunConfig};
-use log_format::event::{Cpus, ProblemCode, StoreKind, VpsOption};
+use log_format::event::{CpuModel, Cpus, ProblemCode, StoreKind, VpsOption};
 
 use crate::host::{Host, WORKSPACE, fence, image, make, need_root, output_of, point, vps};
 use crate::machines::disk_of;
@@ -52,7 +52,10 @@ fn every_format_gives_the_same_disk_and_is_read_without_root() {
             &host.scratch.0,
             &format!("qemu-img compare -f raw -F qcow2 raw {}", disk_of(&host, number).display()),
         );
-        assert_eq!(shell(&host.volume(number), "stat -c %n:%u *"), "cloud-init.json:0\ndisk.qcow2:0\n");
+        assert_eq!(
+            shell(&host.volume(number), "stat -c %n:%u *"),
+            "cloud-init.json:0\ndisk.qcow2:0\nidentity.json:0\n"
+        );
     }
     // This disk takes its data from a file that only root may read, so root's `qemu-img` opens it.
     let folder = &host.scratch.0;
@@ -105,6 +108,110 @@ fn a_disk_that_names_another_path_is_refused_in_every_format() {
         shell(&host.scratch.0, &format!("rm -f bad; {script}"));
         host.refuses(make(fence(1), image(&host.scratch.0.join("bad")), None), ProblemCode::Invalid, words);
     }
+}
+
+/// `ovf ATTRIBUTES…` writes a descriptor with a disk for each, and `mf` a manifest.
+const OVA_TOOLS: &str = r#"rm -f given; ovf() { n=0; { echo '<o:Envelope xmlns:o="o">'; for file; do n=$((n + 1))
+    echo "<o:File o:id='f$n' $file/><o:Disk o:fileRef='f$n'/>"; done; echo '</o:Envelope>'; } >pbx.ovf; }
+    mf() { sha256sum --tag "$@" | sed 's/ (/(/; s/ =/=/; s/$/\r/' >pbx.mf; }"#;
+
+#[test]
+fn an_ova_is_read_through_its_descriptor() {
+    need_root!();
+    let (host, scripts) = (
+        host_with_disks(),
+        [
+            r#"gzip <vmdk >'a b'; ovf 'o:href="a%20b"'; mf pbx.ovf 'a b'; tar cf given pbx.ovf 'a b' pbx.mf Disk1.vmdk"#,
+            r#"split -a9 -db 300K vmdk part.; ovf "href='part' size='$(wc -c <vmdk)'"; sha1sum part.* >pbx.mf; tar cf given ./pbx.* ./part.*"#,
+            r#"ovf 'href="qcow2"'; iconv -t utf16 pbx.ovf >wide.OVF; tar cf given wide.OVF qcow2"#,
+        ],
+    );
+    for (number, script) in (1..).zip(scripts) {
+        shell(&host.scratch.0, &format!("{OVA_TOOLS}; {script}"));
+        host.ok(make(fence(number), image(&host.scratch.0.join("given")), None));
+        shell(
+            &host.scratch.0,
+            &format!("qemu-img compare -f raw -F qcow2 raw {}", disk_of(&host, number).display()),
+        );
+    }
+}
+
+#[test]
+fn a_file_that_fails_a_proof_of_its_own_is_refused() {
+    need_root!();
+    let host = host_with_disks();
+    for (script, words) in [
+        ("head -c 600K vmdk >given", "cut short"),
+        ("head -c -512 vmdk >given", "cut short"),
+        ("qemu-img convert -O qcow2 raw given; truncate -s -512 given", "cut short"),
+        ("head -c 600K Disk1.vmdk >given", "cut short"),
+        ("head -c 8500K vhdx >given", "damaged"),
+        (
+            r"cp raw given; printf '\203\0\0\0\1\0\0\0\0\0\1' | dd of=given bs=1 seek=450 conv=notrunc status=none",
+            "tables need 33554944",
+        ),
+        ("/usr/sbin/mke2fs -qt ext4 given 16M; truncate -s 9M given", "tables need 16777216"),
+        ("ovf href=\\'vmdk\\' href=\\'more\\'; tar cf given pbx.ovf vmdk", "lacks its part 'more'"),
+        ("ovf href=\\'vmdk\\' href=\\'qcow2\\'; tar cf given pbx.ovf vmdk qcow2", "has one disk"),
+        ("ovf \"href='vmdk' size='7'\"; tar cf given pbx.ovf vmdk", "its descriptor says 7"),
+        (
+            "cp vmdk a.vmdk; mf a.vmdk; echo >>a.vmdk; tar cf given a.vmdk pbx.mf",
+            "does not match its checksum",
+        ),
+        ("gzip <vmdk | head -c -4 >a.vmdk.gz; tar cf given a.vmdk.gz", "cannot be read"),
+        ("printf '<a>\\n</b>' >pbx.ovf; tar cf given pbx.ovf Disk1.vmdk", "damaged: line 2"),
+        ("printf 'VMA\\0' >given", "vma extract"),
+    ] {
+        shell(&host.scratch.0, &format!("{OVA_TOOLS}; {script}"));
+        let said = host.order(make(fence(1), image(&host.scratch.0.join("given")), None)).expect_err(script);
+        assert!(said.detail.contains(words), "{script}: {said}");
+    }
+}
+
+#[test]
+fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
+    need_root!();
+    let host = host_with_disks();
+    let started = |number| {
+        host.start(number);
+        let line = fs::read_to_string(format!("/proc/{}/cmdline", host.process(number, "qemu.pid"))).unwrap();
+        // Its empty boot sector keeps a processor busy.
+        host.stop(number, 0);
+        let value = |flag| line.split('\0').skip_while(|word| *word != flag).nth(1).unwrap().to_owned();
+        let id = value("-uuid").replace('-', "");
+        assert!(shell(&host.folder(number), "cat cloud-init/files/meta-data").contains(&id));
+        (id, value("-machine"), value("-cpu"))
+    };
+    let copy = |number, setup| {
+        host.ok(make_with(number, Contents::Point { of: vps(1), point: point(1) }, None, setup));
+        started(number)
+    };
+    host.ok(make(fence(1), image(&host.scratch.0.join("raw")), None));
+    shell(&host.volume(1), "sed -i s/7.2/7.1/ identity.json");
+    host.ok(EngineRequest::Start(
+        fence(1),
+        RunConfig { options: vec![VpsOption::CpuModel(CpuModel::V3)], ..host.definition(1) },
+    ));
+    let first = started(1);
+    assert!(
+        first.0 == vps(1).to_string() && first.1 == "pc-q35-7.1" && first.2.contains("avx2=on"),
+        "{first:?}"
+    );
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    assert_eq!(copy(2, GuestSetup::default()), first);
+    assert_eq!(
+        copy(3, GuestSetup { is_clone: true, ..GuestSetup::default() }),
+        (vps(3).to_string(), first.1, first.2)
+    );
+
+    host.beside_service(r#"for file in pools/*/*/points/*/files/identity.json; do echo '{"machine_type": "pc-q35-99,a=b"}' >$file; done"#);
+    assert!(!copy(4, GuestSetup::default()).1.contains("99"));
+    host.beside_service("rm pools/*/*/points/*/files/identity.json");
+    assert_eq!(copy(5, GuestSetup::default()).0, first.0);
+    assert_eq!(
+        copy(6, GuestSetup { id_at_source: Some(vps(9)), ..GuestSetup::default() }).0,
+        vps(9).to_string()
+    );
 }
 
 #[test]

@@ -31,6 +31,8 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
         tar -C root --sparse --format=pax -czf gzip .
         tar -C root --sparse --format=pax --sparse-version=0.0 -cJf xz .
         tar -C root --sparse --format=gnu -cf ./plain:1 .
+        mkdir -p backup/container; cp -a root backup/container/rootfs; : >backup/index.yaml
+        tar --sparse -czf incus-export backup
         mkdir incus; cp -a root incus/rootfs; : >incus/metadata.yaml
         tar -C incus --sparse --format=pax --sparse-version=0.1 -cf incus.tar metadata.yaml rootfs",
     );
@@ -42,7 +44,7 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
         readlink etc/systemd/system/sys-kernel-debug.mount; find .. -maxdepth 1 -name scratch",
         host.path("root/holes")
     );
-    for (number, form) in (1..).zip(["root", "gzip", "xz", "plain:1", "zstd"]) {
+    for (number, form) in (1..).zip(["root", "gzip", "xz", "plain:1", "zstd", "incus-export"]) {
         host.ok(host.make_from(number, form));
         let expected = "1\tholes\n2\n70\nroot:*:1::::::\n/dev/null\n";
         assert_eq!(host.in_volume(number, &facts), expected, "{form}");

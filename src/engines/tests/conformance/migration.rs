@@ -187,6 +187,10 @@ fn what_does_not_fit_is_refused(pair: &Pair) {
         RunConfig { name: "a b".to_owned(), options: vec![VpsOption::Uefi(true)], ..good.definition.clone() };
     for (hardware, words) in [
         (Hardware { version: (99, 1), ..good.clone() }, "older than the machine's, 99.1"),
+        (
+            Hardware { address_bits: good.address_bits.map(|bits| bits + 12), ..good.clone() },
+            "physical addresses of",
+        ),
         (Hardware { machine_type: "none,a=b".to_owned(), ..good.clone() }, "machine type 'none,a=b'"),
         (Hardware { is_emulated: !good.is_emulated, ..good.clone() }, "under emulation"),
         (Hardware { vendor: "Other".to_owned(), ..good.clone() }, "the machine's is 'Other'"),

@@ -70,7 +70,10 @@ fn manifest(host: &Host, backup: u8) -> Box<Manifest> {
 
 fn tidy(to: &RepositoryAccess, expired: &[u8], may_create: bool) -> EngineRequest {
     let expired = expired.iter().copied().map(point).collect();
-    EngineRequest::Repository(to.clone(), RepositoryRequest::Tidy { expired, may_create })
+    EngineRequest::Repository(
+        to.clone(),
+        RepositoryRequest::Tidy { expired, may_create, care: Default::default() },
+    )
 }
 
 /// The manifests of the backups that are left after a tidying.

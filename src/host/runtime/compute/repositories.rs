@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use actuators::fetch::Fetcher;
 use api::ports::REPOSITORY_SECRETS;
-use engine_protocol::{EngineRequest, EngineResponse, RepositoryAccess, RepositoryRequest, StoredBackup};
-use log_format::event::{Output, Problem, ProblemCode};
+use engine_protocol::{
+    EngineRequest, EngineResponse, RepositoryAccess, RepositoryFindings, RepositoryRequest, StoredBackup,
+};
+use log_format::event::{Output, Problem, ProblemCode, RepositoryExamined};
 use log_format::ids::JobId;
 use projections::decide::{FoundCopy, RemoteReport};
 use projections::plan::manifests::{Manifests, found_copy};
@@ -79,9 +81,42 @@ impl EngineHost {
         let report = |progress| _ = self.progress().insert(job, progress);
         let answer = self.client.order_with_progress(order, report).await?;
         if let EngineResponse::Backups(stored) = &answer {
-            self.report_backups(dataset, stored).await?;
+            self.report_tidying(dataset, stored, &RepositoryFindings::default()).await?;
+        } else if let EngineResponse::Tidied(stored, findings) = &answer {
+            self.report_tidying(dataset, stored, findings).await?;
         }
         Ok(if let EngineResponse::Bytes(bytes) = answer { Output::Uploaded(bytes) } else { Output::Done })
+    }
+
+    /// Records the findings and the list. A failed removal fails the task only afterwards, and never
+    /// the one that opens a repository.
+    async fn report_tidying(
+        &self,
+        dataset: String,
+        stored: &[StoredBackup],
+        findings: &RepositoryFindings,
+    ) -> Result<(), Problem> {
+        let RepositoryFindings { refuses_removal, integrity, mut problem } = findings.clone();
+        let (can_record, is_open, keeps_expired) = {
+            let compute = &self.host.views().compute;
+            let state = compute.repository(&dataset);
+            (
+                compute.knows_repository_checks(),
+                state.is_some_and(|state| state.is_open),
+                state.is_some_and(|state| state.keeps_all() && !state.expired.is_empty()),
+            )
+        };
+        if can_record && (refuses_removal || keeps_expired || integrity.is_some()) {
+            let found = RepositoryExamined { dataset: dataset.clone(), refuses_removal, integrity };
+            self.report_remote(RemoteReport::Examined(found)).await?;
+        } else if refuses_removal {
+            problem = Some(Problem::new(
+                ProblemCode::Invalid,
+                "the repository refuses removals; upgrade all hosts",
+            ));
+        }
+        self.report_backups(dataset, stored).await?;
+        problem.filter(|_| is_open).map_or(Ok(()), Err)
     }
 
     /// Tells the cluster how a repository differs from the log. No upload runs meanwhile.

@@ -63,7 +63,10 @@ impl StateBackupTask {
 
     async fn store(&self, dataset: &str, bytes: &[u8]) -> Result<(), Problem> {
         let access = self.engines.access_to(dataset).await?;
-        let request = SessionRequest::Repository(access, RepositorySession::StoreState);
+        let keeps_all =
+            self.engines.host.views().compute.repository(dataset).is_some_and(|own| own.keeps_all());
+        let store = if keeps_all { RepositorySession::AppendState } else { RepositorySession::StoreState };
+        let request = SessionRequest::Repository(access, store);
         let mut session = self.engines.open_session_at(self.engines.local_host_id(), request).await?;
         for frame in bytes.chunks(MAX_BODY).map(|part| Frame::Data(part.to_vec())).chain([Frame::End]) {
             if session.input.send(frame).await.is_err() {

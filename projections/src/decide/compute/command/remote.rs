@@ -3,8 +3,8 @@
 
 use ipnet::IpNet;
 use log_format::event::{
-    Dataset, Point, PoolRef, Problem, Repository, Sealed, SettingsAtSource, SharedFile, SourceState,
-    StoreKind, VpsSpec,
+    Dataset, Point, PoolRef, Problem, Repository, RepositoryExamined, Sealed, SettingsAtSource, SharedFile,
+    SourceState, StoreKind, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, PairingId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -182,6 +182,19 @@ pub enum RemoteCommand {
     RestoreInto(NewRestore),
     /// Make a server with all the settings of its manifest, also those that loosen a guard.
     KeepSettings(Trusted),
+    /// Add or change a dataset in a repository, and say whether backups are removed there.
+    DefineRepository {
+        /// The dataset.
+        dataset: Dataset,
+        /// Its repository.
+        repository: Repository,
+        /// Whether it is added.
+        is_new: bool,
+        /// Whether the removal is left to others.
+        never_deletes: bool,
+    },
+    /// Read all data in the repository of this dataset, and repair what can be repaired.
+    CheckRepository(String),
 }
 
 /// What a host has learnt from a repository or from another cluster. Ids are this cluster's.
@@ -269,6 +282,8 @@ pub enum RemoteReport {
     ServersTold(String, Vec<ToldServer>),
     /// The site with this name runs these servers, each with whether it is switched on there.
     PowerAtSite(String, Vec<(VpsId, bool)>),
+    /// The task that tidies a repository has found this.
+    Examined(RepositoryExamined),
 }
 
 impl FoundCopy {

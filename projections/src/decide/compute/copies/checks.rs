@@ -65,6 +65,13 @@ impl Rules<'_> {
             {
                 None
             }
+            // That says nothing about a backup, and its proof is repeated.
+            JobOutcome::Failed(Problem { code: ProblemCode::HostInactive, .. })
+                if self.compute.proof_cycle().is_some()
+                    && self.compute.dataset_of(point).is_some_and(|dataset| !dataset.is_checked) =>
+            {
+                None
+            }
             JobOutcome::Failed(problem) => Some(Some(problem.clone())),
             JobOutcome::Cancelled(_) => None,
         };
@@ -105,6 +112,7 @@ impl Rules<'_> {
 }
 
 fn is_fault_of_snapshot(job: &Job, problem: &Problem) -> bool {
-    job.output_of(Step::MakeVolume).is_some()
-        && matches!(problem.code, ProblemCode::EngineFailed | ProblemCode::Invalid)
+    super::repository_checks::is_damage(problem)
+        || (job.output_of(Step::MakeVolume).is_some()
+            && matches!(problem.code, ProblemCode::EngineFailed | ProblemCode::Invalid))
 }

@@ -40,13 +40,15 @@ impl Compute {
     pub fn defaults_after(&self, change: &DefaultsChange) -> Defaults {
         let first = || if self.is_new == Some(true) { Defaults::SAFE } else { Defaults::default() };
         let before = self.defaults.clone().unwrap_or_else(first);
+        let minutes = |asked, before, usual| match asked {
+            Some(CopyEvery::Minutes(minutes)) => Some(minutes),
+            Some(CopyEvery::Default) => usual,
+            Some(CopyEvery::Off) => None,
+            None => before,
+        };
         Defaults {
-            copy_minutes: match change.copy_every {
-                Some(CopyEvery::Minutes(minutes)) => Some(minutes),
-                Some(CopyEvery::Default) => Defaults::SAFE.copy_minutes,
-                Some(CopyEvery::Off) => None,
-                None => before.copy_minutes,
-            },
+            copy_minutes: minutes(change.copy_every, before.copy_minutes, Defaults::SAFE.copy_minutes),
+            proof_minutes: minutes(change.prove_every, before.proof_minutes, Defaults::SAFE.proof_minutes),
             failover: change.failover.unwrap_or(before.failover),
             backup: change.backup.clone().unwrap_or(before.backup),
         }
@@ -56,6 +58,9 @@ impl Compute {
     pub fn check_defaults(&self, change: &DefaultsChange) -> Result<(), Refused> {
         let defaults = self.defaults_after(change);
         defaults.copy_minutes.map(|minutes| check_cycle("copy_every", minutes)).transpose()?;
+        if defaults.proof_minutes == Some(0) {
+            return Err(Refused::invalid("prove_every", "0m", "is no cycle; use a time such as 7d, or off"));
+        }
         if defaults.failover == FailoverMode::Forced {
             return Err(Refused::invalid("failover", "forced", "is for a job; use automatic or manual"));
         }

@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 use crate::decide::Calendar;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::copies::{Check, PointFacts};
+use crate::decide::compute::state::copies::{Check, PointFacts, Proofs};
 use crate::decide::compute::state::job::Job;
 
 /// The most lost snapshots that one log entry records; the host reports the rest next time.
@@ -97,6 +97,13 @@ impl Compute {
         let is_at_work = |job: &Job| job.end.as_ref().is_none_or(|(ended_at, _)| *ended_at == at);
         let is_found = matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_))
             && !self.job_that_created(point.id).is_some_and(is_at_work);
+        // A backup that had expired, and that its repository has kept, returns to its old place.
+        let has_returned = is_found && self.is_left_to_others(point);
+        let is_later =
+            |own: &Point| has_returned && own.keeper == point.keeper && point.taken_at < own.taken_at;
+        let later = self.points_of(point.vps).iter().enumerate().find(|(_, own)| is_later(own));
+        let order = later.and_then(|(_, own)| self.facts(own)).map_or(order, |facts| facts.order);
+        let position = later.map(|(position, _)| position);
         let facts =
             PointFacts { order, answered_sip, is_unseen, is_outdated, is_found, ..PointFacts::default() };
         self.facts.entry(point.id).or_insert(facts);
@@ -107,7 +114,7 @@ impl Compute {
             .find(|own| gives_new_purpose && own.id == point.id && own.place == point.place)
         {
             Some(own) => *own = point.clone(),
-            None => points.push(point.clone()),
+            None => points.insert(position.unwrap_or(points.len()), point.clone()),
         }
         if self.vps(point.vps).is_none()
             && matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged)
@@ -117,6 +124,9 @@ impl Compute {
         if let Some(vps) = self.servers.get_mut(&point.vps) {
             vps.history.had_replica |= matches!(point.keeper, SnapshotPurpose::Replica(_));
             vps.history.had_backup |= matches!(point.keeper, SnapshotPurpose::Backup(_));
+            if let SnapshotPurpose::Backup(dataset) = &point.keeper {
+                vps.proofs.entry(dataset.clone()).or_insert(Proofs { since: at, ..Proofs::default() });
+            }
         }
     }
 
@@ -145,6 +155,10 @@ impl Compute {
         let gone: Vec<Point> = points.extract_if(.., |point| is_gone(point)).collect();
         for last in gone.iter().filter(|gone| points.iter().all(|copy| copy.id != gone.id)) {
             self.facts.remove(&last.id);
+        }
+        if let Some(vps) = self.servers.get_mut(&vps) {
+            let is_in = |point: &Point, dataset: &String| matches!(&point.keeper, SnapshotPurpose::Backup(name) if name == dataset);
+            vps.proofs.retain(|dataset, _| points.iter().any(|point| is_in(point, dataset)));
         }
         if points.is_empty() {
             self.points.remove(&vps);

@@ -14,8 +14,10 @@ use log_format::event::{
 use log_format::ids::PointId;
 use log_format::time::Timestamp;
 
+use super::repository_checks::is_damage;
 use crate::decide::Refused;
 use crate::decide::compute::command::FoundCopy;
+use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::copies::RepositoryState;
 use crate::decide::compute::state::job::Job;
@@ -91,9 +93,10 @@ impl Compute {
     }
 
     /// The first dataset whose repository can be tidied now, and needs it.
-    pub(super) fn untidy_dataset(&self) -> Option<&Dataset> {
-        let untidy =
-            self.repositories().filter(|(name, state)| state.needs_tidying && !self.is_repository_busy(name));
+    pub(super) fn untidy_dataset(&self, now: Timestamp) -> Option<&Dataset> {
+        let untidy = self.repositories().filter(|(name, state)| {
+            (state.needs_tidying || self.due_share(state, now).is_some()) && !self.is_repository_busy(name)
+        });
         let mut datasets = untidy.filter_map(|(name, _)| self.dataset(name));
         datasets
             .find(|dataset| !self.is_away(dataset.place.host) && self.survey_of(dataset.place.host).is_ok())
@@ -112,9 +115,29 @@ impl Compute {
             state_at: None,
             tidied_at: None,
             state_due_at: None,
+            never_deletes: false,
+            refuses_removal: false,
+            checks: Default::default(),
         });
-        state.repository = repository.clone();
+        (state.repository, state.refuses_removal) = (repository.clone(), false);
         self.list_backups_at_dataset(dataset);
+    }
+
+    pub(in crate::decide::compute) fn change_repository(
+        &mut self,
+        dataset: &str,
+        change: impl FnOnce(&mut RepositoryState),
+    ) {
+        if let Some(state) = self.repositories.get_mut(dataset) {
+            change(state);
+        }
+    }
+
+    /// Whether a backup is in a repository from which the cluster removes nothing.
+    pub(in crate::decide::compute) fn is_left_to_others(&self, point: &Point) -> bool {
+        self.repository_of(point)
+            .and_then(|name| self.repository(name))
+            .is_some_and(RepositoryState::keeps_all)
     }
 
     /// Gives the backups in a repository the present place of its dataset.
@@ -164,11 +187,20 @@ impl Compute {
 
     /// Applies the start of a job, or its end, to the repository that it uses.
     pub(in crate::decide::compute) fn note_job_in_repository(&mut self, job: &Job) {
+        let knows_checks = self.knows_repository_checks();
         let Some(state) = job.repository.as_ref().and_then(|name| self.repositories.get_mut(name)) else {
             return;
         };
         match (matches!(job.work, JobKind::Tidy(_)), job.end.as_ref().map(|(_, outcome)| outcome)) {
-            (true, None) => state.needs_tidying = false,
+            (true, None) => {
+                (state.needs_tidying, state.checks.reading) = (false, None);
+                if state.tidied_at.is_none() {
+                    state.checks.proofs.since = job.started_at;
+                }
+            }
+            (false, Some(JobOutcome::Failed(problem))) if knows_checks && is_damage(problem) => {
+                state.checks.suspect_all(problem)
+            }
             (true, Some(JobOutcome::Completed)) => {
                 (state.is_open, state.problem, state.tidied_at) = (true, None, Some(job.started_at));
                 state.state_due_at = state.state_due_at.into_iter().chain([job.started_at]).min();
@@ -228,7 +260,7 @@ impl Rules<'_> {
             return Err(Refused::Conflict("already_exists", detail));
         }
         events.push(RepositoryDefined { dataset: dataset.name.clone(), repository }.into());
-        events.extend(self.start(None, dataset.place.clone(), JobKind::Tidy(dataset.name.clone()))?);
+        events.extend(self.start_tidying(dataset, None)?);
         Ok(events)
     }
 
@@ -249,8 +281,12 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn tidy_repository(&self) -> Option<Vec<Event>> {
-        let dataset = self.compute.untidy_dataset()?;
-        self.start(None, dataset.place.clone(), JobKind::Tidy(dataset.name.clone())).ok()
+        let dataset = self.compute.untidy_dataset(self.now.clock)?;
+        self.start_tidying(
+            dataset,
+            self.compute.due_share(self.compute.repository(&dataset.name)?, self.now.clock),
+        )
+        .ok()
     }
 
     /// Removes a new dataset whose repository could not be opened.
@@ -289,15 +325,23 @@ impl Rules<'_> {
         name: &str,
         missing: &[PointId],
     ) -> Decided {
-        self.dataset_with_repository(name)?;
+        let (dataset, state) = self.dataset_with_repository(name)?;
         let is_lost = |point: &&Point| {
             self.compute.repository_of(point).is_some_and(|own| own == name) && missing.contains(&point.id)
         };
-        let lost = self.compute.points().filter(is_lost).take(MAX_LOST_BACKUPS_PER_ENTRY).map(|point| {
+        // The machine that prunes may remove what the dataset's rule does not keep.
+        let has_expired = |point: &&Point| {
+            let all = Vec::from_iter(self.compute.peers_of(point));
+            state.keeps_all()
+                && self.indices_kept_by(dataset, &all).iter().all(|place| all.get(*place) != Some(point))
+        };
+        let (expired, lost): (Vec<_>, Vec<_>) =
+            self.compute.points().filter(is_lost).take(MAX_LOST_BACKUPS_PER_ENTRY).partition(has_expired);
+        let lost = lost.into_iter().map(|point| {
             let Point { id, place, keeper, taken_at, .. } = point.clone();
             PointLost { subject: self.compute.subject_of(point), point: id, place, keeper, taken_at }.into()
         });
-        Ok(lost.collect())
+        Ok(lost.chain(self.mark_for_removal(None, expired.into_iter().map(snapshot).collect())).collect())
     }
 
     pub(in crate::decide::compute) fn record_state_backup(&self, dataset: String) -> Decided {
@@ -305,7 +349,10 @@ impl Rules<'_> {
         Ok(vec![StateBackedUp { dataset }.into()])
     }
 
-    fn dataset_with_repository(&self, name: &str) -> Result<(&Dataset, &RepositoryState), Refused> {
+    pub(super) fn dataset_with_repository(
+        &self,
+        name: &str,
+    ) -> Result<(&Dataset, &RepositoryState), Refused> {
         let found = self.compute.dataset(name).zip(self.compute.repository(name));
         found.ok_or_else(|| Refused::NotFound("dataset", name.to_owned()))
     }

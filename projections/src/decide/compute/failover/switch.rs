@@ -133,6 +133,11 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn remove_point(&self, id: PointId) -> Decided {
         let point = self.point(id)?;
         self.rights.need(Privilege::ReplicationEdit)?;
+        if self.compute.is_left_to_others(point) {
+            let detail =
+                "this cluster removes nothing from that repository; run `restic forget` where it is pruned";
+            return Err(Refused::Conflict("still_in_use", detail.to_owned()));
+        }
         if self.is_used_by_open_job(point) {
             return Err(Refused::InUse(id.to_string(), "tasks at work"));
         }

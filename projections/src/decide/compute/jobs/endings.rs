@@ -309,15 +309,22 @@ impl Rules<'_> {
         all: &[&Point],
         has_passed: impl Fn(&Point) -> Option<bool>,
     ) -> Vec<Leftover> {
-        let times: Vec<_> = all.iter().map(|point| point.taken_at).collect();
-        let mut kept = retention::indices_to_keep(
-            &times,
-            dataset.retention,
-            Calendar::of(&self.model.mail.notifications),
-        );
+        if all.first().is_some_and(|backup| self.compute.is_left_to_others(backup)) {
+            return Vec::new();
+        }
+        let mut kept = self.indices_kept_by(dataset, all);
         let newest = |wanted| all.iter().position(|point| has_passed(point) == wanted);
         kept.extend(newest(Some(true)).or_else(|| newest(None)));
         self.points_not_kept(all, &kept)
+    }
+
+    pub(in crate::decide::compute) fn indices_kept_by(
+        &self,
+        dataset: &Dataset,
+        all: &[&Point],
+    ) -> BTreeSet<usize> {
+        let times: Vec<_> = all.iter().map(|point| point.taken_at).collect();
+        retention::indices_to_keep(&times, dataset.retention, Calendar::of(&self.model.mail.notifications))
     }
 
     fn points_not_kept(&self, all: &[&Point], kept: &BTreeSet<usize>) -> Vec<Leftover> {

@@ -65,7 +65,8 @@ impl Rules<'_> {
                 .or_else(|| self.advance_drains())
                 .or_else(|| self.advance_removals())
                 .or_else(|| self.advance_runs())
-                .or_else(|| self.tidy_repository()),
+                .or_else(|| self.tidy_repository())
+                .or_else(|| self.prove_backup()),
         }
         .unwrap_or_default()
     }

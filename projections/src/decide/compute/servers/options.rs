@@ -146,6 +146,7 @@ pub(in crate::decide::compute) fn is_looser(spec: &VpsSpec, option: &VpsOption) 
         VpsOption::Check(_)
         | VpsOption::RestartWhenSilent(_)
         | VpsOption::Uefi(_)
+        | VpsOption::CpuModel(_)
         | VpsOption::Trunks(_)
         | VpsOption::Iso(_) => false,
         VpsOption::Priority(priority) => spec.priority() < *priority,
@@ -179,6 +180,7 @@ const fn is_providers(option: &VpsOption) -> bool {
             | VpsOption::Check(_)
             | VpsOption::RestartWhenSilent(_)
             | VpsOption::Uefi(_)
+            | VpsOption::CpuModel(_)
             | VpsOption::Trunks(_)
             | VpsOption::Iso(_)
     )
@@ -216,7 +218,9 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
             Some("cannot be set for a virtual machine; set it inside")
         }
         (VpsOption::Uefi(_), EngineKind::Lxc) => Some("is for virtual machines; leave the firmware out"),
-        (VpsOption::Iso(_), EngineKind::Lxc) => Some("is for virtual machines; add --engine qemu"),
+        (VpsOption::Iso(_) | VpsOption::CpuModel(_), EngineKind::Lxc) => {
+            Some("is for virtual machines; add --engine qemu")
+        }
         (VpsOption::Iso(name), EngineKind::Qemu) => (MAX_ISO_BYTES < name.len()
             || name.contains(char::is_control))
         .then_some("is no name of an ISO, such as debian"),
@@ -242,6 +246,7 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
             VpsOption::AddressFilter(_)
             | VpsOption::RestartWhenSilent(_)
             | VpsOption::Uefi(_)
+            | VpsOption::CpuModel(_)
             | VpsOption::Trunks(_)
             | VpsOption::Failover(_),
             _,

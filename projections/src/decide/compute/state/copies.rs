@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{Problem, Repository};
+use log_format::event::{DataShare, Integrity, Problem, Repository};
 use log_format::ids::{PointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -102,11 +102,55 @@ pub struct RepositoryState {
     pub state_at: Option<Timestamp>,
     /// When the cluster's state is next backed up there, if it is kept there.
     pub(in crate::decide::compute) state_due_at: Option<Timestamp>,
+    /// Whether a person has left the removal of its backups to others.
+    pub never_deletes: bool,
+    /// Whether its server has refused a removal since its settings were last saved.
+    pub refuses_removal: bool,
+    /// Its checks.
+    pub checks: RepositoryChecks,
 }
 
 impl RepositoryState {
+    /// Whether no backup in it expires.
+    pub const fn keeps_all(&self) -> bool {
+        self.never_deletes || self.refuses_removal
+    }
+
     /// For how long a backup of the cluster's state has been due, if one is.
     pub fn state_overdue(&self, now: Timestamp) -> Option<Duration> {
         self.state_due_at.filter(|at| self.repository.keeps_state && *at <= now).map(|at| now.since(at))
+    }
+}
+
+/// When something was proven: a server's backups in one dataset, or a repository.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Proofs {
+    /// Since when there is something to prove.
+    pub(in crate::decide::compute) since: Timestamp,
+    /// The last attempt.
+    pub(in crate::decide::compute) tried_at: Option<Timestamp>,
+    /// The last success.
+    pub proven_at: Option<Timestamp>,
+}
+
+/// What the checks of a repository have read and found.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct RepositoryChecks {
+    /// The checks that have read data.
+    pub proofs: Proofs,
+    /// What the task that is at work reads.
+    pub reading: Option<DataShare>,
+    /// A share that has damaged files, or may have. It is read again until it has none.
+    pub(in crate::decide::compute) suspect: Option<DataShare>,
+    /// The number of the last share that the daily checks have read.
+    pub(in crate::decide::compute) last_share: u8,
+    /// The present finding; `None`: it was never checked.
+    pub integrity: Option<Integrity>,
+}
+
+impl RepositoryChecks {
+    /// The damage that is known.
+    pub fn damage(&self) -> Option<&Problem> {
+        self.integrity.as_ref()?.problem()
     }
 }

@@ -4,6 +4,7 @@ use log_format::event::{
     BackupTo, CopyEvery, Defaults, DefaultsFollowed, Destination, FailoverMode, Selection,
 };
 use log_format::ids::VpsId;
+use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{Compute, ScheduleState, Vps};
@@ -79,7 +80,10 @@ impl Compute {
         self.defaults.as_ref()
     }
 
-    pub(super) fn apply_defaults_set(&mut self, defaults: &Defaults) {
+    pub(super) fn apply_defaults_set(&mut self, defaults: &Defaults, at: Timestamp) {
+        if self.defaults.as_ref().and_then(|old| old.proof_minutes) != defaults.proof_minutes {
+            self.proof_cycle_set_at = at;
+        }
         self.defaults = Some(defaults.clone());
         self.follow_defaults();
     }

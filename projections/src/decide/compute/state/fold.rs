@@ -115,6 +115,13 @@ impl Compute {
             ComputeEvent::DrainSet(set) => self.apply_drain_set(set, at),
             ComputeEvent::RepositoryDefined(defined) => self.apply_repository_defined(defined),
             ComputeEvent::StateBackedUp(done) => self.apply_state_backed_up(&done.dataset, at),
+            ComputeEvent::RepositoryRemovalSet(set) => {
+                self.change_repository(&set.dataset, |state| state.never_deletes = set.never_deletes)
+            }
+            ComputeEvent::RepositoryCheckBegun(begun) => {
+                self.change_repository(&begun.dataset, |state| state.checks.begin(begun.share, at))
+            }
+            ComputeEvent::RepositoryExamined(found) => self.apply_repository_examined(found, at),
             ComputeEvent::StateRestored(_) => self.apply_state_restored(),
             ComputeEvent::VpsAdopted(adopted) => {
                 self.servers.entry(adopted.subject.id).and_modify(|vps| vps.epoch = adopted.epoch);
@@ -238,7 +245,7 @@ impl Compute {
                 }
             }
             ComputeEvent::RunClaimed(claimed) => self.apply_run_claimed(claimed, command, at),
-            ComputeEvent::DefaultsSet(set) => self.apply_defaults_set(&set.defaults),
+            ComputeEvent::DefaultsSet(set) => self.apply_defaults_set(&set.defaults, at),
             ComputeEvent::DefaultsFollowed(followed) => self.apply_defaults_followed(followed),
             ComputeEvent::RoundClaimed(round) => self.apply_round_claimed(round, command, at),
             ComputeEvent::RoutinesBegun(begun) => self.apply_routines_begun(begun),
@@ -332,6 +339,7 @@ impl Compute {
             condition: (Condition::Stopped(None), at),
             last_stop: None,
             drilled_at: None,
+            proofs: Default::default(),
             history: History { ancestor: self.ancestor_of(*id), ..History::new(*id) },
             waived_at: None,
             was_stopped_at_site: false,
@@ -549,6 +557,7 @@ impl Compute {
         job.end = Some((at, ending.clone()));
         let job = job.clone();
         self.note_job_in_repository(&job);
+        self.note_test_boot(&job, at);
         self.open.retain(|open| open != id);
         self.ended.push_back(*id);
         for forgotten in self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_JOBS)) {

@@ -22,6 +22,11 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (AlertKind::ServerSilent, |scene| scene.server().condition = Some(ServerCondition::Silent), serve),
     (AlertKind::ServerPaused, |scene| scene.server().condition = Some(ServerCondition::Paused), serve),
+    (
+        AlertKind::SnapshotUnclean,
+        |scene| scene.server().gauges.snapshot = Some(engine_protocol::SnapshotTrouble::HookFails),
+        |scene| scene.server().gauges.snapshot = None,
+    ),
     (AlertKind::ServerKeepsEnding, keep_ending, serve),
     (
         AlertKind::ServerOffNetwork,

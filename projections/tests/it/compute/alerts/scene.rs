@@ -165,7 +165,12 @@ pub(super) fn serving(id: VpsId) -> ServerFacts {
         id,
         condition: Some(ServerCondition::Running),
         is_proven: true,
-        gauges: Gauges { connection: Some(Connection::Connected), disk: filled(10), processes: filled(10) },
+        gauges: Gauges {
+            snapshot: None,
+            connection: Some(Connection::Connected),
+            disk: filled(10),
+            processes: filled(10),
+        },
         phones: PhoneFacts { outcomes, passage: Outcome::Works, back: Outcome::Works },
         ..ServerFacts::default()
     }

@@ -1,0 +1,135 @@
+//! When a repository's data is read, and what its checks have found.
+
+use engine_protocol::{DAMAGE_PREFIX, RepositoryCare};
+use log_format::event::{
+    DataShare, Dataset, Feature, Integrity, JobKind, Privilege, Problem, RepositoryCheckBegun,
+    RepositoryExamined,
+};
+use log_format::time::Timestamp;
+
+use crate::decide::Refused;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::copies::{RepositoryChecks, RepositoryState};
+use crate::times::DAY;
+
+/// The daily check reads one of so many shares. That leaves half of a thirtieth of the repository
+/// for its index and folders, and for shares that are larger than the mean.
+const DAILY_SHARES: u8 = 64;
+
+/// Whether a task has failed for a lost or changed file of its repository.
+pub(super) fn is_damage(problem: &Problem) -> bool {
+    problem.detail.starts_with(DAMAGE_PREFIX)
+}
+
+impl RepositoryChecks {
+    pub(in crate::decide::compute) const fn begin(&mut self, share: DataShare, at: Timestamp) {
+        (self.reading, self.proofs.tried_at) = (Some(share), Some(at));
+    }
+
+    /// Has all data read at once, since a backup or a restore has met damage that was not known.
+    pub(super) fn suspect_all(&mut self, problem: &Problem) {
+        if self.damage().is_none() {
+            (self.suspect, self.proofs.tried_at) = (Some(DataShare::WHOLE), None);
+            self.integrity = Some(Integrity::Damaged(problem.clone()));
+        }
+    }
+
+    fn conclude(&mut self, found: &Integrity, at: Timestamp) {
+        match (self.reading, found) {
+            // A check that reads no data cannot clear a share.
+            (None, _) if self.suspect.is_some() => return,
+            (None, _) => {}
+            (Some(share), Integrity::Damaged(_)) => self.suspect = Some(share),
+            (Some(share), Integrity::Whole | Integrity::LacksData(_)) => {
+                self.suspect = None;
+                self.last_share = if share.of == DAILY_SHARES { share.number } else { self.last_share };
+                self.proofs.proven_at = Some(at);
+            }
+        }
+        self.integrity = Some(found.clone());
+    }
+}
+
+impl Compute {
+    /// Whether the log's level can record what is found in a repository.
+    pub fn knows_repository_checks(&self) -> bool {
+        self.has(Feature::RepositoryChecks)
+    }
+
+    /// How the task that is at work tidies a repository.
+    pub fn care_of(&self, state: &RepositoryState) -> RepositoryCare {
+        let share = state.checks.reading;
+        // A new cluster needs the list of backups at once.
+        let is_wanted =
+            state.tidied_at.is_some() && (self.proof_cycle().is_some() || state.checks.damage().is_some());
+        RepositoryCare { keeps_all: state.keeps_all(), is_checked: is_wanted || share.is_some(), share }
+    }
+
+    /// The data of a repository that is to be read now.
+    pub(super) fn due_share(&self, state: &RepositoryState, now: Timestamp) -> Option<DataShare> {
+        let RepositoryChecks { proofs, suspect, last_share, .. } = state.checks;
+        match (suspect, proofs.tried_at) {
+            (Some(share), None) => Some(share),
+            // All data is read again only when a person asks, after the repair that the alert names.
+            (Some(DataShare::WHOLE), Some(_)) => None,
+            _ => (state.tidied_at.is_some()
+                && self.proof_cycle().is_some()
+                && proofs.next_attempt(DAY) <= now)
+                .then(|| {
+                    suspect.unwrap_or(DataShare { number: last_share % DAILY_SHARES + 1, of: DAILY_SHARES })
+                }),
+        }
+    }
+
+    pub(super) fn has_late_check(&self, dataset: &str, now: Timestamp) -> bool {
+        self.repository(dataset).is_some_and(|state| self.is_overdue(&state.checks.proofs, DAY, now))
+    }
+
+    pub(in crate::decide::compute) fn apply_repository_examined(
+        &mut self,
+        found: &RepositoryExamined,
+        at: Timestamp,
+    ) {
+        self.change_repository(&found.dataset, |state| {
+            state.refuses_removal |= found.refuses_removal;
+            // They are still there, so the host's next report lists them again.
+            if state.keeps_all() {
+                state.expired.clear();
+            }
+            found.integrity.iter().for_each(|integrity| state.checks.conclude(integrity, at));
+        });
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn check_repository(&self, name: &str) -> Decided {
+        self.rights.need(Privilege::ReplicationEdit)?;
+        self.need_all_partitions()?;
+        if self.compute.dataset(name).is_some() && self.compute.repository(name).is_none() {
+            let detail =
+                format!("{name} has its backups in a pool; `palisade backup check SERVER` boots one");
+            return Err(Refused::Conflict("no_repository", detail));
+        }
+        let (dataset, _) = self.dataset_with_repository(name)?;
+        if self.compute.is_repository_busy(name) {
+            return Err(Refused::InUse(name.to_owned(), "tasks at work"));
+        }
+        self.start_tidying(dataset, Some(DataShare::WHOLE))
+    }
+
+    pub(super) fn start_tidying(
+        &self,
+        Dataset { name, place, .. }: &Dataset,
+        share: Option<DataShare>,
+    ) -> Decided {
+        let mut events = self.start(None, place.clone(), JobKind::Tidy(name.clone()))?;
+        events.extend(share.map(|share| RepositoryCheckBegun { dataset: name.clone(), share }.into()));
+        Ok(events)
+    }
+
+    pub(in crate::decide::compute) fn record_examination(&self, found: RepositoryExamined) -> Decided {
+        self.dataset_with_repository(&found.dataset)?;
+        Ok(vec![found.into()])
+    }
+}

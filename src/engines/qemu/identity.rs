@@ -1,0 +1,140 @@
+//! What makes a machine the same one to its guest, wherever and under whatever name it runs. It
+//! lies in the volume, and so in every snapshot, backup and export.
+//!
+//! A volume of version 0.1.0 has no such file. Its machine had the id of its server, and the newest
+//! machine type of its host.
+
+use std::path::Path;
+
+use log_format::event::{CpuModel, Problem};
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+use super::{Machine, hardware, processor};
+use crate::context::CallContext;
+use crate::engine::InstanceDir;
+use crate::problem::{invalid, quoted};
+use crate::volume::IDENTITY;
+use crate::{program, records};
+
+/// The type of new machines: the newest that both Debian 12 and Debian 13 have.
+const FIRST_MACHINE_TYPE: &str = "pc-q35-7.2";
+
+/// The file. What it lacks is settled at the first start.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Record {
+    id: Option<String>,
+    machine_type: Option<String>,
+    cpu_model: Option<String>,
+    is_clone: bool,
+}
+
+/// The identity of a machine that starts.
+pub(super) struct Identity {
+    /// The id of its instance for cloud-init, and the digits of its UUID.
+    pub(super) id: VpsId,
+    /// Whether its disk has come with the `/etc/machine-id` of another machine.
+    pub(super) is_clone: bool,
+}
+
+impl Record {
+    fn read(volume: &Path) -> Result<Self, Problem> {
+        let record: Self = records::read(&volume.join(IDENTITY)).map_err(invalid)?.unwrap_or_default();
+        match record.id.as_deref().filter(|id| VpsId::parse(id).is_none()) {
+            Some(id) => Err(invalid(format!(
+                "the id {} in {IDENTITY} is not 32 hexadecimal digits",
+                quoted(id.escape_debug())
+            ))),
+            None => Ok(record),
+        }
+    }
+
+    fn edit(volume: &Path, change: impl FnOnce(&mut Self)) -> Result<(), Problem> {
+        let before = Self::read(volume)?;
+        let mut after = before.clone();
+        change(&mut after);
+        if after == before { Ok(()) } else { records::write(&volume.join(IDENTITY), &after) }
+    }
+}
+
+impl Identity {
+    pub(super) fn of(place: &InstanceDir, volume: &Path) -> Result<Self, Problem> {
+        let Record { id, is_clone, .. } = Record::read(volume)?;
+        Ok(Self { id: id.as_deref().and_then(VpsId::parse).unwrap_or(place.vps), is_clone })
+    }
+
+    /// Software licences are bound to it.
+    pub(super) fn uuid(&self) -> String {
+        let mut digits = self.id.to_string();
+        [20, 16, 12, 8].into_iter().for_each(|at| digits.insert(at, '-'));
+        digits
+    }
+}
+
+/// Gives the draft of a new machine its hardware.
+pub(super) fn begin(draft: &Path) -> Result<(), Problem> {
+    let model = if processor::is_emulated() { CpuModel::V2 } else { CpuModel::Host };
+    Record::edit(draft, |record| {
+        (record.machine_type, record.cpu_model) =
+            (Some(FIRST_MACHINE_TYPE.to_owned()), Some(model.to_string()));
+    })
+}
+
+/// Gives a draft that has no id that of the server whose data it holds.
+pub(crate) fn inherit(draft: &Path, original: VpsId) -> Result<(), Problem> {
+    Record::edit(draft, |record| _ = record.id.get_or_insert_with(|| original.to_string()))
+}
+
+/// Makes the draft of a clone another machine with the same hardware.
+pub(super) fn renew(draft: &Path) -> Result<(), Problem> {
+    Record::edit(draft, |record| (record.id, record.is_clone) = (None, true))
+}
+
+/// Writes down what a machine is now, if its volume does not say it.
+pub(crate) fn note(place: &InstanceDir, volume: &Path) -> Result<(), Problem> {
+    Record::edit(volume, |record| {
+        record.id.get_or_insert_with(|| place.vps.to_string());
+        let running = || hardware::machine_type(&mut Machine::find(place)?.connect().ok()?).ok();
+        record.machine_type = record.machine_type.take().or_else(running);
+    })
+}
+
+/// Whether the file tells nothing that a host of version 0.1.0, which refuses it in a live move,
+/// would not assume.
+pub(crate) fn is_implied(place: &InstanceDir, volume: &Path) -> bool {
+    Record::read(volume)
+        .is_ok_and(|record| record.cpu_model.is_none() && record.id == Some(place.vps.to_string()))
+}
+
+/// The machine type and the processor for a start. A host that lacks the type takes its newest for
+/// this run, since a failover must not depend on it.
+pub(super) fn settle(
+    place: &InstanceDir,
+    volume: &Path,
+    chosen: Option<CpuModel>,
+) -> Result<(String, CpuModel), Problem> {
+    let listed =
+        program::run(program::command(super::PROGRAM).args(["-machine", "help"]), &CallContext::default())?;
+    let types =
+        listed.lines().filter_map(|line| line.split(' ').next().filter(|name| name.starts_with("pc-q35-")));
+    let alias = listed
+        .lines()
+        .find_map(|line| line.strip_prefix("q35 ")?.split_once("(alias of ")?.1.split(')').next());
+    let (record, newest) = (Record::read(volume)?, alias.unwrap_or("q35"));
+    let wanted = record.machine_type.as_deref().unwrap_or(newest);
+    let model = chosen.or_else(|| CpuModel::from_name(record.cpu_model.as_deref()?)).unwrap_or_default();
+    let model = processor::resolved(model, processor::is_emulated());
+    let written = Record::edit(volume, |record| {
+        record.id.get_or_insert_with(|| place.vps.to_string());
+        (record.machine_type, record.cpu_model) = (Some(wanted.to_owned()), Some(model.to_string()));
+    });
+    if let Err(problem) = written {
+        tracing::warn!(vps = %place.vps, "cannot record a machine's identity yet: {problem}");
+    }
+    let own = types.into_iter().find(|name| *name == wanted).unwrap_or_else(|| {
+        tracing::warn!(vps = %place.vps, ?wanted, "this QEMU lacks a machine's type, and gives it {newest}");
+        newest
+    });
+    Ok((own.to_owned(), model))
+}

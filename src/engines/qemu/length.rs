@@ -1,0 +1,71 @@
+//! Holds a raw disk or an ISO to the length that its own tables give it.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+
+use log_format::event::Problem;
+
+use crate::problem::{IoContext, invalid};
+
+const SECTOR_BYTES: u64 = 512;
+/// The offsets of the four entries of an MBR.
+const MBR_ENTRIES: [u64; 4] = [446, 462, 478, 494];
+/// The type of the entry that covers a disk with a GPT, and need not have its size.
+const MBR_PROTECTIVE: u64 = 0xee;
+const MAX_GPT_ENTRIES: u64 = 256;
+const EXT4_SUPERBLOCK: u64 = 1_024;
+const ISO_DESCRIPTOR: u64 = 0x8000;
+
+pub(super) fn check_raw(file: &File) -> Result<(), Problem> {
+    check(file, "disk", end_by_gpt(file).or_else(|| end_by_mbr(file)).or_else(|| end_by_ext4(file)))
+}
+
+pub(super) fn check_iso(file: &File) -> Result<(), Problem> {
+    let is_primary = number(file, ISO_DESCRIPTOR, 1) == Some(1);
+    let end = || Some(number(file, ISO_DESCRIPTOR + 80, 4)? * number(file, ISO_DESCRIPTOR + 128, 2)?);
+    check(file, "ISO", end().filter(|_| is_primary))
+}
+
+/// Refuses a file that ends before `end`.
+pub(super) fn check(file: &File, what: &str, end: Option<u64>) -> Result<(), Problem> {
+    let length = file.metadata().doing(format_args!("measure the {what}"))?.len();
+    end.filter(|end| length < *end).map_or(Ok(()), |end| {
+        Err(invalid(format!("the {what} is cut short: it has {length} bytes, and its tables need {end}; copy or download it again")))
+    })
+}
+
+/// A little-endian number of up to eight bytes.
+fn number(file: &File, offset: u64, width: usize) -> Option<u64> {
+    let mut bytes = [0; 8];
+    file.read_exact_at(bytes.get_mut(..width)?, offset).ok().map(|()| u64::from_le_bytes(bytes))
+}
+
+/// The second copy of the table does not count: people cut it off when they shrink an image.
+fn end_by_gpt(file: &File) -> Option<u64> {
+    let sector = [SECTOR_BYTES, 4_096]
+        .into_iter()
+        .find(|at| number(file, *at, 8) == Some(u64::from_le_bytes(*b"EFI PART")))?;
+    let (table, size) = (number(file, sector + 72, 4)? * sector, number(file, sector + 84, 4)?);
+    let entries = (0..number(file, sector + 80, 4)?.min(MAX_GPT_ENTRIES)).map(|place| table + place * size);
+    let last_sectors = entries
+        .filter(|entry| number(file, *entry, 8) != Some(0))
+        .filter_map(|entry| number(file, entry + 40, 8));
+    last_sectors.max().map(|last| last.saturating_add(1).saturating_mul(sector))
+}
+
+fn end_by_mbr(file: &File) -> Option<u64> {
+    // A boot sector without partitions has code in their place.
+    let is_table = number(file, 510, 2) == Some(0xaa55)
+        && MBR_ENTRIES.iter().all(|entry| matches!(number(file, *entry, 1), Some(0 | 0x80)));
+    let used = MBR_ENTRIES
+        .iter()
+        .filter(|entry| is_table && !matches!(number(file, *entry + 4, 1), Some(0 | MBR_PROTECTIVE)));
+    used.filter_map(|entry| Some((number(file, entry + 8, 4)? + number(file, entry + 12, 4)?) * SECTOR_BYTES))
+        .max()
+}
+
+fn end_by_ext4(file: &File) -> Option<u64> {
+    let field = |offset, width| number(file, EXT4_SUPERBLOCK + offset, width);
+    let (blocks, shift) = (field(4, 4)?, field(24, 4)?);
+    (field(56, 2)? == 0xef53 && shift <= 6).then(|| blocks << (10 + shift))
+}

@@ -1,0 +1,115 @@
+//! The processor that a guest sees, and what this host's can offer.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use engine_protocol::RunConfig;
+use log_format::event::{CpuModel, Problem, Virtualization};
+use serde_json::{Value, json};
+
+use super::virtualization;
+use crate::problem::missing;
+
+/// What the levels of the architecture add to `qemu64`. AES is for SRTP and TLS. Linux uses
+/// `pclmulqdq` with it, unchecked, and would crash without.
+const V2_FEATURES: [&str; 6] = ["aes", "pclmulqdq", "popcnt", "sse4.1", "sse4.2", "ssse3"];
+const V3_FEATURES: [&str; 9] = ["abm", "avx", "avx2", "bmi1", "bmi2", "f16c", "fma", "movbe", "xsave"];
+const EMULATED_ADDRESS_BITS: u8 = 40;
+/// The width of the narrowest processors in servers, and the most memory that fits into it.
+const COMMON_ADDRESS_BITS: (u8, u64) = (39, 256 << 30);
+
+/// QEMU's description of a processor.
+#[derive(Default)]
+pub(super) struct Processor {
+    pub(super) vendor: String,
+    pub(super) features: Vec<String>,
+    /// The features that this QEMU knows, and that the processor lacks.
+    pub(super) lacks: Vec<String>,
+}
+
+impl Processor {
+    /// Reads the answer to [`question`].
+    pub(super) fn of(expansion: &Value) -> Self {
+        let properties =
+            expansion.pointer("/model/props").and_then(Value::as_object).cloned().unwrap_or_default();
+        let named = |is_on| {
+            properties
+                .iter()
+                .filter(|(_, value)| **value == json!(is_on))
+                .map(|(name, _)| name.clone())
+                .collect()
+        };
+        let vendor = properties.get("vendor").and_then(Value::as_str).unwrap_or_default().to_owned();
+        Self { vendor, features: named(true), lacks: named(false) }
+    }
+}
+
+pub(super) fn is_emulated() -> bool {
+    virtualization::current() != Virtualization::Active
+}
+
+pub(super) fn accelerator(definition: &RunConfig) -> Result<&'static str, Problem> {
+    let result = virtualization::current();
+    if result == Virtualization::Active {
+        Ok("kvm")
+    } else if definition.may_emulate {
+        Ok("tcg")
+    } else {
+        Err(missing(format!(
+            "hardware-assisted virtualization is not active on this host: {result}; \
+             turn it on in the firmware, or allow emulation for this server"
+        )))
+    }
+}
+
+/// A machine that names no model has that of version 0.1.0.
+pub(super) fn resolved(model: CpuModel, is_emulated: bool) -> CpuModel {
+    match (model, is_emulated) {
+        (CpuModel::Kept, true) => CpuModel::Qemu64,
+        (CpuModel::Kept, false) => CpuModel::Host,
+        _ => model,
+    }
+}
+
+/// QEMU's name for a model, and the features that are added to it.
+fn parts(model: CpuModel, is_emulated: bool) -> (&'static str, Vec<&'static str>) {
+    match resolved(model, is_emulated) {
+        CpuModel::Host => (if is_emulated { "max" } else { "host" }, Vec::new()),
+        CpuModel::Kept | CpuModel::Qemu64 => ("qemu64", Vec::new()),
+        CpuModel::V2 => ("qemu64", V2_FEATURES.to_vec()),
+        CpuModel::V3 => ("qemu64", [&V2_FEATURES[..], &V3_FEATURES].concat()),
+    }
+}
+
+/// The arguments of `query-cpu-model-expansion`.
+pub(super) fn question(model: CpuModel, is_emulated: bool) -> Value {
+    let (name, added) = parts(model, is_emulated);
+    let properties = BTreeMap::from_iter(added.into_iter().map(|feature| (feature, true)));
+    json!({"type": "static", "model": {"name": name, "props": properties}})
+}
+
+/// The value of `-cpu` for a model without the features in `hidden`.
+pub(super) fn argument(model: CpuModel, hidden: &[String], address_bits: Option<u8>) -> String {
+    let (name, added) = parts(model, is_emulated());
+    let mut words = vec![name.to_owned()];
+    words.extend(added.iter().map(|feature| format!("{feature}=on")));
+    words.extend(hidden.iter().map(|feature| format!("{feature}=off")));
+    words.extend(address_bits.map(|bits| format!("host-phys-bits=off,phys-bits={bits}")));
+    words.join(",")
+}
+
+/// The widest physical addresses that a guest can have here; `None`: the kernel does not tell.
+pub(super) fn address_bits() -> Option<u8> {
+    if is_emulated() {
+        return Some(EMULATED_ADDRESS_BITS);
+    }
+    let text = fs::read_to_string("/proc/cpuinfo").ok()?;
+    text.split_once(" bits physical")?.0.rsplit(' ').next()?.parse().ok()
+}
+
+/// The width for a start; `None`: QEMU's choice. A named model is meant to fit every host.
+pub(super) fn first_address_bits(model: CpuModel, memory_bytes: u64) -> Option<u8> {
+    let (common, max_memory) = COMMON_ADDRESS_BITS;
+    let own = address_bits().filter(|_| model != CpuModel::Host && !is_emulated())?;
+    Some(if memory_bytes <= max_memory { own.min(common) } else { own })
+}

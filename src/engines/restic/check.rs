@@ -1,0 +1,177 @@
+//! Checks a repository, and repairs it so far that the next backup is whole.
+//!
+//! restic stores nothing that its index lists. So a repair takes lost and changed packs out of the
+//! index. It rewrites no snapshot: an old backup is whole again once a new one has stored its data.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{self, Read};
+use std::path::Path;
+
+use data_encoding::HEXLOWER;
+use log_format::event::{DataShare, Integrity, Problem};
+use ring::digest::{Context, SHA256};
+
+use super::Repository;
+use super::call::Call;
+use super::failure::{Cause, Failure};
+use super::location::Place;
+use super::snapshots::{Listing, TAG, is_id};
+use crate::problem::IoContext;
+use crate::records;
+
+/// One kind of damage can hide another: a bad index, then a lost pack, then a changed one.
+const MAX_REPAIRS: usize = 3;
+/// The most changed files that one repair handles. restic keeps a copy of each pack in memory.
+const MAX_CHANGED_FILES: usize = 64;
+/// The subfolder of a repository that gets the changed files which restic cannot remove.
+const DAMAGED_FOLDER: &str = "damaged";
+/// The words of a check about files that the index should no longer name.
+const STALE_INDEX: [&str; 4] = ["does not exist", "unexpected file size", "error loading index", "Load(<"];
+
+/// A file whose contents do not match its name.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Changed {
+    Pack(String),
+    /// restic names only the first digits of its id.
+    Snapshot(String),
+}
+
+/// What the errors of a check say.
+#[derive(Default)]
+struct Damage {
+    changed: BTreeSet<Changed>,
+    has_stale_index: bool,
+    has_unreadable_tree: bool,
+}
+
+impl Damage {
+    fn note(&mut self, line: &str) {
+        let id = |rest: &str| {
+            rest.split(|one: char| !one.is_ascii_hexdigit()).next().filter(|id| is_id(id)).map(str::to_owned)
+        };
+        let pack = (line.strip_prefix("Pack ID does not match, want "))
+            .or_else(|| line.strip_prefix("pack ").filter(|rest| rest.contains(" errors: [")));
+        let snapshot = line.split_once("<snapshot/").filter(|(_, rest)| rest.contains("invalid data"));
+        let changed =
+            (pack.and_then(id).map(Changed::Pack)).or_else(|| id(snapshot?.1).map(Changed::Snapshot));
+        let has_room = self.changed.len() < MAX_CHANGED_FILES;
+        self.changed.extend(changed.filter(|_| has_room));
+        // An indented line may hold the name of a guest's file.
+        self.has_stale_index |=
+            !line.starts_with(' ') && STALE_INDEX.iter().any(|words| line.contains(words));
+        self.has_unreadable_tree |= line.trim_start().starts_with("decrypting blob");
+    }
+
+    fn can_spoil_backups(&self) -> bool {
+        !self.changed.is_empty() || self.has_stale_index || self.has_unreadable_tree
+    }
+}
+
+impl Repository<'_> {
+    /// After a repair, `listing` has the snapshots that are left.
+    pub(super) fn check(
+        &self,
+        mut share: Option<DataShare>,
+        may_repair: bool,
+        listing: &mut Listing,
+    ) -> Result<Integrity, Failure> {
+        let mut repairs = 0;
+        loop {
+            let Some((damage, problem)) = self.find_damage(share)? else { return Ok(Integrity::Whole) };
+            if !damage.can_spoil_backups() && (0 < repairs || !may_repair) {
+                return Ok(Integrity::LacksData(problem));
+            }
+            if !may_repair || MAX_REPAIRS <= repairs {
+                return Ok(Integrity::Damaged(problem));
+            }
+            tracing::warn!("repairing a repository: {problem}");
+            if let Err(failure) = self.repair(&damage) {
+                let detail = format!("{}; its repair has failed: {}", problem.detail, failure.problem.detail);
+                return Ok(Integrity::Damaged(Problem::new(problem.code, detail)));
+            }
+            // Only reading the packs tells which of them has that tree.
+            if damage.has_unreadable_tree && damage.changed.is_empty() {
+                share = Some(DataShare::WHOLE);
+            }
+            (*listing, repairs) = (self.list(TAG)?, repairs + 1);
+        }
+    }
+
+    fn find_damage(&self, share: Option<DataShare>) -> Result<Option<(Damage, Problem)>, Failure> {
+        let damage = RefCell::new(Damage::default());
+        let note = |line: &str| damage.borrow_mut().note(line);
+        let extent = share.map_or("--with-cache".to_owned(), |share| format!("--read-data-subset={share}"));
+        // Without this option, version 0.14 puts its temporary cache into the sandbox's memory.
+        let call = Call { errors: Some(&note), ..Call::reading(&["check", "--cache-dir=/cache", &extent]) };
+        match self.run(&call, &mut |_| {}) {
+            Err(Failure { cause: Cause::Damaged | Cause::BadParent, problem }) => {
+                Ok(Some((damage.take(), problem)))
+            }
+            ended => ended.map(|()| None),
+        }
+    }
+
+    fn repair(&self, damage: &Damage) -> Result<(), Failure> {
+        let mut salvage = Call::writing(&["repair", "packs", "--no-cache"]);
+        let can_salvage = self.help("repair").is_ok_and(|help| help.contains("packs"))
+            && !self.help("repair packs")?.contains("experimental");
+        let mut has_packs = false;
+        for file in &damage.changed {
+            match (file, &self.location.place) {
+                (Changed::Pack(id), _) if can_salvage => {
+                    salvage.arguments.push(id.clone());
+                    has_packs = true;
+                }
+                (_, Place::Folder(folder)) => set_aside(folder, file).doing("set a damaged file aside")?,
+                (_, Place::Web(_) | Place::Ssh(_)) => {
+                    let (folder, id) = file.place();
+                    let advice = format!(
+                        "this restic cannot remove {folder}/{id:.10}…; move that file away on the server"
+                    );
+                    return Err(crate::problem::failed(advice).into());
+                }
+            }
+        }
+        let index: &[&str] = if can_salvage { &["repair", "index"] } else { &["rebuild-index"] };
+        self.run_when_unlocked(&Call::writing(&[index, &["--no-cache"]].concat()), &mut |_| {})?;
+        if has_packs { self.run_when_unlocked(&salvage, &mut |_| {}) } else { Ok(()) }
+    }
+}
+
+impl Changed {
+    /// Its folder in a repository, and how its name begins.
+    fn place(&self) -> (String, &str) {
+        match self {
+            Self::Pack(id) => (format!("data/{id:.2}"), id),
+            Self::Snapshot(id) => ("snapshots".to_owned(), id),
+        }
+    }
+}
+
+/// Moves a file out of restic's sight, if its hash proves that it has changed.
+fn set_aside(repository: &Path, file: &Changed) -> io::Result<()> {
+    let ((folder, id), repository) = (file.place(), fs::canonicalize(repository)?);
+    let (from, to) = (repository.join(folder), repository.join(DAMAGED_FOLDER));
+    fs::create_dir_all(&to)?;
+    if fs::canonicalize(&from)? != from || fs::canonicalize(&to)? != to {
+        return Err(io::Error::other("its way leads through a link"));
+    }
+    for entry in fs::read_dir(&from)? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        if name.starts_with(id) && hash_of(&from.join(&name))? != name {
+            fs::rename(from.join(&name), to.join(&name))?;
+        }
+    }
+    Ok(())
+}
+
+fn hash_of(path: &Path) -> io::Result<String> {
+    let (file, mut hash, mut piece) = (records::open_regular_file(path)?, Context::new(&SHA256), Vec::new());
+    while (&file).take(1 << 20).read_to_end(&mut piece)? != 0 {
+        hash.update(&piece);
+        piece.clear();
+    }
+    Ok(HEXLOWER.encode(hash.finish().as_ref()))
+}

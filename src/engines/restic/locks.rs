@@ -1,0 +1,82 @@
+//! Removes the locks that killed restics have left.
+//!
+//! restic tests a young lock with its own host name by sending SIGHUP to the lock's process id,
+//! which may be another program's by then. So `unlock` runs in a PID namespace, where every such
+//! lock looks stale. It gets the host name of this service's restics only while none of them runs.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
+use std::time::{Duration, Instant};
+
+use data_encoding::HEXLOWER;
+use log_format::event::Problem;
+
+use super::Repository;
+use super::call::Call;
+use super::failure::{Cause, Failure, PATIENCE};
+use crate::process::wait_for;
+use crate::{files, records};
+
+/// The pause before a repository that another restic has locked is tried again.
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+/// The file with the host name of this service's restics. It is random, so no host shares it.
+const NAME_FILE: &str = "host-name.json";
+/// A host name that no lock has, so that only its age makes a lock stale.
+const OTHER_NAME: &str = "palisade-unlock";
+
+/// The repositories that requests use now.
+static OPEN: Mutex<BTreeMap<String, Arc<RwLock<()>>>> = Mutex::new(BTreeMap::new());
+
+/// This service's part in the locks of one repository.
+pub(super) struct Locks {
+    pub(super) host_name: String,
+    /// Each restic that may take a lock holds it for reading.
+    writers: Arc<RwLock<()>>,
+}
+
+impl Locks {
+    pub(super) fn of(location: &str, home: &Path) -> Result<Self, Problem> {
+        let (mut open, file) = (records::held(&OPEN), home.join(NAME_FILE));
+        open.retain(|_, writers| Arc::strong_count(writers) > 1);
+        let host_name = match records::read(&file) {
+            Ok(Some(name)) => name,
+            Ok(None) | Err(_) => {
+                let random: [u8; 16] = files::random()?;
+                let name = format!("palisade-{:.12}", HEXLOWER.encode(&random));
+                records::write(&file, &name).map(|()| name)?
+            }
+        };
+        Ok(Self { host_name, writers: Arc::clone(open.entry(location.to_owned()).or_default()) })
+    }
+
+    pub(super) fn count_writer(&self) -> RwLockReadGuard<'_, ()> {
+        self.writers.read().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Repository<'_> {
+    pub(super) fn unlock(&self) -> Result<(), Failure> {
+        let alone = self.locks.writers.try_write();
+        let unlocks_as = Some(if alone.is_ok() { self.locks.host_name.as_str() } else { OTHER_NAME });
+        self.run(&Call { unlocks_as, ..Call::writing(&["unlock", "--cleanup-cache"]) }, &mut |_| {})
+    }
+
+    /// Like [`Self::run`], but removes stale locks that are in the way, and waits for live ones.
+    pub(super) fn run_when_unlocked(
+        &self,
+        call: &Call<'_>,
+        read: &mut dyn FnMut(&[u8]),
+    ) -> Result<(), Failure> {
+        let began = Instant::now();
+        loop {
+            match self.run(call, read) {
+                Err(Failure { cause: Cause::Locked, .. }) if began.elapsed() < PATIENCE => {
+                    self.unlock()?;
+                    wait_for(RETRY_DELAY, || self.context.check().is_err());
+                }
+                ended => return ended,
+            }
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Lists a repository, and removes what has expired. The list needs no right to write.
+
+use engine_protocol::{RepositoryCare, RepositoryFindings, StoredBackup};
+use log_format::event::{Integrity, Problem};
+use log_format::ids::PointId;
+
+use super::Repository;
+use super::call::Call;
+use super::failure::{Cause, Failure};
+use super::snapshots::{Backup, Listing, TAG};
+
+/// The most snapshots that one call removes, so that their ids fit on a command line.
+const MAX_FORGOTTEN_PER_CALL: usize = 4_096;
+
+impl Repository<'_> {
+    /// Removes these backups, and lists those that are there afterwards. It makes the repository
+    /// only if the server says that there is none.
+    pub(crate) fn tidy(
+        &self,
+        expired: &[PointId],
+        may_create: bool,
+        care: RepositoryCare,
+    ) -> Result<(Vec<StoredBackup>, RepositoryFindings), Problem> {
+        let mut listing = match self.list(TAG) {
+            Err(Failure { cause: Cause::Absent, .. }) if may_create => {
+                self.run(&Call::writing(&["init"]), &mut |_| {})?;
+                return Ok(Default::default());
+            }
+            listed => listed?,
+        };
+        let mut findings = RepositoryFindings::default();
+        let removed = match self.forget(&mut listing, expired, care) {
+            Err(Failure { cause: Cause::Refused, .. }) => {
+                findings.refuses_removal = true;
+                Ok(false)
+            }
+            other => other,
+        };
+        let may_repair = !care.keeps_all && !findings.refuses_removal;
+        let checked = care.is_checked.then(|| self.check(care.share, may_repair, &mut listing)).transpose();
+        // Data that a damaged index has lost sight of would be pruned for good.
+        let pruned = match (&removed, &checked) {
+            (Ok(true), Ok(None | Some(Integrity::Whole))) => {
+                self.run_when_unlocked(&Call::writing(&["prune"]), &mut |_| {})
+            }
+            _ => Ok(()),
+        };
+        let checked = checked.map(|integrity| findings.integrity = integrity);
+        findings.problem = removed.and(checked).and(pruned).err().map(Problem::from);
+        self.context.check()?;
+        Ok((listing.backups.into_iter().map(|backup| backup.stored).collect(), findings))
+    }
+
+    /// Removes stale locks and unwanted snapshots, but no data: on a server that deletes nothing,
+    /// pruning would only add files. Returns whether a snapshot was removed.
+    fn forget(
+        &self,
+        listing: &mut Listing,
+        expired: &[PointId],
+        care: RepositoryCare,
+    ) -> Result<bool, Failure> {
+        self.unlock()?;
+        let unwanted = |listing: &Listing| {
+            let is_expired =
+                |old: &&Backup| old.stored.manifest.point.is_some_and(|id| expired.contains(&id));
+            let old = listing.backups.iter().filter(is_expired).map(|old| &old.id);
+            Vec::from_iter(listing.waste.iter().chain(old).cloned())
+        };
+        let ids = unwanted(listing);
+        if care.keeps_all || ids.is_empty() {
+            return Ok(false);
+        }
+        for some in ids.chunks(MAX_FORGOTTEN_PER_CALL) {
+            let mut call = Call::writing(&["forget"]);
+            call.arguments.extend_from_slice(some);
+            self.run_when_unlocked(&call, &mut |_| {})?;
+        }
+        *listing = self.list(TAG)?;
+        match unwanted(listing).len() {
+            0 => Ok(true),
+            left => Err(crate::problem::failed(format!(
+                "restic has left {left} expired snapshots in the repository"
+            ))
+            .into()),
+        }
+    }
+}

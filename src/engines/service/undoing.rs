@@ -1,0 +1,82 @@
+//! Undoes what a snapshot has done to a guest until that succeeds: a machine's freeze, and the work
+//! of a container's hook.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use engine_protocol::SnapshotTrouble;
+use log_format::ids::VpsId;
+
+use super::locks::LockKind;
+use super::{Service, hooks, spawn_background};
+use crate::qemu::agent;
+use crate::records::held;
+
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// A shorter freeze is part of an ordinary snapshot.
+const USUAL_FREEZE: Duration = Duration::from_secs(10);
+/// The pause between two attempts is a tenth of the trouble's age, and at most this.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
+
+/// The running servers that have a trouble.
+#[derive(Default)]
+pub(super) struct Troubles(Mutex<BTreeMap<VpsId, Entry>>);
+
+struct Entry {
+    trouble: SnapshotTrouble,
+    since: Instant,
+    /// `None` while an attempt is under way.
+    next_attempt: Option<Instant>,
+}
+
+impl Troubles {
+    pub(super) fn of(&self, vps: VpsId) -> Option<SnapshotTrouble> {
+        let is_shown = |entry: &&Entry| {
+            entry.trouble != SnapshotTrouble::StillFrozen || USUAL_FREEZE <= entry.since.elapsed()
+        };
+        held(&self.0).get(&vps).filter(is_shown).map(|entry| entry.trouble)
+    }
+}
+
+impl Service {
+    pub(super) fn keep_undoing(self: &Arc<Self>) {
+        loop {
+            let trouble = |vps| {
+                let place = self.places.of(vps);
+                let hook = hooks::has_hook_failed(&place).then_some(SnapshotTrouble::HookFails);
+                Some((vps, hook.or_else(|| agent::trouble(&place))?))
+            };
+            let (found, now) =
+                (BTreeMap::from_iter(self.runs.live().into_keys().filter_map(trouble)), Instant::now());
+            let mut known = held(&self.troubles.0);
+            known.retain(|vps, entry| found.get(vps) == Some(&entry.trouble));
+            for (vps, trouble) in found {
+                let entry =
+                    known.entry(vps).or_insert(Entry { trouble, since: now, next_attempt: Some(now) });
+                let is_due =
+                    trouble != SnapshotTrouble::NotFrozen && entry.next_attempt.is_some_and(|at| at <= now);
+                // A guest can make an attempt slow, so each has a thread.
+                if is_due && spawn_background(self, move |service| service.undo(vps)).is_ok() {
+                    entry.next_attempt = None;
+                }
+            }
+            drop(known);
+            thread::sleep(LOOK_INTERVAL);
+        }
+    }
+
+    fn undo(&self, vps: VpsId) {
+        let place = self.places.of(vps);
+        // A snapshot that is at work holds this lock.
+        if let Some(_lock) = self.locks.try_take(vps, LockKind::Volume)
+            && let Err(problem) = agent::thaw_at(&place).and(self.run_due_hook(&place))
+        {
+            tracing::warn!(%vps, "cannot undo what a snapshot has done: {problem}");
+        }
+        if let Some(entry) = held(&self.troubles.0).get_mut(&vps) {
+            entry.next_attempt = Some(Instant::now() + MAX_RETRY_DELAY.min(entry.since.elapsed() / 10));
+        }
+    }
+}
