@@ -36,7 +36,8 @@ const ALONE =
 const COMPLETE =
   /^(?:host-(?:inactive|stalled)|engines-down|failover-held|pool-(?:gone|read-only)|server-(?:silent|paused)|job-empty|watch-only|no-leader)$/;
 /** Kinds whose details and buttons are in the dashboard's answer to "would we survive?". */
-const GAPS = /^(?:would-not-survive|alerts-reach-nobody|no-defaults|safety-off|backups-lacking|misplaced)$/;
+const GAPS =
+  /^(?:would-not-survive|alerts-reach-nobody|no-defaults|safety-off|backups-lacking|proof-late|misplaced)$/;
 /** Kinds that take the servers of a host out of service. */
 const LOSES_SERVERS = /^(?:host-(?:inactive|stalled)|failover-held|uplink-down)$/;
 const COUNTRIES = '/settings/firewall?part=countries';

@@ -59,6 +59,7 @@
       password: '',
       hasNewKeys: old === null,
       withState: old?.repository?.with_state ?? false,
+      neverDelete: old?.repository?.never_delete ?? false,
     };
     return {
       name: old?.name ?? '',
@@ -80,6 +81,8 @@
       variables: wish.hasNewKeys ? variablesOf(kind, keys) : undefined,
       password: wish.password || (made ?? undefined),
       with_state: wish.withState,
+      // A cluster with an older host takes the rest without it.
+      never_delete: wish.neverDelete === wishOf(dataset).neverDelete ? undefined : wish.neverDelete,
     };
   }
 
@@ -191,11 +194,13 @@
           bind:value={wish[period]}
         />{/each}
     </div>
+    {#if wish.kind !== 'pool'}<Check label={remote.neverDelete} bind:checked={wish.neverDelete} />{/if}
     <Check label={say.check} bind:checked={wish.check} />
     {#if wish.kind !== 'pool' && may('host.members')}<Check
         label={remote.withState}
         bind:checked={wish.withState}
       />{/if}
+    {#if wish.kind !== 'pool' && wish.withState}<p class="dim">{remote.stateLacks}</p>{/if}
   </DialogForm>
 {/if}
 

@@ -13,11 +13,11 @@
   import Act from '../../components/Act.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import type { Dataset } from '../compute/dto';
+  import type { Dataset, Started } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
-  import { done, mayAct } from '../compute/writes';
+  import { began, done, mayAct } from '../compute/writes';
   import { laterWithTexts } from '../guest/later';
   import Jobs from '../replication/Jobs.svelte';
 
@@ -31,10 +31,18 @@
   let editing = $state.raw<Dataset | null>();
   $effect(() => (editing === undefined ? undefined : void form.load()));
 
-  const retention = (dataset: Dataset) =>
-    PERIODS.filter((period) => dataset[`keep_${period}`] > 0)
+  function retention(dataset: Dataset): string {
+    if (dataset.repository?.never_delete) return say.keepsAll;
+    if (dataset.repository?.refuses_removal) return say.refusesRemoval;
+    return PERIODS.filter((period) => dataset[`keep_${period}`] > 0)
       .map((period) => say.keeps[period](dataset[`keep_${period}`]))
       .join(', ');
+  }
+
+  async function verify({ name }: Dataset): Promise<void> {
+    const started = await attempt(name, () => api.write<Started>('POST', `/datasets/${name}/check`));
+    if (started !== null) began(name, 'tidy_repository', started);
+  }
 
   async function remove({ name, backups, repository }: Dataset): Promise<void> {
     if (
@@ -83,11 +91,15 @@
                 open,
                 with_state: withState,
                 state_backed_up_at: at,
-                problem,
+                verified_at: verifiedAt,
               } = dataset.repository}
+              {@const problem = dataset.repository.damage ?? dataset.repository.problem}
               <td class="wide location">
                 <span class="mono">{visible(location)}</span>
-                {#if !open}<div class="dim small">{say.notOpen}</div>{/if}
+                {#if !open}<div class="dim small">{say.notOpen}</div>
+                {:else if problem === null}<div class="dim small">
+                    {say.verifiedAt(verifiedAt && shortTime(verifiedAt, clock.now))}
+                  </div>{/if}
                 {#if withState}<div class="dim small">{say.stateAt(at && shortTime(at, clock.now))}</div>{/if}
                 {#if problem !== null}<div class="small problem"><Reason {...reasonOf(problem)} /></div>{/if}
               </td>
@@ -99,6 +111,13 @@
             <td><a href={route.with({ dataset: dataset.name })}>{shared.backups(dataset.backups)}</a></td>
             <td class="act">
               {#if mayAct('replication.edit')}
+                {#if dataset.repository?.open}<Act
+                    kind="small"
+                    label={shared.named(say.verify, dataset.name)}
+                    onclick={() => verify(dataset)}
+                  >
+                    {say.verify}
+                  </Act>{/if}
                 {#if dataset.repository && mayAct('storage.edit')}<Act
                     kind="small"
                     label={shared.named(shared.edit, dataset.name)}

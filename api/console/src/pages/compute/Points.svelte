@@ -4,8 +4,9 @@
   import Ellipsis from '@lucide/svelte/icons/ellipsis-vertical';
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import { fullTime } from '../../lib/format';
+  import { fullTime, shortTime } from '../../lib/format';
   import { attempt } from '../../state/attempt';
+  import { clock } from '../../state/clock.svelte';
   import { questions } from '../../state/questions.svelte';
   import Act from '../../components/Act.svelte';
   import Menu from '../../components/Menu.svelte';
@@ -103,6 +104,9 @@
               state={point.check.state}
               isTask
             />{:else if point.kind !== 'base'}<span class="dim">{trial.none}</span>{/if}
+          {#if point.check?.state === 'passed' && point.check.at !== null}<span class="dim small nowrap">
+              {shortTime(point.check.at, clock.now)}
+            </span>{/if}
           {#if point.check?.state === 'failed'}<p class="dim small">
               {#if point.check.problem}<Reason {...reasonOf(point.check.problem)} />{:else}{say.silent}{/if}
             </p>{/if}

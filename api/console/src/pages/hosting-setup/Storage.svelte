@@ -10,7 +10,7 @@
   import type { HostStorage, Network } from '../compute/dto';
   import Missing from '../compute/Missing.svelte';
   import { lacksOnlyPool } from '../compute/readiness';
-  import NetworkForm from '../storage/NetworkForm.svelte';
+  import { Later } from '../dashboard/later.svelte';
   import { whyNoPool } from '../storage/pool';
   import PoolForm from '../storage/PoolForm.svelte';
   import Need from './Need.svelte';
@@ -27,6 +27,8 @@
   const isReady = ({ missing }: HostStorage) => missing === null;
   let adding = $state.raw<HostStorage | 'network' | null>(null);
   const onclose = () => (adding = null);
+  const networkForm = new Later(() => import('../storage/NetworkForm.svelte'));
+  $effect(() => (adding === 'network' ? void networkForm.load() : undefined));
 </script>
 
 <p>{say.about}</p>
@@ -60,7 +62,8 @@
 {/if}
 {@render buttons(hosts.some(isReady) && Boolean(networks.value?.length))}
 
-{#if adding === 'network'}<NetworkForm {onclose} />{:else if adding !== null}<PoolForm
-    row={adding}
-    {onclose}
-  />{/if}
+{#if adding === 'network'}
+  {#if networkForm.Component !== null}<networkForm.Component {onclose} />{/if}
+{:else if adding !== null}
+  <PoolForm row={adding} {onclose} />
+{/if}

@@ -18,8 +18,13 @@
   /** `proposed`: what the form begins with in place of the present defaults. */
   const { proposed = {}, onclose }: { proposed?: Partial<Choice>; onclose: () => void } = $props();
 
-  const GAINS = ['copied', 'failing_over', 'backed_up'] as const;
-  const LOSSES = ['no_longer_copied', 'no_longer_failing_over', 'no_longer_backed_up'] as const;
+  const GAINS = ['copied', 'failing_over', 'backed_up', 'proven'] as const;
+  const LOSSES = [
+    'no_longer_copied',
+    'no_longer_failing_over',
+    'no_longer_backed_up',
+    'no_longer_proven',
+  ] as const;
   const say = words.safety;
   const sending = new Sending();
   const stored = new Resource<DefaultsEffect>(() => '/readiness/defaults');

@@ -14,6 +14,9 @@
 
   const say = words.safety;
   const first = wish.backup;
+  const proofCycles = [...new Set(['24h', '7d', '30d', wish.prove_every ?? 'off'])].filter(
+    (cycle) => cycle !== 'off',
+  );
   const datasets = new Polled<Page<Dataset>>(() => (may('host.read') ? '/datasets' : null));
   const cluster = new Polled<DefaultsEffect>(() =>
     isOfServer && may('host.read') ? '/readiness/defaults' : null,
@@ -50,3 +53,9 @@
   {#each names as name (name)}<option value={name}>{say.inDataset(visible(name))}</option>{/each}
   <option value="off">{say.off}</option>
 </Select>
+{#if wish.prove_every !== undefined}
+  <Select label={say.proofs} hint={say.proofsHint} bind:value={wish.prove_every}>
+    {#each proofCycles as cycle (cycle)}<option value={cycle}>{capital(every(cycle))}</option>{/each}
+    <option value="off">{say.off}</option>
+  </Select>
+{/if}

@@ -6,6 +6,7 @@
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
   import type { VpsWithUsage } from '../compute/dto';
+  import { clock } from '../../state/clock.svelte';
   import { mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
   import { copyNow } from './actions';
@@ -41,6 +42,6 @@
     {/if}
   {/snippet}
   <Fate {vps} withCause={isProvider()} />
-  <Facts facts={factsOf(vps.safety)} />
+  <Facts facts={factsOf(vps.safety, clock.now)} />
 </Section>
 {#if isAsked && form.Component !== null}<form.Component {vps} onclose={() => (isAsked = false)} />{/if}

@@ -73,11 +73,12 @@ test('hosts with uncopied servers come first, and a server that needs no copy la
 });
 
 test('backups that are fresh say how many are outside, also if none is', () => {
-  const none = { ok: true, fresh: [], late: [], no_backup: [], outside: [] };
-  expect([none, { ...none, fresh: ['a', 'b'], no_backup: ['c'] }].map(backupsInWords)).toEqual([
-    'No server needs one',
-    '2 fresh, 1 server without one, 0 outside the cluster',
-  ]);
+  const none = { ok: true, fresh: [], late: [], no_backup: [], outside: [], proofs: [] };
+  expect(
+    [none, { ...none, fresh: ['a', 'b'], no_backup: ['c'], proofs: [{ name: 'a', proven_at: null }] }].map(
+      backupsInWords,
+    ),
+  ).toEqual(['No server needs one', '2 fresh, 1 server without one, 0 outside the cluster, 0 proven']);
 });
 
 test('alerts name only the places that they are known to reach', () => {

@@ -4,7 +4,7 @@ import { words } from '../../words';
 import { duration } from '../../lib/countdown';
 import { escapeInvisible, visible } from '../../lib/text';
 import type { Gap, HostReadiness, Readiness, Survival } from '../compute/dto';
-import type { Choice } from './settings';
+import { SAFE, type Choice } from './settings';
 
 export type Remedy =
   /** A change of the defaults, or of each server's own settings. */
@@ -91,6 +91,11 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
     case 'no_copy':
     case 'old_copy':
       return { is: 'replicate', text: say.copyNow };
+    case 'not_proven':
+      return { is: 'defaults', text: say.switchOn.proofs, change: { prove_every: SAFE.prove_every } };
+    case 'proof_late':
+    case 'proof_failed':
+      return link('backups', '/backups');
     case 'no_fresh_backup':
       return { is: 'backup', text: say.backUpNow };
     case 'no_room':
@@ -118,6 +123,8 @@ export function backupsInWords(backups: Readiness['backups']): string {
   const counts = (['fresh', 'late', 'no_backup', 'outside'] as const)
     .filter((state) => backups[state].length > 0 || (state === 'outside' && backups.fresh.length > 0))
     .map((state) => say.backupCounts[state](backups[state].length));
+  const proven = backups.proofs.filter(({ proven_at: at }) => at !== null);
+  if (backups.proofs.length > 0) counts.push(say.backupCounts.proven(proven.length));
   return counts.join(', ') || say.noneToBackUp;
 }
 

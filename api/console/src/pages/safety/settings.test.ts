@@ -12,8 +12,20 @@ import {
   usableDatasets,
 } from './settings';
 
-const NEW: Defaults = { chosen: true, copy_every: '5m', failover: 'automatic', backup: null };
-const UPGRADED: Defaults = { chosen: false, copy_every: 'off', failover: 'manual', backup: null };
+const NEW: Defaults = {
+  chosen: true,
+  copy_every: '5m',
+  failover: 'automatic',
+  backup: null,
+  prove_every: '30d',
+};
+const UPGRADED: Defaults = {
+  chosen: false,
+  copy_every: 'off',
+  failover: 'manual',
+  backup: null,
+  prove_every: 'off',
+};
 
 test('only changed defaults are sent, but an upgraded cluster can choose to stay as it is', () => {
   expect([
@@ -53,20 +65,25 @@ test('typed names are sorted, and count once', () => {
 });
 
 test('a server shows what it gets, and which of it is its own setting', () => {
-  const facts = factsOf({
-    copy_every: 'default',
-    failover: 'manual',
-    backup: 'off',
-    apart_from: ['pbx2'],
-    together_with: [],
-    copied_every_minutes: 5,
-    taken_over: 'manual',
-    backed_up_in: [],
-  });
+  const facts = factsOf(
+    {
+      copy_every: 'default',
+      failover: 'manual',
+      backup: 'off',
+      apart_from: ['pbx2'],
+      together_with: [],
+      copied_every_minutes: 5,
+      taken_over: 'manual',
+      backed_up_in: [],
+      backup_proven_at: null,
+    },
+    0,
+  );
   expect(facts.map(([, value]) => value)).toEqual([
     'Every 5 minutes',
     'By a person (own setting)',
     'None (own setting)',
+    '',
     'pbx2',
     '',
   ]);

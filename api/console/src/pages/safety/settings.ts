@@ -1,6 +1,7 @@
 /** The cluster's defaults and a server's own settings, as texts and as requests. Pure. */
 
 import { words } from '../../words';
+import { shortTime } from '../../lib/format';
 import { visible } from '../../lib/text';
 import type { Dataset, Defaults, DefaultsChange, Vps } from '../compute/dto';
 import { readSpan } from '../compute/spans';
@@ -9,20 +10,29 @@ import { readSpan } from '../compute/spans';
 export const COPY_CYCLES = ['1m', '5m', '15m', '30m', '1h', '2h', '4h', '6h', '8h', '12h', '24h'];
 
 /** What a new cluster has, and an upgraded one is offered. */
-export const SAFE = { copy_every: '5m', failover: 'automatic' } as const satisfies DefaultsChange;
+export const SAFE = {
+  copy_every: '5m',
+  failover: 'automatic',
+  prove_every: '30d',
+} as const satisfies DefaultsChange;
 
-/** The three settings of a form, in the words of the API. */
+/** The settings of a form, in the words of the API. */
 export interface Choice {
   copy_every: string;
   failover: string;
   backup: string;
+  /** Only the defaults have it. */
+  prove_every?: string;
 }
 
 export const AS_DEFAULTS: Choice = { copy_every: 'default', failover: 'default', backup: 'default' };
 
 export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
-export const every = (cycle: string): string => words.safety.every((readSpan(cycle) ?? 0) / 60);
+export const every = (cycle: string): string =>
+  cycle.endsWith('d')
+    ? words.safety.everyDays(parseInt(cycle))
+    : words.safety.every((readSpan(cycle) ?? 0) / 60);
 
 /** What the defaults give a server, as part of a sentence. */
 export function summary({ copy_every: cycle, failover, backup }: Defaults): string {
@@ -34,10 +44,11 @@ export function summary({ copy_every: cycle, failover, backup }: Defaults): stri
   return [...copies, backup === null ? say.noBackup : say.backup(visible(backup))].join(', ');
 }
 
-export const choiceOf = ({ copy_every, failover, backup }: Defaults): Choice => ({
+export const choiceOf = ({ copy_every, failover, backup, prove_every }: Defaults): Choice => ({
   copy_every,
   failover,
   backup: backup ?? 'off',
+  prove_every,
 });
 
 /** Only these are sent, so that another user's change of the rest stays. */
@@ -66,15 +77,23 @@ export const namesIn = (text: string): string[] =>
   [...new Set(text.split(/[\s,;]+/).filter((name) => name !== ''))].toSorted();
 
 /** What a server really gets, by its own settings, its jobs or the defaults. */
-export function factsOf(safety: Vps['safety']): [string, string][] {
+export function factsOf(safety: Vps['safety'], now: number): [string, string][] {
   const say = words.safety;
   const { copied_every_minutes: minutes, taken_over: mode, backed_up_in: datasets } = safety;
-  const marked = (setting: keyof Choice, value: string) =>
+  const marked = (setting: 'copy_every' | 'failover' | 'backup', value: string) =>
     safety[setting] === 'default' ? value : say.own(value);
   return [
     [say.copies, marked('copy_every', minutes === null ? say.none : capital(say.every(minutes)))],
     [say.failover, mode === null ? '' : marked('failover', say.failovers[mode])],
     [say.backups, marked('backup', datasets.length === 0 ? say.none : say.inDataset(datasets.join(', ')))],
+    [
+      say.provenAt,
+      safety.backup_proven_at
+        ? shortTime(safety.backup_proven_at, now)
+        : datasets.length > 0
+          ? say.notYet
+          : '',
+    ],
     [say.apart, safety.apart_from.join(', ')],
     [say.together, safety.together_with.join(', ')],
   ];

@@ -63,6 +63,7 @@
     emulate: false,
     disk: '20G',
     firmware: 'bios',
+    cpuModel: '',
     userData: '',
   });
   let safety = $state({ ...AS_DEFAULTS });
@@ -122,6 +123,7 @@
         : {
             engine: kind,
             firmware: wish.firmware,
+            cpu_model: given(wish.cpuModel),
             user_data: given(wish.userData) && `${wish.userData.trim()}\n`,
           }),
       memory_bytes: bytes('memory', wish.memory),
@@ -214,6 +216,9 @@
       />{/if}
     <Select label={machine.firmware} bind:value={wish.firmware}>
       <option value="bios">BIOS</option><option value="uefi">UEFI</option>
+    </Select>
+    <Select label={machine.cpuModel} hint={machine.cpuModelHint} bind:value={wish.cpuModel}>
+      <option value="">{machine.hostModel}</option><option>x86-64-v2</option><option>x86-64-v3</option>
     </Select>
     <Check label={form.emulate} bind:checked={wish.emulate} />
   {/if}

@@ -106,7 +106,7 @@ export const alerts: Words['alerts'] = {
     ],
     'server-paused': [
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} pausiert.`,
-      'Eine Maschine läuft von selbst weiter, sobald ihr Pool wieder Platz hat.',
+      'Eine Maschine läuft von selbst weiter, sobald ihr Pool wieder Platz hat oder ihr Gastagent sie aufgetaut hat.',
     ],
     'server-failed': [
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} ausgefallen.`,
@@ -248,7 +248,7 @@ export const alerts: Words['alerts'] = {
     ],
     'repository-failing': [
       (datasets) => `Das Repository von ${datasets} ist gestört.`,
-      'Abgelaufene Sicherungen bleiben darin, und neue können fehlschlagen. Prüfen Sie seinen Server und seine Schlüssel.',
+      'Es ist beschädigt oder lässt sich nicht öffnen oder aufräumen. Sein Dataset zeigt die Ursache.',
     ],
     'alerts-rationed': [
       (customers) => `Die Server von ${customers} lösen zu viele Alarm-Mails aus.`,
@@ -286,7 +286,15 @@ export const alerts: Words['alerts'] = {
     ],
     'no-defaults': [() => 'Der Cluster hat keine Vorgaben für Kopien, Failover und Sicherungen.', ''],
     'safety-off': [() => 'Einige Server haben keinen Failover.', ''],
-    'backups-lacking': [() => 'Einige Server haben keine frische Sicherung außerhalb des Clusters.', ''],
+    'backups-lacking': [
+      () => 'Einige Server haben keine frische, erprobte Sicherung außerhalb des Clusters.',
+      '',
+    ],
+    'proof-late': [() => 'Einige Sicherungen wurden nicht rechtzeitig erprobt.', ''],
+    'snapshot-unclean': [
+      (names) => `Ein Snapshot von ${names} war nicht sauber.`,
+      'Der Snapshot-Hook schlägt danach fehl, oder der Gastagent fror die Dateisysteme nicht ein.',
+    ],
     misplaced: [() => 'Einige Server sind nicht wie verlangt getrennt oder zusammen.', ''],
     license: [
       () => 'Die Lizenz muss erneuert werden.',

@@ -180,6 +180,7 @@ export const audit: Words['audit'] = {
     'dataset.add': 'Dataset angelegt oder geändert',
     'dataset.remove': 'Dataset entfernt',
     'dataset.set-repository': 'Repository festgelegt',
+    'dataset.set-removal': 'Löschen im Repository geändert',
     'dataset.tidy': 'Repository aufräumen',
     'schedule.define': 'Auftrag angelegt oder geändert',
     'schedule.set-failover': 'Failover geändert',

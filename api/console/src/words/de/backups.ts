@@ -25,6 +25,10 @@ export const backups: Words['backups'] = {
     'Das Repository und seine Sicherungen bleiben. Um es wieder zu öffnen, brauchen Sie sein Passwort.',
   keptIn: 'Ablage',
   notOpen: 'Noch nicht geöffnet',
+  verifiedAt: (time) => (time === null ? 'Die Daten sind noch nicht geprüft' : `Zuletzt geprüft ${time}`),
+  verify: 'Daten prüfen',
+  keepsAll: 'Alle: ein anderer Rechner räumt auf',
+  refusesRemoval: 'Alle: der Server löscht nichts',
   stateAt: (time) =>
     `Mit dem Zustand des Clusters: ${time === null ? 'noch nicht gesichert' : `zuletzt gesichert ${time}`}`,
   removeMore: (n) =>

@@ -303,6 +303,12 @@ export const events: Words['events'] = {
     RepositoryDefined: ({ of }) =>
       `Die Sicherungen des Datasets „${of('name')}“ liegen in ${of('repository')}.`,
     StateBackedUp: ({ of }) => `Der Zustand des Clusters ist in „${of('name')}“ gesichert.`,
+    RepositoryRemovalSet: ({ of }) =>
+      `Der Cluster entfernt aus „${of('name')}“ ${of('never_deletes') === 'true' ? 'keine' : 'abgelaufene'} Sicherungen.`,
+    RepositoryCheckBegun: ({ of }) =>
+      `Eine Prüfung liest den Anteil ${of('share')} des Repositorys von „${of('name')}“.`,
+    RepositoryExamined: ({ of }) =>
+      `Das Repository von „${of('name')}“ ${of('integrity') === '' ? 'behält alle Sicherungen' : of('integrity') === 'whole' ? 'bestand seine Prüfung' : 'ist beschädigt'}.`,
     StateRestored: ({ of }) =>
       `Der Cluster hat die Benutzer, Einstellungen, Listen und Jobs des Clusters ${of('previous')}.`,
     VpsAdopted: ({ of }) => `${of('vps')} wurde mit seinen Daten aufgenommen.`,
@@ -460,7 +466,7 @@ export const events: Words['events'] = {
     RunClaimed: ({ of }) =>
       `Ein Lauf des Auftrags „${of('schedule')}“ ${of('skipped') === '' ? `begann, mit ${many(Number(of('servers')), 'Server', 'Servern')}` : 'fiel aus'}.`,
     DefaultsSet: ({ of }) =>
-      `Die Vorgaben sind: Kopien ${of('copy_every') === 'off' ? 'aus' : `alle ${of('copy_every')}`}, Failover ${FAILOVERS[of('failover')] ?? of('failover')}, Sicherungen ${['off', 'default'].includes(of('backup')) ? 'aus' : `in „${of('backup')}“`}.`,
+      `Die Vorgaben sind: Kopien ${of('copy_every') === 'off' ? 'aus' : `alle ${of('copy_every')}`}, Failover ${FAILOVERS[of('failover')] ?? of('failover')}, Sicherungen ${['off', 'default'].includes(of('backup')) ? 'aus' : `in „${of('backup')}“`}, Proben ${of('prove_every') === 'off' ? 'aus' : `alle ${of('prove_every')}`}.`,
     DefaultsFollowed: ({ of }) =>
       `Der Auftrag „${of('schedule')}“ folgt ${of('follows') === 'true' ? '' : 'nicht mehr '}den Vorgaben.`,
     RoundClaimed: ({ of }) =>

@@ -42,6 +42,8 @@ export const repositories: Words['repositories'] = {
     'Wiederherstellungen und Prüfungen nutzen diesen Pool, und sein Host entfernt abgelaufene Sicherungen.',
   poolMissing: 'Wählen Sie den Pool für Wiederherstellungen und Prüfungen.',
   withState: 'Auch Benutzer, Einstellungen, Listen und Aufträge sichern',
+  stateLacks: 'Darin fehlen Hosts, Images, Kopplungen mit Standorten, Verbrauch, Angriffe und das Audit-Log.',
+  neverDelete: 'Dort nie löschen; ein anderer Rechner räumt auf',
   opening: 'Öffnet das Repository…',
   opened: (name, n) => `Das Repository von ${name} ist geöffnet, mit ${many(n, 'Sicherung', 'Sicherungen')}.`,
   passwordOf: (name) => `Passwort des Repositorys von ${name}`,

@@ -32,6 +32,7 @@ export const safety: Words['safety'] = {
     late: (n) => `${count.format(n)} überfällig`,
     no_backup: (n) => `${count.format(n)} Server ohne Sicherung`,
     outside: (n) => `${count.format(n)} außerhalb des Clusters`,
+    proven: (n) => `${count.format(n)} erprobt`,
   },
   noneToBackUp: 'Kein Server braucht eine',
   alerts: 'Alarme',
@@ -87,6 +88,18 @@ export const safety: Words['safety'] = {
       (n) => `${have(n)} Sicherungen nur im Cluster.`,
       'Sie gingen mit ihm verloren. Ein restic-Repository oder ein Standort bewahrt sie außerhalb auf.',
     ],
+    not_proven: [
+      (n) => `${have(n)} Sicherungen, die nie erprobt werden.`,
+      'Erst eine Wiederherstellung zeigt, dass eine Sicherung taugt.',
+    ],
+    proof_late: [
+      (n) => `${have(n)} keine kürzlich erprobte Sicherung.`,
+      'Dem Host des Datasets fehlt vielleicht Speicher oder Platz für einen Probestart.',
+    ],
+    proof_failed: [
+      (n) => `${have(n)} Sicherungen, die vielleicht nicht taugen.`,
+      'Eine Prüfung schlug fehl, oder das Repository ist beschädigt.',
+    ],
     no_mail_server: [() => 'Alarme erreichen niemanden.', 'Der Cluster hat weder Mailserver noch Webhook.'],
     no_recipient: [
       () => 'Alarme erreichen niemanden.',
@@ -104,6 +117,7 @@ export const safety: Words['safety'] = {
     tasks: 'Zu den Aufgaben',
     servers: 'Zu den Servern',
     datasets: 'Dataset anlegen',
+    backups: 'Sicherungen ansehen',
     mail: 'Mailserver einrichten',
     recipients: 'Empfänger wählen',
   },
@@ -118,6 +132,7 @@ export const safety: Words['safety'] = {
     copies: 'Kopien einschalten',
     failover: 'Failover einschalten',
     backup: (dataset) => `In ${dataset} sichern`,
+    proofs: 'Proben einschalten',
   },
   ownSettingMore: 'Das wird die eigene Einstellung dieser Server, unabhängig von den Vorgaben.',
   changed: (n) => `${many(n, 'Server ist', 'Server sind')} geändert.`,
@@ -141,6 +156,12 @@ export const safety: Words['safety'] = {
   copies: 'Kopien auf einen anderen Host',
   failover: 'Failover',
   backup: 'Tägliche Sicherung',
+  proofs: 'Probe der Sicherungen',
+  proofsHint:
+    'Eine Sicherung jedes Servers wird wiederhergestellt und ohne Netz gestartet, und Repositorys werden täglich geprüft.',
+  everyDays: (days) => `alle ${days} Tage`,
+  provenAt: 'Sicherung zuletzt erprobt',
+  notYet: 'Noch nicht',
   every: (minutes) =>
     minutes === 1
       ? 'jede Minute'
@@ -169,6 +190,8 @@ export const safety: Words['safety'] = {
     no_longer_copied: (n) => `${become(n)} nicht mehr kopiert, und die Kopien werden entfernt:`,
     no_longer_failing_over: (n) => `${have(n)} keinen Failover mehr:`,
     no_longer_backed_up: (n) => `${become(n)} nicht mehr gesichert:`,
+    proven: (n) => `${have(n)} von nun an erprobte Sicherungen:`,
+    no_longer_proven: (n) => `${have(n)} keine erprobten Sicherungen mehr:`,
   },
   mailsAdministrators: 'Administratoren erhalten E-Mails über Alarme, wenn sie diese nicht abbestellen.',
   noEffect: 'Kein Server bekommt oder verliert seine Kopien, seinen Failover oder seine Sicherungen.',

@@ -94,7 +94,7 @@ const kinds = {
   ],
   'server-paused': [
     (names, n) => `${names} ${verb(n, 'is', 'are')} paused.`,
-    'A machine goes on by itself once its pool has room again.',
+    'A machine goes on by itself once its pool has room again, or its guest agent has thawed it.',
   ],
   'server-failed': [(names) => `${names} failed to run.`, 'The server’s page says why.'],
   'server-off-network': [
@@ -233,7 +233,7 @@ const kinds = {
   ],
   'repository-failing': [
     (datasets) => `The repository of ${datasets} fails.`,
-    'Expired backups stay in it, and new ones may fail. Check its server and its keys.',
+    'It is damaged, or cannot be opened or tidied. Its dataset shows the cause.',
   ],
   'alerts-rationed': [
     (customers) => `The servers of ${customers} cause too many alert mails.`,
@@ -255,7 +255,12 @@ const kinds = {
   'alerts-reach-nobody': [() => 'Alerts reach nobody.', 'Set a mail server and a recipient, or a webhook.'],
   'no-defaults': [() => 'The cluster has no defaults for copies, failover and backups.', ''],
   'safety-off': [() => 'Some servers have no failover.', ''],
-  'backups-lacking': [() => 'Some servers have no fresh backup outside the cluster.', ''],
+  'backups-lacking': [() => 'Some servers have no fresh, proven backup outside the cluster.', ''],
+  'proof-late': [() => 'Some backups have not been proven in time.', ''],
+  'snapshot-unclean': [
+    (names) => `A snapshot of ${names} was not clean.`,
+    'The snapshot hook fails afterwards, or the guest agent did not freeze the file systems.',
+  ],
   misplaced: [() => 'Some servers are not apart or together as asked.', ''],
   license: [
     () => 'The licence needs renewing.',

@@ -23,6 +23,11 @@ export const backups = {
   removeRepository: 'The repository and its backups stay. To open it again, you need its password.',
   keptIn: 'Kept in',
   notOpen: 'Not opened yet',
+  verifiedAt: (time: string | null) =>
+    time === null ? 'Its data is not verified yet' : `Last verified ${time}`,
+  verify: 'Verify',
+  keepsAll: 'All: another machine prunes',
+  refusesRemoval: 'All: its server deletes nothing',
   stateAt: (time: string | null) =>
     `With the cluster’s state: ${time === null ? 'not backed up yet' : `last backed up ${time}`}`,
   removeMore: (n: number) =>

@@ -38,6 +38,8 @@ export const repositories = {
   poolHint: 'Restores and checks use this pool, and its host removes expired backups.',
   poolMissing: 'Choose the pool for restores and checks.',
   withState: 'Also back up users, settings, lists and jobs',
+  stateLacks: 'That leaves out hosts, images, pairings with sites, usage, attacks and the audit log.',
+  neverDelete: 'Never delete there; another machine prunes',
   opening: 'Opening the repository…',
   opened: (name: string, n: number) =>
     `The repository of ${name} is open, with ${many(n, 'backup', 'backups')}.`,

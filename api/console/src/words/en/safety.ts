@@ -35,6 +35,7 @@ export const safety = {
     late: (n: number) => `${count.format(n)} late`,
     no_backup: (n: number) => `${many(n, 'server', 'servers')} without one`,
     outside: (n: number) => `${count.format(n)} outside the cluster`,
+    proven: (n: number) => `${count.format(n)} proven`,
   },
   noneToBackUp: 'No server needs one',
   alerts: 'Alerts',
@@ -81,6 +82,18 @@ export const safety = {
       (n) => `${have(n)} backups only inside the cluster.`,
       'They would be lost with it. A restic repository or a site keeps them outside.',
     ],
+    not_proven: [
+      (n) => `${have(n)} backups that are never proven.`,
+      'Only a restore shows that a backup works.',
+    ],
+    proof_late: [
+      (n) => `${have(n)} no recent proof of a backup.`,
+      'The dataset’s host may lack the memory or the room for a test boot.',
+    ],
+    proof_failed: [
+      (n) => `${have(n)} backups that may not restore.`,
+      'A check has failed, or the repository is damaged.',
+    ],
     no_mail_server: [() => 'Alerts reach nobody.', 'The cluster has no mail server and no webhook.'],
     no_recipient: [() => 'Alerts reach nobody.', 'Mails are switched off, or have no recipient.'],
     mail_unproven: [
@@ -95,6 +108,7 @@ export const safety = {
     tasks: 'See the tasks',
     servers: 'See the servers',
     datasets: 'Add a dataset',
+    backups: 'See the backups',
     mail: 'Set a mail server',
     recipients: 'Choose recipients',
   },
@@ -108,6 +122,7 @@ export const safety = {
   switchOn: {
     copies: 'Switch copies on',
     failover: 'Switch failover on',
+    proofs: 'Switch proofs on',
     backup: (dataset: string) => `Back up in ${dataset}`,
   },
   ownSettingMore: 'These servers then keep this setting, whatever the defaults say.',
@@ -131,6 +146,12 @@ export const safety = {
   copies: 'Copies to another host',
   failover: 'Failover',
   backup: 'Daily backup',
+  proofs: 'Proof of the backups',
+  proofsHint:
+    'A backup of each server is restored and booted without a network, and repositories are checked daily.',
+  everyDays: (days: number) => `every ${days} days`,
+  provenAt: 'Backup last proven',
+  notYet: 'Not yet',
   every: (minutes: number) =>
     minutes === 1
       ? 'every minute'
@@ -160,6 +181,8 @@ export const safety = {
     no_longer_failing_over: (n: number) =>
       `${many(n, 'server no longer fails', 'servers no longer fail')} over:`,
     no_longer_backed_up: (n: number) => `${are(n)} no longer backed up:`,
+    proven: (n: number) => `${have(n)} the backups proven from now on:`,
+    no_longer_proven: (n: number) => `${have(n)} the backups no longer proven:`,
   },
   mailsAdministrators: 'Administrators get mails about alerts, unless they opt out.',
   noEffect: 'No server gains or loses its copies, its failover or its backups.',
