@@ -11,6 +11,7 @@ mod customers;
 mod defaults;
 mod failover;
 mod figures;
+mod identity;
 mod inside;
 mod kills;
 mod lab;

@@ -15,7 +15,8 @@ use crate::support::{Scratch, output_of, wait_until};
 const ADDRESS: &str = "10.77.0.20";
 /// Makes files that a careless archive would change.
 const MAKE_FILES: &str = "mkdir /data; cd /data; echo kept > plain; chown 1234:56 plain; chmod 4750 plain; \
-                          ln plain twin; ln -s /nowhere link; mkfifo pipe; echo odd > \"$(printf 'a\\nb ä')\"; \
+                          ln plain twin; ln -s /nowhere link; mkfifo pipe; mknod whiteout c 0 0; \
+                          echo odd > \"$(printf 'a\\nb ä')\"; \
                           dd if=/dev/zero of=holes bs=1 count=1 seek=100M 2>/dev/null; touch -d '2020-02-02 02:02' plain .";
 const LIST_FILES: &str =
     "cd /data; stat -c '%n %u %g %a %h %F %Y' *; stat -c %Y .; cat plain; sha256sum holes";

@@ -1,5 +1,8 @@
 //! Backups in a restic repository, and a new cluster from them.
 
+mod damage;
+pub(super) mod protected;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;

@@ -8,9 +8,10 @@ use std::process::{Child, Command, Stdio};
 use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
 
 use super::customer::{Customer, Point};
-use super::{Lab, Store, act, create};
+use super::{Lab, PBX, Store, act, create, wait};
 use crate::servers::lab::{ELSEWHERE, OWN_SERVERS, READY};
-use crate::support::wait_until;
+use crate::servers::restic::protected::RestServer;
+use crate::support::{Scratch, wait_until};
 
 /// Runs `story` in the office, with a customer whose telephone system works.
 fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut Customer) + Send) {
@@ -113,4 +114,47 @@ fn a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3() {
         lab.run_at(ELSEWHERE, "backup restore pbx --network SPARE");
         customer.continues_from(point);
     });
+}
+
+#[test]
+#[ignore = "boots the reference guest twice: make test-repositories"]
+fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() {
+    with_customer(
+        "a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read",
+        |lab, customer| {
+            let server = RestServer::start(lab, "writer");
+            let password = lab.add_repository(&format!("{} --never-delete", server.options));
+            let point = copy_and_lose_hosts(lab, customer, "backup job run nightly");
+            lab.lose_disks(&Place::HOSTS);
+            drop(server);
+            let server = RestServer::start(lab, "reader");
+            lab.run_at(ELSEWHERE, "storage init --loop 3G");
+            let line = format!("backup dataset add cloud --password-stdin --restic {}", server.options);
+            let (code, said) = lab.attempt_with(ELSEWHERE, &line, &password);
+            assert!(code == 0 && said.contains("has 1 backup"), "{said}");
+            lab.run_at(ELSEWHERE, "backup restore pbx --network SPARE");
+            customer.continues_from(point);
+            ring_a_phone(lab);
+            lab.run_at(ELSEWHERE, "backup dataset check cloud");
+            assert!(lab.rows_at(ELSEWHERE, "backup dataset list")[0]["repository"]["problem"].is_null());
+        },
+    );
+}
+
+/// Registers a real phone in the office, and has the other cluster's server call it.
+fn ring_a_phone(lab: &Lab) {
+    let (folder, password) = (Scratch::new("phone"), traffic::registrar::password_of("102"));
+    let config = "net_interface 10.77.0.50\nmodule_path /usr/lib/baresip/modules\nmodule g711.so\nmodule_app account.so\nmodule_app menu.so\n";
+    fs::write(folder.path().join("config"), config).unwrap();
+    fs::write(folder.path().join("accounts"), format!("<sip:102@{PBX}>;auth_pass={password}\n")).unwrap();
+    let mut baresip = Command::new("setpriv");
+    baresip.args(["--pdeathsig", "KILL", "baresip", "-f"]).arg(folder.path());
+    let mut phone = baresip.stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
+    let ask = |line: &str| lab.shell_at(ELSEWHERE, "pbx", &format!("asterisk -rx '{line}'"));
+    wait("the phone registers", || ask("pjsip show contacts").contains("102/sip:"));
+    ask("channel originate PJSIP/102 application Echo");
+    wait("the phone rings", || {
+        ask("core show channels").lines().any(|line| line.contains("/102-") && line.contains("Ringing"))
+    });
+    phone.kill().and_then(|()| phone.wait()).unwrap();
 }

@@ -1,0 +1,118 @@
+//! A machine with real cloud-init comes back as the same system, by every way.
+
+use std::fs;
+
+use traffic::namespaces::Place::{self, Host1};
+
+use super::Lab;
+use super::lab::{ELSEWHERE, READY};
+use crate::support::wait_for;
+
+const DISK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/cloud-disk/disk.qcow2");
+const USER_DATA: &str =
+    "#cloud-config\nwrite_files: [{path: /etc/pbx.conf, content: \"factory\\n\"}]\nbootcmd: ['true']\n";
+/// Prints one line for each part of a machine's identity.
+const IDENTITY: &str = "grep ^root: /etc/shadow; cat /etc/pbx.conf /etc/ssh/ssh_host_ed25519_key.pub /sys/class/dmi/id/product_uuid /etc/machine-id";
+
+impl Lab {
+    /// What a machine is, once cloud-init has finished.
+    fn identity_at(&self, place: Place, name: &str) -> String {
+        wait_for(20, "the guest agent answers", || {
+            self.command(place, &format!("vps exec {name}"))
+                .args(["--", "true"])
+                .output()
+                .unwrap()
+                .status
+                .success()
+        });
+        self.shell_at(
+            place,
+            name,
+            &format!("until [ -e /run/cloud-init/result.json ]; do sleep 2; done; {IDENTITY}"),
+        )
+    }
+}
+
+fn with_input(lab: &Lab, place: Place, line: &str, input: &str) {
+    let (code, said) = lab.attempt_with(place, line, input);
+    assert_eq!(code, 0, "{said}");
+}
+
+/// The identity of the machine that a command makes. It is deleted again.
+fn after(lab: &Lab, place: Place, line: &str, name: &str) -> String {
+    lab.run_at(place, line);
+    let found = lab.identity_at(place, name);
+    println!("after `{line}`:\n{found}");
+    lab.run_at(place, &format!("vps delete {name} --yes"));
+    found
+}
+
+#[test]
+#[ignore = "boots Debian seven times under emulation: make test-hosting"]
+fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
+    let Some(mut lab) =
+        Lab::bare_with_lease("a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new", 600)
+    else {
+        return;
+    };
+    lab.add_pools_at(&READY, "--kind qcow2", false);
+    lab.add_other_cluster(false);
+    lab.run_at(ELSEWHERE, "storage init --kind qcow2");
+    let [user_data, repository, export] = ["user-data", "repository", "pbx.tar.zst"]
+        .map(|name| lab.cluster.data(Host1).with_file_name(name).display().to_string());
+    fs::write(&user_data, USER_DATA).unwrap();
+    let disk = fs::canonicalize(DISK).expect("`scripts/setup.sh hosting` builds it");
+    let machine =
+        "--engine qemu --allow-emulation --memory 512M --grace 1 --address 10.77.0.20 --root-password-stdin";
+    with_input(
+        &lab,
+        Host1,
+        &format!("vps create pbx {machine} --image {} --user-data {user_data}", disk.display()),
+        "the first word",
+    );
+    let first = lab.identity_at(Host1, "pbx");
+    assert!(!lab.shell_at(Host1, "pbx", "dmesg").contains("invalid opcode"), "the processor model is whole");
+    with_input(&lab, Host1, "vps password pbx", "the second word");
+    let own = lab.shell_at(Host1, "pbx", &format!("echo edited >/etc/pbx.conf; sync; {IDENTITY}"));
+    let differences =
+        |other: &str| own.lines().zip(other.lines()).filter(|(own, other)| own != other).count();
+    assert_eq!(differences(&first), 2, "{first}");
+
+    let password = lab.add_repository(&repository);
+    lab.pair("");
+    for line in [
+        "backup dataset add vault",
+        "backup job add local --dataset vault",
+        "replication add geo --to-site offsite --every 24h --no-measure",
+        "backup job run nightly",
+        "backup job run local",
+        "replication run geo",
+        "replication pause geo",
+        "backup job pause local",
+        &format!("vps export pbx --out {export}"),
+        "vps stop pbx",
+    ] {
+        lab.run(line);
+    }
+    assert_eq!(differences(&after(&lab, Host1, "vps clone pbx twin", "twin")), 5);
+    for dataset in ["vault", "cloud"] {
+        let backup = lab.rows(&format!("backup list --dataset {dataset}")).remove(0);
+        let line = format!("backup restore {} --as again", backup["id"].as_str().unwrap());
+        assert_eq!(after(&lab, Host1, &line, "again"), own);
+    }
+    assert_eq!(after(&lab, Host1, &format!("vps import {export} --as again"), "again"), own);
+
+    lab.lose_hosts();
+    lab.lose_disks(&Place::HOSTS);
+    with_input(
+        &lab,
+        ELSEWHERE,
+        &format!("backup dataset add cloud --password-stdin --restic {repository}"),
+        &password,
+    );
+    assert_eq!(after(&lab, ELSEWHERE, "backup restore pbx --network SPARE", "pbx"), own);
+    lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
+    lab.run_at(ELSEWHERE, "site takeover main pbx --i-know-the-source-is-off");
+    lab.run_at(ELSEWHERE, "vps start pbx");
+    assert_eq!(lab.identity_at(ELSEWHERE, "pbx"), own);
+}

@@ -1,0 +1,87 @@
+//! One file of a repository is removed, cut or changed.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use traffic::dice::Dice;
+use traffic::namespaces::Place::Host1;
+
+use super::Lab;
+use crate::support::{output_of, wait_for};
+
+fn number_in(variable: &str, usual: u64) -> u64 {
+    std::env::var(variable).map_or(usual, |text| text.parse().unwrap())
+}
+
+/// The files in a folder of the repository, by size. Their names follow no seed.
+fn files_in(folder: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::from_iter(
+        output_of(Command::new("find").arg(folder).args(["-type", "f"])).lines().map(PathBuf::from),
+    );
+    files.sort_by_key(|file| file.metadata().unwrap().len());
+    files
+}
+
+impl Lab {
+    /// Runs a command that needs the repository alone, and returns whether it has succeeded.
+    pub(in crate::servers) fn when_repository_is_free(&self, line: &str) -> bool {
+        let mut ended = (0, String::new());
+        wait_for(3, "the repository is free", || {
+            ended = self.attempt(Host1, line);
+            !ended.1.contains("tasks at work")
+        });
+        println!("{line}: {}", ended.1.trim());
+        ended.0 == 0
+    }
+
+    fn has_failing_repository(&self) -> bool {
+        self.attempt(Host1, "alerts --format jsonl").1.contains("repository-failing")
+    }
+}
+
+/// `make test-repositories` sets the number of rounds. Each nine of them have every kind of damage.
+#[test]
+fn damage_is_told_or_healed_and_the_next_backup_restores() {
+    let Some(lab) = Lab::start("damage_is_told_or_healed_and_the_next_backup_restores") else { return };
+    let repository = lab.cluster.data(Host1).with_file_name("repository");
+    lab.run("vps create pbx1 --host host1 --template busybox --grace 1");
+    lab.shell_at(Host1, "pbx1", "head -c 2000000 /dev/urandom >/greeting");
+    let password = lab.add_repository(&format!("{} --keep-last 1", repository.display()));
+    lab.run("backup job run nightly");
+    assert!(lab.when_repository_is_free("backup dataset check cloud"));
+    let mut dice = Dice::new(number_in("PALISADE_SEED", 1));
+    for round in 0..number_in("PALISADE_DAMAGE_ROUNDS", 1) as usize {
+        let (which, place) = (dice.roll() as usize, dice.roll() as usize);
+        let (folder, harm) =
+            (["data", "index", "snapshots"][round % 3], ["change", "cut", "remove"][round / 3 % 3]);
+        let files = files_in(&repository.join(folder));
+        let file = &files[which % files.len()];
+        let mut bytes = fs::read(file).unwrap();
+        let place = place % bytes.len();
+        println!("round {round}: {harm} a file of {} bytes in {folder}, at {place}", bytes.len());
+        bytes[place] ^= 1;
+        match harm {
+            "change" => fs::write(file, &bytes).unwrap(),
+            "cut" => fs::write(file, &bytes[..place]).unwrap(),
+            _ => fs::remove_file(file).unwrap(),
+        }
+
+        // This reads at once what the daily checks read in turns.
+        if !lab.when_repository_is_free("backup dataset check cloud") {
+            wait_for(1, "the damage is an alert", || lab.has_failing_repository());
+        }
+        let sums = "cat /greeting /voicemail /bin/busybox | md5sum";
+        let written =
+            lab.shell_at(Host1, "pbx1", &format!("head -c 300000 /dev/urandom >/voicemail; {sums}"));
+        lab.run("backup job run nightly");
+        lab.run("backup restore pbx1 --as again --isolated");
+        assert_eq!(lab.shell_at(Host1, "again", sums), written);
+        lab.run("vps delete again --yes");
+        wait_for(3, "the repository has healed", || !lab.has_failing_repository());
+        lab.settle();
+        let mut restic = Command::new("restic");
+        restic.args(["check", "--read-data", "--no-lock", "--no-cache", "--repo"]).arg(&repository);
+        output_of(restic.env("RESTIC_PASSWORD", &password));
+    }
+}
