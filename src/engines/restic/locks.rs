@@ -75,6 +75,13 @@ impl Repository<'_> {
                     self.unlock()?;
                     wait_for(RETRY_DELAY, || self.context.check().is_err());
                 }
+                // That restic was cut off in its retries, and its lock would stop the other hosts.
+                Err(failure)
+                    if matches!(failure.cause, Cause::Refused | Cause::Damaged | Cause::BadParent) =>
+                {
+                    let _the_first_failure_says_more = self.unlock();
+                    return Err(failure);
+                }
                 ended => return ended,
             }
         }

@@ -11,8 +11,8 @@ use crate::decide::compute::servers::placement::Needs;
 use crate::decide::compute::state::copies::Proofs;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
-use crate::times::DAY;
 
+pub(super) const DAY: Duration = Duration::from_secs(86_400);
 /// The wait for a first proof, which keeps it out of the way of a set-up or a recovery.
 const FIRST_DELAY: Duration = Duration::from_secs(3_600);
 /// After a test boot, its host rests so many times as long. So proofs take a quarter of its time.

@@ -7,11 +7,11 @@ use log_format::event::{
 };
 use log_format::time::Timestamp;
 
+use super::proofs::DAY;
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::copies::{RepositoryChecks, RepositoryState};
-use crate::times::DAY;
 
 /// The daily check reads one of so many shares. That leaves half of a thirtieth of the repository
 /// for its index and folders, and for shares that are larger than the mean.
