@@ -24,7 +24,7 @@ test('an upgraded cluster sees what safe defaults would change before it saves t
   await loaded(page);
   await expect(answer).toBeHidden();
 
-  const defaults = { chosen: false, copy_every: 'off', failover: 'manual', backup: null };
+  const defaults = { chosen: false, copy_every: 'off', failover: 'manual', backup: null, prove_every: 'off' };
   await withReadiness(page, { defaults });
   const saved: unknown[] = [];
   await page.route('**/api/v1/readiness/defaults*', (route) => {
@@ -34,13 +34,19 @@ test('an upgraded cluster sees what safe defaults would change before it saves t
       saved.push(request.postDataJSON());
       defaults.chosen = true;
     }
-    const losses = { no_longer_copied: [], no_longer_failing_over: [], no_longer_backed_up: [] };
+    const losses = {
+      no_longer_copied: [],
+      no_longer_failing_over: [],
+      no_longer_backed_up: [],
+      no_longer_proven: [],
+    };
     return route.fulfill({
       json: {
         defaults,
         copied: gains,
         failing_over: gains,
         backed_up: [],
+        proven: [],
         ...losses,
         mails_administrators: true,
       },
@@ -58,7 +64,7 @@ test('an upgraded cluster sees what safe defaults would change before it saves t
   expect(saved).toEqual([]);
   await dialog.getByRole('button', { name: 'Save' }).click();
   await expect(answer).toBeHidden();
-  expect(saved).toEqual([{ copy_every: '5m', failover: 'automatic' }]);
+  expect(saved).toEqual([{ copy_every: '5m', failover: 'automatic', prove_every: '30d' }]);
 });
 
 test(
