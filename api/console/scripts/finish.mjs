@@ -28,6 +28,7 @@ const TEXTS = {
   partitions: ['access', 'compute', 'partitions'],
   protection: ['compute', 'own-protection'],
   replication: ['compute', 'jobs'],
+  routing: ['compute', 'routing'],
   safety: ['compute', 'failover', 'safety'],
   service: ['alerts', 'service'],
   sites: ['compute', 'jobs', 'sites'],

@@ -43,7 +43,11 @@ export function served(all: readonly Vps[], named: readonly Endpoint[]): Served 
   if (servers.length + systems.length === 0) return null;
   const services = [...servers.map(({ service }) => service), ...systems];
   return {
-    servers: share(servers.map(({ state, service }) => (DOWN.includes(state) ? 'silent' : service.state))),
+    servers: share(
+      servers.map(({ state, service, unreachable }) =>
+        DOWN.includes(state) || unreachable ? 'silent' : service.state,
+      ),
+    ),
     systems: share(systems.map(({ state }) => state)),
     phones: {
       ...sum(services.map(({ phones, at_least_phones: least }) => phones ?? least)),

@@ -145,6 +145,7 @@ export function sampleServer(change: Partial<Vps> = {}): Vps {
     state: 'running',
     wanted: 'running',
     off_network: null,
+    unreachable: null,
     check: 'auto',
     service: sampleService(),
     recovery: null,

@@ -34,6 +34,7 @@ export type Part =
   | 'archives'
   | 'readiness'
   | 'repositories'
+  | 'routing'
   | 'safety'
   | 'server-forms'
   | 'sites'

@@ -49,6 +49,8 @@ const PLACES: Record<string, Place> = {
   ports: ['settings', '/settings/firewall'],
   'messages-failed': ['outbox', '/settings/notifications?part=outbox'],
   'repository-failing': ['datasets', '/backups'],
+  'route-missing': ['networks', '/storage'],
+  'network-split': ['networks', '/storage'],
   license: ['license', '/hosts'],
   'alerts-reach-nobody': ['notifications', '/settings/notifications'],
 };

@@ -87,6 +87,9 @@
         {range === null ? name : `${name} - ${range}`}
       </option>{/each}
   </Select>
+  {#if known.some(({ name, follows }) => name === network && follows === 'no')}
+    <Remark>{say.addressStays}</Remark>
+  {/if}
   {#if mayChoose}<Field
       name="address"
       {label}

@@ -1,14 +1,18 @@
 <!-- Empties a host for maintenance, or gives it its servers back. -->
 <script lang="ts">
   import { words } from '../../words';
+  import { getAll } from '../../lib/all';
   import * as api from '../../lib/api';
   import { hosts } from '../../state/cluster.svelte';
+  import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
+  import Loading from '../../components/Loading.svelte';
   import type { Vps } from '../compute/dto';
   import { deadlineOf, DEFAULT_DEADLINE } from '../compute/spans';
   import { done } from '../compute/writes';
+  import Warnings from './Warnings.svelte';
 
   const {
     host,
@@ -19,7 +23,14 @@
   const say = words.failover;
   const shared = words.compute;
   const sending = new Sending();
+  const all = new Polled<Vps[]>(() => '/vps', { fetch: getAll });
+  $effect(() => all.follow());
   let deadline = $state(DEFAULT_DEADLINE);
+  const moving = $derived(
+    (all.value ?? []).filter((vps) => (verb === 'undrain' ? vps.former_host : vps.host)?.id === host.id),
+  );
+  /** Nobody is to confirm before the warnings show. */
+  const isLoading = $derived(all.value === null && all.problem === null);
 
   async function send(): Promise<void> {
     const isBack = verb === 'undrain';
@@ -40,12 +51,14 @@
 <DialogForm
   title={shared.named(say[verb === 'undrain' ? verb : 'drain'], host.name)}
   submit={say[verb]}
-  busy={sending.busy}
+  busy={sending.busy || isLoading}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
   <p>{say[`${verb}More`]}</p>
+  <Loading of={all} />
+  <Warnings servers={moving} />
   <Field
     name="deadline_seconds"
     autocapitalize="off"

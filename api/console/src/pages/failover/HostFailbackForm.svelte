@@ -1,24 +1,39 @@
 <!-- Moves all servers back whose former host this is. -->
 <script lang="ts">
   import { words } from '../../words';
+  import { getAll } from '../../lib/all';
   import * as api from '../../lib/api';
+  import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
+  import Loading from '../../components/Loading.svelte';
   import type { HostTasks, Vps } from '../compute/dto';
   import { DEFAULT_DEADLINE, whenIdle } from '../compute/spans';
   import WhenIdle from '../compute/WhenIdle.svelte';
+  import Warnings from './Warnings.svelte';
   import WholeHostForm from './WholeHostForm.svelte';
 
   const { host, count, onclose }: { host: Vps['host']; count: number; onclose: () => void } = $props();
 
   const say = words.failover;
   const sending = new Sending();
+  const all = new Polled<Vps[]>(() => '/vps', { fetch: getAll });
+  $effect(() => all.follow());
   /** The servers work where they are, so there is no hurry that is worth a call. */
   let deadline = $state<string | null>(DEFAULT_DEADLINE);
 
   const request = () => api.write<HostTasks>('POST', `/hosts/${host.id}/failback`, whenIdle(deadline));
 </script>
 
-<WholeHostForm title={say.failBackAllTo(host.name)} submit={say.failBack} {sending} {request} {onclose}>
+<WholeHostForm
+  title={say.failBackAllTo(host.name)}
+  submit={say.failBack}
+  refused={all.value === null && all.problem === null ? '' : null}
+  {sending}
+  {request}
+  {onclose}
+>
   <p>{say.failBackMore(count)}</p>
+  <Loading of={all} />
+  <Warnings servers={(all.value ?? []).filter((vps) => vps.former_host?.id === host.id)} />
   <WhenIdle {sending} bind:deadline />
 </WholeHostForm>

@@ -10,6 +10,7 @@
   import { refuse } from '../compute/fields';
   import TakeoverFields, { newWish } from './TakeoverFields.svelte';
   import Targets from './Targets.svelte';
+  import Warnings from './Warnings.svelte';
   import WholeHostForm from './WholeHostForm.svelte';
 
   const { host, onclose }: { host: Vps['host']; onclose: () => void } = $props();
@@ -46,6 +47,7 @@
   <Loading of={all} />
   {#if able.length > 0}
     <Targets servers={on} off={servers.filter((vps) => !on.includes(vps))} />
+    <Warnings servers={able} />
     <TakeoverFields servers={able} word={host.name} {sending} bind:wish />
   {:else if all.value !== null}
     <p>{servers.length === 0 ? say.here(0) : say.noPoints}</p>

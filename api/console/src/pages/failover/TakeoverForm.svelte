@@ -12,6 +12,7 @@
   import { forEach } from '../vps/several';
   import TakeoverFields, { newWish } from './TakeoverFields.svelte';
   import Targets from './Targets.svelte';
+  import Warnings from './Warnings.svelte';
 
   /** Without a `point`, each server goes on from its newest. */
   const {
@@ -68,5 +69,6 @@
   {#if only !== undefined}<p>{say.takeOverMore(only.vps.host.name, fullTime(only.at))}</p>{:else}<Targets
       servers={left}
     />{/if}
+  <Warnings servers={left} />
   <TakeoverFields servers={left} {word} {sending} bind:wish />
 </DialogForm>

@@ -103,6 +103,12 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
       return command.startsWith('palisade cluster token ')
         ? link('hosts', '/hosts')
         : { is: 'balance', text: say.balance };
+    case 'address_stays':
+      return link('networks', '/storage');
+    case 'forward_at_host':
+      return only !== undefined && second === undefined
+        ? link('forwards', serverPage(only, 'network'))
+        : link('servers', '/vps');
     case 'held':
       return only !== undefined && second === undefined
         ? link('tasks', serverPage(only, 'tasks'))

@@ -18,6 +18,7 @@
   import Reason from '../compute/Reason.svelte';
   import { mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
+  import { laterWithTexts } from '../guest/later';
   import { unblock as unblockOwn } from '../protection/unblock';
   import { forms } from '../vps/asked.svelte';
   import { isHeld } from '../vps/servers';
@@ -35,11 +36,14 @@
   const isHostDown = $derived(
     !showsPast() && hosts.cluster?.hosts.some((host) => host.id === vps.host.id && !isHeard(host)),
   );
+  /** `unreachable` says more about a missing route, which no restart mends. */
+  const offNetwork = $derived(vps.off_network === 'not_routed' ? null : vps.off_network);
   /** The kinds of alerts that an item below tells, with more to it. */
   const told = $derived<Record<string, boolean>>({
     'host-inactive': vps.state === 'unknown',
     'server-silent': vps.state === 'not_answering',
-    'server-off-network': vps.state === 'off_network' && vps.off_network !== null,
+    'server-off-network': vps.state === 'off_network' && offNetwork !== null,
+    'address-unreachable': vps.unreachable !== null,
     'server-paused': vps.state === 'paused',
     'server-keeps-ending': vps.state === 'keeps_ending' && vps.endings !== null,
     'server-failed': vps.problem !== null && vps.state === 'failed',
@@ -53,6 +57,8 @@
   );
   const rows = new Later(() => import('../alerts/Rows.svelte'));
   $effect(() => (others.length > 0 ? void rows.load() : undefined));
+  const unreachable = laterWithTexts(() => import('../routing/Unreachable.svelte'), 'routing');
+  $effect(() => (vps.unreachable ? void unreachable.load() : undefined));
   const quiet = new Later(() => import('../alerts/Quiet.svelte'));
   $effect(() => (alerts.length > 0 ? void quiet.load() : undefined));
 
@@ -98,6 +104,7 @@
         {/snippet}
       </Item>
     {/if}
+    {#if unreachable.Component !== null}<unreachable.Component {vps} {silence} />{/if}
     {#if told['server-silent']}
       <Item
         severity="critical"
@@ -116,8 +123,8 @@
         {/snippet}
       </Item>
     {/if}
-    {#if told['server-off-network'] && vps.off_network !== null}
-      {@const { what, advice } = say.offNetwork[vps.off_network]}
+    {#if told['server-off-network'] && offNetwork !== null}
+      {@const { what, advice } = say.offNetwork[offNetwork]}
       {@const isOfHost = vps.off_network === 'lease_ended' || vps.off_network === 'uplink_down'}
       <Item severity="critical" {what} {advice}>
         {#if vps.failover?.reason}<p>

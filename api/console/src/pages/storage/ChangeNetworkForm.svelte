@@ -1,28 +1,38 @@
-<!-- Changes a network: its name servers, NAT, given addresses and neighbours. -->
+<!-- Changes a network: how its addresses follow, its name servers, NAT, given addresses and neighbours. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
-  import { sessions } from '../../state/session.svelte';
+  import { isProvider, sessions } from '../../state/session.svelte';
+  import Check from '../../components/Check.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import type { Network } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
   import { done } from '../compute/writes';
+  import HookField from './HookField.svelte';
   import { changedPolicy, policyOf, strangersTo } from './policy';
   import PolicyFields from './PolicyFields.svelte';
   import Services, { addressesIn } from './Services.svelte';
 
   const { network, onclose }: { network: Network; onclose: () => void } = $props();
 
+  const say = words.storage;
   const shared = words.compute;
   const sending = new Sending();
-  const { name, partition, own, dns, nat, ...had } = untrack(() => network);
-  const wish = $state({ dns: dns.join(', '), nat });
+  const { name, partition, own, dns, nat, routed, span, on_move: hook, ...had } = untrack(() => network);
+  const wish = $state({ dns: dns.join(', '), nat, span, hook: hook ?? '' });
   let policy = $state(policyOf(had));
   const strangers = strangersTo(partition, [...(sessions.me?.partitions ?? []), ...had.open_to]);
 
   async function send(): Promise<void> {
-    const body = { dns: addressesIn(wish.dns), nat: wish.nat, ...changedPolicy(policyOf(had), policy) };
+    const body = {
+      dns: addressesIn(wish.dns),
+      nat: wish.nat,
+      ...(wish.span !== span && { span: wish.span }),
+      ...(wish.hook.trim() !== (hook ?? '') && { on_move: wish.hook.trim() }),
+      ...changedPolicy(policyOf(had), policy),
+    };
     if ((await sending.run(() => api.write('PATCH', `/networks/${encodeURIComponent(name)}`, body))) === null)
       return;
     done(name, shared.saved(name));
@@ -38,6 +48,17 @@
   onsubmit={send}
   {onclose}
 >
-  <Services canHaveNat={own !== false} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
+  {#if !routed && isProvider()}
+    <Check label={own === false ? say.switchOn : say.tunnelsOn} bind:checked={wish.span} />
+    {#if span && !wish.span}
+      <Remark>{say.spanOffMore} {own === false ? '' : say.tunnelsOffMore}</Remark>
+    {:else if wish.span && own !== false}
+      <Remark tone="plain">{say.tunnelsMore}</Remark>
+    {/if}
+  {/if}
+  {#if (routed || own !== true || hook !== null) && isProvider()}
+    <HookField isRouted={routed} {sending} bind:value={wish.hook} />
+  {/if}
+  <Services canHaveNat={own !== false && !routed} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
   <PolicyFields {strangers} isShared={partition === 'system'} {sending} bind:policy />
 </DialogForm>

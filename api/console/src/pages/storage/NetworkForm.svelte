@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
-  import { sessions } from '../../state/session.svelte';
+  import { isProvider, sessions } from '../../state/session.svelte';
   import Check from '../../components/Check.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
@@ -12,6 +12,7 @@
   import Remark from '../compute/Remark.svelte';
   import { given, whole } from '../compute/fields';
   import { done } from '../compute/writes';
+  import HookField from './HookField.svelte';
   import { changedPolicy, policyOf, strangersTo } from './policy';
   import PolicyFields from './PolicyFields.svelte';
   import Services, { addressesIn } from './Services.svelte';
@@ -37,22 +38,29 @@
       decoys: false,
       dns: '',
       nat: false,
+      routed: false,
+      on_move: '',
     })),
   );
   let policy = $state(policyOf(null));
   /** The hosts then make the bridge. Only such a bridge can have NAT, and only another one VLANs. */
-  const hasNoBridge = $derived(given(wish.bridge) === undefined);
+  const hasNoBridge = $derived(wish.routed || given(wish.bridge) === undefined);
+  /** Tunnels join the hosts, and no address has to move at a provider. */
+  const isTunnelled = $derived(hasNoBridge && !wish.routed);
   const strangers = $derived(strangersTo(wish.partition, partitions));
 
   function request() {
     return {
       ...wish,
       name: wish.name.trim(),
-      bridge: given(wish.bridge),
+      // An older cluster refuses this member, even as false.
+      routed: wish.routed || undefined,
+      on_move: isTunnelled ? undefined : given(wish.on_move),
+      bridge: hasNoBridge ? undefined : given(wish.bridge),
       vlan: hasNoBridge || given(wish.vlan) === undefined ? undefined : whole('vlan', wish.vlan, 1, 4094),
-      gateway: given(wish.gateway),
+      gateway: wish.routed ? undefined : given(wish.gateway),
       dns: addressesIn(wish.dns),
-      nat: hasNoBridge && wish.nat,
+      nat: isTunnelled && wish.nat,
       ...changedPolicy(policyOf(null), {
         ...policy,
         offered_to: wish.partition === 'system' ? policy.offered_to : [],
@@ -78,25 +86,47 @@
   {onclose}
 >
   <Field name="name" placeholder="LAN" label={shared.name} {sending} bind:value={wish.name} />
-  <Field name="range" placeholder="10.1.0.0/24" label={say.range} {sending} bind:value={wish.range} />
   <Field
-    name="bridge"
-    autocapitalize="off"
-    label={say.bridge}
-    hint={say.bridgeHint}
+    name="range"
+    placeholder="10.1.0.0/24"
+    label={say.range}
+    hint={say.rangeHint}
     {sending}
-    bind:value={wish.bridge}
+    bind:value={wish.range}
   />
-  {#if !hasNoBridge}<Field
-      name="vlan"
-      inputmode="numeric"
-      label="VLAN"
-      hint={say.vlanHint}
+  {#if isProvider()}<Check label={say.routedOn} bind:checked={wish.routed} />{/if}
+  {#if !wish.routed}
+    <Field
+      name="bridge"
+      autocapitalize="off"
+      label={say.bridge}
+      hint={say.bridgeHint}
       {sending}
-      bind:value={wish.vlan}
+      bind:value={wish.bridge}
+    />
+    {#if isTunnelled}<Remark tone="plain">{say.tunnelsMore}</Remark>{/if}
+    {#if !hasNoBridge}<Field
+        name="vlan"
+        inputmode="numeric"
+        label="VLAN"
+        hint={say.vlanHint}
+        {sending}
+        bind:value={wish.vlan}
+      />{/if}
+    <Field
+      name="gateway"
+      label={say.gateway}
+      hint={hasNoBridge ? say.gatewayHint : `${say.outerGatewayHint} ${say.gatewayHint}`}
+      {sending}
+      bind:value={wish.gateway}
+    />
+  {/if}
+  {#if !isTunnelled && isProvider()}<HookField
+      isRouted={wish.routed}
+      {sending}
+      bind:value={wish.on_move}
     />{/if}
-  <Field name="gateway" label={say.gateway} hint={say.gatewayHint} {sending} bind:value={wish.gateway} />
-  <Services canHaveNat={hasNoBridge} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
+  <Services canHaveNat={isTunnelled} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
   {#if partitions.length > 1}
     <Select label={shared.partition} bind:value={wish.partition}>
       {#each partitions as name (name)}<option>{name}</option>{/each}

@@ -3,6 +3,7 @@
   import { words } from '../../words';
   import { getAll } from '../../lib/all';
   import * as api from '../../lib/api';
+  import { escapeInvisible } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
   import Act from '../../components/Act.svelte';
@@ -10,6 +11,7 @@
   import Section from '../../components/Section.svelte';
   import type { Network } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
+  import Remark from '../compute/Remark.svelte';
   import { act, mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
 
@@ -60,7 +62,7 @@
     <table class="rows" aria-label={say.networks}>
       <thead>
         <tr>
-          <th>{shared.network}</th><th>{say.range}</th><th>{say.bridge}</th><th>
+          <th>{shared.network}</th><th>{say.range}</th><th>{say.bridge}</th><th>{say.addressFollows}</th><th>
             {words.titles.servers}
           </th><th>{say.nextFree}</th><th>{say.decoys}</th><th>
             <span class="unseen">{words.blocks.actions}</span>
@@ -87,7 +89,11 @@
             </th>
             <td>
               <span class="mono">{network.range}</span>
-              <div class="dim small">{say.gateway} {network.gateway}{network.nat ? ' · NAT' : ''}</div>
+              <div class="dim small">
+                {network.routed ? say.routed : `${say.gateway} ${network.gateway}`}{network.nat
+                  ? ' · NAT'
+                  : ''}
+              </div>
               {#if network.give !== null}<div class="dim small">{say.gives(network.give)}</div>{/if}
               {#if network.dns.length > 0}<div class="dim small">DNS {network.dns.join(', ')}</div>{/if}
             </td>
@@ -102,7 +108,16 @@
                   {say.noUplinkOn(network.without_uplink.map((host) => host.name).join(', '))}
                 </div>{/if}
             </td>
-            <td><a href="/vps?q={encodeURIComponent(name)}">{shared.servers(servers)}</a></td>
+            <td data-label={say.addressFollows}>
+              <span class:warn={network.follows === 'no'}>{say.follows[network.follows]}</span>
+              {#if network.follows === 'tunnel'}<div class="dim small">{say.notEncrypted}</div>{/if}
+              {#if network.on_move !== null}<div class="dim small">{network.on_move}</div>{/if}
+              {#if network.not_routing.length > 0}
+                {@const names = network.not_routing.map((host) => host.name).join(', ')}
+                <div class="small bad">{(network.on_move === null ? say.noBgpOn : say.noHookOn)(names)}</div>
+              {/if}
+            </td>
+            <td class="nowrap"><a href="/vps?q={encodeURIComponent(name)}">{shared.servers(servers)}</a></td>
             <td data-label={say.nextFree}>
               <span class="mono">{network.next_free_address ?? say.full}</span>
             </td>
@@ -127,6 +142,13 @@
         {/each}
       </tbody>
     </table>
+    {#each networks.value as { name, hook_errors: errors } (name)}
+      {#each errors as error (error)}
+        <Remark tone="bad">
+          <strong>{say.hookFails(name)}</strong> <span lang="en">{escapeInvisible(error)}</span>
+        </Remark>
+      {/each}
+    {/each}
   {/if}
 </Section>
 

@@ -11,7 +11,7 @@
 
   const onclose = () => (forms.open = null);
   const create = laterWithTexts(() => import('./CreateForm.svelte'), ['readiness', 'safety']);
-  const move = laterWithTexts(() => import('./MoveForm.svelte'));
+  const move = laterWithTexts(() => import('./MoveForm.svelte'), 'failover');
   const takeover = laterWithTexts(() => import('../failover/TakeoverForm.svelte'), 'failover');
   const importing = laterWithTexts(() => import('../archives/ImportForm.svelte'), 'archives');
   const exporting = laterWithTexts(() => import('../archives/ExportForm.svelte'), 'archives');

@@ -18,6 +18,7 @@
   import { whenIdle } from '../compute/spans';
   import WhenIdle from '../compute/WhenIdle.svelte';
   import { began } from '../compute/writes';
+  import Warnings from '../failover/Warnings.svelte';
   import { mayHaveCalls } from './servers';
 
   const { vps, verb, onclose }: { vps: Vps; verb: 'move' | 'failback'; onclose: () => void } = $props();
@@ -73,6 +74,7 @@
   {onclose}
 >
   <p>{isLive ? words.guest.liveMore : form.moveMore}</p>
+  <Warnings servers={[vps]} />
   {#if !isBack && others.length > 0}
     <Select label={words.compute.toHost} bind:value={to}>
       {#each others as name (name)}<option>{name}</option>{/each}

@@ -1,4 +1,4 @@
-<!-- The network cards of a server, each with its addresses. -->
+<!-- The network cards of a server, each with its addresses, and its forwards. -->
 <script lang="ts">
   import { words } from '../../words';
   import Act from '../../components/Act.svelte';
@@ -9,6 +9,7 @@
   import { ownNetworks } from '../compute/own-networks';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
+  import Forwards from '../routing/Forwards.svelte';
   import { forms, removeAddress } from './asked.svelte';
   import { addressesOf, MAX_ADDRESSES } from './cards';
   import { isHeld } from './servers';
@@ -100,6 +101,7 @@
       </Act>
     </p>{/if}
   {#if count > 0}<p class="dim">{say.macKept}</p>{/if}
+  <Forwards {vps} {refused} />
 </div>
 
 <style>

@@ -57,7 +57,8 @@
   const terminal = laterWithTexts(() => import('../guest/Terminal.svelte'));
   const output = laterWithTexts(() => import('../guest/Output.svelte'));
   const snapshots = laterWithTexts(() => import('../guest/Snapshots.svelte'));
-  const network = new Later(() => import('./Network.svelte'));
+  const network = laterWithTexts(() => import('./Network.svelte'), 'routing');
+  const unreachable = laterWithTexts(() => import('../routing/Unreachable.svelte'), 'routing');
   const limits = laterWithTexts(() => import('../limits/Limits.svelte'), 'limits');
   const recovery = new Later(() => import('./Recovery.svelte'));
   const fate = laterWithTexts(() => import('../safety/Fate.svelte'), 'safety');
@@ -83,6 +84,7 @@
   $effect(() =>
     part === 'overview' ? void fate.load() : part === 'recovery' ? void safety.load() : undefined,
   );
+  $effect(() => (vps?.unreachable ? void unreachable.load() : undefined));
   $effect(() => (vps?.task ? void tasks.load() : undefined));
   $effect(() => {
     if (part === 'terminal') entered = vps?.id ?? null;
@@ -114,6 +116,7 @@
 {/if}
 {#if vps !== null}
   {#if part !== 'overview'}
+    {#if unreachable.Component !== null}<unreachable.Component {vps} />{/if}
     {#if vps.problem !== null}<Remark tone="bad"><Reason {...reasonOf(vps.problem)} /></Remark>{/if}
     {#if vps.exposure !== null}
       {@const { what, why } = words.compute.exposures[vps.exposure.code]}

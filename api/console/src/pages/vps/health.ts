@@ -7,7 +7,7 @@ import type { Vps } from '../compute/dto';
 import { isHeld } from './servers';
 
 export type Mark =
-  'blocked' | 'trunk' | 'gone' | 'pool' | 'system' | 'carrier' | 'office' | 'disk' | 'processes';
+  'blocked' | 'trunk' | 'gone' | 'pool' | 'system' | 'carrier' | 'office' | 'disk' | 'processes' | 'split';
 export type Verb = 'start' | 'stop' | 'restart' | 'takeOver';
 
 const DOWN: readonly Vps['state'][] = ['not_answering', 'off_network', 'paused', 'keeps_ending', 'failed'];
@@ -23,6 +23,7 @@ export function marksOf(vps: Vps, alerts: readonly Alert[]): Mark[] {
     ((blocked ?? 0) > 0 || failing.includes('block')) && 'blocked',
     isTrunkDown ? 'trunk' : failing.includes('carrier') && 'carrier',
     has('phones-gone') || has('phones-not-back') ? 'gone' : failing.includes('office') && 'office',
+    has('network-split') && 'split',
     has('server-disk-full') && 'disk',
     has('processes-at-limit') && 'processes',
     own.some(({ subject }) => subject.type === 'pool') && 'pool',
@@ -34,9 +35,12 @@ export function marksOf(vps: Vps, alerts: readonly Alert[]): Mark[] {
 export function lampOf(
   vps: Vps,
   alerts: readonly Alert[],
-): { state: Vps['state'] | 'answering' | 'failing'; tone?: 'warn' | 'bad' } {
+): { state: Vps['state'] | 'answering' | 'failing' | 'unreachable'; tone?: 'warn' | 'bad' } {
+  if (vps.state === 'off_network' && vps.off_network === 'not_routed')
+    return { state: 'unreachable', tone: 'bad' };
   if (DOWN.includes(vps.state)) return { state: vps.state, tone: 'bad' };
   if (vps.state !== 'running') return { state: vps.state };
+  if (vps.unreachable) return { state: 'unreachable', tone: 'bad' };
   if (vps.service.state === 'silent') return { state: 'not_answering', tone: 'bad' };
   if (vps.service.state === 'failing') return { state: 'failing', tone: 'bad' };
   const state = vps.service.state === 'answering' ? 'answering' : 'running';
@@ -68,6 +72,7 @@ export function fits(verb: Verb, vps: Vps): boolean {
 export function mainVerb(vps: Vps): Verb | null {
   if (vps.state === 'unknown') return fits('takeOver', vps) ? 'takeOver' : null;
   if (['paused', 'keeps_ending', 'off_network'].includes(vps.state) || vps.taken_over_by) return null;
+  if (vps.state === 'running' && vps.unreachable) return null;
   if (fits('start', vps)) return 'start';
   return vps.state === 'starting' ? 'stop' : 'restart';
 }

@@ -37,6 +37,14 @@ export const alerts: Words['alerts'] = {
       (hosts) => `Ein Uplink von ${hosts} ist ausgefallen.`,
       'Telefone erreichen seine Server in diesem Netz nicht. Prüfen Sie das Kabel und den Port am Switch, oder verschieben Sie die Server.',
     ],
+    'tunnel-down': [
+      (hosts) => `Ein Tunnel von ${hosts} ist ausgefallen.`,
+      'Server dort erreichen die eines anderen Hosts nicht. Öffnen Sie UDP-Port 4789 zwischen den Hosts.',
+    ],
+    'route-missing': [
+      (hosts, n) => `${hosts} ${verb(n, 'kann', 'können')} die Adressen eines Netzes nicht routen.`,
+      'Telefone würden einen Server dort nicht erreichen. Installieren Sie den Hook des Netzes, oder prüfen Sie die BGP-Sitzung.',
+    ],
     'host-disk-nearly-full': [
       (hosts) => `Die Platte von ${hosts} ist fast voll.`,
       'Schaffen Sie Platz auf der Platte des Datenverzeichnisses, bevor der Host sein Log nicht mehr schreiben kann.',
@@ -115,6 +123,14 @@ export const alerts: Words['alerts'] = {
     'server-off-network': [
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} nicht im Netz.`,
       'Telefone können sich weder registrieren noch anrufen. Die Seite eines Servers nennt den Grund.',
+    ],
+    'address-unreachable': [
+      (names, n) => `${names} ${verb(n, 'ist', 'sind')} nicht erreichbar.`,
+      'Eine Adresse führt nicht zu ihrem Server. Die Seite eines Servers nennt den Grund.',
+    ],
+    'network-split': [
+      (names, n) => `${names} ${verb(n, 'ist', 'sind')} von Servern desselben Netzes getrennt.`,
+      'Das Netz endet an jedem Host. Verbinden Sie die Hosts, oder ziehen Sie die Server auf einen Host um.',
     ],
     'server-disk-nearly-full': [
       (names) => `Die Platte von ${names} ist fast voll.`,
@@ -321,6 +337,7 @@ export const alerts: Words['alerts'] = {
     tasks: 'Zu den Aufgaben',
     health: 'Zum Cluster',
     pool: 'Zum Pool',
+    networks: 'Zu den Netzen',
     pools: 'Zu den Pools',
     job: 'Zum Auftrag',
     site: 'Zum Standort',
@@ -358,6 +375,7 @@ export const alerts: Words['alerts'] = {
     many_hosts: 'viele Hosts schweigen',
     repeated: 'zu viele Failover',
     no_target: 'kein Host kann ihn betreiben',
+    address_stays: 'seine Adresse würde nicht folgen',
     too_old: 'seine Kopie ist zu alt',
     no_room: 'kein Host hat Platz',
     outdated: 'seine Kopien sind überholt',

@@ -145,6 +145,8 @@ export const audit: Words['audit'] = {
     'network.define': 'Netz angelegt oder geändert',
     'network.remove': 'Netz entfernt',
     'network.set-services': 'Nameserver und NAT geändert',
+    'network.route': 'Routing des Netzes geändert',
+    'vps.forward': 'Weiterleitungen geändert',
     'network.set-policy': 'Regeln des Netzes geändert',
     'network.offer': 'Angebot des Netzes geändert',
     'pool.add': 'Pool anlegen',

@@ -41,6 +41,7 @@ export const compute: Words['compute'] = {
   addresses: (n) => (n === 1 ? 'IP-Adresse' : 'IP-Adressen'),
   nextFree: (address) => `Die nächste freie ist ${address}.`,
   anyFree: 'Leer: die nächste freie, falls es eine gibt.',
+  addressStays: 'Eine Adresse dieses Netzes folgt ihrem Server nicht auf einen anderen Host.',
   sharedNetwork:
     'Der Server erhält die nächste freie Adresse: In diesem Netz wählt nur der Anbieter eine aus.',
   noneOffered: 'Ihr Anbieter hat Ihnen noch kein Netz angeboten; der Server erhält keine Adresse.',
@@ -53,6 +54,7 @@ export const compute: Words['compute'] = {
     running: 'Läuft',
     answering: 'Antwortet',
     not_answering: 'Antwortet nicht',
+    unreachable: 'Nicht erreichbar',
     off_network: 'Nicht im Netz',
     failing: 'Gestört',
     keeps_ending: 'Bricht ständig ab',

@@ -45,11 +45,23 @@ function pairing(of: Told['of']): string {
 function fault({ of, host }: Told): string {
   const [where, name, isOver] = [host(of('host')), of('name'), of('over') === 'true'];
   if (of('fault') === 'stalled') return `${where} hängt${isOver ? ' nicht mehr' : ''}.`;
+  if (of('fault') === 'port')
+    return `Ein Programm auf ${where} belegt den weitergeleiteten Port ${name}${isOver ? ' nicht mehr' : ''}.`;
+  if (of('fault') === 'route')
+    return `${where} kann die Adressen des Netzes „${name}“ ${isOver ? 'wieder' : 'nicht'} routen.`;
   const what =
     of('fault') === 'uplink'
       ? `Der Uplink von ${where} zum Netz „${name}“`
-      : `Der Pool „${name}“ von ${where}`;
+      : of('fault') === 'tunnel'
+        ? `Der Tunnel von ${where} zu ${host(name)}`
+        : `Der Pool „${name}“ von ${where}`;
   return `${what} ${isOver ? 'arbeitet wieder' : 'ist ausgefallen'}.`;
+}
+
+function routing({ of }: Told): string {
+  const reach = of('span') === 'true' ? 'verbindet die Hosts' : 'endet an jedem Host';
+  const hook = of('on_move') === '' ? '' : `; der Hook „${of('on_move')}“ leitet seine Adressen um`;
+  return `Das Netz „${of('name')}“ ${of('routed') === 'true' ? 'wird geroutet' : reach}${hook}.`;
 }
 
 const WORKS: Record<string, string> = {
@@ -425,6 +437,13 @@ export const events: Words['events'] = {
       `VLAN, Adressbereich oder Nachbarn des Netzes „${of('name')}“ wurden geändert.`,
     BridgeObserved: ({ of, host }) =>
       `${host(of('host'))} meldete den Zustand der Bridge des Netzes „${of('name')}“: ${of('bridge_state')}.`,
+    NetworkRoutingSet: routing,
+    ForwardSet: ({ of }) =>
+      `${of('protocol').toUpperCase()} ${of('ports')} an ${of('address')} führt ${of('added') === 'true' ? 'jetzt' : 'nicht mehr'} zum Server ${of('vps')}.`,
+    AddressRouted: ({ of, host }) =>
+      of('problem') === ''
+        ? `Ein Hook hat ${of('address')} zu ${host(of('host'))} umgeleitet.`
+        : `Ein Hook konnte ${of('address')} nicht zu ${host(of('host'))} umleiten: ${of('problem')}`,
     FaultObserved: fault,
     ImageDefined: ({ of }) => `Das Image „${of('image')}“ steht bereit.`,
     ImageUnpacked: (event) => `Ein Image wurde in den Pool ${pool(event)} entpackt.`,

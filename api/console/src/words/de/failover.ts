@@ -7,6 +7,17 @@ export const failover: Words['failover'] = {
   takeOverOn: (name, host) => `${name} auf ${host} übernehmen`,
   takeOverMore: (host, time) =>
     `Der Server verlässt ${host} und macht mit dem Stand von ${time} weiter. Spätere Änderungen kommen nicht mit; ein Umzug behält sie, falls jener Host noch antwortet.`,
+  warnings: {
+    parts_servers: (network) =>
+      `Das Netz ${network} endet an jedem Host. Ein Server, der umzieht, ist von den übrigen getrennt.`,
+    address_stays: (network) =>
+      `Eine Adresse des Netzes ${network} folgt ihrem Server nicht. Auf einem anderen Host erreichen ihn Telefone womöglich nicht.`,
+    tunnel_down: (network) =>
+      `Ein Tunnel des Netzes ${network} ist ausgefallen. Auf einem anderen Host kann ein Server von den übrigen getrennt sein.`,
+    nat_changes: (network) =>
+      `Aus dem Netz ${network} erreicht ein Server andere Netze dann unter der Adresse seines neuen Hosts.`,
+  },
+  andMore: (names, n) => `${names} und ${n} ${n === 1 ? 'weiterer' : 'weitere'}`,
   takeOverSeveralMore:
     'Jeder Server verlässt seinen Host und macht mit seinem neuesten Replikat weiter. Spätere Änderungen kommen nicht mit.',
   goesOn: (host, time) => `auf ${host}, mit dem Stand von ${time}`,

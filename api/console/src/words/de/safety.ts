@@ -75,6 +75,14 @@ export const safety: Words['safety'] = {
       (n) => `${have(n)} vorerst keinen weiteren Failover.`,
       'Nach den letzten Ausfällen wartet ein Failover bis zu einer Stunde lang auf einen Menschen.',
     ],
+    address_stays: [
+      (n) => `${many(n, 'Server wäre', 'Server wären')} auf einem anderen Host nicht erreichbar.`,
+      'Die Adresse folgt nicht: Ihr Netz braucht Tunnel, einen gemeinsamen Switch, BGP oder einen Hook.',
+    ],
+    forward_at_host: [
+      (n) => `${have(n)} Weiterleitungen an der eigenen Adresse eines Hosts.`,
+      'Weiterleitungen überstehen den Ausfall eines Hosts nur an einer Adresse, die umziehen kann.',
+    ],
     misplaced: [
       (n) => `${many(n, 'Server ist', 'Server sind')} auf dem falschen Host.`,
       'Server, die getrennt bleiben sollen, teilen einen Host, oder zusammengehörige tun es nicht.',
@@ -111,6 +119,8 @@ export const safety: Words['safety'] = {
     ],
   },
   see: {
+    networks: 'Zu den Netzen',
+    forwards: 'Zu den Weiterleitungen',
     pools: 'Pool anlegen',
     hosts: 'Host hinzufügen',
     health: 'Zum Cluster',

@@ -104,6 +104,7 @@ export const service: Words['service'] = {
     many_hosts: 'Viele Hosts verstummten zugleich; der Fehler liegt vielleicht im Netz.',
     repeated: 'Er hatte binnen einer Stunde schon zwei Failover.',
     no_target: 'Kein Host, der antwortet, hat ein Replikat und kann ihn betreiben.',
+    address_stays: 'Seine Adresse würde ihm nicht auf einen anderen Host folgen.',
     too_old: 'Sein neuestes Replikat ist älter, als sein Auftrag erlaubt.',
     outdated: 'Seit seinen Replikaten hat er andere Daten bekommen, etwa durch ein Zurücksetzen.',
     no_room: 'Die Hosts mit seinen Replikaten haben keinen Platz für ihn.',

@@ -10,6 +10,7 @@ export const vps: Words['vps'] = {
   phones: 'Telefone',
   calls: 'Gespräche',
   marks: {
+    split: 'Netz geteilt',
     blocked: 'Adresse gesperrt',
     trunk: 'Trunk gestört',
     gone: 'Telefone weg',
@@ -28,6 +29,7 @@ export const vps: Words['vps'] = {
     many_hosts: 'viele Hosts schweigen',
     repeated: 'zu viele Failover',
     no_target: 'kein Ziel',
+    address_stays: 'Adresse würde nicht folgen',
     too_old: 'Replikat zu alt',
     no_room: 'kein Platz',
     outdated: 'Replikate überholt',

@@ -28,6 +28,14 @@ const kinds = {
     (hosts) => `An uplink of ${hosts} is down.`,
     'Phones cannot reach its servers on that network. Check the cable and the switch port, or move them.',
   ],
+  'tunnel-down': [
+    (hosts) => `A tunnel of ${hosts} is down.`,
+    'Its servers do not reach those of another host. Open UDP port 4789 between the hosts.',
+  ],
+  'route-missing': [
+    (hosts) => `${hosts} cannot route the addresses of a network.`,
+    'Phones would not reach a server there. Install the network’s hook, or check the BGP session.',
+  ],
   'host-disk-nearly-full': [
     (hosts) => `The disk of ${hosts} is nearly full.`,
     'Make room on the disk of its data directory, before the host cannot write its log.',
@@ -100,6 +108,14 @@ const kinds = {
   'server-off-network': [
     (names, n) => `${names} ${verb(n, 'is', 'are')} off the network.`,
     'Phones cannot register or call. The server’s page says why.',
+  ],
+  'address-unreachable': [
+    (names, n) => `${names} ${verb(n, 'is', 'are')} not reachable.`,
+    'An address does not lead to its server. The server’s page says why.',
+  ],
+  'network-split': [
+    (names, n) => `${names} ${verb(n, 'is', 'are')} cut off from servers of the same network.`,
+    'The network ends at each host. Join its hosts, or move its servers to one host.',
   ],
   'server-disk-nearly-full': [
     (names) => `The disk of ${names} is nearly full.`,
@@ -303,6 +319,7 @@ export const alerts = {
     tasks: 'See the tasks',
     health: 'See the cluster',
     pool: 'See the pool',
+    networks: 'See the networks',
     pools: 'See the pools',
     job: 'See the job',
     site: 'See the site',
@@ -342,6 +359,7 @@ export const alerts = {
     many_hosts: 'many hosts are silent',
     repeated: 'too many failovers',
     no_target: 'no host can run it',
+    address_stays: 'its address would not follow',
     too_old: 'its copy is too old',
     no_room: 'no host has room',
     outdated: 'its copies are outdated',

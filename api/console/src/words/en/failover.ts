@@ -8,6 +8,17 @@ export const failover = {
   takeOverOn: (name: string, host: string) => `Take over ${name} on ${host}`,
   takeOverMore: (host: string, time: string) =>
     `The server leaves ${host} and goes on with the state of ${time}. Later changes do not come along; Move keeps them, if that host still answers.`,
+  warnings: {
+    parts_servers: (network: string) =>
+      `The network ${network} ends at each host. A server that leaves is cut off from those that stay.`,
+    address_stays: (network: string) =>
+      `An address of the network ${network} does not follow its server. Phones may not reach it on another host.`,
+    tunnel_down: (network: string) =>
+      `A tunnel of the network ${network} is down. On another host, a server may be cut off from the others.`,
+    nat_changes: (network: string) =>
+      `From the network ${network}, a server then reaches the outside under its new host’s address.`,
+  },
+  andMore: (names: string, n: number) => `${names} and ${n} more`,
   takeOverSeveralMore:
     'Each server leaves its host and goes on from its newest recovery point. Later changes do not come along.',
   goesOn: (host: string, time: string) => `on ${host}, with the state of ${time}`,

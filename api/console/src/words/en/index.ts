@@ -31,6 +31,7 @@ import type { profile } from './profile';
 import type { readiness } from './readiness';
 import type { repositories } from './repositories';
 import type { roles } from './roles';
+import type { routing } from './routing';
 import type { safety } from './safety';
 import type { serverForms } from './server-forms';
 import type { service } from './service';
@@ -83,6 +84,7 @@ export type Words = typeof common & {
   sites: typeof sites;
   archives: typeof archives;
   readiness: typeof readiness;
+  routing: typeof routing;
   safety: typeof safety;
   serverForms: typeof serverForms;
   tasks: typeof tasks;

@@ -72,6 +72,14 @@ export const safety = {
       (n) => `${would(n)} not fail over again yet.`,
       'After the recent failures, a failover waits for a person for up to an hour.',
     ],
+    address_stays: [
+      (n) => `${would(n)} not be reachable on another host.`,
+      'The address does not follow: its network needs tunnels, a shared switch, BGP or a hook.',
+    ],
+    forward_at_host: [
+      (n) => `${have(n)} forwards at a host’s own address.`,
+      'Forwards survive a host only at an address that can move.',
+    ],
     misplaced: [
       (n) => `${are(n)} on the wrong host.`,
       'Servers that are to stay apart share a host, or those that belong together do not.',
@@ -102,6 +110,8 @@ export const safety = {
     ],
   } as Record<GapKind, Worded>,
   see: {
+    networks: 'See the networks',
+    forwards: 'See the forwards',
     pools: 'Add a pool',
     hosts: 'Add a host',
     health: 'See the cluster',

@@ -101,6 +101,7 @@ export const service = {
     many_hosts: 'Many hosts fell silent at once, so the fault may be in the network.',
     repeated: 'It has failed over twice within an hour.',
     no_target: 'No host that answers has a recovery point and can run it.',
+    address_stays: 'Its address would not follow it to another host.',
     too_old: 'Its newest recovery point is older than its job allows.',
     outdated: 'Its recovery points are from before it got other data, as by a rollback.',
     no_room: 'The hosts with its recovery points have no room for it.',

@@ -9,6 +9,7 @@ export const vps = {
   phones: 'Phones',
   calls: 'Calls',
   marks: {
+    split: 'network split',
     blocked: 'address blocked',
     trunk: 'trunk down',
     gone: 'phones gone',
@@ -27,6 +28,7 @@ export const vps = {
     many_hosts: 'many hosts are silent',
     repeated: 'too many failovers',
     no_target: 'no target',
+    address_stays: 'address would not follow',
     too_old: 'recovery point too old',
     no_room: 'no room',
     outdated: 'recovery points outdated',

@@ -1,0 +1,26 @@
+/** What another host would mean for the addresses of servers. Pure. */
+
+import { words } from '../../words';
+import { escapeInvisible } from '../../lib/text';
+import type { Vps } from '../compute/dto';
+
+export interface Warning {
+  text: string;
+  isNote: boolean;
+  names: string[];
+}
+
+/** Each warning once, with its servers; mere notes come last. An unknown code has the host's words. */
+export function warningsOf(servers: readonly Vps[]): Warning[] {
+  const texts: Record<string, ((network: string) => string) | undefined> = words.failover.warnings;
+  const found = new Map<string, Warning>();
+  for (const { name, move_warnings: warnings } of servers) {
+    for (const { code, network, detail } of warnings) {
+      const text = texts[code]?.(network) ?? escapeInvisible(detail);
+      const warning = found.get(text) ?? { text, isNote: code === 'nat_changes', names: [] };
+      if (!warning.names.includes(name)) warning.names.push(name);
+      found.set(text, warning);
+    }
+  }
+  return [...found.values()].sort((a, b) => Number(a.isNote) - Number(b.isNote));
+}

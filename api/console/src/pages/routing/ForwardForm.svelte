@@ -1,0 +1,78 @@
+<!-- A new forward of a port or a range. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { Vps } from '../compute/dto';
+  import { given, refuse, whole } from '../compute/fields';
+  import Remark from '../compute/Remark.svelte';
+  import { done } from '../compute/writes';
+  import { MAX_PORT, nameOf, readPorts } from './ports';
+
+  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+
+  const say = words.routing;
+  const sending = new Sending();
+  const wish = $state({
+    protocol: 'udp',
+    ports: '',
+    toPort: '',
+    at: untrack(() => vps.forwards[0]?.at ?? ''),
+  });
+  /** A range keeps its ports. */
+  const isRange = $derived(/[-–]/.test(wish.ports));
+
+  function request() {
+    return {
+      protocol: wish.protocol,
+      ports: readPorts(wish.ports) ?? refuse('ports', say.notPorts),
+      to_port:
+        isRange || given(wish.toPort) === undefined ? undefined : whole('to_port', wish.toPort, 1, MAX_PORT),
+      at: given(wish.at),
+    };
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(() => api.write('POST', `/vps/${vps.id}/forwards`, request()))) === null) return;
+    done(vps.name, words.compute.added(nameOf(wish)));
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={say.addTo(vps.name)}
+  submit={words.compute.add}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Select label={say.protocol} bind:value={wish.protocol}>
+    <option value="udp">UDP</option><option value="tcp">TCP</option>
+  </Select>
+  <Field name="ports" label={say.ports} hint={say.portsHint} {sending} bind:value={wish.ports} />
+  {#if !isRange}
+    <Field
+      name="to_port"
+      inputmode="numeric"
+      label={say.toPort}
+      hint={say.toPortHint}
+      {sending}
+      bind:value={wish.toPort}
+    />
+  {/if}
+  <Field
+    name="at"
+    autocapitalize="off"
+    label={say.at}
+    hint={vps.forwards.length > 0 ? say.atShared : say.atHint}
+    readonly={vps.forwards.length > 0}
+    {sending}
+    bind:value={wish.at}
+  />
+  <Remark>{say.restarts}</Remark>
+</DialogForm>
