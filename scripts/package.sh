@@ -28,6 +28,7 @@ fill_stage() {
     [ -e "$countries" ] || { echo "$countries is missing; \`make setup\` fetches it" >&2; exit 1; }
     install -D -s "$binary" $stage/bin/palisade
     install -D -m 644 -t $stage/share/palisade "$countries"
+    install -D -m 644 -t $stage/share/palisade/examples packaging/examples/*
     install -D -m 644 -t $stage/lib/systemd/system packaging/*.service
     install -D -m 644 -t $stage/lib/sysctl.d packaging/60-palisade.conf
     install -D -m 644 -t $doc README.md ARCHITECTURE.md SECURITY.md CHANGELOG.md CONTRIBUTING.md LICENSE-MIT LICENSE-APACHE
