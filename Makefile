@@ -212,9 +212,12 @@ transfers: setup-test
 	PALISADE_TRANSFER_ROUNDS=50 scripts/cargo.sh test --locked --workspace --test stores no_fault -- --nocapture
 
 # TEST_FAILOVER='--seed 2 --only power' passes options; `tests/faults/never_twice.py --help` lists them.
-## 50 real faults of a host: no server is on the network twice
+## 50 real faults of a host on each kind of network: no server is there twice (NETWORKS=routed: only there)
 test-failover: setup-test fast
-	tests/faults/never_twice.py --palisade target/fast/palisade $(TEST_FAILOVER)
+	scripts/setup.sh routing
+	for network in $(or $(NETWORKS),switch routed spanning); do \
+	    tests/faults/never_twice.py --palisade target/fast/palisade --network $$network $(TEST_FAILOVER); \
+	done
 
 # Needs rclone 1.65 or newer for its S3 server. RCLONE=FILE names another one than that in PATH.
 ## loses a whole cluster, and brings a telephone system back from a site, from S3 and from one pool
@@ -277,6 +280,11 @@ test-plugs: setup-test $(BUILD)
 ## breaks the way of a call at every link: the alert names the right side (LINKS='uplink disk': only these)
 test-links: setup-test $(BUILD)
 	tests/faults/links.py --palisade $(PROGRAM) $(LINKS)
+
+## a phone behind NAT hears its echo through moves and failovers, on each kind of network (LABS='span bgp': only these)
+test-networks: setup-test $(BUILD)
+	scripts/setup.sh routing
+	tests/faults/networks.py --palisade $(PROGRAM) $(LABS)
 
 ## follows each chapter of docs/disaster-recovery.md until the phones ring
 test-recovery: setup-test $(BUILD)

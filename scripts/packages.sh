@@ -36,7 +36,8 @@ apt-get update -qq
 apt-get install -y -qq --no-install-recommends "$@" >/dev/null
 # Nor at the next boot.
 for package in "$@"; do
-    [ ! -e "/etc/init.d/$package" ] || update-rc.d "$package" disable
+    service=${package/#bird2/bird}
+    [ ! -e "/etc/init.d/$service" ] || update-rc.d "$service" disable
 done
 ROOT
 )

@@ -6,6 +6,7 @@
 #   scripts/setup.sh test     that, and what `make test` needs
 #   scripts/setup.sh hosting  what `make test-hosting` needs beside that
 #   scripts/setup.sh restic   what `make test-repositories` needs beside that
+#   scripts/setup.sh routing  what `make test-networks` and `make test-failover` need beside that
 #   scripts/setup.sh check    what `make check` needs
 #   scripts/setup.sh package  what `make deb` needs beside the program
 set -euo pipefail
@@ -229,12 +230,15 @@ restic)
     need_packages rclone
     need_restic_of_debian_13
     ;;
+routing)
+    need_packages bird2
+    ;;
 package)
     need_packages dpkg-dev xz-utils
     need_cargo_deb
     ;;
 *)
-    say "unknown: $1 (build, demo, compile, test, hosting, restic, check or package)"
+    say "unknown: $1 (build, demo, compile, test, hosting, restic, routing, check or package)"
     exit 2
     ;;
 esac

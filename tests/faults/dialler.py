@@ -41,9 +41,9 @@ class Attempt:
 class Line:
     """Calls one number at one system."""
 
-    def __init__(self, address: str, system: str, number: str) -> None:
+    def __init__(self, address: str, system: str, number: str, port: int = 5060) -> None:
         add_address(address)
-        self.system, self.number = system, number
+        self.system, self.number, self.port = system, number, port
         self.wire = socket.socket(type=socket.SOCK_DGRAM)
         self.wire.bind((address, 5060))
         self.wire.setblocking(False)
@@ -62,7 +62,7 @@ class Line:
     def send(self, message: sip.Message) -> None:
         # Packets for a dead host wait for its address to be resolved, and can fill the socket.
         with contextlib.suppress(OSError):
-            self.wire.sendto(bytes(message), (self.system, 5060))
+            self.wire.sendto(bytes(message), (self.system, self.port))
 
     def tick(self, now: float) -> None:
         if self.next_attempt <= now and (self.rings[-1] if self.rings else -math.inf) < self.wanted_after:

@@ -37,8 +37,8 @@ FLOATING = "10.77.0.150"
 class AddressWatcher(Watcher):
     """Also sees two servers with one address on the same host, by their MAC addresses."""
 
-    def __init__(self, links: list[str], servers: list[Row]) -> None:
-        super().__init__(links, [*servers, servers[0] | {"address": FLOATING}])
+    def __init__(self, hosts: list[Host], servers: list[Row]) -> None:
+        super().__init__(hosts, [*servers, servers[0] | {"address": FLOATING}])
         self.turns = {server["name"]: [] for server in servers}
         self.holders: dict[str, set[str]] = {}
 
@@ -77,7 +77,7 @@ class Month:
         for host, name in zip(self.hosts, list(CUSTOMERS)[:options.customers]):
             self.customers.append(Customer(rack, name, host, options.guest, ("udp", "tcp", "tls")))
         self.protect()
-        self.watcher = rack.enter_context(AddressWatcher([host.name for host in rack.hosts], self.host.servers()))
+        self.watcher = rack.enter_context(AddressWatcher(rack.hosts, self.host.servers()))
 
     def protect(self) -> None:
         first = self.customers[0].server

@@ -19,7 +19,7 @@ KEEPS_PORTS = 3600
 
 
 class Office(contextlib.ExitStack):
-    def __init__(self, address: str) -> None:
+    def __init__(self, address: str, gateway: str | None = None) -> None:
         super().__init__()
         # Two processes that each hold a network namespace.
         self.router, self.room = self.add_namespace(), self.add_namespace()
@@ -30,6 +30,8 @@ class Office(contextlib.ExitStack):
             address add 192.168.1.1/24 dev lan
             link set wan up
             link set lan up""")
+        if gateway:
+            run(*at_router, "ip", "route", "add", "default", "via", gateway)
         run(*at_router, "nft", "--file", "-", given=RULES)
         timeouts = (f"net.netfilter.nf_conntrack_udp_{name}={KEEPS_PORTS}" for name in ("timeout", "timeout_stream"))
         run(*at_router, "sysctl", "net.ipv4.ip_forward=1", *timeouts)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Hits a host with real faults, while a watcher on the wire checks that no server is there twice.
 
-    tests/faults/never_twice.py --palisade target/fast/palisade [--faults 50] [--seed 1] [--jobs 5]
+    tests/faults/never_twice.py --palisade target/fast/palisade [--network switch] [--faults 50] [--seed 1] [--jobs 5]
 
 Needs root. Two registrars run on h1 under a job with automatic failover. After each fault they must
 answer again without a person; then the fault ends, and they fail back. A control comes first: a
@@ -23,7 +23,19 @@ from functools import partial
 from pathlib import Path
 from statistics import median
 
-from rack import Failure, Rack, SetupError, exit_on_signals, run, wait
+from providers import start_bgp
+from rack import (
+    ADD_NETWORK,
+    GATEWAY,
+    GATEWAY_MAC,
+    Failure,
+    Host,
+    Rack,
+    SetupError,
+    exit_on_signals,
+    run,
+    wait,
+)
 from watcher import Twice, Watcher
 
 LEASE = 10
@@ -32,22 +44,51 @@ SERVERS = ("pbx1", "pbx2")
 QUIET = 22
 # Seconds for which a former host is watched beside the new one before its fault ends.
 OVERLAP = 3
+# How the servers' addresses begin on each kind of network.
+NETWORKS = {"switch": "10.77.0.", "routed": "203.0.113.", "spanning": "10.1.0."}
+
+
+def turn_on_forwarding(host: Host) -> None:
+    """For a network without NAT, that is left to the administrator."""
+    host.run("sysctl", "net.ipv4.ip_forward=1")
+
+
+def add_network(rack: Rack, network: str) -> None:
+    first, addresses = rack.hosts[0], f"{NETWORKS[network]}0/24"
+    if network == "switch":
+        first.palisade(ADD_NETWORK)
+    elif network == "routed":
+        start_bgp(rack)
+        first.palisade(f"network add PUB {addresses} --routed")
+    else:
+        first.palisade(f"network add INSIDE {addresses}")
+        for host in rack.hosts:
+            host.at_boot.append(turn_on_forwarding)
+            turn_on_forwarding(host)
+        # No server runs on h3, so a request is answered only if the tunnel leads to the right host.
+        run("ip", "route", "add", addresses, "via", rack.hosts[2].address)
 
 
 class Trial:
     """A rack whose servers run on h1, and the steps of which faults are made."""
 
-    def __init__(self, rack: Rack, lease: int, failover: str) -> None:
+    def __init__(self, rack: Rack, lease: int, failover: str, network: str) -> None:
         self.rack, self.source, self.others = rack, rack.hosts[0], rack.hosts[1:]
         self.leader, self.clock, self.note = self.source, 0, ""
+        self.network = network
+        add_network(rack, network)
         for name in SERVERS:
-            rack.create(name, "--template registrar --memory 128M --grace 5")
+            rack.create(name, "--template registrar --memory 128M --grace 5", on=NETWORKS[network])
         self.lease = lease
         self.source.palisade(f"replication add copy --to h2 --every 1m --no-measure {failover}")
-        self.watcher = rack.enter_context(Watcher([host.name for host in rack.hosts], self.source.servers()))
+        self.watcher = rack.enter_context(Watcher(rack.hosts, self.source.servers(), network))
 
     def prepare(self, leader: int) -> None:
         self.leader, self.note = self.rack.hosts[leader], ""
+        if self.network != "switch":
+            # A host whose ARP is not answered would keep its servers' packets from the watcher.
+            for address, mac in [(GATEWAY, GATEWAY_MAC), *((host.address, host.mac) for host in self.others)]:
+                self.source.run("ip", "neighbour", "replace", address, "lladdr", mac, "dev", "br0")
         self.rack.lead(self.leader)
         self.rack.when_free("replication run copy")
         self.await_home()
@@ -243,11 +284,11 @@ def play_all(options: argparse.Namespace, faults: list[Fault]) -> list[Fault]:
     waiting = list(faults)
     while waiting:
         with Rack(options.palisade, options.dir) as rack:
-            rack.start(f"[vps]\nlease_seconds = {LEASE}", fakes_clocks=any(map(Fault.needs_clocks, waiting)))
-            trial = Trial(rack, LEASE, "--failover automatic")
+            rack.start(f"[vps]\nlease_seconds = {LEASE}", fakes_clocks=any(map(Fault.needs_clocks, waiting)), has_network=False)
+            trial = Trial(rack, LEASE, "--failover automatic", options.network)
             while waiting:
                 fault = waiting.pop(0)
-                play_and_report(trial, fault, options.dir / "test-failover")
+                play_and_report(trial, fault, options.dir / "test-failover" / options.network)
                 if fault.failure:
                     break
     return faults
@@ -255,8 +296,8 @@ def play_all(options: argparse.Namespace, faults: list[Fault]) -> list[Fault]:
 
 def control(options: argparse.Namespace) -> None:
     with Rack(options.palisade, options.dir) as rack:
-        rack.start("[vps]\nlease_seconds = 0")
-        trial = Trial(rack, 0, "")
+        rack.start("[vps]\nlease_seconds = 0", has_network=False)
+        trial = Trial(rack, 0, "", options.network)
         trial.prepare(leader=1)
         trial.watcher.judge()
         trial.cut()
@@ -272,6 +313,8 @@ def control(options: argparse.Namespace) -> None:
         try:
             trial.watcher.judge()
         except Twice as twice:
+            if SERVERS[0] not in str(twice) or (options.network == "routed" and "route" not in str(twice)):
+                raise SetupError(f"the watcher has seen only a part of a server that ran twice: {twice}") from None
             print(f"    control: the watcher has caught a forced takeover from a running host: {twice}", flush=True)
         else:
             raise SetupError("the watcher has missed a server that ran twice")
@@ -307,6 +350,7 @@ def summarize(faults: list[Fault]) -> None:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--palisade", type=Path, required=True)
+    parser.add_argument("--network", choices=NETWORKS, default="switch")
     parser.add_argument("--faults", type=int, default=50)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--jobs", type=int, default=5, help="racks side by side")

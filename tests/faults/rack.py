@@ -43,6 +43,7 @@ ATTEMPTS = 5
 # The addresses of the hosts, and of no server.
 HOSTS = "10.77.0.0/28"
 GATEWAY = "10.77.0.254"
+GATEWAY_MAC = "02:77:00:00:00:fe"
 FIRST_SERVER = 20
 ADD_NETWORK = f"network add LAN 10.77.0.0/24 --bridge br0 --gateway {GATEWAY} --give 10.77.0.{FIRST_SERVER}-10.77.0.199"
 HOOKS = ("input", "forward", "output")
@@ -94,7 +95,9 @@ def answering(addresses: Iterable[str], seconds: float = 0.2) -> set[str]:
     with socket.socket(type=socket.SOCK_DGRAM) as phone, contextlib.suppress(TimeoutError):
         phone.bind((GATEWAY, 0))
         for address in asked:
-            phone.sendto(bytes(sip.request("OPTIONS", "100", phone.getsockname(), address)), (address, 5060))
+            # An address that no host announces has no route.
+            with contextlib.suppress(OSError):
+                phone.sendto(bytes(sip.request("OPTIONS", "100", phone.getsockname(), address)), (address, 5060))
         while silent:
             phone.settimeout(max(end - time.monotonic(), 0.001))
             silent.discard(phone.recvfrom(4096)[1][0])
@@ -104,6 +107,9 @@ def answering(addresses: Iterable[str], seconds: float = 0.2) -> set[str]:
 class Host:
     """A machine. Nothing restarts its two services, `serve` and `engines`, but a test."""
 
+    # The device that has its address.
+    device = "br0"
+
     def __init__(self, program: Path, folder: Path, number: int) -> None:
         self.program, self.number = program, number
         self.name, self.address = f"h{number}", f"10.77.0.{number}"
@@ -112,6 +118,9 @@ class Host:
         self.machine: subprocess.Popen[bytes] | None = None
         self.init = 0
         self.environment: list[str] = []
+        self.gateway, self.mac = GATEWAY, f"02:77:00:00:00:0{number}"
+        # What the machine starts before Palisade.
+        self.at_boot: list[Callable[[Host], None]] = []
 
     def setting(self, section: str, key: str) -> Path:
         """A path in the configuration, which a recovery changes."""
@@ -123,6 +132,8 @@ class Host:
 
     def power_on(self) -> None:
         self.boot()
+        for step in self.at_boot:
+            step(self)
         self.repair()
 
     def boot(self) -> None:
@@ -140,7 +151,7 @@ class Host:
         self.make_bridge()
 
     def make_bridge(self) -> None:
-        self.run("ip", "-batch", "-", given=f"""link add br0 address 02:77:00:00:00:0{self.number} up type bridge forward_delay 0
+        self.run("ip", "-batch", "-", given=f"""link add br0 address {self.mac} up type bridge forward_delay 0
             link set eth0 master br0 up
             address add 10.77.0.{self.number}/24 dev br0
             route add default via {GATEWAY}""")
@@ -198,6 +209,15 @@ class Host:
     def processes(self, subcommand: str) -> list[int]:
         """The processes of `palisade SUBCOMMAND`, as the real machine numbers them."""
         return [process for process in family(self.init) if command_of(process)[1:2] == [subcommand]]
+
+    def first_process(self, server: str) -> int:
+        """That of a container on this host, as the real machine numbers it."""
+        wanted = self.inside(server, "readlink", "/proc/self/ns/net").strip()
+        for process in sorted(family(self.init)):
+            with contextlib.suppress(OSError):
+                if os.readlink(f"/proc/{process}/ns/net") == wanted and "\t1\nNSpgid" in Path(f"/proc/{process}/status").read_text():
+                    return int(process)
+        raise Failure(f"{server} does not run on {self.name}")
 
     def start(self, service: str) -> None:
         options = {"serve": ["--config", self.configuration], "engines": ["--user", 0, "--directory", self.engines]}
@@ -296,16 +316,17 @@ class Rack(contextlib.ExitStack):
         self.hosts: list[Host] = []
         self.addresses: dict[str, str] = {}
 
-    def start(self, settings: str = "", pool: str = "4G", fakes_clocks: bool = False, kind: type[Host] = Host) -> None:
+    def start(self, settings: str = "", pool: str = "4G", fakes_clocks: bool = False, kind: type[Host] = Host,
+              has_network: bool = True) -> None:
         """A cluster with a pool on each host and one network. `settings` go into each configuration."""
         run("ip", "-batch", "-", given=f"""link set lo up
-            link add switch address 02:77:00:00:00:fe up type bridge
+            link add switch address {GATEWAY_MAC} up type bridge
             address add {GATEWAY}/24 dev switch""")
         chains = (f"add chain bridge rack {hook} {{ type filter hook {hook} priority 0; }}" for hook in HOOKS)
         run("nft", "; ".join(["add table bridge rack", *chains]))
         hosts = [kind(self.program, self.folder / "hosts", number) for number in (1, 2, 3)]
         members = [f"--host={host.name}={host.address}:7100" for host in hosts]
-        run(self.program, "cluster", "init", "--out", self.folder / "hosts", "--device", "br0", *members)
+        run(self.program, "cluster", "init", "--out", self.folder / "hosts", "--device", kind.device, *members)
         self.hosts = hosts
         for host in self.hosts:
             host.configuration.write_text(f"{host.configuration.read_text()}\n{settings}\n")
@@ -315,7 +336,8 @@ class Rack(contextlib.ExitStack):
         self.leader()
         for host in self.hosts:
             host.palisade(f"storage init --loop {pool}")
-        self.hosts[0].palisade(ADD_NETWORK)
+        if has_network:
+            self.hosts[0].palisade(ADD_NETWORK)
 
     def add_host(self, pool: str | None, has_network: bool = True) -> Host:
         """A further cluster of one host, on the same switch."""
@@ -360,9 +382,9 @@ class Rack(contextlib.ExitStack):
                 state = {path: host.get(path) for path in ("/cluster", "/vps", "/vps-tasks", "/schedules", "/alerts")}
                 (folder / f"{host.name}.json").write_text(json.dumps(state, indent=1))
 
-    def create(self, name: str, options: str, given: str = "", host: str = "h1") -> str:
-        """Makes a server, and returns its address."""
-        address = self.addresses[name] = f"10.77.0.{FIRST_SERVER + len(self.addresses)}"
+    def create(self, name: str, options: str, given: str = "", host: str = "h1", on: str = "10.77.0.") -> str:
+        """Makes a server, and returns its address, which begins with `on`."""
+        address = self.addresses[name] = f"{on}{FIRST_SERVER + len(self.addresses)}"
         self.hosts[0].palisade(f"vps create {name} --host {host} --address {address} {options}", given)
         return address
 

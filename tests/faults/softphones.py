@@ -1,22 +1,30 @@
 """Real phones, baresip and Linphone. They ask for long registrations, as desk phones do, and answer no call."""
 
+import array
+import cmath
 import contextlib
 import json
+import math
 import os
 import re
 import shutil
 import socket
 import subprocess
+import wave
 from pathlib import Path
 
 from nat import PHONES, Office
-from rack import SetupError, inside, wait
+from rack import Failure, SetupError, inside, wait
 
 # `rack` has put tests/protection first on the path.
 # isort: split
 import sip
 
 PORTS = {"udp": 5060, "tcp": 5060, "tls": 5061}
+# Samples a second, samples a packet, and the pitch in hertz of what a phone says to the echo.
+RATE, PACKET, PITCH = 8000, 160, 700
+# The packets with that pitch that must come back, and the seconds for that.
+ECHOES, ECHO_WITHIN = 100, 15
 # As root, Linphone would give its audio real-time scheduling.
 WITHOUT_PRIVILEGES = ("prlimit", "--rtprio=0", "setpriv", "--bounding-set=-all", "--inh-caps=-all")
 
@@ -63,17 +71,20 @@ class Baresip(Softphone):
     program = "baresip"
     # Further lines of the configuration.
     settings = ""
+    flags: tuple[str, ...] = ()
+
+    def domain(self) -> str:
+        return self.system if self.transport == "udp" else f"{self.system}:{PORTS[self.transport]};transport={self.transport}"
 
     def switch_on(self) -> None:
         control = (self.address, 4444 + self.place)
-        system = self.system if self.transport == "udp" else f"{self.system}:{PORTS[self.transport]};transport={self.transport}"
         (self.folder / "accounts").write_text(
-            f"<sip:{self.account}@{system}>;auth_pass={sip.password_of(self.account)};regint={self.registers_for}\n")
+            f"<sip:{self.account}@{self.domain()}>;auth_pass={sip.password_of(self.account)};regint={self.registers_for}\n")
         modules = "module g711.so\n" + "".join(f"module_app {name}.so\n" for name in ("account", "menu", "ctrl_tcp"))
         (self.folder / "config").write_text(
             f"sip_listen {self.address}:{self.port}\nnet_interface {self.address}\ncall_max_calls 16\n"
             f"ctrl_tcp_listen {control[0]}:{control[1]}\nmodule_path /usr/lib/baresip/modules\n{modules}{self.settings}")
-        self.launch("-4", "-f", self.folder)
+        self.launch("-4", *self.flags, "-f", self.folder)
         with inside(self.office.room) if self.office else contextlib.nullcontext():
             self.events, self.heard = socket.socket(), ""
         wait("the phone starts", lambda: self.events.connect_ex(control) == 0)
@@ -89,6 +100,69 @@ class Baresip(Softphone):
                 self.heard += part.decode()
         events = (json.loads(event) for event in re.findall(r'\{"event".*?\}(?=,)', self.heard))
         return any(event["type"] == "CALL_INCOMING" and f"sip:{caller}@" in event["peeruri"] for event in events)
+
+
+def has_pitch(samples: "array.array[int]") -> bool:
+    """Whether the samples are loud, with most of their energy at `PITCH`."""
+    energy = sum(sample * sample for sample in samples)
+    at_pitch = abs(sum(sample * cmath.exp(2j * math.pi * PITCH * place / RATE) for place, sample in enumerate(samples)))
+    return 1000**2 * len(samples) < energy < 2.5 * at_pitch**2 / len(samples)
+
+
+class EchoingBaresip(Baresip):
+    """Sends a tone in its calls, and records what it receives. `system` includes the port."""
+
+    # Its log has each message of SIP.
+    flags = ("-s",)
+
+    def domain(self) -> str:
+        return f"{self.system};transport={self.transport}"
+
+    def switch_on(self) -> None:
+        second = array.array("h", (int(8000 * math.sin(2 * math.pi * PITCH * place / RATE)) for place in range(RATE)))
+        with wave.open(str(self.folder / "tone.wav"), "wb") as tone:
+            tone.setparams((1, 2, RATE, 0, "NONE", ""))
+            tone.writeframes(second.tobytes() * 2 * ECHO_WITHIN)
+        self.settings = (f"module aufile.so\nmodule aubridge.so\nmodule sndfile.so\nsnd_path {self.folder}\n"
+                         f"audio_source aufile,{self.folder}/tone.wav\naudio_player aubridge,ear\n")
+        start = self.log.stat().st_size if self.log.exists() else 0
+        super().switch_on()
+        try:
+            self.await_consent("REGISTER", start)
+        except BaseException:
+            self.close()
+            raise
+
+    def await_consent(self, method: str, start: int) -> str:
+        """The 200 to a request, after this place in the log."""
+        def answer() -> str | None:
+            answers = re.findall(r"(?s)SIP/2.0 200 .*?\x1b", self.log.read_bytes()[start:].decode(errors="replace"))
+            return next((own for own in answers if re.search(rf"CSeq: \d+ {method}", own)), None)
+
+        return wait(f"{self.domain()} accepts the phone's {method}", answer, ECHO_WITHIN)
+
+    def order(self, command: str, parameters: str = "") -> None:
+        text = json.dumps({"command": command, "params": parameters})
+        self.events.sendall(f"{len(text)}:{text},".encode())
+
+    def echoes(self) -> int:
+        sound = b"".join(record.read_bytes().partition(b"data")[2][4:] for record in self.folder.glob("dump-*-dec.wav"))
+        return sum(has_pitch(array.array("h", sound[end - 2 * PACKET:end])) for end in range(2 * PACKET, len(sound), 2 * PACKET))
+
+    def hear_echo(self) -> str:
+        """Calls 600, listens, and hangs up. Returns the answer to its INVITE."""
+        for record in self.folder.glob("dump-*.wav"):
+            record.unlink()
+        start = self.log.stat().st_size
+        self.order("dial", f"sip:600@{self.domain()}")
+        answer = self.await_consent("INVITE", start)
+        try:
+            wait(f"the echo of {self.domain()}", lambda: ECHOES <= self.echoes(), ECHO_WITHIN, pause=0.5)
+        except Failure as failure:
+            raise Failure(f"{failure}; {self.echoes()} of {ECHOES} packets came back") from None
+        self.order("hangup")
+        self.await_consent("BYE", start)
+        return answer
 
 
 class Linphone(Softphone):

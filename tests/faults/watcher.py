@@ -3,6 +3,9 @@
 A server's MAC address moves with it, so a request through the switch would reach one host only.
 The watcher therefore writes its ARP requests directly onto every link, and reads each link before
 the switch can drop a frame. Any frame with a server's MAC or IP address as its source counts.
+
+Where hosts route, it also sends a ping through each host, reads the frames inside the tunnels, and
+reads from each host's kernel which addresses it would announce.
 """
 
 import contextlib
@@ -15,19 +18,24 @@ import time
 from dataclasses import dataclass
 from typing import Self
 
-from rack import Failure, Row, SetupError, run
+from providers import TUNNEL_PORT, announced, tunnel_head, tunnels
+from rack import GATEWAY, Failure, Host, Row, SetupError, run, wait
 
 # Seconds between two requests for an address on a link.
 INTERVAL = 0.02
 OWN_MAC = bytes.fromhex("0277000000fd")
+PING = bytes.fromhex("0800f7ff00000000")
 ALL, IPV4, ARP = 0x0003, 0x0800, 0x0806
 SO_ATTACH_FILTER, SO_RCVBUFFORCE, SO_TIMESTAMPNS = 26, 33, 35
 SOL_PACKET, PACKET_STATISTICS, PACKET_IGNORE_OUTGOING = 263, 6, 23
-# Classic BPF that keeps the hosts' own packets, such as copies of servers, out of the queue.
+# What is read of a frame, and what a tunnel puts before one.
+HEAD_BYTES, TUNNEL_BYTES = 128, 50
+# Classic BPF that keeps the hosts' own packets, such as copies of servers, out of the queue. Those of tunnels pass.
 NOT_FROM_HOSTS = (
-    (0x28, 0, 0, 12), (0x15, 0, 4, IPV4),
-    (0x20, 0, 0, 26), (0x54, 0, 0, 0xFFFFFFF0), (0x15, 0, 1, 0x0A4D0000),
-    (0x06, 0, 0, 0), (0x06, 0, 0, 64),
+    (0x28, 0, 0, 12), (0x15, 0, 6, IPV4),
+    (0x20, 0, 0, 26), (0x54, 0, 0, 0xFFFFFFF0), (0x15, 0, 3, 0x0A4D0000),
+    (0x28, 0, 0, 36), (0x15, 1, 0, TUNNEL_PORT),
+    (0x06, 0, 0, 0), (0x06, 0, 0, HEAD_BYTES),
 )
 
 
@@ -50,15 +58,50 @@ def request(address: str) -> bytes:
     return head + OWN_MAC + bytes(10) + socket.inet_aton(address)
 
 
+def packet(host: Host, source: str, target: str, protocol: int, body: bytes) -> bytes:
+    """A frame for a host, with a packet of IPv4."""
+    head = struct.pack("!BBHIBB", 0x45, 0, 20 + len(body), 0, 8, protocol)
+    addresses = socket.inet_aton(source) + socket.inet_aton(target)
+    checksum = -int.from_bytes(head + addresses) % 0xFFFF
+    return bytes.fromhex(host.mac.replace(":", "")) + OWN_MAC + IPV4.to_bytes(2) + head + checksum.to_bytes(2) + addresses + body
+
+
+def probes(host: Host, other: Host, address: str, network: str, numbers: set[int]) -> list[bytes]:
+    """The frames that make a server on this host speak. `numbers` are those of its tunnels."""
+    if network == "switch":
+        return [request(address)]
+    frames = [packet(host, GATEWAY, address, socket.IPPROTO_ICMP, PING)]
+    for number in numbers:
+        body = tunnel_head(number) + request(address)
+        datagram = struct.pack("!HHHH", TUNNEL_PORT, TUNNEL_PORT, 8 + len(body), 0) + body
+        frames.append(packet(host, other.address, host.address, socket.IPPROTO_UDP, datagram))
+    return frames
+
+
+def add_sighting(turns: list[Turn], link: str, at: float) -> None:
+    if turns and turns[-1].link == link:
+        turns[-1].last = at
+    else:
+        turns.append(Turn(link, at, at))
+
+
 def sources(frame: bytes) -> tuple[bytes, bytes]:
+    if frame[12:14] == IPV4.to_bytes(2) and frame[23] == socket.IPPROTO_UDP and frame[36:38] == TUNNEL_PORT.to_bytes(2):
+        frame = frame[TUNNEL_BYTES:]
     start = {ARP: 28, IPV4: 26}.get(int.from_bytes(frame[12:14]))
     return frame[6:12], frame[start:start + 4] if start else b""
 
 
 class Watcher:
-    def __init__(self, links: list[str], servers: list[Row]) -> None:
-        self.links = links
-        self.requests = [request(server["address"]) for server in servers]
+    def __init__(self, hosts: list[Host], servers: list[Row], network: str = "switch") -> None:
+        self.links = [host.name for host in hosts]
+        numbers = set() if network != "spanning" else wait("the network has a tunnel", lambda: {
+            number for host in hosts for device, number in tunnels(host).items() if device.startswith("palx")})
+        self.requests = [(host.name, frame) for place, host in enumerate(hosts) for server in servers
+                         for frame in probes(host, hosts[place - 1], server["address"], network, numbers)]
+        self.announcers = hosts if network == "routed" else []
+        # For each address, the hosts that have had it in their table.
+        self.routes: dict[str, list[Turn]] = {server["address"]: [] for server in servers if self.announcers}
         self.names = {socket.inet_aton(server["address"]): server["name"] for server in servers}
         self.names |= {bytes.fromhex(server["mac"].replace(":", "")): server["name"] for server in servers}
         self.turns: dict[str, list[Turn]] = {server["name"]: [] for server in servers}
@@ -75,7 +118,8 @@ class Watcher:
         self.wire.setblocking(False)
         # The switch must not learn from the answers where a server is: that is the product's work.
         run("nft", "add table bridge watcher; add chain bridge watcher answers { type filter hook prerouting priority 0; }; "
-            f"add rule bridge watcher answers ether daddr {OWN_MAC.hex(':')} drop")
+            f"add rule bridge watcher answers ether daddr {OWN_MAC.hex(':')} drop; "
+            f"add rule bridge watcher answers udp dport {TUNNEL_PORT} @th,128,48 0x{OWN_MAC.hex()} drop")
 
     def __enter__(self) -> Self:
         self.thread.start()
@@ -88,15 +132,22 @@ class Watcher:
 
     def watch(self) -> None:
         while not self.is_over.wait(INTERVAL):
-            for link, frame in itertools.product(self.links, self.requests):
+            self.read_routes()
+            for link, frame in self.requests:
                 # A link without cable or power takes no frame.
                 with contextlib.suppress(OSError):
-                    self.wire.sendto(frame, (link, ARP))
+                    self.wire.sendto(frame, (link, int.from_bytes(frame[12:14])))
             with self.lock, contextlib.suppress(BlockingIOError):
                 while True:
-                    frame, [(_, _, stamp)], _, (link, *_) = self.wire.recvmsg(64, 64)
+                    frame, [(_, _, stamp)], _, (link, *_) = self.wire.recvmsg(HEAD_BYTES, 64)
                     seconds, nanos = struct.unpack("ll", stamp)
                     self.note(link, frame, seconds + nanos / 1e9)
+
+    def read_routes(self) -> None:
+        with self.lock:
+            for host in self.announcers:
+                for address in announced(host) & self.routes.keys():
+                    add_sighting(self.routes[address], host.name, time.time())
 
     def note(self, link: str, frame: bytes, at: float) -> None:
         mac, address = sources(frame)
@@ -105,11 +156,7 @@ class Watcher:
         if not name or link not in self.links:
             return
         self.frames += 1
-        turns = self.turns[name]
-        if turns and turns[-1].link == link:
-            turns[-1].last = at
-        else:
-            turns.append(Turn(link, at, at))
+        add_sighting(self.turns[name], link, at)
 
     def speakers(self, within: float = 1) -> dict[str, str]:
         """For each server that has just spoken, its link."""
@@ -126,12 +173,17 @@ class Watcher:
             raise SetupError(f"the watcher has ended, or has lost frames: {lost}")
         with self.lock:
             seen, self.turns = self.turns, {name: turns[-1:] for name, turns in self.turns.items()}
+            seen |= {f"the route to {address}": turns for address, turns in self.routes.items()}
+            self.routes = {address: turns[-1:] for address, turns in self.routes.items()}
+        findings = []
         for name, turns in seen.items():
             links = [turn.link for turn in turns]
             if not links:
-                raise SetupError(f"the watcher has seen no frame of {name}")
+                raise SetupError(f"the watcher has seen nothing of {name}")
             if len(set(links)) < len(links):
                 began = time.strftime("%H:%M:%S", time.gmtime(turns[1].first))
-                raise Twice(f"{name} changed {len(links) - 1} times between {' and '.join(sorted(set(links)))}, "
-                            f"from {began} UTC for {turns[-1].first - turns[1].first:.2f} s")
+                findings.append(f"{name} changed {len(links) - 1} times between {' and '.join(sorted(set(links)))}, "
+                                f"from {began} UTC for {turns[-1].first - turns[1].first:.2f} s")
+        if findings:
+            raise Twice("; ".join(findings))
         return [new.first - old.last for turns in seen.values() for old, new in itertools.pairwise(turns)]
