@@ -116,6 +116,13 @@ pub trait Reads: Send + Sync + 'static {
     /// Whether an address belongs to this machine.
     fn is_own_address(&self, address: IpAddr) -> bool;
 
+    /// One of these ports on which a program of this machine listens to the network.
+    fn listening_port(
+        &self,
+        protocol: log_format::event::Protocol,
+        ports: log_format::event::PortRange,
+    ) -> Option<u16>;
+
     /// The hosts as this one sees them.
     fn cluster(&self) -> ClusterView;
 

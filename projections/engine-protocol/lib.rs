@@ -11,6 +11,7 @@ mod lease;
 mod manifest;
 mod migration;
 mod repository;
+mod routing;
 mod sentences;
 pub mod session;
 mod setup;
@@ -36,6 +37,10 @@ pub use self::migration::{Devices, Hardware, MigrationRequest, MigrationSession}
 pub use self::repository::{
     DAMAGE_PREFIX, RepositoryAccess, RepositoryCare, RepositoryFindings, RepositoryRequest,
     RepositorySecrets, RepositorySession, StoredBackup,
+};
+pub use self::routing::{
+    Claim, ForwardedServer, HookResult, NAT_PORTS, Outside, Routing, RoutingReport, TunnelledNetwork,
+    is_hook_name, tunnel_address, tunnel_number,
 };
 pub use self::sentences::{FailureSentence, FallbackSentence, LackSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
@@ -121,6 +126,12 @@ pub struct NicConfig {
 }
 
 impl NicConfig {
+    /// Whether the gateway needs a route of its own, since it lies outside the address's prefix.
+    pub fn has_distant_gateway(&self) -> bool {
+        !self.address.contains(&self.gateway)
+            && !matches!(self.gateway, IpAddr::V6(own) if own.is_unicast_link_local())
+    }
+
     /// The card's name inside a container.
     pub fn card_name(&self) -> String {
         Nic::name_of(self.number)
@@ -160,6 +171,9 @@ pub struct RunConfig {
     /// answer it.
     #[serde(default)]
     pub expects_sip: bool,
+    /// The address and the ports at which the outside reaches the server, if it has forwards.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub outside: Option<Box<Outside>>,
 }
 
 impl RunConfig {
@@ -280,6 +294,8 @@ pub enum EngineRequest {
     Capacity(Vec<IpAddr>),
     /// Sets what guests must not reach. Answered by [`EngineResponse::Filtered`].
     Isolate(Isolation),
+    /// Sets the host's tunnels, routes, forwards and hooks. Answered by [`EngineResponse::Routed`].
+    Route(Routing),
     /// Creates the volume of a virtual server. Fails if a volume of an earlier epoch still exists.
     MakeVolume {
         /// The virtual server and its epoch.
@@ -482,6 +498,8 @@ pub enum EngineResponse {
     Capacity(Capacity),
     /// The running servers whose filters have met something in the last hour.
     Filtered(Vec<FilterReport>),
+    /// The state of the host's routing.
+    Routed(Box<RoutingReport>),
     /// The finished snapshots.
     Points(Vec<PointId>),
     /// The size of a snapshot, in bytes.

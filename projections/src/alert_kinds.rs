@@ -50,12 +50,14 @@ kinds! {
     EnginesDown = "engines-down", Critical, Some(20), "Engine Service Down";
     HostStalled = "host-stalled", Critical, Some(0), "Host Stalled";
     UplinkDown = "uplink-down", Critical, Some(4), "Uplink Down";
+    TunnelDown = "tunnel-down", Critical, Some(4), "Tunnel Down";
     FailoverHeld = "failover-held", Critical, Some(0), "Failover Needs a Person";
     ServerStranded = "server-stranded", Critical, Some(0), "Server Without a Host";
     PoolGone = "pool-gone", Critical, Some(2), "Pool Gone";
     PoolReadOnly = "pool-read-only", Critical, Some(2), "Pool Read-Only";
     HostDiskFull = "host-disk-full", Critical, Some(2), "Disk of a Host Full";
     ServerOffNetwork = "server-off-network", Critical, Some(10), "Server Off the Network";
+    AddressUnreachable = "address-unreachable", Critical, Some(10), "Address Unreachable";
     ServerSilent = "server-silent", Critical, Some(0), "Server Not Answering";
     ServerKeepsEnding = "server-keeps-ending", Critical, Some(0), "Server Keeps Ending";
     ServerPaused = "server-paused", Critical, Some(3), "Server Paused";
@@ -87,6 +89,8 @@ kinds! {
     SiteLate = "site-late", Warning, SET_UP, "Source Sends No Copies";
     LeftBehind = "left-behind", Warning, SET_UP, "Data Left Behind";
     TrunksOff = "trunks-off", Warning, SET_UP, "Trunks Off";
+    RouteMissing = "route-missing", Warning, SET_UP, "Route Missing";
+    NetworkSplit = "network-split", Warning, SET_UP, "Network Split";
     RepositoryFailing = "repository-failing", Warning, Some(2), "Repository Failing";
     CheckFailed = "check-failed", Warning, Some(0), "Check Failed";
     ProofLate = "proof-late", Warning, SET_UP, "Backups Not Proven";

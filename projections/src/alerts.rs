@@ -18,6 +18,7 @@ mod own;
 mod phones;
 mod readiness;
 mod remotes;
+mod routes;
 mod servers;
 mod tracker;
 
@@ -36,6 +37,7 @@ pub use self::own::{
     FailingTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts, off_network, own_findings,
 };
 pub use self::phones::{PhoneFacts, Side};
+pub use self::routes::{move_warning_in_words, unreachable_in_words};
 pub use self::tracker::{Changes, Findings, Tracker};
 pub use crate::alert_kinds::{AlertKind, fits_an_event};
 use crate::decide::SYSTEM;

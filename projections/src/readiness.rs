@@ -9,7 +9,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use crate::cluster_view::ClusterView;
-use crate::decide::{FailoverHold, Need, Survival, Vps};
+use crate::decide::{FailoverHold, Follows, Need, Survival, Vps};
 use crate::read::{Hosting, hosts_for_servers};
 
 /// Below so many voters, the cluster has no leases and does not outlast its first host.
@@ -38,6 +38,10 @@ pub enum GapKind {
     NoRoom,
     /// Its failover would be held because of what has just happened.
     Held,
+    /// Its address would not follow it to another host.
+    AddressStays,
+    /// Its forwards are at an address of a host, and end with that host.
+    ForwardAtHost,
     /// It is not apart from another server, or together with one, as its settings ask.
     Misplaced,
     /// No job backs it up.
@@ -74,6 +78,8 @@ impl GapKind {
             Self::OldCopy => "old_copy",
             Self::NoRoom => "no_room",
             Self::Held => "held",
+            Self::AddressStays => "address_stays",
+            Self::ForwardAtHost => "forward_at_host",
             Self::Misplaced => "misplaced",
             Self::NotBackedUp => "not_backed_up",
             Self::NoFreshBackup => "no_fresh_backup",
@@ -208,11 +214,15 @@ impl<'a> Readiness<'a> {
                     .filter(|vps| sees(vps))
                     .map(|vps| (GapKind::Misplaced, vps)),
             )
+            .chain(gaps_of_forwards(shown, &hosts))
             .chain(backups.iter().filter_map(|own| Some((gap_of_backups(shown, own)?, own.vps))))
             .chain(backups.iter().filter_map(|own| Some((own.proof_gap?, own.vps))));
         let mut by_kind = BTreeMap::from_iter(alerts.gap().map(|kind| (kind, Vec::new())));
         found.for_each(|(kind, vps)| by_kind.entry(kind).or_default().push(vps));
-        by_kind.values_mut().for_each(|servers| servers.sort_by_key(|vps| &vps.profile.name));
+        by_kind.values_mut().for_each(|servers| {
+            servers.sort_by_key(|vps| &vps.profile.name);
+            servers.dedup_by_key(|vps| vps.id);
+        });
         let gaps = by_kind.into_iter().map(|(kind, servers)| Gap { kind, servers }).collect();
         Self { hosts, backups, alerts, gaps }
     }
@@ -239,7 +249,8 @@ pub fn gap_of_fate(
         })
     };
     Some(match fate {
-        Survival::FailsOver(_) | Survival::SwitchedOff(_) => return None,
+        Survival::FailsOver(_) => return gap_of_address(shown, vps),
+        Survival::SwitchedOff(_) => return None,
         Survival::NoCopy if is_copied() => GapKind::NoCopy,
         // That is how a person says that a server needs no copy of any kind.
         Survival::NoCopy
@@ -259,8 +270,38 @@ pub fn gap_of_fate(
             FailoverHold::NoTarget => GapKind::NoCopy,
             FailoverHold::TooOld { .. } | FailoverHold::Outdated => GapKind::OldCopy,
             FailoverHold::NoRoom => GapKind::NoRoom,
+            FailoverHold::AddressStays => GapKind::AddressStays,
         },
     })
+}
+
+/// Why a server would not be reached after its failover.
+fn gap_of_address(Hosting { compute, .. }: Hosting<'_>, vps: &Vps) -> Option<GapKind> {
+    if compute.forwards_of(vps.id).is_some_and(|own| own.host.is_some()) {
+        return Some(GapKind::ForwardAtHost);
+    }
+    let stays = compute.move_warnings(vps).iter().any(|(_, network)| compute.follows(network) == Follows::No);
+    stays.then_some(GapKind::AddressStays)
+}
+
+/// A shared address stays at a dead host as long as one of its servers does.
+fn gaps_of_forwards<'a>(shown: Hosting<'a>, hosts: &[HostForecast<'a>]) -> Vec<(GapKind, &'a Vps)> {
+    let all = || {
+        hosts
+            .iter()
+            .flat_map(|host| &host.fates)
+            .filter_map(|(vps, fate)| Some((*vps, fate, shown.compute.forwards_of(vps.id)?)))
+    };
+    let tied = BTreeMap::from_iter(all().filter_map(|(vps, fate, own)| {
+        let stays = vps.is_on && !matches!(fate, Survival::FailsOver(_));
+        (stays && shown.compute.forwarding_host(own) == Some(vps.place.host))
+            .then_some((own.outside.address, vps.id))
+    }));
+    let found = all().filter_map(|(vps, _, own)| match own.host {
+        Some(_) => Some((GapKind::ForwardAtHost, vps)),
+        None => (*tied.get(&own.outside.address)? != vps.id).then_some((GapKind::AddressStays, vps)),
+    });
+    found.collect()
 }
 
 fn has_backup_job(shown: Hosting<'_>, vps: &Vps) -> bool {

@@ -30,6 +30,7 @@ use std::collections::{HashSet, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use log_format::event::Protocol;
 use log_format::event::{AttackKind, NoteKind, Rule, Text};
 use log_format::time::Timestamp;
 use sip::{Defect, ErrorKind, Message, Shape, StartLine};
@@ -419,6 +420,11 @@ impl Engine {
 
     #[inline(always)]
     fn datagram(&mut self, datagram: &Datagram<'_>, seen: Seen, findings: &mut Vec<Finding>) {
+        let ends =
+            || [(datagram.source, datagram.source_port), (datagram.destination, datagram.destination_port)];
+        if self.setting.is_forwarded(Protocol::Udp, ends) {
+            return;
+        }
         let ports = &self.setting.sip;
         let is_sip = ports.has(datagram.destination_port) || ports.has(datagram.source_port);
         // Abused name servers answer to any port that the forged query names, 5060 included.
@@ -438,6 +444,12 @@ impl Engine {
 
     fn segment(&mut self, segment: &Segment<'_>, seen: Seen, findings: &mut Vec<Finding>) {
         let Segment { source, source_port, destination, destination_port, .. } = *segment;
+        if self
+            .setting
+            .is_forwarded(Protocol::Tcp, || [(source, source_port), (destination, destination_port)])
+        {
+            return;
+        }
         let ports = &self.setting.watched_tcp;
         if !ports.has(destination_port) && !ports.has(source_port) {
             return self.cover_segment(segment, seen);

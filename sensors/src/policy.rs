@@ -115,6 +115,8 @@ pub struct Policy {
     pub no_partners: Vec<IpAddr>,
     /// The telephone systems whose phones, calls and trunks are followed.
     pub followed: Vec<IpNet>,
+    /// The ports whose packets are left to the sensor on their server's bridge.
+    pub forwarded: Vec<crate::ForwardedPorts>,
     /// MAC addresses of the guests behind the watched bridges.
     pub guests: Vec<[u8; 6]>,
     /// The virtual servers of all hosts. Their addresses belong in `never`, too.
@@ -253,6 +255,7 @@ impl Default for Policy {
             partners: Vec::new(),
             no_partners: Vec::new(),
             followed: Vec::new(),
+            forwarded: Vec::new(),
             guests: Vec::new(),
             servers: Vec::new(),
             systems: BTreeMap::new(),

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use log_format::event::{PortRange, Protocol};
 use serde::{Deserialize, Serialize};
 
 use crate::frame::{Frame, LinkType};
@@ -31,6 +32,17 @@ pub struct Card {
     /// If the customer may choose that address: the card's networks. Only frames to them are then
     /// checked, or a card with the router's address would hide all attacks from outside.
     pub only_to: Option<Vec<IpNet>>,
+}
+
+/// One end of a forward.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ForwardedPorts {
+    /// The outside address, or the server's.
+    pub address: IpAddr,
+    /// The forward's protocol.
+    pub protocol: Protocol,
+    /// The ports at that address.
+    pub ports: PortRange,
 }
 
 /// The number of a card in [`Servers`].

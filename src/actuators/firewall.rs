@@ -49,7 +49,7 @@ pub use transaction::TransactionError;
 use super::xdp::FastPathState;
 use coverage::{Coverage, Names, Places};
 use kernel::Kernel;
-pub use links::{Device, devices};
+pub use links::{Device, devices, tunnelled_bridges};
 pub(super) use links::{Link, links};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};

@@ -7,6 +7,7 @@ mod hosts;
 mod identity;
 mod managed;
 mod name_servers;
+mod network;
 pub(crate) mod time_zone;
 
 use std::path::Path;
@@ -41,6 +42,9 @@ pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Prob
     host_keys::renew(&managed.files).doing("give the server its own SSH host keys")?;
     managed.allow_replacing(&[HOST_NAME_FILE, hosts::FILE]);
     if is_new {
+        if let Err(error) = network::switch_off_dhcp(&managed.files) {
+            tracing::warn!(%error, "a new server keeps its DHCP client");
+        }
         managed.allow_replacing(&[name_servers::FILE, time_zone::RULES_FILE, time_zone::NAME_FILE]);
         if let Some(Err(problem)) = time_zone::of_host().map(|zone| time_zone::update(&mut managed, &zone)) {
             tracing::warn!("a new server does not get its host's time zone: {problem}");
@@ -61,6 +65,7 @@ pub(crate) fn update(volume: &Path, definition: &RunConfig) {
         warn(managed.provide(HOST_NAME_FILE, &Entry::text(format!("{}\n", definition.name))).map(drop));
         warn(hosts::update(&mut managed, definition));
         warn(name_servers::update(&mut managed, &definition.name_servers));
+        warn(network::update_forwards(&managed.files, definition).doing("write the forwards"));
         if let Some(zone) = time_zone::of_options(&definition.options) {
             warn(time_zone::update(&mut managed, zone));
         }

@@ -35,6 +35,7 @@ mod wire;
 
 pub use client::{Client, UNKNOWN_REQUEST};
 pub use network::bridges::{BridgeView, Interface, Uplink, inspect_bridge};
+pub use network::sockets::listening_ports;
 pub use process::{boot_id, since_boot};
 pub use qemu::virtualization;
 pub use service::prefetch::fetch_template;

@@ -12,15 +12,20 @@ pub(crate) mod netlink;
 mod nftables;
 pub(crate) mod ports;
 pub(crate) mod resets;
+pub(crate) mod routing;
 pub(crate) mod sip;
+pub(crate) mod sockets;
 pub(crate) mod traffic;
 pub(crate) mod wake;
 
 use std::fs;
+use std::io::Write;
+use std::net::IpAddr;
 use std::thread;
 use std::time::Duration;
 
 use engine_protocol::NicConfig;
+use ipnet::IpNet;
 use log_format::event::{Mac, Nic, Problem, VpsSpec};
 
 use crate::context::CallContext;
@@ -30,17 +35,42 @@ use crate::program;
 /// How many times an address is announced, since a single packet can be lost.
 const ANNOUNCEMENTS: usize = 3;
 const ANNOUNCEMENT_INTERVAL: Duration = Duration::from_millis(50);
+const LINK_LOCAL_PREFIX_LEN: u8 = 64;
 
 /// Runs `ip` with these space-separated arguments, which must come from validated values.
 pub(crate) fn ip(words: &str) -> Result<String, Problem> {
     program::run(program::command("ip").args(words.split(' ')), &CallContext::default())
 }
 
+/// The address that a host takes as a card's gateway.
+fn gateway_address(card: &NicConfig) -> IpNet {
+    let length = match card.address.contains(&card.gateway) {
+        true => card.address.prefix_len(),
+        false if card.has_distant_gateway() => card.address.max_prefix_len(),
+        false => LINK_LOCAL_PREFIX_LEN,
+    };
+    IpNet::new(card.gateway, length).unwrap_or(card.gateway.into())
+}
+
 /// Gives an interface of the host the address of a card's gateway.
 pub(crate) fn add_gateway_address(interface: &str, card: &NicConfig) -> Result<(), Problem> {
-    let at_once = if card.gateway.is_ipv6() { " nodad" } else { "" };
-    ip(&format!("address add {}/{} dev {interface}{at_once}", card.gateway, card.address.prefix_len()))
-        .map(drop)
+    let more = match card.gateway {
+        IpAddr::V6(_) => " nodad",
+        IpAddr::V4(own) if own.is_link_local() => " scope link",
+        IpAddr::V4(_) => "",
+    };
+    ip(&format!("address add {} dev {interface}{more}", gateway_address(card))).map(drop)
+}
+
+/// Runs these commands of `ip` or `bridge`, also those after one that fails.
+fn batch(name: &str, lines: &[String]) -> Result<(), Problem> {
+    if lines.is_empty() {
+        return Ok(());
+    }
+    let mut command = program::command(name);
+    program::write_to(name, command.args(["-force", "-batch", "-"]), &CallContext::default(), |input| {
+        writeln!(input, "{}", lines.join("\n"))
+    })
 }
 
 /// The names and MAC addresses of a container's network cards, the primary one first. They are read

@@ -461,6 +461,7 @@ impl Guest for Machine {
             let tap = ports::tap_name(&self.place.name, 0);
             network::add_gateway_address(&tap, card)?;
             network::ip(&format!("link set dev {tap} up"))?;
+            network::ip(&format!("route replace {} dev {tap}", card.address.addr()))?;
             SipProbe::new(Some(card))
         };
         card.map(|card| self.process.in_network(|| probe(card))).transpose()

@@ -37,6 +37,7 @@ mod renewals;
 mod repository;
 mod requests;
 mod rollback;
+mod routing;
 mod runs;
 mod screen;
 mod serial;
@@ -78,6 +79,7 @@ use self::leases::Leases;
 use self::locks::ServerLocks;
 use self::questions::{PrivateLinks, RunningChecks};
 use self::renewals::Renewals;
+use self::routing::Router;
 use self::runs::Runs;
 use self::session_limits::OpenSessions;
 use self::shares::Shares;
@@ -138,6 +140,7 @@ pub(crate) struct Service {
     busiest: Busiest,
     shares: Shares,
     nat: Nat,
+    router: Router,
     filters: Filters,
     floods: Floods,
     sessions: OpenSessions,
@@ -170,6 +173,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     places.recover();
     let service = Arc::new(Service {
         nat: Nat::new(&directory, &places.tag),
+        router: Router::open(&places),
         filters: Filters::new(&places),
         floods: Floods::open()?,
         deadlines: Deadlines::new(&places, &leases)?,
@@ -211,6 +215,8 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     spawn_background(&service, Service::watch_output)?;
     spawn_background(&service, Service::watch_pools)?;
     spawn_background(&service, Service::watch_networks)?;
+    spawn_background(&service, Service::watch_routing)?;
+    spawn_background(&service, Service::watch_claims)?;
     spawn_background(&service, |service| service.filters.watch())?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
     while lifetime == Lifetime::Endless || !service.is_idle() {
@@ -243,7 +249,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
         stops.into_iter().filter_map(|stop| stop.join().ok()).collect()
     });
     // Remove NAT last, since a telephone system signs off from its carrier while it stops.
-    let nat_removed = Nat::new(&directory, &places.tag).remove();
+    let nat_removed = Nat::new(&directory, &places.tag).remove().and(Router::open(&places).remove());
     // A server that could not be stopped keeps its filter.
     stopped.and_then(|()| Filters::new(&places).remove()).and(nat_removed).and(places.serve_dhcp())
 }

@@ -161,6 +161,7 @@ fn do_job(arguments: &[String]) -> anyhow::Result<()> {
         }
         other => match job(&other.join(" "))? {
             Job::Sensor(device) => sensing::process::watch(&device),
+            Job::Bridge(_) => sensing::process::watch_bridge(),
             Job::Playback => sensing::process::play_back(),
             Job::Reports => sensing::process::listen(),
             Job::Selftest(device) => selftest::watch::look(&device),

@@ -11,6 +11,7 @@ mod entering;
 pub(super) mod exec;
 pub(super) mod figures;
 pub(super) mod files;
+pub(super) mod forwards;
 pub(super) mod host_servers;
 mod idle;
 pub(super) mod images;

@@ -75,7 +75,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 65] = [
+const RESOURCES: [&[Route]; 66] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -102,6 +102,7 @@ const RESOURCES: [&[Route]; 65] = [
     feeds::ROUTES,
     compute::vps::ROUTES,
     compute::addresses::ROUTES,
+    compute::forwards::ROUTES,
     compute::phones::ROUTES,
     compute::figures::ROUTES,
     compute::exec::ROUTES,

@@ -116,6 +116,8 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         // A customer sees no site here. A site's drill has the rule of a check.
         "POST /sites/{site}/drill"
         | "POST /vps/{vps}/move"
+        | "POST /vps/{vps}/forwards"
+        | "DELETE /vps/{vps}/forwards/{protocol}/{ports}"
         | "POST /vps/{vps}/failback"
         | "POST /vps/{vps}/takeover"
         | "POST /vps/{vps}/drill"

@@ -40,6 +40,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "audit" => (by_method("APU", "A"), !is_read),
         "vps" | "points" if enters_a_server(route) => ("AP", false),
         "vps-imports" => ("AP", false),
+        "vps" if route.path.contains("/forwards") => ("A", true),
         "storage" if route.path.contains("/holdings") => ("A", true),
         "sites" if route.path.ends_with("/drill") => ("AP", false),
         "sites" | "site-invitations" => (by_method(VIEW, "A"), true),

@@ -422,6 +422,14 @@ impl Reads for World {
         std::future::ready(Ok(Backtested { tests, since, until })).boxed()
     }
 
+    fn listening_port(
+        &self,
+        protocol: log_format::event::Protocol,
+        ports: log_format::event::PortRange,
+    ) -> Option<u16> {
+        (protocol.name() == "tcp" && ports.has(8443)).then_some(8443)
+    }
+
     /// Other loopback addresses stand for other machines.
     fn is_own_address(&self, address: IpAddr) -> bool {
         address == Ipv4Addr::LOCALHOST

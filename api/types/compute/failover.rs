@@ -77,6 +77,7 @@ words! {
         Repeated = "repeated",
         NoTarget = "no_target",
         TooOld = "too_old",
+        AddressStays = "address_stays",
         Outdated = "outdated",
         NoRoom = "no_room",
     }

@@ -37,8 +37,24 @@ pub struct VpsNetwork {
     pub reaches_console: bool,
     /// The partitions whose users may put their servers on it, or only `all`.
     pub offered_to: Vec<String>,
+    /// Whether each address is routed by the host of its server.
+    pub routed: bool,
+    /// Whether the hosts' bridges are one network, by a tunnel or by a switch.
+    pub span: bool,
+    /// The hook that brings an address to another host.
+    pub on_move: Option<String>,
+    pub follows: Follows,
+    /// The hosts that lack the hook, or a BGP session for a routed network without one.
+    pub not_routing: Vec<HostName>,
+    /// The first error of each hook that has not succeeded since. Only the provider sees them.
+    pub hook_errors: Vec<String>,
     pub servers: usize,
     pub next_free_address: Option<String>,
+}
+
+words! {
+    /// How an address follows its server to another host.
+    Follows { Switch = "switch", Tunnel = "tunnel", Bgp = "bgp", Hook = "hook", No = "no" }
 }
 
 /// A host that lacks a network's bridge.
@@ -88,6 +104,12 @@ pub struct PostVpsNetwork {
     /// `all`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub offered_to: Vec<String>,
+    /// Whether each address is routed by the host of its server. A hook without a bridge implies it.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub routed: bool,
+    /// The name of a hook that root has installed on each host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on_move: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -117,4 +139,11 @@ pub struct PatchVpsNetwork {
     /// `all`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offered_to: Option<Vec<String>>,
+    /// Whether tunnels join the bridges that the hosts make. For other bridges: whether they share
+    /// a switch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub span: Option<bool>,
+    /// The name of a hook that root has installed on each host. An empty text means none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on_move: Option<String>,
 }

@@ -270,6 +270,8 @@ words! {
         OldCopy = "old_copy",
         NoRoom = "no_room",
         Held = "held",
+        AddressStays = "address_stays",
+        ForwardAtHost = "forward_at_host",
         Misplaced = "misplaced",
         NotBackedUp = "not_backed_up",
         NoFreshBackup = "no_fresh_backup",

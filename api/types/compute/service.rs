@@ -183,6 +183,7 @@ words! {
         PortUnplugged = "port_unplugged",
         AddressMissing = "address_missing",
         UplinkDown = "uplink_down",
+        NotRouted = "not_routed",
     }
 }
 

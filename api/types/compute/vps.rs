@@ -23,6 +23,9 @@ pub struct Vps {
     /// The server's state. `unknown` means that its host or the host's engine service does not
     /// answer. A server whose service is checked is `starting` until its first answer.
     pub state: ServerState,
+    pub unreachable: Option<super::Unreachable>,
+    pub forwards: Vec<super::VpsForward>,
+    pub move_warnings: Vec<super::MoveWarning>,
     /// Why the state is off_network.
     pub off_network: Option<OffNetwork>,
     pub since: Time,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Fields;
+use super::{Fields, Protocol};
 use crate::ids::HostId;
 
 /// What keeps a host that answers from serving virtual servers.
@@ -14,6 +14,12 @@ pub enum HostFault {
     Uplink(String),
     /// Its pool with this name is gone, or takes no writes.
     Pool(String),
+    /// It lacks the hook of the network with this name, or a BGP session for its routes.
+    Route(String),
+    /// Its tunnel to this host carries nothing.
+    Tunnel(HostId),
+    /// One of its programs listens on a port that is to be forwarded.
+    Port(Protocol, u16),
 }
 
 /// A host's fault has begun, or is over.
@@ -30,13 +36,16 @@ pub struct FaultObserved {
 impl FaultObserved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let (fault, name) = match &self.fault {
-            HostFault::Stalled => ("stalled", ""),
-            HostFault::Uplink(network) => ("uplink", network.as_str()),
-            HostFault::Pool(pool) => ("pool", pool.as_str()),
+            HostFault::Stalled => ("stalled", String::new()),
+            HostFault::Uplink(network) => ("uplink", network.clone()),
+            HostFault::Pool(pool) => ("pool", pool.clone()),
+            HostFault::Route(network) => ("route", network.clone()),
+            HostFault::Tunnel(peer) => ("tunnel", peer.to_string()),
+            HostFault::Port(protocol, port) => ("port", format!("{} {port}", protocol.name())),
         };
         out.word("host", self.host);
         out.word("fault", fault);
-        out.string("name", name);
+        out.string("name", &name);
         out.word("over", self.seconds.is_none());
     }
 }

@@ -537,5 +537,11 @@ events! {
         0x0c55 RepositoryCheckBegun(RepositoryCheckBegun), schema 1, Control, level 16;
         /// A repository is whole or damaged, or refuses removals.
         0x0c56 RepositoryExamined(RepositoryExamined), schema 1, Control, level 16;
+        /// A network's addresses reach their hosts in another way.
+        0x0c57 NetworkRoutingSet(NetworkRoutingSet), schema 1, Audit, level 16;
+        /// A server has got a forward, or has lost one.
+        0x0c58 ForwardSet(ForwardSet), schema 1, Audit, level 16;
+        /// A hook has brought an address to a host, or has failed.
+        0x0c59 AddressRouted(AddressRouted), schema 1, Control, level 16;
     }
 }

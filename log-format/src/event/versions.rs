@@ -44,6 +44,8 @@ pub enum Feature {
     CustomerTerms,
     /// The log records the faults of hosts that answer.
     HostFaults,
+    /// Networks span the hosts or are routed, and ports are forwarded.
+    Routing,
     /// A source with working phones is blocked at the attacked system only.
     BlocksAtSystems,
     /// Accounts that keep failing, and a sensor's full list of phones, are mailed.
@@ -68,6 +70,7 @@ impl Feature {
             | Self::ImportOrigin
             | Self::CustomerTerms
             | Self::HostFaults
+            | Self::Routing
             | Self::RepositoryChecks
             | Self::BlocksAtSystems
             | Self::MailsAboutPhones

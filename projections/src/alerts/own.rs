@@ -94,6 +94,8 @@ pub enum OffNetwork {
     AddressMissing,
     /// Its host does not reach its network.
     UplinkDown,
+    /// Its address does not lead to its host.
+    NotRouted,
 }
 
 impl OffNetwork {
@@ -104,6 +106,7 @@ impl OffNetwork {
             Self::PortUnplugged => "port_unplugged",
             Self::AddressMissing => "address_missing",
             Self::UplinkDown => "uplink_down",
+            Self::NotRouted => "not_routed",
         }
     }
 }
@@ -118,7 +121,9 @@ pub fn off_network(compute: &Compute, vps: &Vps, seen: Option<Connection>) -> Op
         Some(Connection::PortUnplugged) => OffNetwork::PortUnplugged,
         Some(Connection::AddressMissing) => OffNetwork::AddressMissing,
         Some(Connection::Connected) | None => {
-            compute.lost_uplink(vps.place.host, &vps.profile.nics).map(|_| OffNetwork::UplinkDown)?
+            let uplink =
+                compute.lost_uplink(vps.place.host, &vps.profile.nics).map(|_| OffNetwork::UplinkDown);
+            uplink.or_else(|| compute.unreachable(vps).map(|_| OffNetwork::NotRouted))?
         }
     };
     (compute.state_of(vps) == VpsState::Running).then_some(cause)
@@ -229,11 +234,11 @@ fn of_server(
         || facts.condition != Some(ServerCondition::Running)
         || shown.compute.state_of(vps) != VpsState::Running;
     outage.into_iter().for_each(|alert| findings.add(alert, has_pool_fault || off.is_some()));
-    // Alerts about its host or the cluster stand for an ended lease and a lost uplink.
+    // Other alerts stand for an ended lease, a lost uplink and a missing route.
     let trouble = match off {
         Some(OffNetwork::PortUnplugged) => Some("its port is unplugged, or its card is down"),
         Some(OffNetwork::AddressMissing) => Some("its card has lost its address"),
-        Some(OffNetwork::LeaseEnded | OffNetwork::UplinkDown) | None => None,
+        Some(OffNetwork::LeaseEnded | OffNetwork::UplinkDown | OffNetwork::NotRouted) | None => None,
     };
     let remedy = format!(
         "`palisade vps restart {name}` mends that; look for a DHCP client or a network manager inside"

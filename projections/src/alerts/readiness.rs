@@ -21,6 +21,8 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
         | GapKind::NotCopied
         | GapKind::TooFewHosts
         | GapKind::Manual
+        | GapKind::AddressStays
+        | GapKind::ForwardAtHost
         | GapKind::NoLease => AlertKind::SafetyOff,
         GapKind::NoCopy | GapKind::NoMajority | GapKind::OldCopy | GapKind::NoRoom | GapKind::Held => {
             AlertKind::WouldNotSurvive

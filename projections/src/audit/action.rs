@@ -111,6 +111,8 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::PartitionUnblocked => ("partition.unblock", &[("source", "address")]),
         Kind::PartitionCountriesSet => ("partition.set-countries", &[("partition", "partition")]),
         Kind::NetworkOffered => ("network.offer", &[("network", "network")]),
+        Kind::NetworkRoutingSet => ("network.route", &[("network", "name")]),
+        Kind::ForwardSet => ("vps.forward", &[("vps", "vps")]),
         Kind::UnblockEnded | Kind::UsageRecorded => return None,
         Kind::QuotasSet => ("partition.set-quotas", &[("partition", "partition")]),
         Kind::OverbookingSet => ("capacity.set-overbooking", &[]),
@@ -160,6 +162,7 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::JobPlanned
         | Kind::BridgeObserved
         | Kind::FaultObserved
+        | Kind::AddressRouted
         | Kind::NetworkClassified
         | Kind::SlotsReset => return None,
         Kind::PointMeasured | Kind::PointChecked | Kind::GuestSetupSealed | Kind::ImageUnpacked => {

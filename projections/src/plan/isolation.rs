@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use engine_protocol::{Isolation, Reach};
-use log_format::event::{JobKind, VpsNetwork};
+use engine_protocol::{Isolation, Reach, tunnel_address};
+use log_format::event::{JobKind, NetworkRouting, VpsNetwork};
 use log_format::ids::HostId;
 
 use crate::decide::{Compute, Job, SYSTEM, Vps};
@@ -23,7 +23,11 @@ pub struct ClusterPorts {
 /// The isolation of one host's guests. Equal states give equal values.
 pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isolation {
     let own_networks = compute.networks().filter(|network| compute.is_own(network) == Some(true));
-    let mut hosts = cluster.addresses;
+    let (mut hosts, mut peer_ports) = (cluster.addresses, cluster.peer_ports);
+    if compute.networks().any(|network| compute.has_tunnel(network)) {
+        peer_ports.insert(NetworkRouting::PORT);
+        hosts.extend(compute.engine_hosts().map(|host| IpAddr::from(tunnel_address(host))));
+    }
     hosts.extend(own_networks.map(|network| network.gateway));
     let private: Vec<&VpsNetwork> =
         compute.networks().filter(|network| network.partition != SYSTEM).collect();
@@ -38,7 +42,7 @@ pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isol
     let servers = || compute.servers().filter(|vps| vps.place.host == host || coming.contains(&vps.id));
     Isolation {
         hosts: hosts.into_iter().collect(),
-        peer_ports: cluster.peer_ports.into_iter().collect(),
+        peer_ports: peer_ports.into_iter().collect(),
         console_ports: cluster.console_ports.into_iter().collect(),
         private_networks: private.iter().map(|network| network.range).collect(),
         servers: servers().map(reach).collect(),

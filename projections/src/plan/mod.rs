@@ -13,6 +13,7 @@ pub mod partitions;
 pub mod reconciler;
 pub mod remote;
 pub mod resets;
+pub mod routing;
 pub mod servers;
 pub mod site_request;
 pub mod stalls;

@@ -510,7 +510,7 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
 pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
     let config = |card: &Nic, NicAddress { network, address }: &NicAddress| {
         let network = compute.network(network)?;
-        let address = IpNet::new(*address, network.range.prefix_len()).ok()?;
+        let address = compute.with_prefix(network, *address)?;
         let (bridge, awaits_bridge) = (Some(network.bridge.clone()), compute.awaits_bridge(network));
         Some(NicConfig {
             bridge,
@@ -536,6 +536,10 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
         options: profile.engine_options().cloned().collect(),
         name_servers: compute.name_servers_of(profile),
         expects_sip: false,
+        outside: compute
+            .forwards()
+            .find(|(vps, _)| vps.profile.name == profile.name)
+            .map(|(_, own)| own.outside.clone().into()),
     }
 }
 
@@ -575,6 +579,7 @@ fn test_boot_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConf
         });
         (definition.card, definition.more_addresses) = (cards.next(), cards.collect());
     }
+    definition.outside = None;
     definition.isolate();
     definition
 }

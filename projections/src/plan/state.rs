@@ -15,10 +15,11 @@ use log_format::ids::HostId;
 use crate::decide::{Accounts, Compute, SITE_FEED_SCHEME};
 
 /// What a state does not have, in words.
-pub const LACKS: [&str; 7] = [
+pub const LACKS: [&str; 8] = [
     "the servers' data, which only their backups have",
     "hosts and their palisade.toml",
     "images",
+    "forwards",
     "pairings with sites",
     "recorded usage",
     "attacks and the blocks that end by themselves",
@@ -26,7 +27,7 @@ pub const LACKS: [&str; 7] = [
 ];
 
 /// The kinds whose whole history is part of the state.
-const KEPT: [Kind; 43] = [
+const KEPT: [Kind; 44] = [
     Kind::AddressDenied,
     Kind::AddressAllowed,
     Kind::AddressDelisted,
@@ -65,6 +66,7 @@ const KEPT: [Kind; 43] = [
     Kind::NetworkRemoved,
     Kind::NetworkServicesSet,
     Kind::NetworkPolicySet,
+    Kind::NetworkRoutingSet,
     Kind::NetworkOffered,
     Kind::QuotasSet,
     Kind::OverbookingSet,

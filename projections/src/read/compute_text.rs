@@ -61,6 +61,24 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::PartitionCountriesSet(set) => {
             format!("The countries that may reach {} were changed.", named(&set.partition))
         }
+        ComputeEvent::NetworkRoutingSet(set) => {
+            let how = match set.routing.spans {
+                _ if set.routing.is_routed => "is routed",
+                true => "spans the hosts",
+                false => "does not span the hosts",
+            };
+            let hook =
+                set.routing.on_move.as_deref().map(|hook| format!(", and has the hook {}", named(hook)));
+            format!("The network {} {how}{}.", named(&set.name), hook.unwrap_or_default())
+        }
+        ComputeEvent::ForwardSet(set) => {
+            let leads = if set.is_added { "leads" } else { "no longer leads" };
+            format!("The forward {} of {} {leads} to {}.", set.forward, set.at, named(&set.subject.name))
+        }
+        ComputeEvent::AddressRouted(routed) => {
+            let did = if routed.problem.is_some() { "could not bring" } else { "has brought" };
+            format!("The hook {did} {} to {}.", routed.address, host(routed.host))
+        }
         ComputeEvent::NetworkOffered(offered) => {
             let partition = offered.partition.as_deref().map_or("all partitions".to_owned(), named);
             let is = if offered.is_offered { "is" } else { "is no longer" };
@@ -551,5 +569,15 @@ fn describe_fault(host: &str, FaultObserved { fault, seconds, .. }: &FaultObserv
         }
         (HostFault::Pool(name), Some(_)) => format!("{host} cannot write to its pool {}.", named(name)),
         (HostFault::Pool(name), None) => format!("{host} can write to its pool {} again.", named(name)),
+        (HostFault::Route(name), Some(_)) => {
+            format!("{host} lacks the hook or the BGP session for {}.", named(name))
+        }
+        (HostFault::Route(name), None) => format!("{host} can route the network {}.", named(name)),
+        (HostFault::Tunnel(peer), Some(_)) => format!("{host} has no tunnel to host {peer}."),
+        (HostFault::Tunnel(peer), None) => format!("{host} has its tunnel to host {peer} again."),
+        (HostFault::Port(_, port), Some(_)) => {
+            format!("{host} uses port {port} itself, and does not forward it.")
+        }
+        (HostFault::Port(_, port), None) => format!("{host} no longer holds back port {port}."),
     }
 }

@@ -3,7 +3,7 @@
 use log_format::event::{BackupTo, CopyEvery, FailoverMode, OwnFailover};
 
 use super::{Gap, GapKind};
-use crate::decide::{Compute, Vps};
+use crate::decide::{Compute, Follows, Vps};
 
 impl GapKind {
     /// What is wrong, as the end of a sentence that names no server.
@@ -23,6 +23,8 @@ impl GapKind {
                 "the hosts with the copies lack the memory or the room; move servers, or add a host"
             }
             Self::Held => "no further failover for up to an hour, after the recent failures",
+            Self::AddressStays => "the address would not follow to another host",
+            Self::ForwardAtHost => "the forwards are at a host's own address, and do not survive that host",
             Self::Misplaced => "not apart from another server, or together with it, as asked",
             Self::NotBackedUp => "not backed up",
             Self::NoFreshBackup => "no fresh backup",
@@ -88,6 +90,8 @@ impl Gap<'_> {
             GapKind::Manual => format!("vps set {name} --failover automatic"),
             GapKind::NoLease => "doctor".to_owned(),
             GapKind::NoRoom | GapKind::Misplaced => "cluster balance --apply".to_owned(),
+            GapKind::AddressStays => self.make_follow(compute),
+            GapKind::ForwardAtHost => "network add PUBLIC ADDRESS/32 --routed --on-move HOOK".to_owned(),
             GapKind::Held => format!("tasks --vps {name}"),
             GapKind::NotBackedUp => self.back_up_in(
                 compute,
@@ -103,6 +107,19 @@ impl Gap<'_> {
             GapKind::MailUnproven => "mail test".to_owned(),
         };
         format!("palisade {line}")
+    }
+
+    fn make_follow(&self, compute: &Compute) -> String {
+        let mut networks =
+            self.servers.iter().flat_map(|vps| compute.move_warnings(vps)).map(|(_, network)| network);
+        match networks.find(|network| compute.follows(network) == Follows::No) {
+            Some(own) if compute.routing_of(own).is_routed || compute.awaits_bridge(own) => {
+                format!("network set {} --on-move HOOK", own.name)
+            }
+            Some(own) => format!("network set {} --span on", own.name),
+            // It is shared with a server that would not fail over.
+            None => "vps set NAME --failover automatic".to_owned(),
+        }
     }
 
     fn prove(&self, compute: &Compute, name: &str) -> String {

@@ -26,6 +26,7 @@ mod quotas;
 mod readiness;
 mod reconciler;
 mod repositories;
+mod routing;
 mod second_steps;
 mod servers;
 mod sites;

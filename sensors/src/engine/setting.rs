@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{PortRange, Rule};
+use log_format::event::{PortRange, Protocol, Rule};
 
 use crate::policy::{Policy, Ports};
 
@@ -56,7 +56,8 @@ pub(super) struct Setting {
 }
 
 impl Setting {
-    pub(super) fn new(policy: Policy) -> Self {
+    pub(super) fn new(mut policy: Policy) -> Self {
+        policy.forwarded.sort_unstable();
         let mut never: Vec<IpAddr> = policy.never.iter().map(|address| address.to_canonical()).collect();
         never.sort_unstable();
         let mut canaries: Vec<Box<[u8]>> =
@@ -85,6 +86,21 @@ impl Setting {
             guests,
             policy,
         }
+    }
+
+    /// Whether one end of a packet belongs to a forward that another sensor judges.
+    #[inline(always)]
+    pub(super) fn is_forwarded(&self, protocol: Protocol, ends: impl FnOnce() -> [(IpAddr, u16); 2]) -> bool {
+        let all = &self.policy.forwarded;
+        !all.is_empty()
+            && ends().into_iter().any(|(address, port)| {
+                let next = all.partition_point(|own| {
+                    (own.address, own.protocol, own.ports.last) < (address, protocol, port)
+                });
+                all.get(next).is_some_and(|own| {
+                    (own.address, own.protocol) == (address, protocol) && own.ports.has(port)
+                })
+            })
     }
 
     /// The ports where SIP is expected.

@@ -242,6 +242,7 @@ impl Engine {
             | EngineRequest::ChangePool(..)
             | EngineRequest::Capacity(_)
             | EngineRequest::Isolate(_)
+            | EngineRequest::Route(_)
             | EngineRequest::AddImage { .. }
             | EngineRequest::DropSnapshot { .. }
             | EngineRequest::LeaseFrom(_)
@@ -281,6 +282,7 @@ impl Engine {
             | EngineRequest::Points { .. }
             | EngineRequest::Capacity(_)
             | EngineRequest::Isolate(_)
+            | EngineRequest::Route(_)
             | EngineRequest::ShutDown
             | EngineRequest::Archive(_)
             | EngineRequest::Repository(..)

@@ -14,6 +14,7 @@ mod copies;
 mod hosts;
 mod link;
 mod messages;
+mod networks;
 mod rescue;
 mod rules;
 mod safety;

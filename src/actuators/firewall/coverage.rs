@@ -45,17 +45,26 @@ impl Coverage {
     pub(super) fn of(layout: &Layout, links: &[Link]) -> Self {
         let is_named = |link: &Link| layout.devices().iter().any(|name| name.get() == link.name);
         let is_chosen = |link: &&Link| {
-            is_named(link) || (layout.is_everywhere() && link.master.is_none() && link.kind != Kind::Loopback)
+            is_named(link)
+                || (link.is_tunnelled && layout.is_on_devices())
+                || (layout.is_everywhere() && link.master.is_none() && link.kind != Kind::Loopback)
         };
         let chosen: Vec<&Link> = links.iter().filter(is_chosen).collect();
         let ports = |bridge: &Link| {
             let number = Some(bridge.number).filter(|_| bridge.kind == Kind::Bridge);
             links.iter().filter(move |link| link.master.is_some() && link.master == number)
         };
+        let is_inner = |link: &Link| {
+            chosen
+                .iter()
+                .any(|own| own.is_tunnelled && [Some(link.number), link.master].contains(&Some(own.number)))
+        };
         let mut ranked: Vec<(bool, &str, &Link)> = chosen
             .iter()
             .flat_map(|link| std::iter::once(*link).chain(ports(link)))
-            .map(|link| (!(is_named(link) || link.is_uplink() || link.kind == Kind::Bridge), link))
+            .map(|link| {
+                (is_inner(link) || !(is_named(link) || link.is_uplink() || link.kind == Kind::Bridge), link)
+            })
             .map(|(is_last, link)| (is_last, link.name.as_str(), link))
             .collect();
         ranked.sort_by_key(|(is_last, name, _)| (*is_last, *name));
@@ -74,7 +83,7 @@ impl Coverage {
             Kind::Vlan => link.lower.is_some_and(|lower| hooked.contains_key(&lower)),
             Kind::Loopback | Kind::Uplink | Kind::Other => false,
         };
-        let fast = chosen.iter().flat_map(|link| {
+        let fast = chosen.iter().filter(|link| !link.is_tunnelled).flat_map(|link| {
             let uplinks: Vec<&Link> = ports(link).filter(|port| port.is_uplink()).collect();
             if uplinks.is_empty() { vec![*link] } else { uplinks }
         });
@@ -153,7 +162,15 @@ mod tests {
 
     fn link(number: u32, name: &str, kind: Kind, master: u32) -> Link {
         let master = Some(master).filter(|master| *master != 0);
-        Link { name: name.to_owned(), number, master, lower: None, kind, has_ethernet: true }
+        Link {
+            name: name.to_owned(),
+            number,
+            master,
+            lower: None,
+            kind,
+            has_ethernet: true,
+            is_tunnelled: false,
+        }
     }
 
     /// A hypervisor with two guests on a bridge, one of its own, and a device that has nothing to

@@ -39,6 +39,8 @@ const MASTER: u16 = 10;
 const INFO: u16 = 18;
 /// `IFLA_INFO_KIND`
 const INFO_KIND: u16 = 1;
+/// `IFLA_GROUP`
+const GROUP: u16 = 27;
 /// `IFLA_EXT_MASK`
 const ASKED: u16 = 29;
 /// `RTEXT_FILTER_SKIP_STATS`
@@ -76,6 +78,8 @@ pub(crate) struct Link {
     pub(super) kind: Kind,
     /// Whether its frames begin with an Ethernet header: those of ppp, wg and tun devices do not.
     pub(crate) has_ethernet: bool,
+    /// Whether it is a bridge with a tunnel of the cluster's, or the tunnel between the hosts.
+    pub(super) is_tunnelled: bool,
 }
 
 /// What a device is for.
@@ -155,6 +159,15 @@ fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
     found.sort_by_key(|it| it.number);
     found.dedup();
     found
+}
+
+/// The bridges that the cluster joins by tunnels.
+pub fn tunnelled_bridges() -> io::Result<Vec<String>> {
+    Ok(links()?
+        .into_iter()
+        .filter(|link| link.is_tunnelled && link.kind == Kind::Bridge)
+        .map(|link| link.name)
+        .collect())
 }
 
 /// Every device.
@@ -246,6 +259,8 @@ fn link(payload: &[u8]) -> Option<Link> {
         lower,
         kind,
         has_ethernet: matches!(hardware, ETHERNET | LOOPBACK),
+        is_tunnelled: kind != Kind::Other
+            && attributes.native(GROUP) == Some(log_format::event::NetworkRouting::DEVICE_GROUP),
     })
 }
 
@@ -276,7 +291,15 @@ mod tests {
         ];
         let link = |((name, kind, master, lower, _), number): ((&str, Kind, u32, u32, &str), u32)| {
             let [master, lower] = [master, lower].map(|number| Some(number).filter(|number| *number != 0));
-            Link { name: name.to_owned(), number, master, lower, kind, has_ethernet: true }
+            Link {
+                name: name.to_owned(),
+                number,
+                master,
+                lower,
+                kind,
+                has_ethernet: true,
+                is_tunnelled: false,
+            }
         };
         let links: Vec<Link> = rows.into_iter().zip(1..).map(link).collect();
         for (link, (name, .., expected)) in links.iter().zip(rows) {

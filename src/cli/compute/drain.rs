@@ -9,7 +9,7 @@ use clap::Args;
 
 use super::idle::{OVERDUE, format_calls, format_wait, parse_deadline};
 use super::tasks::{Notes, Wait, poll};
-use super::{resource_path, text_or_empty};
+use super::{parting, resource_path, text_or_empty};
 use crate::ask::send;
 use crate::client::named;
 use crate::print::{counted, plain};
@@ -34,6 +34,7 @@ pub struct Arguments {
 }
 
 pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
+    parting::confirm_host(&arguments.host, &arguments.id)?;
     let Some(ended) = run(arguments, "drain", Duration::ZERO)? else { return Ok(()) };
     let name = plain(&ended.name);
     println!("{name} is drained and takes no new servers; `palisade cluster undrain {name}` ends that");

@@ -1,14 +1,14 @@
 //! `palisade network`: the ranges from which virtual servers get their addresses.
 
-use api_types::compute::{PatchVpsNetwork, PostVpsNetwork, VpsNetwork};
+use api_types::compute::{Follows, PatchVpsNetwork, PostVpsNetwork, VpsNetwork};
 use clap::{ArgGroup, Args, Subcommand};
 
 use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty};
 use crate::print::plain;
 use crate::table::{Table, all_pages};
-use crate::{Failure, Format, output};
+use crate::{Failure, Format, Host, output};
 
-const TABLE: Table<VpsNetwork, 14> = Table {
+const TABLE: Table<VpsNetwork, 15> = Table {
     headings: [
         "NAME",
         "RANGE",
@@ -24,6 +24,7 @@ const TABLE: Table<VpsNetwork, 14> = Table {
         "GIVES",
         "OPEN TO",
         "OFFERED TO",
+        "FOLLOWS",
     ],
     row: |network| {
         [
@@ -41,6 +42,7 @@ const TABLE: Table<VpsNetwork, 14> = Table {
             text_or_empty(network.give.as_ref()),
             plain(&network.open_to.join(",")),
             plain(&network.offered_to.join(",")),
+            plain(network.follows.as_str()),
         ]
     },
     empty: "no networks; `palisade network add LAN 10.1.0.0/24` adds one",
@@ -50,8 +52,9 @@ const TABLE: Table<VpsNetwork, 14> = Table {
 pub enum Command {
     /// Add a network for virtual servers
     Add(Box<Add>),
-    /// Change a network's name servers, NAT, given addresses or neighbours. It applies at once
-    #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["give", "open_to", "offer_to", "reach_console"]))]
+    /// Change a network's name servers, NAT, given addresses, neighbours, tunnels or hook. It
+    /// applies at once
+    #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["give", "open_to", "offer_to", "reach_console", "on_move"]))]
     Set {
         #[command(flatten)]
         network: NameArguments,
@@ -61,6 +64,10 @@ pub enum Command {
         /// Whether guests reach other networks under their host's address
         #[arg(long, value_parser = ["on", "off"], group = "changes")]
         nat: Option<String>,
+        /// Join the bridges that the hosts make by VXLAN, which is not encrypted. For your own
+        /// bridge: whether the hosts share a switch
+        #[arg(long, value_parser = ["on", "off"], group = "changes")]
+        span: Option<String>,
         #[command(flatten)]
         policy: Policy,
     },
@@ -82,13 +89,14 @@ pub enum Command {
 pub struct Add {
     #[command(flatten)]
     network: NameArguments,
-    /// The network's IP range, such as 10.1.0.0/24
+    /// The network's IP range, such as 10.1.0.0/24, or a single address as 203.0.113.7/32
     range: String,
     /// The network's bridge on every host. If no host has this bridge or a route to the range,
     /// each host creates the bridge and becomes the gateway [default: pal-NAME]
     #[arg(long, value_name = "DEVICE")]
     bridge: Option<String>,
-    /// The default gateway of the network's servers [default: the first address of the range]
+    /// The default gateway of the network's servers. With --bridge it may lie outside the range, or
+    /// be fe80::1 [default: the first address of the range]
     #[arg(long, value_name = "ADDRESS")]
     gateway: Option<String>,
     /// The partition that owns the network [default: system]
@@ -108,6 +116,10 @@ pub struct Add {
     /// Put the servers' ports into this VLAN of --bridge, which must filter by VLAN
     #[arg(long, value_name = "N")]
     vlan: Option<u16>,
+    /// The provider routes the range to a host. Each host routes the addresses of its servers, and
+    /// all of them are usable
+    #[arg(long)]
+    routed: bool,
     #[command(flatten)]
     policy: Policy,
 }
@@ -130,12 +142,17 @@ pub struct Policy {
     /// Whether the network's servers may reach the hosts' console and API. At first they may not
     #[arg(long, value_parser = ["on", "off"])]
     reach_console: Option<String>,
+    /// The hook that brings an address to its server's new host: the name of a program that root
+    /// has put into /var/lib/palisade-engines/hooks on each host; '' for none
+    #[arg(long, value_name = "PROGRAM")]
+    on_move: Option<String>,
 }
 
 impl Policy {
     fn form(&self) -> PatchVpsNetwork {
         PatchVpsNetwork {
             give: self.give.clone(),
+            on_move: self.on_move.clone(),
             open_to: without_empty(self.open_to.as_ref()),
             offered_to: without_empty(self.offer_to.as_ref()),
             reaches_console: is_on(&self.reach_console),
@@ -156,13 +173,21 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let networks = all_pages(host, "/networks", "")?;
             TABLE.print(&networks, *format);
             if *format == Format::Text {
-                networks.iter().for_each(|network| print_missing_bridges(network));
+                networks.iter().for_each(|network| print_troubles(network));
             }
         }
-        Command::Set { network: NameArguments { name, host }, dns, nat, policy } => {
-            let form = PatchVpsNetwork { dns: without_empty(dns.as_ref()), nat: is_on(nat), ..policy.form() };
+        Command::Set { network: NameArguments { name, host }, dns, nat, span, policy } => {
+            let form = PatchVpsNetwork {
+                dns: without_empty(dns.as_ref()),
+                nat: is_on(nat),
+                span: is_on(span),
+                ..policy.form()
+            };
             submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("changed the network {name}");
+            if span.is_some() || policy.on_move.is_some() {
+                listed(host, name).iter().for_each(print_following);
+            }
         }
         Command::Decoys { network: NameArguments { name, host }, state } => {
             let form = PatchVpsNetwork { decoys: Some(state == "on"), ..PatchVpsNetwork::default() };
@@ -188,9 +213,10 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         dns,
         nat,
         vlan,
+        routed,
         policy,
     } = arguments;
-    let PatchVpsNetwork { give, open_to, offered_to, reaches_console, .. } = policy.form();
+    let PatchVpsNetwork { give, open_to, offered_to, reaches_console, on_move, .. } = policy.form();
     let form = PostVpsNetwork {
         name: name.clone(),
         range: range.clone(),
@@ -201,6 +227,8 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         dns: dns.clone().unwrap_or_default(),
         nat: *nat,
         vlan: *vlan,
+        routed: *routed,
+        on_move: on_move.filter(|hook| !hook.is_empty()),
         give,
         open_to: open_to.unwrap_or_default(),
         reaches_console: reaches_console.unwrap_or_default(),
@@ -208,9 +236,7 @@ fn add(arguments: &Add) -> Result<(), Failure> {
     };
     submit(host, "POST", "/networks", &form)?;
     println!("added the network {name}, {range}");
-    // A role may add networks without being allowed to list them.
-    let networks: Vec<VpsNetwork> = all_pages(host, "/networks", "").unwrap_or_default();
-    for added in networks.iter().filter(|network| network.name == *name) {
+    if let Some(added) = &listed(host, name) {
         output::set("network", added);
         let bridge = plain(&added.bridge);
         if added.own == Some(true) {
@@ -219,12 +245,43 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         if *nat && !added.nat {
             println!("it gets no NAT: the bridge {bridge} is yours, so that is the work of its router");
         }
-        print_missing_bridges(added);
+        print_following(added);
+        print_troubles(added);
     }
     Ok(())
 }
 
-fn print_missing_bridges(network: &VpsNetwork) {
+/// A role may change networks without being allowed to list them.
+fn listed(host: &Host, name: &str) -> Option<VpsNetwork> {
+    let networks: Vec<VpsNetwork> = all_pages(host, "/networks", "").ok()?;
+    networks.into_iter().find(|network| network.name.eq_ignore_ascii_case(name))
+}
+
+fn print_following(network: &VpsNetwork) {
+    let name = plain(&network.name);
+    if let Some(hook) = &network.on_move {
+        println!("an address follows its server once the hook {} has succeeded on its new host", plain(hook));
+    } else if network.routed {
+        println!(
+            "an address follows its server if BIRD or FRR announces the kernel's table 7100 on each host"
+        );
+    } else if network.follows == Follows::Tunnel {
+        println!("it spans the hosts by VXLAN on UDP port 4789, which is not encrypted");
+    } else if network.follows == Follows::No {
+        let when =
+            if network.own == Some(true) { "to join the hosts" } else { "if the hosts share a switch" };
+        println!(
+            "its addresses do not follow their servers; {when}, run `palisade network set {name} --span on`"
+        );
+    }
+}
+
+fn print_troubles(network: &VpsNetwork) {
+    network.hook_errors.iter().for_each(|error| println!("{}", plain(error)));
+    let lack = network.on_move.as_ref().map_or("a BGP session".to_owned(), |hook| format!("the hook {hook}"));
+    for host in &network.not_routing {
+        println!("{}", plain(&format!("host {} lacks {lack} for the network {}", host.name, network.name)));
+    }
     network.bridge_missing.iter().for_each(|missing| println!("{}", plain(&missing.detail)));
     for host in &network.without_uplink {
         println!(

@@ -88,6 +88,8 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     rows.extend(
         vps.off_network.as_ref().map(|cause| ("off the network", plain(&cause.as_str().replace('_', " ")))),
     );
+    rows.extend(vps.unreachable.as_ref().map(|own| ("unreachable", plain(&own.detail))));
+    rows.extend((!vps.forwards.is_empty()).then(|| ("forwards", super::forwards::in_words(&vps.forwards))));
     rows.extend(vps.service.phones_back.as_ref().map(|count| ("since its start", plain(&count.detail))));
     rows.extend(vps.service.longest_registration_seconds.map(|seconds| ("phones away", time_away(seconds))));
     rows.extend(vps.service.trunks.iter().map(|trunk| {

@@ -331,6 +331,7 @@ pub(super) fn wait_until_changes_applied(host: &Host, name: &str) -> Result<(Vps
 pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(), Failure> {
     let vps = wait_until_settled(host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
     println!("{}", format_location(&vps));
+    vps.unreachable.iter().for_each(|own| println!("{}", plain(&own.detail)));
     if task.kind == TaskKind::Restore && vps.network.is_some() {
         match [vps.replication_jobs, vps.backup_jobs].concat().join(",") {
             none if none.is_empty() => {

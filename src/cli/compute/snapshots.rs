@@ -60,10 +60,16 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 
 /// On a terminal, asks before a server is stopped and its data is replaced.
 pub(super) fn confirm_rollback(server: &str, point: &str, is_sure: bool) -> Result<(), Failure> {
-    if is_sure || !std::io::stdin().is_terminal() {
+    let warning = format!("This stops {server}, which ends its calls, and gives it the data of {point}.");
+    if is_sure { Ok(()) } else { confirm(&warning) }
+}
+
+/// On a terminal, asks whether to go on after this warning.
+pub(super) fn confirm(warning: &str) -> Result<(), Failure> {
+    if !std::io::stdin().is_terminal() {
         return Ok(());
     }
-    eprint!("This stops {server}, which ends its calls, and gives it the data of {point}. Go on? [y/N] ");
+    eprint!("{warning} Go on? [y/N] ");
     let mut typed = String::new();
     std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
     let is_yes = matches!(typed.trim().to_ascii_lowercase().as_str(), "y" | "yes");

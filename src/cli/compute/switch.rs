@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::idle::{self, WhenIdle};
 use super::tasks::Wait;
 use super::vps::VpsWaitArguments;
-use super::{List, get_items, resource_path, shown, submit_empty, tasks, text_or_empty, whole_host};
+use super::{List, get_items, parting, resource_path, shown, submit_empty, tasks, text_or_empty, whole_host};
 use crate::ask::{get, send};
 use crate::client::named;
 use crate::print::plain;
@@ -141,6 +141,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 force: *force,
                 reason: reason.clone().unwrap_or_default(),
             };
+            parting::confirm_host(host, of)?;
             whole_host::run(host, of, "takeover", &form, *wait)
         }
         Command::Takeover { name, to, point, reason, force, caller: Caller { host, wait }, .. } => {
@@ -169,6 +170,7 @@ fn move_to_other_host(
     form: &impl Serialize,
     wait: Wait,
 ) -> Result<(), Failure> {
+    parting::confirm_server(host, name)?;
     let started = send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?;
     let Some(task) = wait.wait_for_task(host, &started)? else { return Ok(()) };
     shown::wait_and_print_location(host, &task)?;
@@ -182,6 +184,7 @@ fn move_to_other_host(
 }
 
 fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Result<(), Failure> {
+    parting::confirm_server(host, name)?;
     let started: VpsTaskStarted =
         send(host, "POST", &format!("{}/takeover", resource_path("vps", name)), form)?;
     let Some(task) = wait.wait_for_task(host, &started)? else {

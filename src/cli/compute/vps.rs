@@ -18,8 +18,8 @@ use super::safety::{self, Safety};
 use super::service::{self, Checks};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, addresses, archives, copy, exec, figures, image, logs, parse_size, power,
-    resource_path, shown, snapshots, submit, submit_empty, switch, word,
+    List, NameArguments, addresses, archives, copy, exec, figures, forwards, image, logs, parse_size,
+    parting, power, resource_path, shown, snapshots, submit, submit_empty, switch, word,
 };
 use crate::address::seconds;
 use crate::ask::{Received, get, send, send_empty};
@@ -127,6 +127,9 @@ pub enum Command {
     /// Add, change or remove an address of a virtual server
     #[command(subcommand)]
     Address(addresses::Command),
+    /// Forward ports of an outside address to a virtual server
+    #[command(subcommand)]
+    Forward(forwards::Command),
     /// Change the MAC address of a virtual server's first card
     Mac {
         #[command(flatten)]
@@ -405,6 +408,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Set(arguments) => change_settings(arguments),
         Command::Address(command) => addresses::run(command),
+        Command::Forward(command) => forwards::run(command),
         Command::Mac { vps: NameArguments { name, host }, mac, live } => {
             let form = PutVpsMac { mac: mac.clone(), live: *live };
             submit(host, "PUT", &format!("{}/mac", resource_path("vps", name)), &form)?;
@@ -505,7 +509,9 @@ impl Create {
 
 fn create(arguments: &Create) -> Result<(), Failure> {
     let VpsWaitArguments { vps: NameArguments { name, host }, wait } = &arguments.target;
-    let created: VpsCreated = send(host, "POST", "/vps", &arguments.form()?)?;
+    let form = arguments.form()?;
+    parting::confirm_new(host, &form)?;
+    let created: VpsCreated = send(host, "POST", "/vps", &form)?;
     let task = wait.wait_for_task(host, &created.started)?;
     let started = task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task));
     // The server exists even if it does not start, and its passwords are never shown again.

@@ -47,7 +47,7 @@ pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
         (_, _, "JOB") => Kind::ReplicationJobs,
         // These servers and networks are another cluster's.
         ("site" | "storage", "vps", _) | ("site", "network", _) => return None,
-        (_, "vps" | "backup", _) | ("vps address", "name", _) => Kind::Servers,
+        (_, "vps" | "backup", _) | ("vps address" | "vps forward", "name", _) => Kind::Servers,
         (_, "dataset", _) => Kind::Datasets,
         (_, "network", "NAME") if group != "settings endpoints" => Kind::Networks,
         (_, "template", _) => Kind::Templates,

@@ -113,6 +113,7 @@ fn card_lines(definition: &RunConfig, card: &NicConfig) -> Vec<String> {
     ];
     for own in definition.addresses().filter(|own| own.number == card.number) {
         let (family, address) = match own.address {
+            IpNet::V4(address) if 31 <= address.prefix_len() => ("ipv4", format!("{address} 0.0.0.0")),
             IpNet::V4(address) => ("ipv4", format!("{address} {}", address.broadcast())),
             IpNet::V6(address) => ("ipv6", address.to_string()),
         };

@@ -169,6 +169,7 @@ fn update_addresses(old: &Card, card: &Card, config: &NicConfig) -> Result<(), P
 fn add_default_routes(old: &Card, card: &Card) -> Result<(), Problem> {
     let mut new = card.gateways.iter().filter(|gateway| !old.gateways.contains(gateway));
     new.try_for_each(|gateway| {
-        ip(&format!("route replace default via {gateway} dev {}", card.name)).map(drop)
+        let on_link = if card.addresses.iter().any(|own| own.contains(gateway)) { "" } else { " onlink" };
+        ip(&format!("route replace default via {gateway} dev {}{on_link}", card.name)).map(drop)
     })
 }

@@ -7,10 +7,10 @@ use std::sync::Mutex;
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{Mac, Problem};
+use log_format::event::{Mac, NetworkRouting, Problem};
 
 use super::netlink::{self, Link, Prefix};
-use super::{add_gateway_address, ip, ports};
+use super::{add_gateway_address, gateway_address, ip, ports};
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::records::held;
 
@@ -30,7 +30,7 @@ const VPN_DEFAULT_ROUTE_PREFIX_LEN: u8 = 1;
 pub enum Interface {
     /// No interface has that name.
     Missing,
-    /// A bridge that Palisade made, and that has no ports but those of virtual servers.
+    /// A bridge that Palisade made, and that has no ports but its tunnel and those of servers.
     OwnBridge,
     /// A bridge that the administrator manages.
     OtherBridge,
@@ -77,10 +77,10 @@ pub(super) fn is_own_gateway(bridge: &str, range: IpNet, gateway: IpAddr) -> io:
     Ok(site.link_named(bridge).is_some_and(|link| site.is_own(link) && site.has_gateway(link)))
 }
 
-/// Whether a bridge has Palisade's alias, and no ports but those of virtual servers.
+/// Whether a bridge has Palisade's alias, and no ports but its tunnel and those of servers.
 pub(super) fn is_marked_as_own(bridge: &Link, links: &[Link]) -> bool {
     let mut attached = links.iter().filter(|link| link.master == Some(bridge.number));
-    bridge.alias == MARK && attached.all(ports::is_server_port)
+    bridge.alias == MARK && attached.all(ports::is_own)
 }
 
 /// Fails as a start would if a server's bridges, NAT or filter cannot be set up. Changes nothing.
@@ -127,6 +127,8 @@ struct HostNetwork<'a> {
     bridge: &'a str,
     range: IpNet,
     gateway: IpAddr,
+    /// Whether `range` has only the gateway, which other bridges may have too.
+    is_routed: bool,
     links: Vec<Link>,
     addresses: Vec<Prefix>,
 }
@@ -142,11 +144,12 @@ enum BridgeAction<'a> {
 impl<'a> HostNetwork<'a> {
     fn read(bridge: &'a str, range: IpNet, gateway: IpAddr) -> io::Result<Self> {
         let (links, addresses) = (netlink::links()?, netlink::addresses()?);
-        Ok(Self { bridge, range: range.trunc(), gateway, links, addresses })
+        Ok(Self { bridge, range: range.trunc(), gateway, is_routed: false, links, addresses })
     }
 
     fn of(bridge: &'a str, card: &NicConfig) -> Result<Self, Problem> {
-        Self::read(bridge, card.address, card.gateway).doing("look for the bridge")
+        let site = Self::read(bridge, gateway_address(card), card.gateway).doing("look for the bridge")?;
+        Ok(Self { is_routed: !card.address.contains(&card.gateway), ..site })
     }
 
     fn link_named(&self, name: &str) -> Option<&Link> {
@@ -169,10 +172,12 @@ impl<'a> HostNetwork<'a> {
     }
 
     fn has_gateway(&self, link: &Link) -> bool {
-        self.addresses_of(link).any(|net| net.addr() == self.gateway && net.trunc() == self.range)
+        self.addresses.iter().any(|own| {
+            own.link == Some(link.number) && own.net.addr() == self.gateway && own.net.trunc() == self.range
+        })
     }
 
-    /// Whether Palisade made this bridge. A bridge with any port that is not a virtual server's
+    /// Whether Palisade made this bridge. A bridge with any port that is not Palisade's
     /// leads to a real network, and counts as the administrator's.
     fn is_own(&self, link: &Link) -> bool {
         // Earlier versions set no alias, so their bridges are recognised by their settings.
@@ -183,7 +188,7 @@ impl<'a> HostNetwork<'a> {
         };
         link.kind == "bridge"
             && (link.alias == MARK || link.name.starts_with(DEFAULT_NAME_PREFIX) || has_own_shape())
-            && self.ports(link).all(ports::is_server_port)
+            && self.ports(link).all(ports::is_own)
     }
 
     fn interface(&self) -> Interface {
@@ -197,7 +202,10 @@ impl<'a> HostNetwork<'a> {
 
     fn uplink(&self) -> Option<Uplink> {
         let bridge = self.link_named(self.bridge).filter(|link| link.kind == "bridge")?;
-        if self.addresses.iter().any(|own| own.net.addr() == self.gateway) {
+        // The bridge of a routed network may have the same link-local gateway as a provider's router.
+        let is_elsewhere =
+            |own: &Prefix| own.link != Some(bridge.number) && !self.range.contains(&self.gateway);
+        if self.addresses.iter().any(|own| own.net.addr() == self.gateway && !is_elsewhere(own)) {
             return Some(Uplink::Up);
         }
         let others = self.ports(bridge).filter(|port| !ports::is_server_port(port));
@@ -210,17 +218,20 @@ impl<'a> HostNetwork<'a> {
     }
 
     fn overlaps(&self, net: IpNet) -> bool {
-        self.range.contains(&net.trunc()) || net.contains(&self.range)
+        !self.is_routed && (self.range.contains(&net.trunc()) || net.contains(&self.range))
     }
 
     /// Describes an address or a route, not made by Palisade, by which the host reaches the range.
     fn describe_route_to_range(&self) -> io::Result<Option<String>> {
         let describe = |what: &str, prefix: &Prefix| match self.link_of(prefix) {
-            Some(link) if self.is_own(link) => None,
+            Some(link) if self.is_own(link) || link.group == NetworkRouting::DEVICE_GROUP => None,
             Some(link) => Some(format!("{what} {} on {}", prefix.net, link.name)),
             None => Some(format!("{what} {}", prefix.net)),
         };
-        let mut inside = self.addresses.iter().filter(|address| self.range.contains(&address.net.addr()));
+        let mut inside = self
+            .addresses
+            .iter()
+            .filter(|address| !self.is_routed && self.range.contains(&address.net.addr()));
         if let Some(way) = inside.find_map(|address| describe("the address", address)) {
             return Ok(Some(way));
         }

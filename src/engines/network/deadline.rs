@@ -16,7 +16,7 @@ use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-use super::netlink;
+use super::netlink::{self, NLM_F_ACK, new_attribute};
 use super::sip::private_link;
 use crate::problem::{IoContext, failed, missing};
 
@@ -40,7 +40,6 @@ const RTM_NEWQDISC: u16 = 36;
 const RTM_DELQDISC: u16 = 37;
 const RTM_NEWTFILTER: u16 = 44;
 const RTM_DELTFILTER: u16 = 45;
-const NLM_F_ACK: u16 = 4;
 const NLM_F_EXCL: u16 = 0x200;
 const NLM_F_CREATE: u16 = 0x400;
 const TCA_KIND: u16 = 1;
@@ -120,13 +119,13 @@ impl Classifier {
     pub(crate) fn attach(&self, port: u32, existing: Existing) -> io::Result<()> {
         provide_clsact(port)?;
         let options = [
-            attribute(TCA_BPF_FD, &self.program.as_fd().as_raw_fd().to_ne_bytes()),
+            new_attribute(TCA_BPF_FD, &self.program.as_fd().as_raw_fd().to_ne_bytes()),
             text_attribute(TCA_BPF_NAME, PROGRAM),
-            attribute(TCA_BPF_FLAGS, &TCA_BPF_FLAG_ACT_DIRECT.to_ne_bytes()),
+            new_attribute(TCA_BPF_FLAGS, &TCA_BPF_FLAG_ACT_DIRECT.to_ne_bytes()),
         ];
         let flags = if existing == Existing::Keep { NLM_F_CREATE | NLM_F_EXCL } else { NLM_F_CREATE };
         INGRESS_AND_EGRESS.into_iter().try_for_each(|direction| {
-            let body = [filter(port, direction), attribute(TCA_OPTIONS, &options.concat())].concat();
+            let body = [filter(port, direction), new_attribute(TCA_OPTIONS, &options.concat())].concat();
             match change(RTM_NEWTFILTER, flags, &body) {
                 Err(error) if existing == Existing::Keep && is(&error, Errno::EXIST) => Ok(()),
                 outcome => outcome,
@@ -178,14 +177,7 @@ fn message(port: u32, [handle, parent, info]: [u32; 3], kind: &str) -> Vec<u8> {
 }
 
 fn text_attribute(kind: u16, text: &str) -> Vec<u8> {
-    attribute(kind, &[text.as_bytes(), &[0]].concat())
-}
-
-fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
-    let mut bytes = [4 + value.len() as u16, kind].map(u16::to_ne_bytes).concat();
-    bytes.extend(value);
-    bytes.resize(bytes.len().next_multiple_of(4), 0);
-    bytes
+    new_attribute(kind, &[text.as_bytes(), &[0]].concat())
 }
 
 /// Reads the nanoseconds of the line `boottime` in `/proc/self/timens_offsets`.

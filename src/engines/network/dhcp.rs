@@ -13,6 +13,7 @@ use std::time::Duration;
 use engine_protocol::{NicConfig, RunConfig};
 use log_format::event::Problem;
 
+use super::routing::tunnels;
 use super::{bridges, name_servers};
 use crate::context::CallContext;
 use crate::problem::{IoContext, missing};
@@ -67,7 +68,8 @@ pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>)
     );
     for definition in running() {
         for (bridge, own) in served(&definition) {
-            *wanted.entry(bridge.to_owned()).or_default() += &settings_of(&definition, own);
+            *wanted.entry(bridge.to_owned()).or_default() +=
+                &(settings_of(&definition, own) + &link_settings(bridge, own));
         }
     }
     let outcomes =
@@ -91,6 +93,18 @@ fn settings_of(definition: &RunConfig, own: &NicConfig) -> String {
         address.netmask(),
         address.addr(),
     )
+}
+
+/// The lines for a card behind a tunnel, and for an address in no subnet of its bridge.
+fn link_settings(bridge: &str, own: &NicConfig) -> String {
+    let tag = own.mac.to_string().replace(':', "");
+    let mut lines = tunnels::mtu_of(bridge)
+        .map(|mtu| format!("dhcp-option-force=tag:{tag},option:mtu,{mtu}\n"))
+        .unwrap_or_default();
+    if own.has_distant_gateway() {
+        lines += &format!("shared-network={bridge},{}\n", own.address.addr());
+    }
+    lines
 }
 
 /// Starts, replaces or ends the dnsmasq of one bridge.

@@ -143,11 +143,16 @@ impl Nat {
             let remove = |name| records::remove(&self.directory.join(name));
             return remove(SCRIPT_FILE).and_then(|()| remove(RECORD_FILE)).doing("remove the record of NAT");
         }
-        if ranges.iter().any(|range| range.addr().is_ipv4()) && !is_set(IPV4_FORWARDING, "1") {
-            fs::write(IPV4_FORWARDING, "1").doing("turn on forwarding for IPv4")?;
-        }
-        if ranges.iter().any(|range| range.addr().is_ipv6()) { forward_ipv6() } else { Ok(()) }
+        turn_on_forwarding(&ranges)
     }
+}
+
+/// Turns forwarding on for the families of these ranges.
+pub(super) fn turn_on_forwarding(ranges: &[IpNet]) -> Result<(), Problem> {
+    if ranges.iter().any(|range| range.addr().is_ipv4()) && !is_set(IPV4_FORWARDING, "1") {
+        fs::write(IPV4_FORWARDING, "1").doing("turn on forwarding for IPv4")?;
+    }
+    if ranges.iter().any(|range| range.addr().is_ipv6()) { forward_ipv6() } else { Ok(()) }
 }
 
 impl Network {

@@ -27,6 +27,7 @@ const RTM_GETROUTE: u16 = 26;
 const RTM_GETNEIGH: u16 = 30;
 const RTM_GETNSID: u16 = 90;
 const NLM_F_REQUEST: u16 = 1;
+pub(super) const NLM_F_ACK: u16 = 4;
 const NLM_F_DUMP_INTR: u16 = 0x10;
 pub(super) const NLM_F_DUMP: u16 = 0x300;
 const IFF_UP: u32 = 1;
@@ -37,6 +38,7 @@ const IFLA_MTU: u16 = 4;
 const IFLA_MASTER: u16 = 10;
 const IFLA_LINKINFO: u16 = 18;
 const IFLA_IFALIAS: u16 = 20;
+const IFLA_GROUP: u16 = 27;
 const IFLA_EXT_MASK: u16 = 29;
 const IFLA_LINK_NETNSID: u16 = 37;
 const IFLA_INFO_KIND: u16 = 1;
@@ -48,6 +50,7 @@ const IFA_ADDRESS: u16 = 1;
 const IFA_LOCAL: u16 = 2;
 const RTA_DST: u16 = 1;
 const RTA_OIF: u16 = 4;
+const RTA_TABLE: u16 = 15;
 const RTN_UNICAST: u8 = 1;
 const RTM_F_CLONED: u32 = 0x200;
 const NDA_DST: u16 = 1;
@@ -65,7 +68,7 @@ const NEIGHBOUR_BYTES: usize = 12;
 const FAMILY_BYTES: usize = 4;
 
 /// A network interface, as netlink lists it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Link {
     pub(crate) number: u32,
     pub(super) name: String,
@@ -74,6 +77,8 @@ pub(crate) struct Link {
     pub(super) alias: String,
     pub(super) mac: Option<Mac>,
     pub(super) mtu: u32,
+    /// Its device group, by which rules name many interfaces at once.
+    pub(super) group: u32,
     pub(crate) is_up: bool,
     /// Whether its cable is in, or its other end is up.
     pub(crate) has_carrier: bool,
@@ -109,6 +114,7 @@ pub(crate) fn links() -> io::Result<Vec<Link>> {
             alias: read_string(of_link(IFLA_IFALIAS)),
             mac: of_link(IFLA_ADDRESS).and_then(|bytes| bytes.try_into().ok()).map(Mac),
             mtu: read_u32(of_link(IFLA_MTU))?,
+            group: read_u32(of_link(IFLA_GROUP)).unwrap_or_default(),
             is_up: read_u32(body.get(8..))? & IFF_UP != 0,
             has_carrier: read_u32(body.get(8..))? & IFF_LOWER_UP != 0,
             master: read_u32(of_link(IFLA_MASTER)),
@@ -140,6 +146,24 @@ pub(super) fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix
         (leads_somewhere && is_wanted(net))
             .then(|| Prefix { net, link: read_u32(attribute(attributes, RTA_OIF)) })
     })
+}
+
+/// The destinations in one routing table, without default routes.
+pub(super) fn destinations(table: u32) -> io::Result<Vec<IpNet>> {
+    query_kernel((RTM_GETROUTE, NLM_F_DUMP), &[0; ROUTE_BYTES], |body| {
+        let attributes = body.get(ROUTE_BYTES..)?;
+        let is_meant = read_u32(attribute(attributes, RTA_TABLE))? == table
+            && read_u32(body.get(8..))? & RTM_F_CLONED == 0;
+        parse_prefix(attribute(attributes, RTA_DST).filter(|_| is_meant)?, *body.get(1)?)
+    })
+}
+
+/// Encodes an attribute of a request.
+pub(super) fn new_attribute(kind: u16, value: &[u8]) -> Vec<u8> {
+    let mut bytes = [4 + value.len() as u16, kind].map(u16::to_ne_bytes).concat();
+    bytes.extend(value);
+    bytes.resize(bytes.len().next_multiple_of(4), 0);
+    bytes
 }
 
 /// The entries of the neighbour tables of IPv4 and IPv6 that have a MAC address.

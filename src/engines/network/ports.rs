@@ -4,7 +4,7 @@ use std::fs::File;
 
 use data_encoding::HEXLOWER;
 use engine_protocol::NicConfig;
-use log_format::event::{Mac, Problem};
+use log_format::event::{Mac, NetworkRouting, Problem};
 
 use super::ip;
 use super::netlink::{self, Link};
@@ -16,6 +16,8 @@ const TAP_NAME_FORMAT: (&str, usize) = ("vps", 12);
 const VETH_NAME_FORMAT: (&str, usize) = ("veth", 6);
 /// The highest first byte of a MAC address that is not multicast. LXC gives it to its ports.
 const HIGHEST_UNICAST_MAC_BYTE: u8 = 0xfe;
+/// The device group of the tunnels in bridges.
+pub(super) const TUNNEL_GROUP: u32 = NetworkRouting::DEVICE_GROUP + 1;
 
 /// The name of the tap interface for a virtual machine's card; `place` is the card's index.
 pub(crate) fn tap_name(machine: &str, place: usize) -> String {
@@ -42,6 +44,16 @@ pub(crate) fn remove(port: &Link) -> Result<(), Problem> {
 pub(crate) fn is_server_port(link: &Link) -> bool {
     let is_named = |(start, more)| link.name.strip_prefix(start).is_some_and(|rest| rest.len() == more);
     (link.kind == "tun" && is_named(TAP_NAME_FORMAT)) || (link.kind == "veth" && is_named(VETH_NAME_FORMAT))
+}
+
+/// Whether this is the VXLAN device that joins a bridge with those of the other hosts.
+pub(super) fn is_tunnel(link: &Link) -> bool {
+    link.kind == "vxlan" && link.group == TUNNEL_GROUP
+}
+
+/// Whether Palisade has put this port into its bridge.
+pub(super) fn is_own(link: &Link) -> bool {
+    is_server_port(link) || is_tunnel(link)
 }
 
 pub(crate) fn named<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {

@@ -62,7 +62,10 @@ pub(crate) fn from_machine(
 }
 
 /// Works on a thread of its own in a network namespace, or in that of a process.
-fn inside(network: &OwnedFd, work: impl FnOnce() -> Result<(), Problem> + Send) -> Result<(), Problem> {
+pub(super) fn inside(
+    network: &OwnedFd,
+    work: impl FnOnce() -> Result<(), Problem> + Send,
+) -> Result<(), Problem> {
     let entered = || {
         move_into_thread_name_spaces(network.as_fd(), ThreadNameSpaceType::NETWORK)
             .doing("enter a network")?;

@@ -19,6 +19,7 @@ use super::raw_file_arguments;
 use crate::context::CallContext;
 use crate::engine::{InstanceDir, VolumeSource};
 use crate::network::name_servers;
+use crate::network::routing::tunnels;
 use crate::problem::IoContext;
 use crate::volume::{CLOUD_INIT_RECORD, password};
 use crate::{program, records};
@@ -104,15 +105,27 @@ fn network_config(definition: &RunConfig, name_servers: &[IpAddr]) -> Value {
     let of_card = |card: &NicConfig| {
         let is_own = |own: &&NicConfig| own.number == card.number;
         let addresses = Vec::from_iter(definition.addresses().filter(is_own).map(|own| own.address));
-        let route = |own: &NicConfig| json!({ "to": if own.gateway.is_ipv4() { "0.0.0.0/0" } else { "::/0" }, "via": own.gateway });
-        let settings = json!({
+        let mut settings = json!({
             "match": { "macaddress": card.mac.to_string() },
             "set-name": card.card_name(),
             "addresses": addresses,
-            "routes": Vec::from_iter(definition.default_routes().filter(is_own).map(route)),
+            "routes": Vec::from_iter(definition.default_routes().filter(is_own).map(default_route)),
             "nameservers": { "addresses": name_servers },
         });
+        if let Some((settings, mtu)) =
+            settings.as_object_mut().zip(card.bridge.as_deref().and_then(tunnels::mtu_of))
+        {
+            settings.insert("mtu".to_owned(), mtu.into());
+        }
         (card.card_name(), settings)
     };
     json!({ "version": 2, "ethernets": BTreeMap::from_iter(definition.cards().map(of_card)) })
+}
+
+fn default_route(own: &NicConfig) -> Value {
+    let to = if own.gateway.is_ipv4() { "0.0.0.0/0" } else { "::/0" };
+    match own.has_distant_gateway() {
+        true => json!({ "to": to, "via": own.gateway, "on-link": true }),
+        false => json!({ "to": to, "via": own.gateway }),
+    }
 }

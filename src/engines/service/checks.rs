@@ -2,6 +2,7 @@
 //! configuration file or a command line. It does no IO.
 
 mod ports;
+mod routing;
 mod setup;
 
 use std::net::{IpAddr, SocketAddr};
@@ -41,6 +42,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         }
         EngineRequest::HideResets(wanted) => check_hidden_resets(wanted),
         EngineRequest::Isolate(isolation) => ports::check_isolation(isolation),
+        EngineRequest::Route(wanted) => routing::check(wanted),
         EngineRequest::Stop(_, seconds) => check_grace_period(*seconds),
         EngineRequest::SetMac(_, given) => check_mac(*given),
         EngineRequest::MakeVolume { contents: Contents::Image(path), .. }
@@ -204,7 +206,11 @@ fn check_card(card: &NicConfig) -> Result<(), Problem> {
     if is_odd || card.address.prefix_len() == 0 {
         return Err(invalid(format!("'{}' is not a server's address, such as 10.0.0.2/24", card.address)));
     }
-    if !card.address.contains(&gateway) || gateway == address {
+    // On a bridge that the host makes, only a routed address has its gateway outside.
+    let may_be_outside = card.awaits_bridge || card.address == address.into();
+    let is_usable =
+        gateway.is_ipv4() == address.is_ipv4() && !gateway.is_unspecified() && !gateway.is_loopback();
+    if gateway == address || !is_usable || !(may_be_outside || card.address.contains(&gateway)) {
         return Err(invalid(format!(
             "the gateway '{gateway}' is not another address of {}",
             card.address.trunc()

@@ -21,6 +21,8 @@ pub(super) const SERVERS: &str = "servers";
 pub(super) const FENCES: &str = "fences";
 /// The subfolder that caches templates that take long to build.
 pub(super) const CACHE: &str = "cache";
+/// The subfolder into which root puts the hooks of networks.
+pub(super) const HOOKS: &str = "hooks";
 /// How long an old service may ignore `SIGTERM` before it gets `SIGKILL`.
 const SIGTERM_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a new service waits for the old one to end, which may be waiting for a busy disk.
@@ -46,7 +48,7 @@ pub(crate) fn prepare(directory: &Path, user: User) -> Result<PathBuf, Problem> 
         }
     }
     fs::set_permissions(&real, Permissions::from_mode(0o711)).doing(&make)?;
-    for name in [SERVERS, FENCES, CACHE] {
+    for name in [SERVERS, FENCES, CACHE, HOOKS] {
         DirBuilder::new().recursive(true).mode(0o700).create(real.join(name)).doing(&make)?;
     }
     Ok(real)

@@ -129,6 +129,7 @@ impl Service {
         }
         restore_mac(place, guest)?;
         bridges::ensure_all(definition.addresses())?;
+        let _reported_to_the_host = self.router.follow();
         guest.reconfigure(definition)?;
         tracing::info!(vps = %place.vps, "gave a running server its addresses and options");
         record_bridges(place, Some(definition))?;

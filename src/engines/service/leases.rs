@@ -230,6 +230,11 @@ impl Leases {
         held(&self.current).leases.get(&vps).is_some_and(|lease| lease.expiry == Expiry::Unplug)
     }
 
+    /// When a server's lease ends, by the boot clock; `None` if it needs none.
+    pub(super) fn end(&self, vps: VpsId) -> Option<Duration> {
+        held(&self.current).leases.get(&vps).map(|lease| lease.end)
+    }
+
     pub(super) fn grace(&self, vps: VpsId) -> Option<Duration> {
         held(&self.current).leases.get(&vps).map(|lease| lease.grace)
     }

@@ -81,6 +81,7 @@ impl Service {
             EngineRequest::Stop(fence, seconds) => self.stop(fence, Duration::from_secs(seconds.into())),
             EngineRequest::SetMac(fence, mac) => self.set_mac(fence, mac, context).map(started),
             EngineRequest::Isolate(rules) => self.filters.isolate(&rules).map(EngineResponse::Filtered),
+            EngineRequest::Route(wanted) => Ok(EngineResponse::Routed(self.router.route(wanted)?.into())),
             EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
             EngineRequest::IsUnchanged(fence, point, round) => self.is_unchanged(fence, point, round),
@@ -249,6 +250,7 @@ impl Service {
             self.fences.record_volume(fence, Some(&definition.pool))?;
         }
         bridges::ensure_all(definition.addresses())?;
+        let _reported_to_the_host = self.router.follow();
         self.nat.apply(definition)?;
         fs::create_dir_all(&place.folder).doing("make the server's folder")?;
         self.shutdown.allow_start()?;

@@ -108,6 +108,10 @@ impl Runs {
         held(&self.table).iter().filter_map(|(vps, entry)| Some((*vps, entry.live.clone()?))).collect()
     }
 
+    pub(super) fn is_live(&self, vps: VpsId) -> bool {
+        held(&self.table).get(&vps).is_some_and(|entry| entry.live.is_some())
+    }
+
     /// The servers for which [`Self::record`] has something to do.
     pub(super) fn due(&self) -> Vec<VpsId> {
         held(&self.table).iter().filter(|(_, entry)| entry.is_due).map(|(vps, _)| *vps).collect()

@@ -149,6 +149,14 @@ impl Reads for ApiBackend {
         self.host.state.registered.has(projections::canonical(address), self.now())
     }
 
+    fn listening_port(
+        &self,
+        protocol: log_format::event::Protocol,
+        ports: log_format::event::PortRange,
+    ) -> Option<u16> {
+        engines::listening_ports(protocol).into_iter().find(|port| ports.has(*port))
+    }
+
     fn is_own_address(&self, address: IpAddr) -> bool {
         address.is_loopback() || actuators::fetch::is_own(address)
     }

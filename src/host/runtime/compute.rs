@@ -14,6 +14,7 @@ pub(crate) mod points;
 pub(crate) mod reconciler;
 mod remotes;
 mod repositories;
+pub(crate) mod routing;
 mod sessions;
 pub(crate) mod sip_reports;
 pub(crate) mod sites;

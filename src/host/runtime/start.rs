@@ -33,6 +33,7 @@ use super::compute::isolation::IsolationTask;
 use super::compute::manifests::ManifestTask;
 use super::compute::points::{LostSnapshotCheckTask, SnapshotSizeTask};
 use super::compute::reconciler::ReconcilerTask;
+use super::compute::routing::RoutingTask;
 use super::compute::sip_reports::SipReportTask;
 use super::compute::sites::{SiteDesk, SiteTask};
 use super::compute::state_backup::StateBackupTask;
@@ -373,6 +374,7 @@ impl Startup<'_> {
         self.start_task(ReconcilerTask::new(engines()));
         self.start_task(BridgeTask(engines()));
         self.start_task(IsolationTask::new(engines()));
+        self.start_task(RoutingTask::new(engines()));
         self.start_task(LostSnapshotCheckTask(engines()));
         self.start_task(SnapshotSizeTask::new(engines()));
         self.start_task(ManifestTask::new(engines()));

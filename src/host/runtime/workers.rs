@@ -80,8 +80,7 @@ impl Workers {
         settings: &impl Serialize,
         file: Option<BorrowedFd<'_>>,
     ) -> anyhow::Result<Worker> {
-        let number =
-            self.jobs.iter().position(|known| known == job).context("the launcher lacks this job")?;
+        let number = job.number_among(&self.jobs).context("the launcher lacks this job")?;
         let (ours, theirs) = UnixStream::pair()?;
         channel::send_file(&lock(&self.requests), u16::try_from(number)?, Some(theirs.as_fd()))
             .context("ask the launcher")?;

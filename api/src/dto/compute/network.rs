@@ -1,10 +1,11 @@
 //! API responses about the IP networks of virtual servers.
 
-use api_types::compute::{MissingBridge, VpsNetwork};
+use api_types::compute::{MissingBridge, MoveWarning, Unreachable, VpsForward, VpsNetwork};
 use log_format::event;
+use projections::alerts::{move_warning_in_words, unreachable_in_words};
 use projections::decide::Vps;
 
-use super::{ComputeView, hosts_for_servers};
+use super::{ComputeView, escape_for_display, hosts_for_servers};
 
 impl ComputeView<'_> {
     /// A network of the provider as a customer sees it: without what would tell of neighbours.
@@ -30,6 +31,46 @@ impl ComputeView<'_> {
         }
     }
 
+    pub(crate) fn hook_errors(self, network: &event::VpsNetwork) -> Vec<String> {
+        let held = self.compute.holders().filter(|(address, _)| network.range.contains(address));
+        held.filter_map(|(address, holder)| {
+            let error = escape_for_display(holder.hook.as_ref()?.as_ref().err()?);
+            Some(format!("{address} has not come to {}: {error}", self.host_name(holder.host)))
+        })
+        .collect()
+    }
+
+    pub(super) fn forwards(self, vps: &Vps) -> Vec<VpsForward> {
+        let Some(own) = self.compute.forwards_of(vps.id) else { return Vec::new() };
+        let shown = |forward: &event::Forward| VpsForward {
+            protocol: forward.protocol.name().into(),
+            ports: forward.ports.to_string(),
+            to_ports: forward.to_ports().to_string(),
+            at: own.outside.address.to_string(),
+            host: self.compute.forwarding_host(own).map(|host| self.host(host)),
+            follows: own.host.is_none(),
+        };
+        own.outside.forwards.iter().map(shown).collect()
+    }
+
+    pub(super) fn unreachable(self, vps: &Vps) -> Option<Unreachable> {
+        let (address, cause) = self.compute.unreachable(vps)?;
+        let detail = unreachable_in_words(vps, address, cause);
+        Some(Unreachable { code: cause.name().into(), address: address.to_string(), detail })
+    }
+
+    pub(super) fn move_warnings(self, vps: &Vps) -> Vec<MoveWarning> {
+        self.compute
+            .move_warnings(vps)
+            .into_iter()
+            .map(|(warning, network)| MoveWarning {
+                code: warning.name().into(),
+                network: network.name.clone(),
+                detail: move_warning_in_words(*self, vps, warning, network),
+            })
+            .collect()
+    }
+
     pub(crate) fn network(self, network: &event::VpsNetwork) -> VpsNetwork {
         let lacking = hosts_for_servers(self.views).filter_map(|host| {
             let trouble = self.compute.bridge_trouble(network, host)?;
@@ -42,7 +83,9 @@ impl ComputeView<'_> {
         let hosts = self.views.hosts.rows().flat_map(|row| row.addresses.iter().copied());
         let (services, policy) = (self.compute.services_of(network), self.compute.policy_of(network));
         let next_free = self.compute.free_address(network, hosts, &self.views.endpoints);
-        let is_there = |vps: &&Vps| vps.profile.addresses().any(|own| network.range.contains(&own.address));
+        let routing = self.compute.routing_of(network);
+        let not_routing =
+            hosts_for_servers(self.views).filter(|host| self.compute.lacks_route(*host, network));
         VpsNetwork {
             name: network.name.clone(),
             partition: network.partition.clone(),
@@ -63,7 +106,13 @@ impl ComputeView<'_> {
                 log_format::event::ImageOffer::All => vec!["all".to_owned()],
                 log_format::event::ImageOffer::Partitions(names) => names,
             },
-            servers: self.compute.servers().filter(is_there).count(),
+            routed: routing.is_routed,
+            span: routing.spans,
+            on_move: routing.on_move,
+            follows: self.compute.follows(network).name().into(),
+            not_routing: not_routing.map(|host| self.host(host)).collect(),
+            hook_errors: Vec::new(),
+            servers: self.compute.servers_on(network).count(),
             next_free_address: next_free.map(|address| address.to_string()),
         }
     }

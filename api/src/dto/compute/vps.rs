@@ -14,12 +14,19 @@ use projections::decide::{self, VpsState};
 
 use super::{ComputeView, escape_for_display, site_of, vps_problem};
 
+const fn failure(vps: &decide::Vps) -> Option<&event::Problem> {
+    if let Condition::Failed(problem) = &vps.condition.0 { Some(problem) } else { None }
+}
+
+fn firmware(options: &[VpsOption]) -> Firmware {
+    VpsOption::uefi(options).map_or(Firmware::Bios, |_| Firmware::Uefi)
+}
+
 impl ComputeView<'_> {
     pub(crate) fn vps(self, vps: &decide::Vps) -> Vps {
         let (profile, primary, state) = (&vps.profile, vps.profile.addresses().next(), self.true_state(vps));
         let off_network = self.off_network(vps).filter(|_| state == ServerState::OffNetwork);
         let running_mac = if let Condition::Running(mac) = &vps.condition.0 { *mac } else { None };
-        let failure = if let Condition::Failed(problem) = &vps.condition.0 { Some(problem) } else { None };
         let (options, is_container) = (&profile.options, profile.engine == event::EngineKind::Lxc);
         Vps {
             id: vps.id.to_string(),
@@ -28,20 +35,21 @@ impl ComputeView<'_> {
             booted: state != ServerState::Unknown && self.compute.state_of(vps) == VpsState::Running,
             service: self.service(vps, &state),
             off_network: off_network.map(|cause| cause.name().into()),
+            unreachable: self.unreachable(vps),
+            forwards: self.forwards(vps),
+            move_warnings: self.move_warnings(vps),
             state,
             since: vps.condition.1.into(),
             wanted: if vps.is_on { WantedState::Running } else { WantedState::Stopped },
             settled: vps.is_reconciled,
-            problem: failure.map(vps_problem),
-
+            problem: failure(vps).map(vps_problem),
             check: VpsOption::check(options).cloned().unwrap_or_default().to_string(),
             restart_when_silent: VpsOption::restart_when_silent(options) == Some(&true),
             trunks: vps.profile.trunks().name().into(),
             priority: profile.priority(),
             iso: VpsOption::iso(options).map(|name| escape_for_display(name)),
             cpu_model: VpsOption::cpu_model(options).map(ToString::to_string),
-            firmware: (!is_container)
-                .then(|| VpsOption::uefi(options).map_or(Firmware::Bios, |_| Firmware::Uefi)),
+            firmware: (!is_container).then(|| firmware(options)),
             failover: self.failover(vps),
             taken_over_by: self.compute.taken_over_by(vps.id).map(|away| away.site.clone()),
             from_site: self.compute.source_server(vps.id).map(|own| own.site.clone()),

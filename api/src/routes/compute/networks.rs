@@ -8,7 +8,8 @@ use ipnet::IpNet;
 use log_format::event::ImageOffer;
 use log_format::event::{AddressSpan, NetworkPolicy, NetworkServices, Privilege, VpsNetwork};
 use projections::decide::{
-    CommandBody, ComputeCommand, NetworkChange, NetworkOffer, PolicyChange, SYSTEM, plain_name, quoted,
+    CommandBody, ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand,
+    SYSTEM, plain_name, quoted,
 };
 use warp::reply::Response;
 
@@ -43,6 +44,10 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
             .filter(|network| rights.reaches(&network.partition) || is_offered(network));
         let shown = ComputeView::new(views, now);
         paginate(shown, own.collect(), page, |network| match rights.reaches(&network.partition) {
+            true if rights.reaches(SYSTEM) => api_types::compute::VpsNetwork {
+                hook_errors: shown.hook_errors(network),
+                ..shown.network(network)
+            },
             true => shown.network(network),
             false => shown.offered_network(network, rights),
         })
@@ -93,6 +98,17 @@ fn parse_offer(typed: Vec<String>) -> ImageOffer {
     if names == ["all"] { ImageOffer::All } else { ImageOffer::Partitions(names) }
 }
 
+/// The gateway of a routed network is link-local, so that it takes no address of the range.
+fn usual_gateway(range: IpNet, is_routed: bool) -> IpAddr {
+    match range {
+        IpNet::V4(_) if is_routed => [169, 254, 1, 1].into(),
+        IpNet::V6(_) if is_routed => [0xfe80, 0, 0, 0, 0, 0, 0, 1].into(),
+        IpNet::V4(_) | IpNet::V6(_) => {
+            range.hosts().find(|address| *address != range.network()).unwrap_or(range.addr())
+        }
+    }
+}
+
 async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     let PostVpsNetwork {
         name,
@@ -108,6 +124,8 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         open_to,
         reaches_console,
         offered_to,
+        routed,
+        on_move,
     } = call.json().await?;
     let give = parse_given_addresses(give.as_deref().unwrap_or_default())?;
     let policy = NetworkPolicy { vlan, give, open_to: partition_names(open_to), reaches_console };
@@ -115,10 +133,10 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     let range: IpNet = parse_field("range", &range, "a range such as 10.1.0.0/24")?;
     let gateway =
         gateway.map(|typed| parse_field("gateway", &typed, "an address such as 10.1.0.1")).transpose()?;
-    let first = range.hosts().find(|address| *address != range.network());
+    let routing = NewRouting { is_routed: routed || (on_move.is_some() && bridge.is_none()), on_move };
     let network = VpsNetwork {
         bridge: bridge.unwrap_or_else(|| VpsNetwork::default_bridge(&name)),
-        gateway: gateway.or(first).unwrap_or(range.addr()),
+        gateway: gateway.unwrap_or_else(|| usual_gateway(range, routing.is_routed)),
         partition: plain_name(partition.as_deref().unwrap_or(SYSTEM)),
         name,
         range,
@@ -126,9 +144,11 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     };
     let (write, app) = (call.write()?, call.app.clone());
     let offer = (!offered_to.is_empty()).then(|| offer_command(&call, &network, offered_to)).transpose()?;
-    let added = call
-        .submit_compute(StatusCode::CREATED, ComputeCommand::AddNetwork(network, services, policy))
-        .await?;
+    let command = match routing == NewRouting::default() {
+        true => ComputeCommand::AddNetwork(network, services, policy),
+        false => ComputeCommand::Routing(RoutingCommand::AddNetwork(network, services, policy, routing)),
+    };
+    let added = call.submit_compute(StatusCode::CREATED, command).await?;
     if let Some(offer) = offer {
         write.part(1).submit(&app.ports, CommandBody::compute(offer)).await?;
     }
@@ -141,7 +161,7 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn change_network(mut call: Call) -> Result<Response, ApiError> {
-    let PatchVpsNetwork { decoys, dns, nat, give, open_to, reaches_console, offered_to } =
+    let PatchVpsNetwork { decoys, dns, nat, give, open_to, reaches_console, offered_to, span, on_move } =
         call.json().await?;
     let give = give.as_deref().map(parse_given_addresses).transpose()?;
     let policy = PolicyChange { give, open_to: open_to.map(partition_names), reaches_console };
@@ -151,15 +171,20 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
         has_nat: nat,
     };
     let name = call.path_value("name").to_owned();
-    if let Some(typed) = offered_to {
-        let offer = ComputeCommand::OfferNetwork(NetworkOffer(name.clone(), parse_offer(typed)));
-        if (&change, &policy) == (&NetworkChange::default(), &PolicyChange::default()) {
-            return call.submit_compute(StatusCode::OK, offer).await;
-        }
+    let on_move = on_move.map(|hook| Some(hook).filter(|hook| !hook.is_empty()));
+    let routing = (span.is_some() || on_move.is_some()).then(|| {
+        ComputeCommand::Routing(RoutingCommand::Change { name: name.clone(), spans: span, on_move })
+    });
+    let offer =
+        offered_to.map(|typed| ComputeCommand::OfferNetwork(NetworkOffer(name.clone(), parse_offer(typed))));
+    let mut before = Vec::from_iter(offer.into_iter().chain(routing));
+    let is_all = (&change, &policy) == (&NetworkChange::default(), &PolicyChange::default());
+    let last = before.pop_if(|_| is_all).unwrap_or(ComputeCommand::ChangeNetwork(name, change, policy));
+    for (part, command) in (1..).zip(before) {
         let (write, app) = (call.write()?, call.app.clone());
-        write.part(1).submit(&app.ports, CommandBody::compute(offer)).await?;
+        write.part(part).submit(&app.ports, CommandBody::compute(command)).await?;
     }
-    call.submit_compute(StatusCode::OK, ComputeCommand::ChangeNetwork(name, change, policy)).await
+    call.submit_compute(StatusCode::OK, last).await
 }
 
 async fn remove_network(call: Call) -> Result<Response, ApiError> {

@@ -106,9 +106,9 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
     let complete = lists.iter().all(|list| list.as_ref().is_some_and(|list| list.complete));
     let total: usize = lists.iter().flatten().map(|list| list.total).sum();
     let mut items = Vec::from_iter(lists.into_iter().flatten().flat_map(|list| list.items));
-    // Several hosts may see the traffic of one named system.
+    // Several hosts may see the traffic of one named system, and a phone may have a lapsed contact too.
     let fetched = items.len();
-    items.sort_by_cached_key(Phone::rank);
+    items.sort_by_cached_key(|phone: &Phone| (phone.rank(), !phone.registered));
     items.dedup_by(|one, other| one.rank() == other.rank());
     let total = total.saturating_sub(fetched - items.len());
     context.json(&PhoneList { items: items.into_iter().skip(skip).take(take).collect(), total, complete })

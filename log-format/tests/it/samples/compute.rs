@@ -644,7 +644,23 @@ fn safety() -> Vec<Event> {
         .into(),
         SpentPointsRemoved { host: HostId::new(2), servers: vec![VPS] }.into(),
     ];
-    [&changes[..], &others, &repository_checks(), &CpuModel::ALL.map(with_model)].concat()
+    [&changes[..], &others, &repository_checks(), &routing(), &CpuModel::ALL.map(with_model)].concat()
+}
+
+fn routing() -> [Event; 6] {
+    let (host, at) = (HostId::new(2), [203, 0, 113, 7].into());
+    let routing =
+        NetworkRouting { spans: true, tunnel: 3, is_routed: true, on_move: Some("switch".to_owned()) };
+    let forward = Forward { protocol: Protocol::Udp, ports: PortRange::single(5070), to_port: 5060 };
+    let fault = |fault| FaultObserved { host, fault, seconds: Some(0) }.into();
+    [
+        NetworkRoutingSet { name: "public".to_owned(), routing }.into(),
+        ForwardSet { subject: subject(), at, host: Some(host), forward, is_added: true }.into(),
+        AddressRouted { address: at, host, problem: Some("no answer".to_owned()) }.into(),
+        fault(HostFault::Route("public".to_owned())),
+        fault(HostFault::Tunnel(HostId::new(3))),
+        fault(HostFault::Port(Protocol::Tcp, 5060)),
+    ]
 }
 
 fn repository_checks() -> [Event; 6] {

@@ -4,6 +4,7 @@
 
 mod partition;
 mod remote;
+mod routing;
 mod wire;
 
 use std::net::IpAddr;
@@ -23,6 +24,7 @@ pub use self::remote::{
     FoundCopy, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,
     SourceChange, ToldServer, Trusted,
 };
+pub use self::routing::{NewRouting, RoutingCommand};
 use self::wire::WireCommand;
 
 /// A requested address and network card for a virtual server. The cluster chooses missing values.
@@ -303,6 +305,8 @@ pub enum Report {
     SpentRemoved(Vec<Leftover>),
     /// The host has stopped its servers, since its machine shuts down.
     LastCopies,
+    /// A hook has run on the reporting host.
+    Hook(engine_protocol::HookResult),
 }
 
 /// A command about virtual servers.
@@ -441,6 +445,8 @@ pub enum ComputeCommand {
     Replicate(VpsId),
     /// Back a server up now, with each of its backup jobs.
     BackUp(VpsId),
+    /// A command about routed networks, tunnels or forwards.
+    Routing(RoutingCommand),
 }
 
 impl ComputeCommand {

@@ -3,8 +3,8 @@
 use log_format::event::{Event, PoolRef, RepositoryRemovalSet};
 
 use super::command::{
-    ComputeCommand, NetworkOffer, NewImport, NewRestore, PartitionCommand, RemoteCommand, RemoteReport,
-    Trusted,
+    ComputeCommand, NetworkOffer, NewImport, NewRestore, NewRouting, PartitionCommand, RemoteCommand,
+    RemoteReport, RoutingCommand, Trusted,
 };
 use super::rules::{Decided, Rules};
 use crate::decide::access::reach::allow;
@@ -62,7 +62,10 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::SetQuotas(partition, quotas) => rules.set_quotas(partition, quotas),
         ComputeCommand::SetBillingZone(zone) => rules.set_billing_zone(&zone),
         ComputeCommand::SetOverbooking(percent) => rules.set_overbooking(percent),
-        ComputeCommand::AddNetwork(network, services, policy) => rules.add_network(network, services, policy),
+        ComputeCommand::AddNetwork(network, services, policy) => {
+            rules.add_network(network, services, policy, NewRouting::default())
+        }
+        ComputeCommand::Routing(asked) => dispatch_routing(rules, asked),
         ComputeCommand::ChangeNetwork(name, change, policy) => rules.change_network(&name, change, policy),
         ComputeCommand::RemoveNetwork(name) => rules.remove_network(&name),
         ComputeCommand::Create(new, options, setup) => rules.create(new, options, setup, false),
@@ -107,6 +110,17 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Run(name) => rules.run_now(&name),
         ComputeCommand::AddDataset(dataset) => rules.add_dataset(dataset),
         ComputeCommand::RemoveDataset(name, with_backups) => rules.remove_dataset(&name, with_backups),
+    }
+}
+
+fn dispatch_routing(rules: &Rules<'_>, asked: RoutingCommand) -> Decided {
+    match asked {
+        RoutingCommand::AddNetwork(network, services, policy, routing) => {
+            rules.add_network(network, services, policy, routing)
+        }
+        RoutingCommand::Change { name, spans, on_move } => rules.change_routing(&name, spans, on_move),
+        RoutingCommand::AddForward(vps, forward, at) => rules.add_forward(vps, forward, at),
+        RoutingCommand::RemoveForward(vps, protocol, ports) => rules.remove_forward(vps, protocol, ports),
     }
 }
 

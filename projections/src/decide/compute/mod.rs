@@ -24,7 +24,8 @@ pub use command::{
     SealedSetup, SourceChange, ToldServer, VpsChange,
 };
 pub use command::{
-    DefaultsChange, NetworkOffer, NewRestore, PartitionCommand, RoutineResult, Trusted, UsageReport,
+    DefaultsChange, NetworkOffer, NewRestore, NewRouting, PartitionCommand, RoutineResult, RoutingCommand,
+    Trusted, UsageReport,
 };
 pub use copies::defaults::DEFAULT_POINTS_KEPT;
 pub use copies::protection::ProtectionGap;
@@ -43,6 +44,7 @@ pub use failover::faults::Outage;
 pub use failover::forecast::{Need, Survival};
 pub use failover::removal::HostTies;
 pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
+pub use networks::following::{Follows, MoveWarning, Unreachable};
 pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
 pub use servers::spread::{MAX_BALANCE_MOVES, MoveReason};
 pub use sites::guards::dropped_settings;
@@ -55,6 +57,7 @@ pub use state::defaults::{DEFAULT_BACKUPS, DEFAULT_COPIES, Safety};
 pub use state::failover::Drain;
 pub use state::failover::HostLeases;
 pub use state::job::{Job, Run, RunState, StepResult, Tally};
+pub use state::networks::{Forwards, Holder};
 pub use state::partition_lists::{PartitionEntry, PartitionLists, Unblock};
 pub use state::routine::Routine;
 pub use state::servers::AddedImage;

@@ -34,7 +34,7 @@ use self::copies::{Deleted, History, PointFacts, RepositoryState};
 use self::defaults::Safety;
 use self::failover::{Drain, HostLeases};
 use self::job::{Job, Run};
-use self::networks::Bridges;
+use self::networks::{Bridges, Routes};
 use self::partition_lists::AllLists;
 use self::routine::Routines;
 use self::servers::{AddedImage, ServiceFacts};
@@ -269,6 +269,7 @@ pub struct Compute {
     pub(super) services: BTreeMap<String, NetworkServices>,
     /// The policies of the networks that have one, under the keys of `networks`.
     pub(super) policies: BTreeMap<String, NetworkPolicy>,
+    pub(super) routes: Routes,
     /// The quotas that the provider has set, by partition.
     pub(super) quotas: BTreeMap<String, BTreeMap<Resource, u64>>,
     pub(super) capacities: Capacities,

@@ -31,6 +31,9 @@ impl<'a> Hosting<'a> {
                 "its recovery points are from before it got other data, as by a rollback".to_owned()
             }
             FailoverHold::NoRoom => "no host with its recovery point has enough memory and room".to_owned(),
+            FailoverHold::AddressStays => {
+                "its address, or the other servers of its network, would not follow it".to_owned()
+            }
         };
         match self.failed_failover(vps) {
             Some(problem) => format!("{reason}; the last failover failed: {}", problem.detail),

@@ -10,7 +10,7 @@ impl Cluster {
         self.state().network("lan").unwrap().clone()
     }
 
-    fn see(&mut self, states: &[BridgeState]) {
+    pub(super) fn see(&mut self, states: &[BridgeState]) {
         for (host, state) in [ONE, TWO, THREE].into_iter().zip(states) {
             self.report(host, Report::Bridges(vec![(self.lan(), *state)]));
         }

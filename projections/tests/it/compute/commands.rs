@@ -21,8 +21,7 @@ fn card() -> NicRequest {
 }
 
 fn reports() -> Vec<Report> {
-    let place = PoolRef { host: TWO, pool: text("main") };
-    let leftover = Leftover { place, vps: VPS, remains: LeftoverKind::Snapshot(POINT) };
+    let leftover = Leftover { place: main_pool(TWO), vps: VPS, remains: LeftoverKind::Snapshot(POINT) };
     vec![
         Report::Survey(Some(survey()), 20),
         Report::Condition { vps: VPS, turn: 3, condition: Condition::Running(Some(mac(9))) },
@@ -88,6 +87,7 @@ fn reports() -> Vec<Report> {
             remains: LeftoverKind::Snapshot(POINT),
         }]),
         Report::LastCopies,
+        Report::Hook(engine_protocol::HookResult { address: routing::PUBLIC, turn: 7, problem: None }),
     ]
 }
 
@@ -403,9 +403,19 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::AddFollowingJob(Schedule { destination: Destination::AnyHost(2), ..geo(1) }),
             ComputeCommand::Replicate(VPS),
             ComputeCommand::BackUp(VPS),
+            routing::add_public(Some("switch")),
         ],
     ]
     .concat()
+}
+
+fn further_routing_commands() -> [ComputeCommand; 3] {
+    let remove = RoutingCommand::RemoveForward(VPS, Protocol::Tcp, PortRange::single(5070));
+    [
+        routing::span("lan", true),
+        routing::forward(VPS, (5070, 5070), 5060, None),
+        ComputeCommand::Routing(remove),
+    ]
 }
 
 #[test]
@@ -427,6 +437,7 @@ fn no_command_changes_its_bytes() {
         .chain(waits)
         .chain(remote)
         .chain(learnt)
+        .chain(further_routing_commands())
         .chain(partition_commands().into_iter().skip(1))
         .map(line)
         .collect();

@@ -18,7 +18,7 @@ fn uplink() -> HostFault {
 }
 
 impl Cluster {
-    fn note_fault(&mut self, host: HostId, fault: HostFault, is_there: bool) {
+    pub(super) fn note_fault(&mut self, host: HostId, fault: HostFault, is_there: bool) {
         let report = self.state().fault_news(host, fault, is_there).unwrap();
         assert_ne!(self.report(host, report), []);
     }

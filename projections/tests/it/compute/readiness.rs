@@ -8,7 +8,7 @@ use super::*;
 
 impl Cluster {
     /// The gaps about the hosts' deaths, each with its command.
-    fn gaps(&self) -> Vec<(GapKind, String)> {
+    pub(super) fn gaps(&self) -> Vec<(GapKind, String)> {
         let (views, now) = (&self.world.views, self.world.now);
         let gaps = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true).gaps;
         gaps.iter()
@@ -18,7 +18,7 @@ impl Cluster {
     }
 
     #[track_caller]
-    fn expect_gap(&self, kind: GapKind, command: &str) {
+    pub(super) fn expect_gap(&self, kind: GapKind, command: &str) {
         assert_eq!(self.gaps(), [(kind, format!("palisade {command}"))]);
     }
 

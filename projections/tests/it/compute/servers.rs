@@ -81,14 +81,14 @@ fn a_network_has_a_range_and_a_name_of_its_own() {
     let dmz = |range| network("dmz", range, SYSTEM);
     for (wanted, code, words) in [
         (dmz("10.2.0.7/24"), "invalid_value", "write 10.2.0.0/24"),
-        (dmz("10.2.0.0/31"), "invalid_value", "no range for servers"),
+        (dmz("12.0.0.0/7"), "invalid_value", "no range for servers"),
         (dmz("127.0.0.0/24"), "invalid_value", "no range for servers"),
         (dmz("10.1.0.128/25"), "range_in_use", "network lan"),
         (dmz("10.0.0.0/8"), "range_in_use", "network lan"),
         (network("LAN", "10.2.0.0/24", SYSTEM), "already_exists", "LAN"),
         (network("dmz", "10.2.0.0/24", "acme"), "invalid_value", "palisade partition list"),
         (VpsNetwork { bridge: "br0; ls".to_owned(), ..dmz("10.2.0.0/24") }, "invalid_value", "as in br0"),
-        (VpsNetwork { gateway: [10, 3, 0, 1].into(), ..dmz("10.2.0.0/24") }, "invalid_value", "gateway"),
+        (VpsNetwork { gateway: [10, 2, 0, 255].into(), ..dmz("10.2.0.0/24") }, "invalid_value", "gateway"),
     ] {
         cluster.refuse(ComputeCommand::add_plain_network(wanted), code, words);
     }

@@ -1,9 +1,11 @@
 //! One cluster over a plain log, which decides only while a majority of its hosts is connected.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine_protocol::{Claim, HookResult};
 use log_format::event::{Actor, Event, HostFault, HostRemoved, LEVEL, LevelRaised, Text};
 use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
@@ -12,6 +14,7 @@ use projections::decide::{
     RemoteReport, Report, decide,
 };
 use projections::plan::lapses::{Lapses, Leader};
+use projections::plan::routing::claims;
 use projections::plan::stalls::{Progress, Stalls};
 use projections::read::ReadModels;
 
@@ -72,6 +75,9 @@ pub(super) struct Cluster {
     /// What the leader has seen of the hosts, and since when it leads.
     leader: Option<(Lapses, Duration)>,
     stalls: Stalls,
+    /// The host to which a hook has last switched each address.
+    switched: BTreeMap<IpAddr, HostId>,
+    hooks_done: BTreeSet<(HostId, IpAddr, u64)>,
 }
 
 impl Cluster {
@@ -87,6 +93,8 @@ impl Cluster {
             in_flight: Vec::new(),
             leader: Some(Default::default()),
             stalls: Stalls::default(),
+            switched: BTreeMap::new(),
+            hooks_done: BTreeSet::new(),
         };
         (0..hosts).for_each(|_| cluster.join());
         cluster.lead(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
@@ -230,6 +238,7 @@ impl Cluster {
             }
         }
         self.report_faults();
+        self.run_hooks();
         self.keep_house();
         let mut around = Around { now, states: BTreeMap::new(), cut: [].into() };
         for (host, own) in self.machines.iter().filter(|(_, own)| own.power == Power::On) {
@@ -238,6 +247,46 @@ impl Cluster {
             around.cut.extend(others.flat_map(|other| [(*host, *other), (*other, *host)]));
         }
         self.in_flight = self.site.work_for_a_step(&around);
+    }
+
+    pub(super) fn report_from(&mut self, host: HostId, report: Report) {
+        drop(self.decide(host, HOUSEKEEPING, CommandBody::compute(ComputeCommand::Report(report))));
+    }
+
+    /// The claims that each host acts on by its own state, with the servers that keep them valid.
+    pub(super) fn announced(&self) -> Vec<(HostId, Claim)> {
+        let on = self.site.engines.iter().filter(|(host, _)| self.is(**host, |own| own.power == Power::On));
+        let all = on.flat_map(|(host, engine)| {
+            claims(self.state_at(*host), *host).into_iter().filter_map(|mut claim| {
+                claim.servers.retain(|id| engine.is_plugged_in(*id, self.now));
+                (!claim.servers.is_empty()).then_some((*host, claim))
+            })
+        });
+        all.collect()
+    }
+
+    /// A host that is cut off from the others still reaches its provider.
+    fn run_hooks(&mut self) {
+        for (host, Claim { address, turn, .. }) in
+            self.announced().into_iter().filter(|(_, own)| own.hook.is_some())
+        {
+            if self.hooks_done.insert((host, address, turn)) {
+                self.switched.insert(address, host);
+            }
+            if self.follows(host) {
+                self.report_from(host, Report::Hook(HookResult { address, turn, problem: None }));
+            }
+        }
+    }
+
+    /// Whether the outside sends the packets for an address to a host that serves it.
+    pub(super) fn is_routed(&self, address: IpAddr) -> bool {
+        let Some(routing) = self.state().network_with(address).map(|own| self.state().routing_of(own)) else {
+            return true;
+        };
+        let gets = |host: &HostId| routing.on_move.is_none() || self.switched.get(&address) == Some(host);
+        !routing.is_routed
+            || self.announced().iter().any(|(host, claim)| claim.address == address && gets(host))
     }
 
     fn report_faults(&mut self) {
@@ -252,7 +301,7 @@ impl Cluster {
                 .chain(broken)
                 .filter_map(|fault| self.state().fault_news(host, fault.clone(), broken.contains(fault)));
             for report in Vec::from_iter(news) {
-                drop(self.decide(host, HOUSEKEEPING, CommandBody::compute(ComputeCommand::Report(report))));
+                self.report_from(host, report);
             }
         }
     }

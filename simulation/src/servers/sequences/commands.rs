@@ -1,7 +1,7 @@
 //! Every command about servers, and why the judge draws none of some. The compiler asks for the
 //! row of a new command, and a test for a step that draws it.
 
-use projections::decide::{ComputeCommand as Asked, PartitionCommand, RemoteCommand};
+use projections::decide::{ComputeCommand as Asked, PartitionCommand, RemoteCommand, RoutingCommand};
 
 const DRAWN: Option<&str> = None;
 const REPORT: Option<&str> = Some("hosts send it, and no person");
@@ -29,8 +29,12 @@ commands! {
     "ChangePool": Asked::ChangePool(..) => DRAWN;
     "AddNetwork": Asked::AddNetwork(..) => DRAWN;
     "ChangeNetwork": Asked::ChangeNetwork(..) => NO_SERVER;
-    "RemoveNetwork": Asked::RemoveNetwork(_) => NO_SERVER;
+    "RemoveNetwork": Asked::RemoveNetwork(_) => DRAWN;
     "OfferNetwork": Asked::OfferNetwork(_) => ONLY_REFUSES;
+    "AddRoutedNetwork": Asked::Routing(RoutingCommand::AddNetwork(..)) => DRAWN;
+    "ChangeRouting": Asked::Routing(RoutingCommand::Change { .. }) => DRAWN;
+    "AddForward": Asked::Routing(RoutingCommand::AddForward(..)) => DRAWN;
+    "RemoveForward": Asked::Routing(RoutingCommand::RemoveForward(..)) => DRAWN;
     "Create": Asked::Create(..) => DRAWN;
     "CreateAnywhere": Asked::CreateAnywhere(..) => DRAWN;
     "SetDefaults": Asked::SetDefaults(_) => DRAWN;

@@ -35,7 +35,8 @@ kinds! {
     power_off 7, destroy 2, cut 3, cut_link 2, kill_process 1, bring_back 5, heal 6,
     hang_disk 3, pull_uplink 3, break_pool 2,
     set_defaults 3, set_safety 4, follow_defaults 1, copy_now 3, balance 2, pull_plug 5,
-    rescue 0,
+    forward 3, remove_forward 1, set_hook 1,
+    route_network 0, span_network 0, rescue 0,
 }
 
 /// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
@@ -79,6 +80,14 @@ pub fn draw(seed: u64) -> Vec<Step> {
     if seed.is_multiple_of(2) {
         steps.iter_mut().filter(|step| step.kind == "replicate").for_each(|step| step.kind = "set_defaults");
     }
+    // A third of the clusters have a routed network, and a third forwards into a spanning one.
+    let mut step = |kind| Step { kind, seed: prng.next(), pause: Some(2) };
+    if seed % 3 == 1 {
+        steps.insert(0, step("route_network"));
+    } else if seed % 3 == 2 {
+        steps.insert(0, step("span_network"));
+        steps.extend(["forward"; 3].map(step));
+    }
     let hurry = prng.below(600);
     for _ in 0..=LENGTH / 2 + prng.below(LENGTH) {
         let pause = prng.chance(hurry).then(|| prng.below(24));
@@ -96,11 +105,13 @@ pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
             "import" => &["export"],
             "resume" => &["suspend", "suspend"],
             "undrain" => &["drain"],
+            "remove_forward" => &["forward"],
             "fail_back" => &["take_over_all", "heal"],
             "remove_dataset" => &["remove_job", "remove_job", "remove_job"],
             _ => &[],
         };
-        let names = SET_UP.into_iter().chain(before.iter().copied()).chain([*kind; 8]);
+        let first = ["forward", "remove_forward", "set_hook"].contains(kind).then_some("span_network");
+        let names = first.into_iter().chain(SET_UP).chain(before.iter().copied()).chain([*kind; 8]);
         names
             .zip(1..)
             .map(|(kind, seed)| Step { kind, seed, pause: Some(if kind == "heal" { 40 } else { 8 }) })

@@ -24,6 +24,11 @@ const LIST_ACCOUNTS: ConfigFile =
     ("usr/local/sbin/list-sip-accounts", 0o755, include_str!("telephone/list-sip-accounts"));
 const MAKE_CERTIFICATE: ConfigFile =
     ("usr/local/sbin/make-sip-certificate", 0o755, include_str!("telephone/make-sip-certificate"));
+const READ_FORWARDS: ConfigFile = ("usr/local/sbin/forwards", 0o755, include_str!("telephone/forwards"));
+const WATCH_FORWARDS: ConfigFile =
+    ("etc/systemd/system/follow-forwards.path", 0o644, include_str!("telephone/follow-forwards.path"));
+const FOLLOW_FORWARDS: ConfigFile =
+    ("etc/systemd/system/follow-forwards.service", 0o644, include_str!("telephone/follow-forwards.service"));
 
 /// Debian 12 and 13 have no Asterisk, and Debian 11 gets no security updates any more.
 pub(super) static ASTERISK: System = System {
@@ -35,7 +40,11 @@ pub(super) static ASTERISK: System = System {
     files: &[
         LIST_ACCOUNTS,
         MAKE_CERTIFICATE,
+        READ_FORWARDS,
+        WATCH_FORWARDS,
+        FOLLOW_FORWARDS,
         ("usr/local/sbin/apply-sip-accounts", 0o755, include_str!("asterisk/apply-sip-accounts")),
+        ("usr/local/sbin/apply-forwards", 0o755, include_str!("asterisk/apply-forwards")),
         ("usr/local/sbin/renew-sip-registrations", 0o755, include_str!("asterisk/renew-sip-registrations")),
         ("etc/systemd/system/asterisk.service.d/palisade.conf", 0o644, include_str!("asterisk/service.conf")),
         ("etc/asterisk/extensions.conf", 0o644, include_str!("asterisk/extensions.conf")),
@@ -43,6 +52,7 @@ pub(super) static ASTERISK: System = System {
         ("etc/asterisk/manager.conf", 0o644, include_str!("asterisk/manager.conf")),
         ("etc/asterisk/modules.conf", 0o644, include_str!("asterisk/modules.conf")),
         ("etc/asterisk/pjsip.conf", 0o644, include_str!("asterisk/pjsip.conf")),
+        ("etc/asterisk/rtp.conf", 0o644, include_str!("asterisk/rtp.conf")),
         ("etc/asterisk/voicemail.conf", 0o644, include_str!("asterisk/voicemail.conf")),
     ],
     is_telephone_system: true,
@@ -56,6 +66,9 @@ pub(super) static KAMAILIO: System = System {
     files: &[
         LIST_ACCOUNTS,
         MAKE_CERTIFICATE,
+        READ_FORWARDS,
+        WATCH_FORWARDS,
+        FOLLOW_FORWARDS,
         ("usr/local/sbin/apply-sip-accounts", 0o755, include_str!("kamailio/apply-sip-accounts")),
         ("usr/local/sbin/renew-sip-registrations", 0o755, include_str!("kamailio/renew-sip-registrations")),
         ("usr/local/sbin/server-addresses", 0o755, include_str!("kamailio/server-addresses")),

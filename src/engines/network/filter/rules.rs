@@ -18,6 +18,8 @@ use super::access::Access;
 use super::settings::{Card, Settings};
 
 const TEMPLATE: &str = include_str!("port.nft");
+/// Keeps a guest from taking an address and a route on which its filter would drop everything.
+const NO_ADVERTISEMENTS: &str = "meta protocol ip6 icmpv6 type nd-router-advert drop";
 /// The most addresses in closed networks that a card may answer, and for how long.
 const CALLERS: (usize, &str) = (1_024, "12h");
 /// The most flows of UDP from closed networks that a card may answer, and for how long.
@@ -107,7 +109,8 @@ impl PortRules {
         access: &Access<'_>,
     ) -> Self {
         let pass = settings.mbps.map_or("accept".to_owned(), |_| format!("fwd to \"{}\"", id.queue()));
-        let received = Family::BOTH.map(|family| fast_path::received(family, access)).concat();
+        let mut received = Vec::from_iter(settings.has_no_ipv6(card).then(|| NO_ADVERTISEMENTS.to_owned()));
+        received.extend(Family::BOTH.map(|family| fast_path::received(family, access)).concat());
         let mut hooked = vec![id.name("sent")];
         let mut received_chain = String::new();
         if table.has_egress && !received.is_empty() {

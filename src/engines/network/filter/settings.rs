@@ -116,6 +116,14 @@ impl Settings {
             && (self.mode == AddressFilter::On || self.mbps.is_some() || self.trunks == Trunks::Off)
     }
 
+    /// Whether the filter would drop every IPv6 address that a card could take from a router.
+    pub(super) fn has_no_ipv6(&self, card: &Card) -> bool {
+        let is_global = |allowed: &AllowedAddress| matches!(allowed, AllowedAddress::Range(IpNet::V6(range)) if !range.addr().is_unicast_link_local());
+        self.mode == AddressFilter::On
+            && card.addresses.iter().all(|own| own.addr().is_ipv4())
+            && !self.allowed.iter().any(is_global)
+    }
+
     /// The addresses of all cards, with the prefixes of their networks.
     pub(super) fn addresses(&self) -> impl Iterator<Item = IpNet> {
         self.cards.iter().flat_map(|card| &card.addresses).chain(&self.more_addresses).copied()

@@ -73,11 +73,26 @@ fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
     trimmed_data_leaves_the_next_snapshot(&host);
     a_freeze_is_shown_and_undone_until_that_succeeds(&host);
 
+    a_routed_address_is_served_too(&host);
+
     let server = host.beside_service("cat dhcp/br9/dnsmasq.pid");
     host.start_engine_service(&[]);
     host.stop(1, 0);
     let state = std::fs::read_to_string(format!("/proc/{}/cmdline", server.trim())).unwrap_or_default();
     assert_eq!(state, "", "dnsmasq ends with the last machine");
+}
+
+fn a_routed_address_is_served_too(host: &Host) {
+    let mut definition = host.definition(4);
+    let card = definition.card.as_mut().unwrap();
+    (card.address, card.gateway) = ("203.0.113.0/32".parse().unwrap(), [169, 254, 1, 1].into());
+    card.bridge = Some("br8".to_owned());
+    host.ok(make(fence(4), image(&host.scratch.0), None));
+    host.ok(EngineRequest::Start(fence(4), definition));
+    wait_until("the agent answers", || host.open(script(4, "true")).is_ok());
+    let said = host.session(script(4, "cat /said"), b"").text();
+    assert!(said.contains("bound 203.0.113.0 32 169.254.1.1 "), "{said}");
+    host.stop(4, 0);
 }
 
 fn trimmed_data_leaves_the_next_snapshot(host: &Host) {

@@ -239,6 +239,7 @@ impl Host {
             memory_bytes: if engine == EngineKind::Lxc { 64 << 20 } else { 192 << 20 },
             may_emulate: true,
             expects_sip: false,
+            outside: None,
             more_addresses: Vec::new(),
             options: Vec::new(),
             name_servers: Vec::new(),

@@ -37,6 +37,7 @@ mod questions;
 mod quotas;
 mod restic;
 mod rollback;
+mod routing;
 mod service;
 mod session;
 mod sip_reports;

@@ -330,8 +330,9 @@ impl ServiceMonitor {
         let Sighting { vps, now, .. } = sighting;
         let watched = self.servers.get_mut(&vps.id)?;
         // A phone that connects too early is refused, and then waits for a minute or more.
-        let serves = watched.watch.has_answered_lately(now.monotonic)
+        let answers = watched.watch.has_answered_lately(now.monotonic)
             || (watched.check.is_none() && UNCHECKED_BOOT <= run);
+        let serves = answers && compute.unreachable(vps).is_none();
         if serves && watched.waking.is_due(now.monotonic) {
             let requests =
                 watched.waking.requests(compute, vps, &self.sensors.dead_connections(&addresses_of(vps)));

@@ -121,9 +121,7 @@ impl Clues {
             unwatched.filter(|it| !has(&policy.sip_ports, it.port())).collect();
         let names = named(systems.iter().map(SocketAddr::to_string).collect())?;
         let new: BTreeSet<u16> = systems.iter().take(MAX_NAMED).map(SocketAddr::port).collect();
-        let watched = policy.sip_ports.iter().map(|PortRange { first, last }| {
-            if first == last { first.to_string() } else { format!("{first}-{last}") }
-        });
+        let watched = policy.sip_ports.iter().map(PortRange::to_string);
         let ports = watched.chain(new.iter().map(u16::to_string)).collect::<Vec<_>>().join(",");
         Some(format!(
             "attacks are not seen at {names}: SIP is answered there, and the port is not watched \

@@ -24,7 +24,7 @@ pub(super) struct Settings {
     pub(super) standing: News,
     /// What reports of telephone systems must carry.
     pub(super) key: Option<Vec<u8>>,
-    /// The name of a capture file, for errors.
+    /// The name of a capture file, for errors, or of the bridge to watch.
     pub(super) file: String,
 }
 

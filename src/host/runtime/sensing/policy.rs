@@ -7,7 +7,7 @@ use config::Surroundings;
 use ipnet::IpNet;
 use log_format::event::{AllowedAddress, Nic, OwnRules, PortRange, Rule, RuleMode, Text, VpsOption};
 use projections::decide::{Compute, Preset, SYSTEM, Settings, Vps};
-use sensors::{Card, Mode, Policy, SystemRules, VirtualServer};
+use sensors::{Card, ForwardedPorts, Mode, Policy, SystemRules, VirtualServer};
 
 /// The policy of a host with these exemptions, in a cluster of hosts with these addresses.
 pub(crate) fn policy_of(
@@ -53,6 +53,7 @@ pub(crate) struct Servers {
     pub(crate) revision: u64,
     all: Vec<VirtualServer>,
     decoys: Vec<IpNet>,
+    forwarded: Vec<ForwardedPorts>,
     rules: BTreeMap<IpAddr, SystemRules>,
 }
 
@@ -69,6 +70,7 @@ impl Servers {
             revision: compute.revision(),
             all: compute.servers().map(|vps| virtual_server(compute, vps)).collect(),
             decoys: compute.decoys(hosts),
+            forwarded: forwarded_ports(compute),
             rules: own.collect(),
         }
     }
@@ -78,8 +80,31 @@ impl Servers {
     pub(crate) fn added_to(&self, mut policy: Policy) -> Policy {
         policy.never.extend(self.all.iter().flat_map(|server| &server.addresses));
         policy.decoys.extend(&self.decoys);
-        Policy { systems: self.rules.clone(), servers: self.all.clone(), ..policy }
+        policy.never.extend(BTreeSet::from_iter(self.forwarded.iter().map(|own| own.address)));
+        Policy {
+            systems: self.rules.clone(),
+            servers: self.all.clone(),
+            forwarded: self.forwarded.clone(),
+            ..policy
+        }
     }
+}
+
+/// Both ends of every forward: a sensor may see a packet before or after it is rewritten.
+fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
+    let mut all = Vec::new();
+    for (vps, own) in compute.forwards() {
+        let Some((_, inside)) = compute.inside_address(vps) else { continue };
+        for forward in &own.outside.forwards {
+            let ends = [(own.outside.address, forward.ports), (inside, forward.to_ports())];
+            all.extend(ends.map(|(address, ports)| ForwardedPorts {
+                address,
+                protocol: forward.protocol,
+                ports,
+            }));
+        }
+    }
+    all
 }
 
 fn virtual_server(compute: &Compute, vps: &Vps) -> VirtualServer {

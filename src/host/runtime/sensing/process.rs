@@ -229,6 +229,19 @@ fn take(mut host: Receiver, queue: &mpsc::SyncSender<Order>, has_orders: &Atomic
 /// Watches a device until it disappears.
 pub(crate) fn watch(device: &str) -> anyhow::Result<()> {
     let (starting, settings) = Starting::begin::<Settings>(&Job::Sensor(device.to_owned()))?;
+    watch_device(device, starting, settings)
+}
+
+/// Watches the bridge that the host names. Only root can have put a device into that group.
+pub(crate) fn watch_bridge() -> anyhow::Result<()> {
+    let (starting, settings) = Starting::begin::<Settings>(&Job::Bridge(0))?;
+    match actuators::firewall::tunnelled_bridges()?.into_iter().find(|name| *name == settings.file) {
+        Some(bridge) => watch_device(&bridge, starting, settings),
+        None => starting.give_up(io::Error::other("it is no bridge with a tunnel")),
+    }
+}
+
+fn watch_device(device: &str, starting: Starting, settings: Settings) -> anyhow::Result<()> {
     system::raise_priority();
     let mut capture = match LiveCapture::open(device, &settings.policy.watched_ports()) {
         Ok(capture) => capture,

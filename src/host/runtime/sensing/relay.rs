@@ -25,6 +25,7 @@ use projections::decide::{Closed, Pair};
 use projections::plan::firewall::{AtSystem, Sparing};
 use sensors::{Duplicates, Fill, Finding, Policy, Verdict};
 
+use super::bridges::{self, BridgeSensor};
 use super::guest_reports::GuestReport;
 use super::messages::{Counts, Order, Report, Settings};
 use super::sensor::SensorState;
@@ -100,6 +101,23 @@ pub(crate) fn start(
                 let relay = relay(Job::Sensor(device.clone()));
                 urgent.spawn(format!("sensor {device}"), move || relay.keep_running(None))?;
             }
+            let tools = tools.clone();
+            urgent.spawn("bridge sensors".to_owned(), move || {
+                bridges::follow(
+                    &tools.host,
+                    &tools.shared,
+                    |BridgeSensor { bridge, number: own, is_over }| {
+                        let relay = Relay::new(
+                            Job::Bridge(own),
+                            number + 1 + own,
+                            tools.clone(),
+                            Arc::clone(&together),
+                        );
+                        thread(&format!("sensor {bridge}"))
+                            .spawn(move || Relay { file: bridge, is_over, ..relay }.keep_running(None))
+                    },
+                );
+            })?;
         }
     }
     Ok(())
@@ -118,7 +136,10 @@ struct Relay {
     tools: SensorTools,
     together: Arc<Together>,
     key: Option<Vec<u8>>,
+    /// The capture file or the bridge.
     file: String,
+    /// Set when a bridge needs its sensor no more.
+    is_over: Arc<AtomicBool>,
     /// The last counts of the running process.
     counts: Counts,
     /// What the device had missed then.
@@ -134,6 +155,7 @@ impl Relay {
             together,
             key: None,
             file: String::new(),
+            is_over: Arc::default(),
             counts: Counts::default(),
             missed: 0,
         }
@@ -141,7 +163,22 @@ impl Relay {
 
     /// The watched device; `None`: the packets do not come live.
     const fn device(&self) -> Option<&str> {
-        if let Job::Sensor(device) = &self.job { Some(device.as_str()) } else { None }
+        if let Job::Sensor(device) = &self.job {
+            Some(device.as_str())
+        } else if let Job::Bridge(_) = self.job {
+            Some(self.file.as_str())
+        } else {
+            None
+        }
+    }
+
+    /// The sensor's name in metrics.
+    fn name(&self) -> String {
+        if let Job::Bridge(_) = self.job { format!("bridge {}", self.file) } else { self.job.to_string() }
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.tools.shared.is_stopped() || self.is_over.load(Ordering::Relaxed)
     }
 
     /// Runs one process after another until the host stops.
@@ -150,8 +187,9 @@ impl Relay {
         loop {
             let next = self.tools.host.clocks.now().monotonic + START_EVERY;
             let error = self.run(socket, &mut subscriber).err().map(|error| format!("{error:#}"));
-            if self.tools.shared.is_stopped() {
-                return;
+            if self.is_stopped() {
+                self.tools.host.state.measures.set_tables(&self.name(), Default::default());
+                return self.tools.shared.set_systems(&self.name(), Vec::new());
             }
             if self.counts.packets != 0 {
                 self.tools.shared.service.tracker().interrupt();
@@ -191,8 +229,11 @@ impl Relay {
             lock(&together.exchange).hear(sensor, &mut news);
             news
         };
+        let is_outside = matches!(self.job, Job::Sensor(_));
+        let own =
+            |policy: Policy| if is_outside { policy } else { Policy { forwarded: Vec::new(), ..policy } };
         let settings = Settings {
-            policy,
+            policy: own(policy),
             secret,
             now,
             standing: news(),
@@ -207,7 +248,7 @@ impl Relay {
             let policy = || {
                 let (newer, policy) = shared.policy_after(number)?;
                 number = newer;
-                Some(policy)
+                Some(own(policy))
             };
             let inform = || inform(orders, subscriber, news, policy, has_ended);
             std::thread::Builder::new().name("sensor orders".to_owned()).spawn_scoped(threads, inform)?;
@@ -221,7 +262,7 @@ impl Relay {
             let ended = loop {
                 match reports.receive().context("hear the sensor's process") {
                     Ok(Report::Ended(ended)) => break ended.map_err(|why| anyhow!(why)),
-                    Ok(_) if shared.is_stopped() => break Ok(()),
+                    Ok(_) if self.is_stopped() => break Ok(()),
                     Ok(report) => self.follow(report),
                     Err(error) => break Err(error),
                 }
@@ -272,7 +313,7 @@ impl Relay {
                 actuator.welcome(sources);
             }
             Report::Systems { active, flooded } => {
-                shared.set_systems(&self.job.to_string(), active);
+                shared.set_systems(&self.name(), active);
                 flooded.into_iter().for_each(|system| actuator.ration(system, RATIONED));
             }
             Report::Counts(counts) => self.count(counts),
@@ -381,7 +422,7 @@ impl Relay {
         measures.add_losses(new(|counts| counts.evicted), new(|counts| counts.panics));
         let tables = counts.tables.drain(..).take(MAX_TABLES);
         let tables = tables.map(|(name, held, capacity)| (name, Fill { held, capacity }));
-        measures.set_tables(&self.job.to_string(), tables.collect());
+        measures.set_tables(&self.name(), tables.collect());
         (self.counts, self.missed) = (counts, missed);
     }
 }

@@ -10,6 +10,9 @@ use rustix::thread::CapabilitySet as Set;
 pub(crate) enum Job {
     /// Finds attacks in the packets of this device.
     Sensor(String),
+    /// The same on a bridge with a tunnel, which the host names later. The number tells these
+    /// workers apart.
+    Bridge(usize),
     /// Finds attacks in a capture that the host has opened.
     Playback,
     /// Finds attacks in the reports of telephone systems, on a socket that the host has bound.
@@ -25,6 +28,23 @@ pub(crate) enum Job {
 }
 
 impl Job {
+    /// The most bridges with a tunnel that one host watches.
+    pub(crate) const MAX_BRIDGES: usize = 256;
+
+    /// The number by which the launcher with these jobs knows this one.
+    pub(super) fn number_among(&self, jobs: &[Self]) -> Option<usize> {
+        let (listed, more) =
+            if let Self::Bridge(more) = self { (&Self::Bridge(0), *more) } else { (self, 0) };
+        Some(jobs.iter().position(|known| known == listed)? + more)
+    }
+
+    /// The job with this number.
+    pub(super) fn numbered(jobs: &[Self], number: usize) -> Option<&Self> {
+        jobs.get(number).or(jobs
+            .last()
+            .filter(|last| **last == Self::Bridge(0) && number < jobs.len() + Self::MAX_BRIDGES))
+    }
+
     /// The jobs that a host with this configuration may need.
     pub(super) fn all_of(config: &Config) -> Vec<Self> {
         let mut jobs = vec![Self::Survey];
@@ -38,6 +58,8 @@ impl Job {
             jobs.extend([Self::Firewall(config.firewall.table.clone()), Self::Flows]);
         }
         jobs.extend(tested_devices(config).iter().cloned().map(Self::Selftest));
+        // It comes last, and stands for all higher numbers.
+        jobs.extend(matches!(config.sensor, SensorConfig::Devices(_)).then_some(Self::Bridge(0)));
         jobs
     }
 
@@ -46,7 +68,7 @@ impl Job {
     pub(super) fn starts_with(&self) -> Set {
         self.keeps()
             | match self {
-                Self::Sensor(_) => Set::NET_RAW | Set::SYS_NICE,
+                Self::Sensor(_) | Self::Bridge(_) => Set::NET_RAW | Set::SYS_NICE,
                 Self::Selftest(_) => Set::NET_RAW,
                 Self::Firewall(_) => Set::SYS_NICE,
                 Self::Playback | Self::Reports | Self::Flows | Self::Survey => Set::empty(),
@@ -55,7 +77,9 @@ impl Job {
 
     pub(super) fn keeps(&self) -> Set {
         match self {
-            Self::Sensor(_) | Self::Playback | Self::Reports | Self::Selftest(_) => Set::empty(),
+            Self::Sensor(_) | Self::Bridge(_) | Self::Playback | Self::Reports | Self::Selftest(_) => {
+                Set::empty()
+            }
             Self::Firewall(_) => Set::NET_ADMIN | Set::BPF | Set::PERFMON,
             Self::Flows => Set::NET_ADMIN,
             // For root: the open files of other users' programs.
@@ -72,13 +96,14 @@ impl Job {
         let (name, subject) = argument.split_once('=').unwrap_or((argument, ""));
         let subject = || subject.to_owned();
         let named = [Self::Sensor(subject()), Self::Selftest(subject()), Self::Firewall(subject())];
-        let plain = [Self::Playback, Self::Reports, Self::Flows, Self::Survey];
+        let plain = [Self::Bridge(0), Self::Playback, Self::Reports, Self::Flows, Self::Survey];
         named.into_iter().chain(plain).find(|job| job.name() == name && job.argument() == argument)
     }
 
     pub(super) const fn name(&self) -> &'static str {
         match self {
             Self::Sensor(_) => "sensor",
+            Self::Bridge(_) => "bridge",
             Self::Playback => "playback",
             Self::Reports => "hep",
             Self::Selftest(_) => "selftest",
@@ -95,7 +120,9 @@ impl fmt::Display for Job {
             Self::Sensor(subject) | Self::Selftest(subject) | Self::Firewall(subject) => {
                 write!(f, "{} {subject}", self.name())
             }
-            Self::Playback | Self::Reports | Self::Flows | Self::Survey => f.write_str(self.name()),
+            Self::Bridge(_) | Self::Playback | Self::Reports | Self::Flows | Self::Survey => {
+                f.write_str(self.name())
+            }
         }
     }
 }

@@ -37,7 +37,7 @@ pub(crate) fn run(jobs: &[Job]) -> anyhow::Result<()> {
             Err(error) if error.kind() == ErrorKind::WouldBlock => continue,
             Err(_) => break,
         };
-        let (Some(job), Some(socket)) = (jobs.get(usize::from(number)), socket) else { continue };
+        let (Some(job), Some(socket)) = (Job::numbered(jobs, number.into()), socket) else { continue };
         running.remove(&number).into_iter().for_each(end);
         running.extend(start(job, socket.into()).map(|child| (number, child)));
     }

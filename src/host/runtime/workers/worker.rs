@@ -87,7 +87,7 @@ impl Starting {
     /// Gives up what the job does not need any more.
     pub(crate) fn confine(self) -> anyhow::Result<Link> {
         let (calls, files) = match self.job {
-            Job::Sensor(_) | Job::Playback | Job::Reports | Job::Selftest(_) => {
+            Job::Sensor(_) | Job::Bridge(_) | Job::Playback | Job::Reports | Job::Selftest(_) => {
                 (Calls::Reader { channel: self.channel }, Files::None)
             }
             Job::Firewall(_) | Job::Flows => (Calls::Firewall, Files::Programs),

@@ -171,6 +171,7 @@ export const health: Words['health'] = {
     sites: 'Kontakt zu den Standorten',
     state_backup: 'Sicherung des Cluster-Zustands',
     vps_bridges: 'Bridges der Netze',
+    vps_routing: 'Tunnel, Routen und Weiterleitungen',
     vps_duties: 'Server und ihre Aufgaben',
     vps_leases: 'Leases der Server',
     mail: 'Versand von E-Mails',

@@ -170,6 +170,7 @@ export const health = {
     sites: 'Contact with sites',
     state_backup: 'Backup of the cluster’s state',
     vps_bridges: 'Bridges of the networks',
+    vps_routing: 'Tunnels, routes and forwards',
     vps_duties: 'Servers and their tasks',
     vps_leases: 'Leases of the servers',
     mail: 'Delivery of mail',

@@ -55,6 +55,8 @@ pub enum FailoverHold {
     Outdated,
     /// The hosts with a fresh recovery point lack the memory or the room.
     NoRoom,
+    /// Its address, or the other servers of its network, would not follow it.
+    AddressStays,
 }
 
 impl FailoverHold {
@@ -68,6 +70,7 @@ impl FailoverHold {
             Self::TooOld { .. } => "too_old",
             Self::Outdated => "outdated",
             Self::NoRoom => "no_room",
+            Self::AddressStays => "address_stays",
         }
     }
 }
@@ -203,6 +206,8 @@ impl Compute {
     ) -> Result<&'a Point, FailoverHold> {
         points.retain(|(point, _)| self.could_take_over(vps, point));
         points.last().ok_or(FailoverHold::NoTarget)?;
+        points.retain(|(point, _)| !self.would_be_cut_off(vps, point.place.host));
+        points.last().ok_or(FailoverHold::AddressStays)?;
         let is_outdated = |point| self.is_outdated(point);
         #[cfg(bug = "failover_undoes_rollback")]
         let is_outdated =
@@ -235,6 +240,8 @@ impl Compute {
     ) -> Result<&'a Point, FailoverHold> {
         points.retain(|(point, _)| self.could_take_over(vps, point) && !self.is_draining(point.place.host));
         points.last().ok_or(FailoverHold::NoTarget)?;
+        points.retain(|(point, _)| !self.would_be_cut_off(vps, point.place.host));
+        points.last().ok_or(FailoverHold::AddressStays)?;
         let with_room = points.into_iter().rev().map(|(point, _)| point);
         with_room
             .filter(|point| self.has_room(&point.place, &vps.profile))

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Event, FaultObserved, Feature, HostFault, Nic, PoolRef};
+use log_format::event::{Event, FaultObserved, Feature, HostFault, Nic, PoolRef, VpsNetwork};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
@@ -77,8 +77,25 @@ impl Compute {
         if self.pool_broken_since(place).is_some() {
             return Some(format!("cannot write to its pool {}; see `palisade alerts`", place.pool));
         }
+        if let Some(network) = self.missing_route(place.host, cards) {
+            return Some(self.route_lack(network));
+        }
         let (network, _) = self.lost_uplink(place.host, cards).filter(|_| self.has_uplink_anywhere(cards))?;
         Some(format!("does not reach the network {network}; check the cable of its bridge"))
+    }
+
+    /// What a host lacks that cannot route a network. The text follows the host's name.
+    pub fn route_lack(&self, network: &VpsNetwork) -> String {
+        match self.routing_of(network).on_move {
+            Some(hook) => format!(
+                "lacks the hook {hook} of the network {}; as root, install it in /var/lib/palisade-engines/hooks there",
+                network.name
+            ),
+            None => format!(
+                "has no BGP session for the network {}; see `birdc show protocols` there",
+                network.name
+            ),
+        }
     }
 
     /// Since when a host's servers get no leases: the host is silent or has stalled, or its engine
@@ -107,8 +124,7 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn forget_uplinks(&mut self, network: &str) {
-        let is_its =
-            |fault: &HostFault| matches!(fault, HostFault::Uplink(own) if own.eq_ignore_ascii_case(network));
+        let is_its = |fault: &HostFault| matches!(fault, HostFault::Uplink(own) | HostFault::Route(own) if own.eq_ignore_ascii_case(network));
         self.faults.values_mut().for_each(|faults| faults.retain(|fault, _| !is_its(fault)));
     }
 }
@@ -120,7 +136,13 @@ impl Rules<'_> {
         let exists = match &observed.fault {
             HostFault::Stalled => compute.host(host).is_some() && !compute.is_removed(host),
             _ if host != self.command.origin.host => return None,
-            HostFault::Uplink(name) => compute.network(name).is_some_and(|network| network.name == *name),
+            HostFault::Tunnel(peer) => compute.host(*peer).is_some(),
+            HostFault::Port(_, port) => compute.forwards().any(|(_, own)| {
+                own.host == Some(host) && own.outside.forwards.iter().any(|it| it.ports.has(*port))
+            }),
+            HostFault::Uplink(name) | HostFault::Route(name) => {
+                compute.network(name).is_some_and(|network| network.name == *name)
+            }
             HostFault::Pool(pool) => compute.pool(&PoolRef { host, pool: pool.clone() }).is_some(),
         };
         let is_news = match compute.fault_since(host, &observed.fault) {

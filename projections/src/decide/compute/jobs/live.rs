@@ -51,11 +51,12 @@ impl Compute {
         job.step() == Some(Step::CheckArrival) && job.work.target().is_some_and(|to| self.has_leases(to.host))
     }
 
-    /// Whether a drain tries to move a server live. On a network that each host has by itself, the
+    /// Whether a drain tries to move a server live. Where its address comes late or changes, the
     /// calls would end all the same.
     fn suits_live_move(&self, vps: &Vps) -> bool {
         let last_move = self.jobs().find(|job| job.vps() == Some(vps.id) && job.changes_host());
-        self.networks_of(&vps.profile).all(|network| self.is_own(network) != Some(true))
+        self.move_warnings(vps).is_empty()
+            && self.networks_of(&vps.profile).all(|network| self.routing_of(network).on_move.is_none())
             && !last_move
                 .is_some_and(|job| job.is_live() && matches!(job.end, Some((_, JobOutcome::Failed(_)))))
     }

@@ -46,6 +46,7 @@ impl Rules<'_> {
             Report::Lapsed(job) => self.compute.job(job).and_then(|job| self.record_lapse(job)),
             Report::FailOver(vps) => self.fail_over(vps),
             Report::Fault(observed) => self.record_fault(observed),
+            Report::Hook(result) => self.record_hook(result),
             Report::PhonesBack(job, count) => self.record_phones_back(job, count),
             Report::Usage(report) => self.record_usage(report),
             Report::VolumeSize(vps, bytes) => self.record_volume_size(vps, bytes),

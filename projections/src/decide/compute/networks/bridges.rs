@@ -38,7 +38,12 @@ impl Compute {
     /// with the host's name.
     pub fn bridge_trouble(&self, network: &VpsNetwork, host: HostId) -> Option<String> {
         let VpsNetwork { name, bridge, range, .. } = network;
+        let is_routed = || self.routing_of(network).is_routed;
         match (self.bridge_state(network, host)?, self.is_own(network)) {
+            (BridgeState::RangeReached, _) if is_routed() => None,
+            (BridgeState::Other, _) if is_routed() => Some(format!(
+                "has a bridge {bridge} that Palisade did not make; add the routed network {name} without --bridge"
+            )),
             (BridgeState::Other, _) | (BridgeState::Own | BridgeState::Missing, Some(true) | None) => None,
             (BridgeState::Own, Some(false)) => Some(format!(
                 "has only a bridge {bridge} that Palisade made, which does not lead to the network {name}; \
@@ -103,7 +108,11 @@ impl Rules<'_> {
     fn classify(&self, network: &VpsNetwork, states: &BTreeMap<HostId, BridgeState>) -> Option<bool> {
         let any = |wanted: BridgeState| states.values().any(|state| *state == wanted);
         let has_vlan = self.compute.policy_of(network).vlan.is_some();
-        if has_vlan || any(BridgeState::Other) || any(BridgeState::NotABridge) {
+        if has_vlan
+            || !network.range.contains(&network.gateway)
+            || any(BridgeState::Other)
+            || any(BridgeState::NotABridge)
+        {
             return Some(false);
         }
         // An inactive host may have a bridge that the administrator named, but hardly one with the

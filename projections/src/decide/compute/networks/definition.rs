@@ -9,9 +9,10 @@ use log_format::event::{
     VpsNetwork, VpsSpec,
 };
 
+use super::routing::check_gateway;
 use crate::address::special;
 use crate::decide::Refused;
-use crate::decide::compute::command::{NetworkChange, PolicyChange};
+use crate::decide::compute::command::{NetworkChange, NewRouting, PolicyChange};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::values::check_name;
@@ -42,6 +43,7 @@ impl Compute {
     pub fn decoys(&self, hosts: &[IpAddr]) -> Vec<IpNet> {
         let mut taken: BTreeSet<IpAddr> = self.addresses().chain(hosts.iter().copied()).collect();
         taken.extend(&self.retired);
+        taken.extend(self.holders().map(|(address, _)| address));
         let mut open: Vec<IpNet> = Vec::new();
         for network in self.networks().filter(|network| network.has_decoys) {
             taken.extend([network.gateway, network.range.network(), network.range.broadcast()]);
@@ -72,20 +74,16 @@ impl Compute {
     }
 }
 
-/// Whether a server or a gateway may have an address of this range.
-pub(super) fn is_assignable_address(range: IpNet, address: IpAddr) -> bool {
-    range.contains(&address) && address != range.network() && address != range.broadcast()
-}
-
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn add_network(
         &self,
         network: VpsNetwork,
         services: NetworkServices,
         policy: NetworkPolicy,
+        routing: NewRouting,
     ) -> Decided {
         self.rights.need(Privilege::StorageEdit)?;
-        let VpsNetwork { name, partition, range, bridge, gateway, has_decoys: _ } = &network;
+        let VpsNetwork { name, partition, range, bridge, .. } = &network;
         check_name("name", &name.to_ascii_lowercase())?;
         self.check_partition(partition)?;
         if range.trunc() != *range {
@@ -95,10 +93,7 @@ impl<'a> Rules<'a> {
                 format!("names a host; write {}", range.trunc()),
             ));
         }
-        if range.prefix_len() < 8
-            || range.max_prefix_len() - 2 < range.prefix_len()
-            || special(range.addr()).is_some()
-        {
+        if range.prefix_len() < 8 || special(range.addr()).is_some() {
             return Err(Refused::invalid(
                 "range",
                 &range.to_string(),
@@ -114,13 +109,7 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::invalid("bridge", bridge, advice));
         }
-        if !is_assignable_address(*range, *gateway) {
-            return Err(Refused::invalid(
-                "gateway",
-                &gateway.to_string(),
-                format!("is no address of a host in {range}"),
-            ));
-        }
+        check_gateway(&network, routing.is_routed)?;
         if self.compute.network(name).is_some() {
             return Err(Refused::Exists("network", name.clone()));
         }
@@ -135,9 +124,10 @@ impl<'a> Rules<'a> {
         if MAX_NETWORKS <= self.compute.networks.len() {
             return Err(Refused::Full("networks", MAX_NETWORKS));
         }
-        let services_set = self.set_services(&network, services)?;
-        let policy_set = self.set_policy(&network, policy)?;
-        Ok([vec![NetworkDefined { network }.into()], services_set, policy_set].concat())
+        let services_set = self.set_services(&network, services, routing.is_routed)?;
+        let policy_set = self.set_policy(&network, policy, routing.is_routed)?;
+        let routing_set = self.first_routing(&network, routing)?;
+        Ok([vec![NetworkDefined { network }.into()], services_set, policy_set, routing_set].concat())
     }
 
     pub(in crate::decide::compute) fn change_network(
@@ -163,12 +153,22 @@ impl<'a> Rules<'a> {
             open_to: policy.open_to.unwrap_or(present.open_to),
             reaches_console: policy.reaches_console.unwrap_or(present.reaches_console),
         };
-        let changes = [self.set_services(before, services)?, self.set_policy(before, policy)?].concat();
+        let is_routed = self.compute.routing_of(before).is_routed;
+        let changes =
+            [self.set_services(before, services, is_routed)?, self.set_policy(before, policy, is_routed)?]
+                .concat();
         Ok(defined.into_iter().chain(changes).collect())
     }
 
     /// The event that sets a network's name servers and NAT; `None` if nothing would change.
-    fn set_services(&self, network: &VpsNetwork, services: NetworkServices) -> Decided {
+    fn set_services(&self, network: &VpsNetwork, services: NetworkServices, is_routed: bool) -> Decided {
+        if services.has_nat && is_routed {
+            return Err(Refused::invalid(
+                "nat",
+                &network.name,
+                "is routed, so its servers keep their own addresses; leave --nat out",
+            ));
+        }
         if let Some(extra) = services.name_servers.get(MAX_NAME_SERVERS) {
             let advice = format!("is one too many; guests use at most {MAX_NAME_SERVERS} name servers");
             return Err(Refused::invalid("dns", &extra.to_string(), advice));
@@ -188,10 +188,13 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn remove_network(&self, name: &str) -> Decided {
-        let name = self.network(name)?.name.clone();
+        let VpsNetwork { name, range, .. } = self.network(name)?.clone();
         self.rights.need(Privilege::StorageEdit)?;
         if self.compute.servers().any(|vps| vps.profile.addresses().any(|own| own.network == name)) {
             return Err(Refused::InUse(name, "virtual servers"));
+        }
+        if self.compute.holders().any(|(address, _)| range.contains(&address)) {
+            return Err(Refused::InUse(name, "forwards"));
         }
         Ok(vec![NetworkRemoved { name }.into()])
     }

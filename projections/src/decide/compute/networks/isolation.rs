@@ -9,7 +9,7 @@ use log_format::event::{
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 
-use super::definition::is_assignable_address;
+use super::routing::is_assignable;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::{Compute, Vps};
 use crate::decide::{Refused, SYSTEM};
@@ -71,10 +71,9 @@ impl Compute {
             Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => is_off,
             Filtered::PeerPort(_) => false,
             Filtered::ConsolePort(_) => self.reaches_console(vps),
-            Filtered::ClosedNetwork(address) => self
-                .networks()
-                .find(|network| network.range.contains(&address))
-                .is_none_or(|network| self.is_open_to(network, &spec.partition)),
+            Filtered::ClosedNetwork(address) => {
+                self.network_with(address).is_none_or(|network| self.is_open_to(network, &spec.partition))
+            }
         }
     }
 
@@ -102,12 +101,17 @@ impl Rules<'_> {
     }
 
     /// The event that gives a network this policy, if that changes anything.
-    pub(super) fn set_policy(&self, network: &VpsNetwork, mut policy: NetworkPolicy) -> Decided {
+    pub(super) fn set_policy(
+        &self,
+        network: &VpsNetwork,
+        mut policy: NetworkPolicy,
+        is_routed: bool,
+    ) -> Decided {
         if let Some(vlan) = policy.vlan {
-            check_vlan(network, vlan)?;
+            check_vlan(network, vlan, is_routed)?;
         }
         if let Some(give @ AddressSpan { first, last }) = policy.give
-            && (last < first || ![first, last].iter().all(|end| is_assignable_address(network.range, *end)))
+            && (last < first || ![first, last].iter().all(|end| is_assignable(network, is_routed, *end)))
         {
             let advice =
                 format!("is no range of hosts in {}; name its lowest and its highest", network.range);
@@ -127,9 +131,11 @@ impl Rules<'_> {
     }
 }
 
-fn check_vlan(network: &VpsNetwork, vlan: u16) -> Result<(), Refused> {
+fn check_vlan(network: &VpsNetwork, vlan: u16, is_routed: bool) -> Result<(), Refused> {
     let flaw = if !VLANS.contains(&vlan) {
         "is no VLAN; use 1 to 4094"
+    } else if is_routed {
+        "is not for a routed network, whose bridge the hosts make; leave it out"
     } else if network.bridge == VpsNetwork::default_bridge(&network.name) {
         "needs your own bridge, which has the uplink; name it, as in --bridge br0"
     } else {

@@ -7,7 +7,7 @@ use ipnet::IpNet;
 use log_format::event::{AllowedAddress, Mac, Nic, NicAddress, VpsNetwork, VpsSpec};
 use log_format::ids::VpsId;
 
-use super::definition::is_assignable_address;
+use super::routing::is_assignable;
 use crate::decide::compute::command::NicRequest;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::{Compute, Vps};
@@ -28,13 +28,15 @@ impl Compute {
         let (whole, ranges) =
             ((network.range.network(), network.range.broadcast()), self.further_ranges_in(network.range));
         let (first, last) = self.policy_of(network).give.map_or(whole, |give| (give.first, give.last));
+        let is_routed = self.routing_of(network).is_routed;
         let range_of = |address: &IpAddr| ranges.iter().find(|range| range.contains(address));
         // A range of IPv6 is too long to be walked through.
         let next = |address: &IpAddr| address_after(range_of(address).map_or(*address, IpNet::broadcast));
         let mut free = std::iter::successors(Some(first), next)
             .take_while(|address| *address <= last)
             .filter(|address| {
-                is_assignable_address(network.range, *address)
+                is_assignable(network, is_routed, *address)
+                    && !self.routes.holders.contains_key(address)
                     && !taken.contains(address)
                     && range_of(address).is_none()
             });
@@ -276,20 +278,25 @@ impl Rules<'_> {
         }
     }
 
-    fn check_address(
+    pub(super) fn check_address(
         &self,
         spec: &VpsSpec,
         network: &VpsNetwork,
         address: IpAddr,
     ) -> Result<IpAddr, Refused> {
         let invalid = |advice: String| Err(Refused::invalid("address", &address.to_string(), advice));
-        if !is_assignable_address(network.range, address) {
+        if !is_assignable(network, self.compute.routing_of(network).is_routed, address) {
             return invalid(format!("is no address of a host in {}", network.range));
         }
         if address == network.gateway || self.model.hosts.owner(address).is_some() {
             return invalid("belongs to the gateway or to a host of the cluster; choose another".to_owned());
         }
-        let holder = match self.compute.servers().find(|vps| vps.profile.has_address(address)) {
+        let holder = match self
+            .compute
+            .servers()
+            .find(|vps| vps.profile.has_address(address))
+            .or_else(|| self.compute.servers_behind(address).next())
+        {
             Some(holder) => self.describe_server_for_caller(holder),
             None if let Some(holder) =
                 self.compute.other_holder(AllowedAddress::Range(address.into()), &spec.name) =>

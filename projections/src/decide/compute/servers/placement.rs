@@ -125,6 +125,15 @@ impl Compute {
         (can_run && has_bridges && fits && serves).then_some(place)
     }
 
+    /// Whether a network of these cards ends at each host, and has servers only on other hosts.
+    pub(super) fn is_apart(&self, cards: &[Nic], host: HostId) -> bool {
+        let networks =
+            cards.iter().flat_map(|card| &card.addresses).filter_map(|own| self.network(&own.network));
+        networks
+            .filter(|network| self.ends_at_each_host(network))
+            .any(|network| self.servers_on(network).map(|vps| vps.place.host == host).max() == Some(false))
+    }
+
     fn pool_for(&self, host: HostId, needs: Needs<'_>) -> Result<&Pool, MissingPrerequisite> {
         let survey = self.survey_of(host)?;
         let engine = survey.engines.iter().find(|(engine, _)| *engine == needs.engine);
@@ -261,6 +270,7 @@ impl Rules<'_> {
         let memory = needs.must_fit.map_or(0, |spec| i128::from(spec.memory_bytes));
         let has_spare = |place: &PoolRef| {
             !self.compute.is_nearly_full(place)
+                && !self.compute.is_apart(needs.nics, host)
                 && self.compute.unbooked_memory(host).is_none_or(|unbooked| memory <= unbooked)
         };
         match self.place_on(host, needs) {
@@ -280,7 +290,12 @@ impl Rules<'_> {
         let places = hosts.filter_map(|host| self.place_on(*host, needs).ok());
         places.min_by_key(|place| {
             let servers = self.compute.servers().filter(|vps| vps.place.host == place.host).count();
-            (self.compute.is_nearly_full(place), Reverse(self.compute.unbooked_memory(place.host)), servers)
+            (
+                self.compute.is_apart(needs.nics, place.host),
+                self.compute.is_nearly_full(place),
+                Reverse(self.compute.unbooked_memory(place.host)),
+                servers,
+            )
         })
     }
 }

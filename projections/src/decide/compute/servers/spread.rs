@@ -54,7 +54,18 @@ fn partners(pairs: &BTreeSet<(VpsId, VpsId)>, id: VpsId) -> impl Iterator<Item =
 }
 
 impl Loads {
+    /// The servers of a network that ends at each host count as asked to stay together.
     pub(in crate::decide::compute) fn of(compute: &Compute) -> Self {
+        let mut loads = Self::as_asked(compute);
+        for network in compute.networks().filter(|network| compute.ends_at_each_host(network)) {
+            let mut servers = compute.servers_on(network).map(|vps| vps.id);
+            let Some(first) = servers.next() else { continue };
+            loads.together.extend(servers.flat_map(|other| [(first, other), (other, first)]));
+        }
+        loads
+    }
+
+    fn as_asked(compute: &Compute) -> Self {
         let mut loads = Self::default();
         for job in compute.open_jobs() {
             let Some((id, to)) = job.vps().zip(job.work.target()) else { continue };
@@ -128,7 +139,7 @@ impl Compute {
 
     /// The servers that are not apart from others, or together with them, as their settings ask.
     pub fn misplaced(&self) -> Vec<&Vps> {
-        let loads = Loads::of(self);
+        let loads = Loads::as_asked(self);
         self.servers().filter(|vps| loads.misfits(vps.id, vps.place.host) != (0, 0)).collect()
     }
 
@@ -138,7 +149,10 @@ impl Compute {
             self.open_jobs().filter(|job| job.run().is_none()).filter_map(|job| job.vps()),
         );
         let can_move = |vps: &&Vps| {
-            !busy.contains(&vps.id) && !self.is_away(vps.place.host) && self.taken_over_by(vps.id).is_none()
+            !busy.contains(&vps.id)
+                && !self.is_away(vps.place.host)
+                && self.taken_over_by(vps.id).is_none()
+                && !self.networks_of(&vps.profile).any(|network| self.ends_at_each_host(network))
         };
         let places = |vps: &Vps| {
             let needs =
@@ -202,7 +216,13 @@ impl Rules<'_> {
         self.compute.engine_hosts().filter_map(|host| self.place_on(host, needs).ok()).min_by_key(|place| {
             let (host, share) =
                 (place.host, self.compute.share_of(place.host, loads.booked(place.host) + memory));
-            (self.compute.is_away(host), loads.misfits(id, host), self.compute.is_nearly_full(place), share)
+            (
+                self.compute.is_away(host),
+                self.compute.is_apart(needs.nics, host),
+                loads.misfits(id, host),
+                self.compute.is_nearly_full(place),
+                share,
+            )
         })
     }
 }

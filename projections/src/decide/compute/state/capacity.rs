@@ -44,7 +44,8 @@ impl Capacities {
 
     /// Whether a host has this MAC address, or sees it at a gateway.
     pub(in crate::decide::compute) fn knows_mac(&self, mac: Mac) -> bool {
-        self.hosts.values().any(|capacity| capacity.taken_macs.contains(&mac))
+        mac == log_format::event::NetworkRouting::GATEWAY_MAC
+            || self.hosts.values().any(|capacity| capacity.taken_macs.contains(&mac))
     }
 }
 

@@ -33,6 +33,7 @@ impl Compute {
             self.revision += u64::from(!matches!(**event, ComputeEvent::VpsEntered(_)));
             self.evolve_compute_event(event, command, at);
             self.follow_change(event);
+            self.follow_holders(event);
         } else if let Event::Host(HostEvent::Enrolled(_)) = event {
             // Earlier versions enrolled the first hosts before they raised the level.
             self.is_new.get_or_insert(OLDEST_LEVEL <= self.level);
@@ -153,7 +154,17 @@ impl Compute {
                 self.services.remove(&removed.name.to_ascii_lowercase());
                 self.policies.remove(&removed.name.to_ascii_lowercase());
                 self.offers.remove(&removed.name.to_ascii_lowercase());
+                self.routes.networks.remove(&removed.name.to_ascii_lowercase());
                 self.forget_uplinks(&removed.name);
+            }
+            ComputeEvent::NetworkRoutingSet(set) => self.apply_routing(set),
+            ComputeEvent::AddressRouted(routed) => self.apply_address_routed(routed),
+            ComputeEvent::ForwardSet(set) => {
+                self.apply_forward(set);
+                // A container is told its outside address, and the host confirms the change.
+                if self.vps(set.subject.id).is_some_and(|vps| vps.is_on) {
+                    self.change_desired_state(set.subject.id, |vps| vps.is_outdated = true);
+                }
             }
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
             ComputeEvent::NetworkPolicySet(set) => {

@@ -1,9 +1,11 @@
-//! The state of a network's bridge on the hosts.
+//! The state of networks on the hosts: bridges, forwards, and who holds an address.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
-use log_format::event::BridgeState;
-use log_format::ids::HostId;
+use engine_protocol::Outside;
+use log_format::event::{BridgeState, NetworkRouting};
+use log_format::ids::{HostId, VpsId};
 use serde::{Deserialize, Serialize};
 
 /// What is known of the bridge of one network.
@@ -13,4 +15,36 @@ pub(in crate::decide::compute) struct Bridges {
     /// have reported.
     pub(in crate::decide::compute) is_own: Option<bool>,
     pub(in crate::decide::compute) states: BTreeMap<HostId, BridgeState>,
+}
+
+/// How addresses reach their servers.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct Routes {
+    /// By the network's name in lower case. The networks of 0.1.0 have no entry.
+    pub(in crate::decide::compute) networks: BTreeMap<String, NetworkRouting>,
+    pub(in crate::decide::compute) forwards: BTreeMap<VpsId, Forwards>,
+    /// The addresses in use of the networks that are routed or have a hook.
+    pub(in crate::decide::compute) holders: BTreeMap<IpAddr, Holder>,
+}
+
+/// The forwards of one server.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Forwards {
+    /// Their address and ports.
+    pub outside: Outside,
+    /// The host whose own address that is; `None`: it follows its servers.
+    pub host: Option<HostId>,
+}
+
+/// The host to which an address should lead.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Holder {
+    /// The host.
+    pub host: HostId,
+    /// The server there that has the address, or one with forwards at it.
+    pub vps: VpsId,
+    /// Tells this stay from earlier ones.
+    pub turn: u64,
+    /// How the hook has ended there; `None`: it has not yet.
+    pub hook: Option<Result<(), String>>,
 }

@@ -23,6 +23,16 @@ pub(super) const ROWS: &[Row] = &[
         |scene| report_fault(scene, HostFault::Uplink("lan".to_owned()), true),
         |scene| report_fault(scene, HostFault::Uplink("lan".to_owned()), false),
     ),
+    (
+        AlertKind::TunnelDown,
+        |scene| report_fault(scene, HostFault::Tunnel(TWO), true),
+        |scene| report_fault(scene, HostFault::Tunnel(TWO), false),
+    ),
+    (AlertKind::RouteMissing, lack_a_hook, |scene| {
+        report_fault(scene, HostFault::Route("public".to_owned()), false)
+    }),
+    (AlertKind::AddressUnreachable, fail_a_hook, |scene| _ = scene.cluster.end_hook(ONE, None)),
+    (AlertKind::NetworkSplit, split_a_network, |scene| _ = scene.cluster.grant(routing::span("lan", true))),
     (AlertKind::FailoverHeld, lose_an_uncopied_server, |scene| scene.cluster.revive(ONE)),
     (AlertKind::ServerStranded, force_a_host_out, take_over_by_force),
     (AlertKind::DrainStuck, fail_a_drain, |scene| _ = scene.cluster.grant(ComputeCommand::Undrain(ONE, 600))),
@@ -69,6 +79,22 @@ pub(super) const ROWS: &[Row] = &[
 fn report_fault(scene: &mut Scene, fault: HostFault, is_there: bool) {
     let report = scene.cluster.state().fault_news(ONE, fault, is_there).unwrap();
     scene.cluster.report(ONE, report);
+}
+
+fn lack_a_hook(scene: &mut Scene) {
+    scene.cluster.grant(routing::add_public(Some("switch")));
+    report_fault(scene, HostFault::Route("public".to_owned()), true);
+}
+
+fn fail_a_hook(scene: &mut Scene) {
+    scene.cluster.forward_pbx(Some("switch"));
+    scene.cluster.end_hook(ONE, Some("no answer"));
+}
+
+fn split_a_network(scene: &mut Scene) {
+    scene.cluster.see(&[BridgeState::Missing; 3]);
+    scene.cluster.grant(routing::span("lan", false));
+    scene.cluster.create(NewVps { host: Some(TWO), ..new("db") });
 }
 
 fn lose_an_uncopied_server(scene: &mut Scene) {

@@ -47,10 +47,17 @@ impl World {
         let hinders = |fault: &HostFault| match fault {
             HostFault::Uplink(_) => !vps.profile.nics.is_empty(),
             HostFault::Pool(pool) => *pool == vps.place.pool,
-            HostFault::Stalled => false,
+            HostFault::Stalled | HostFault::Route(_) | HostFault::Tunnel(_) | HostFault::Port(..) => false,
         };
+        let outside = self.source.state().forwards_of(vps.id).map(|own| own.outside.address);
         let engine = self.source.site.engines.get(&vps.place.host);
         engine.is_some_and(|engine| engine.is_plugged_in(vps.id, self.now))
+            && vps
+                .profile
+                .addresses()
+                .map(|own| own.address)
+                .chain(outside)
+                .all(|own| self.source.is_routed(own))
             && self.source.is(vps.place.host, |own| own.power == Power::On && !own.faults.iter().any(hinders))
     }
 

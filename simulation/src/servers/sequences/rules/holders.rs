@@ -146,12 +146,35 @@ impl World {
                 clashes.push((clash.0, detail, self.excuse_for(one.0, other.0)));
             }
         }
-        for (check, detail, excuse) in clashes {
+        for (check, detail, excuse) in clashes.into_iter().chain(self.announced_twice()) {
             match excuse {
                 Some(excuse) => self.excuse(excuse),
                 None => self.find(check, detail),
             }
         }
+    }
+
+    /// Each server that keeps an address announced counts, so that one's excuse covers no other.
+    fn announced_twice(&self) -> Vec<(Check, String, Option<Excuse>)> {
+        let announced = self.source.announced();
+        let all = || {
+            announced.iter().flat_map(|(host, claim)| {
+                claim.servers.iter().map(|id| (claim.address, (Side::Source, *host, *id)))
+            })
+        };
+        let pairs = all().flat_map(|(address, one)| {
+            all()
+                .filter(move |(its, other)| *its == address && one.1 < other.1)
+                .map(move |(_, other)| (address, one, other))
+        });
+        let clash = |(address, one, other): (IpAddr, Guest, Guest)| {
+            (
+                Check::AddressTwice,
+                format!("h{} and h{} both announce {address}", one.1, other.1),
+                self.excuse_for(one, other),
+            )
+        };
+        pairs.map(clash).collect()
     }
 
     /// That each excuse has an end is checked at rest, under rule 5.

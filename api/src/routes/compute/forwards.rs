@@ -1,0 +1,66 @@
+//! Routes that add and remove the forwards of a virtual server.
+
+use api_types::compute::PostVpsForward;
+use http::StatusCode;
+use log_format::event::{Forward, PortRange, Privilege, Protocol};
+use projections::decide::{ComputeCommand, RoutingCommand, SYSTEM, quoted};
+use warp::reply::Response;
+
+use super::parse_field;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::post("/vps/{vps}/forwards", |call| Box::pin(add_forward(call))).may(Privilege::StorageEdit),
+    Route::delete("/vps/{vps}/forwards/{protocol}/{ports}", |call| Box::pin(remove_forward(call)))
+        .may(Privilege::StorageEdit),
+];
+
+async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    let PostVpsForward { protocol, ports, to_port, at } = call.json().await?;
+    let (protocol, ports) = (parse_protocol(protocol.as_str())?, parse_ports(&ports)?);
+    let at = at.map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7")).transpose()?;
+    // Hosts are mostly alike. The one that holds the address checks its own ports too.
+    if call.rights()?.reaches(SYSTEM)
+        && let Some(port) = call.app.ports.reads.listening_port(protocol, ports)
+    {
+        let advice = format!(
+            "'{ports}' cannot be forwarded, since this host listens on port {port}; choose another, with --to-port"
+        );
+        return Err(ApiError::invalid_field("ports", advice));
+    }
+    let forward = Forward { protocol, ports, to_port: to_port.unwrap_or(ports.first) };
+    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::AddForward(vps, forward, at)))
+        .await
+}
+
+async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    let (protocol, ports) =
+        (parse_protocol(call.path_value("protocol"))?, parse_ports(call.path_value("ports"))?);
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::Routing(RoutingCommand::RemoveForward(vps, protocol, ports)),
+    )
+    .await
+}
+
+fn parse_protocol(typed: &str) -> Result<Protocol, ApiError> {
+    let found = [Protocol::Udp, Protocol::Tcp].into_iter().find(|own| own.name().eq_ignore_ascii_case(typed));
+    found.ok_or_else(|| {
+        ApiError::invalid_field("protocol", format!("{} is neither udp nor tcp", quoted(typed)))
+    })
+}
+
+fn parse_ports(typed: &str) -> Result<PortRange, ApiError> {
+    let (first, last) = typed.split_once(['-', '–']).unwrap_or((typed, typed));
+    let ports = first.trim().parse().ok().zip(last.trim().parse().ok());
+    ports.map(|(first, last)| PortRange { first, last }).ok_or_else(|| {
+        ApiError::invalid_field(
+            "ports",
+            format!("{} is no port or range, such as 5060 or 10000-10199", quoted(typed)),
+        )
+    })
+}

@@ -1,0 +1,132 @@
+//! How addresses follow their servers: tunnels, routes, hooks and forwards.
+
+use std::fmt;
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::named::named;
+use super::{Fields, Mac, PortRange, Subject};
+use crate::ids::HostId;
+
+/// How the addresses of a network reach the hosts of their servers.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct NetworkRouting {
+    /// Whether the hosts' bridges are one network: by a tunnel if they are the cluster's own, and
+    /// otherwise by the administrator's switch.
+    pub spans: bool,
+    /// The number of the bridge's tunnel, from 1.
+    pub tunnel: u16,
+    /// Whether each address is routed by the host of its server.
+    pub is_routed: bool,
+    /// The name of the hook that brings an address to another host.
+    pub on_move: Option<String>,
+}
+
+impl NetworkRouting {
+    /// The MAC address of every host's gateway, so that a guest finds it unchanged after a move.
+    pub const GATEWAY_MAC: Mac = Mac([0x02, 0x70, 0x61, 0x6c, 0, 0]);
+    /// The kernel's device group of the bridges with a tunnel, and of the tunnel between the hosts.
+    pub const DEVICE_GROUP: u32 = 7_100;
+    /// The UDP port of the tunnels.
+    pub const PORT: u16 = 4_789;
+}
+
+/// A network's addresses reach their hosts in another way.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkRoutingSet {
+    /// The network's name.
+    pub name: String,
+    /// How they do from now on.
+    pub routing: NetworkRouting,
+}
+
+impl NetworkRoutingSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("name", &self.name);
+        out.word("span", self.routing.spans);
+        out.word("routed", self.routing.is_routed);
+        out.string("on_move", self.routing.on_move.as_deref().unwrap_or_default());
+    }
+}
+
+named! {
+    /// The protocol of a forward.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum Protocol {
+        /// UDP.
+        Udp = "udp",
+        /// TCP.
+        Tcp = "tcp",
+    }
+}
+
+/// Ports of an outside address that lead to a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Forward {
+    /// Their protocol.
+    pub protocol: Protocol,
+    /// The ports at the outside address.
+    pub ports: PortRange,
+    /// The server's port for the first of them.
+    pub to_port: u16,
+}
+
+impl Forward {
+    /// The ports at the server.
+    pub const fn to_ports(self) -> PortRange {
+        let more = self.ports.last.saturating_sub(self.ports.first);
+        PortRange { first: self.to_port, last: self.to_port.saturating_add(more) }
+    }
+}
+
+impl fmt::Display for Forward {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{} {}", self.protocol.name(), self.ports)
+    }
+}
+
+/// A server has got a forward, or has lost one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ForwardSet {
+    /// The server.
+    pub subject: Subject,
+    /// The outside address, which all forwards of the server share.
+    pub at: IpAddr,
+    /// The host whose own address that is; `None`: it belongs to a routed network.
+    pub host: Option<HostId>,
+    /// The ports.
+    pub forward: Forward,
+    /// Whether the server has the forward now.
+    pub is_added: bool,
+}
+
+impl ForwardSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.word("address", self.at);
+        out.word("protocol", self.forward.protocol.name());
+        out.word("ports", self.forward.ports);
+        out.word("to_ports", self.forward.to_ports());
+        out.word("added", self.is_added);
+    }
+}
+
+/// A hook has brought an address to a host, or has failed there for the first time.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AddressRouted {
+    /// The address.
+    pub address: IpAddr,
+    /// The host.
+    pub host: HostId,
+    /// Why the hook has failed.
+    pub problem: Option<String>,
+}
+
+impl AddressRouted {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("address", self.address);
+        out.word("host", self.host);
+        out.string("problem", self.problem.as_deref().unwrap_or_default());
+    }
+}

@@ -1,0 +1,151 @@
+//! The tunnels, routes, forwards and hooks of a host.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use ipnet::IpNet;
+use log_format::event::{Forward, PortRange, Protocol};
+use log_format::ids::{HostId, VpsId};
+use serde::{Deserialize, Serialize};
+
+/// The source ports that NAT takes at an address with forwards. No forward has one of them.
+pub const NAT_PORTS: PortRange = PortRange { first: 61_000, last: u16::MAX };
+/// The most characters in the name of a hook.
+const MAX_HOOK_NAME: usize = 64;
+
+/// Whether a text can name a file in the folder of hooks.
+pub fn is_hook_name(name: &str) -> bool {
+    name.len() <= MAX_HOOK_NAME
+        && name.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
+}
+
+/// A host's number in the tunnel between the hosts, from 1 to 4,094.
+pub const fn tunnel_number(host: HostId) -> u16 {
+    (host.get().saturating_sub(1) % 4_094) as u16 + 1
+}
+
+/// A host's address in that tunnel, in 169.254.112.0/20.
+pub const fn tunnel_address(host: HostId) -> Ipv4Addr {
+    let [high, low] = tunnel_number(host).to_be_bytes();
+    Ipv4Addr::new(169, 254, 112 + high, low)
+}
+
+/// All that a host needs so that packets find the servers. The service keeps the last one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Routing {
+    /// This host.
+    pub host: HostId,
+    /// Its name, for hooks.
+    pub host_name: String,
+    /// The hosts that run servers, each with its address in the cluster. This one is among them.
+    pub peers: Vec<(HostId, IpAddr)>,
+    /// The networks with a tunnel.
+    pub networks: Vec<TunnelledNetwork>,
+    /// The ranges of all networks with NAT.
+    pub masqueraded: Vec<IpNet>,
+    /// The servers with forwards that this host runs, or whose outside address it holds.
+    pub forwarded: Vec<ForwardedServer>,
+    /// The addresses that should lead to this host.
+    pub claims: Vec<Claim>,
+    /// The hooks that networks name.
+    pub hooks: Vec<String>,
+}
+
+impl Routing {
+    /// Whether there is nothing to do.
+    pub const fn is_empty(&self) -> bool {
+        self.networks.is_empty() && self.hooks.is_empty()
+    }
+
+    /// The servers whose outside address this host holds.
+    pub fn held(&self) -> impl Iterator<Item = &ForwardedServer> {
+        self.forwarded.iter().filter(|server| server.holder == self.host)
+    }
+}
+
+/// A network of the cluster's own that spans the hosts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TunnelledNetwork {
+    /// Its bridge.
+    pub bridge: String,
+    /// The number of the bridge's tunnel.
+    pub tunnel: u16,
+    /// Its range.
+    pub range: IpNet,
+    /// Whether the outside routes its addresses to the hosts.
+    pub is_routed: bool,
+    /// The address of each server, and that server's host.
+    pub servers: Vec<(IpAddr, HostId)>,
+}
+
+/// The address at which a server is reached through forwards.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Outside {
+    /// The address.
+    pub address: IpAddr,
+    /// The forwards, sorted.
+    pub forwards: Vec<Forward>,
+}
+
+/// A server with forwards.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ForwardedServer {
+    /// Its own address.
+    pub address: IpAddr,
+    /// Its outside address and its forwards.
+    pub outside: Outside,
+    /// The host to which the outside address leads.
+    pub holder: HostId,
+    /// Whether that is an address of the host itself.
+    pub is_at_host: bool,
+}
+
+/// An address that should lead to this host while one of these servers runs under a valid lease.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Claim {
+    /// The address.
+    pub address: IpAddr,
+    /// The servers of this host that use it.
+    pub servers: Vec<VpsId>,
+    /// The name of one of them, for the hook.
+    pub server_name: String,
+    /// That server's bridge, if the address is to be announced.
+    pub bridge: Option<String>,
+    /// The hook that has yet to succeed.
+    pub hook: Option<String>,
+    /// Tells this stay of the address from earlier ones.
+    pub turn: u64,
+}
+
+/// How a hook's last run for a claim has ended.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HookResult {
+    /// The claim's address.
+    pub address: IpAddr,
+    /// The claim's turn.
+    pub turn: u64,
+    /// Why the hook has failed.
+    pub problem: Option<String>,
+}
+
+/// What the service sees of its routing.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct RoutingReport {
+    /// The hooks that have run.
+    pub results: Vec<HookResult>,
+    /// The hooks that root has not installed.
+    pub missing_hooks: Vec<String>,
+    /// Whether the host has a BGP session.
+    pub has_bgp: bool,
+    /// The hosts that do not answer through the tunnel.
+    pub silent: Vec<HostId>,
+    /// The ports that are not forwarded, since a program of the host listens on them.
+    pub taken_ports: Vec<(Protocol, u16)>,
+    /// Why the kernel does not have all of it.
+    pub problem: Option<String>,
+}

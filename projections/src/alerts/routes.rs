@@ -1,0 +1,158 @@
+//! Addresses that do not lead to their servers, and hosts that could not route them.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::event::{Alert, VpsNetwork};
+use log_format::ids::HostId;
+
+use super::{About, AlertKind, Findings, is_working};
+use crate::decide::{Follows, MoveWarning, Unreachable, Vps, VpsState};
+use crate::read::Hosting;
+
+/// How long after a server's start a hook may be at work without an alert.
+const TIME_FOR_HOOK: Duration = Duration::from_secs(90);
+
+/// Why an address does not lead to its server, in words.
+pub fn unreachable_in_words(vps: &Vps, address: IpAddr, cause: Unreachable) -> String {
+    let why = match cause {
+        Unreachable::HookPending => "the hook of its network has not switched it yet",
+        Unreachable::HookFailed => "the hook of its network has failed, and is repeated",
+        Unreachable::NotAnnounced => "its host has no BGP session",
+        Unreachable::HostDown => "the host with that address is down",
+        Unreachable::TunnelDown => "the tunnel from the host with that address carries nothing",
+        Unreachable::PortInUse => "a program of the host listens on a forwarded port",
+        Unreachable::NoNetwork => "the server has left the network to which its forwards lead",
+    };
+    format!("{address} does not lead to {}: {why}", vps.profile.name)
+}
+
+/// What a start on another host would mean, in words.
+pub fn move_warning_in_words(
+    shown: Hosting<'_>,
+    vps: &Vps,
+    warning: MoveWarning,
+    network: &VpsNetwork,
+) -> String {
+    let (server, name) = (&vps.profile.name, &network.name);
+    let join = format!("`palisade network set {name} --span on`");
+    match warning {
+        MoveWarning::PartsServers => format!(
+            "on another host, {server} is cut off from the servers of {name} that stay; {join} joins the hosts"
+        ),
+        MoveWarning::AddressStays if shown.compute.routing_of(network).is_routed => format!(
+            "no hook and no BGP session moves the route of {name}, so {server} still needs the host to which the provider sends it"
+        ),
+        MoveWarning::AddressStays if shown.compute.awaits_bridge(network) => format!(
+            "the address of {server} in {name} does not follow it to another host; if the hosts share a switch, say so with {join}"
+        ),
+        MoveWarning::AddressStays => format!(
+            "{name} ends at each host, so only its next host reaches {server}; {join} joins the hosts"
+        ),
+        MoveWarning::TunnelDown => format!(
+            "a tunnel between the hosts carries nothing, so {server} may be cut off from {name}; see `palisade alerts`"
+        ),
+        MoveWarning::NatChanges => format!(
+            "{name} has NAT, so the outside sees {server} under its next host's address, and forwards made by hand do not follow it"
+        ),
+    }
+}
+
+pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
+    let compute = shown.compute;
+    for vps in compute.servers().filter(|vps| vps.is_on) {
+        let found = compute.unreachable(vps);
+        let is_at_work = matches!(found, Some((_, Unreachable::HookPending)))
+            && shown.now.since(vps.condition.1) < TIME_FOR_HOOK;
+        if is_at_work || compute.state_of(vps) != VpsState::Running || !is_working(shown, vps.place.host) {
+            findings.undecided.insert(About::server(vps).id(AlertKind::AddressUnreachable));
+        } else {
+            findings.found.extend(found.map(|(address, cause)| unreachable(vps, address, cause)));
+        }
+    }
+    for host in compute.engine_hosts().filter(|host| compute.faults_of(*host).next().is_some()) {
+        let about = About::host(host, &shown.host_name(host));
+        findings
+            .found
+            .extend([tunnel(shown, &about, host), route(shown, &about, host)].into_iter().flatten());
+    }
+    for network in
+        compute.networks().filter(|own| !compute.awaits_bridge(own) && compute.ends_at_each_host(own))
+    {
+        findings.found.extend(split(shown, network));
+    }
+}
+
+fn unreachable(vps: &Vps, address: IpAddr, cause: Unreachable) -> Alert {
+    let forwards = format!("`palisade vps forward list {}`", vps.profile.name);
+    let remedy = match cause {
+        Unreachable::HookPending | Unreachable::HookFailed => {
+            "`palisade network list` has the hook's error; meanwhile switch the address at the provider"
+                .to_owned()
+        }
+        Unreachable::NotAnnounced => "see `birdc show protocols` on its host, or move the server".to_owned(),
+        Unreachable::HostDown => {
+            format!("bring that host back, or add the forwards of {forwards} at another address")
+        }
+        Unreachable::TunnelDown => "let the hosts reach each other on UDP port 4789".to_owned(),
+        Unreachable::PortInUse => format!("compare {forwards} with `ss -lnptu` on the host"),
+        Unreachable::NoNetwork => format!("give it its former address, or remove the forwards of {forwards}"),
+    };
+    About::server(vps).alert(
+        AlertKind::AddressUnreachable,
+        &unreachable_in_words(vps, address, cause),
+        &remedy,
+    )
+}
+
+/// Both ends see a tunnel fail, and one alert is enough.
+fn tunnel(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
+    let rank = |own: HostId| (shown.compute.beyond_tunnels(own).count(), own);
+    let is_told =
+        |peer: HostId| rank(host) < rank(peer) && shown.compute.beyond_tunnels(peer).any(|own| own == host);
+    let peers = Vec::from_iter(
+        shown.compute.beyond_tunnels(host).filter(|peer| !is_told(*peer)).map(|peer| shown.host_name(peer)),
+    );
+    (!peers.is_empty()).then(|| {
+        let text = format!(
+            "{} has no tunnel to {}, so their servers do not reach each other",
+            about.name(),
+            peers.join(", ")
+        );
+        about.alert(
+            AlertKind::TunnelDown,
+            &text,
+            "open UDP port 4789 between the hosts, also in the provider's firewall; if the task vps_routing fails, mend that first",
+        )
+    })
+}
+
+fn route(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
+    let compute = shown.compute;
+    let network = compute
+        .networks()
+        .find(|own| compute.lacks_route(host, own) && compute.follows(own) != Follows::No)?;
+    let lack = compute.route_lack(network);
+    let (what, remedy) = lack.split_once("; ")?;
+    Some(about.alert(
+        AlertKind::RouteMissing,
+        &format!("{} {what}, and takes none of its servers", about.name()),
+        remedy,
+    ))
+}
+
+/// Servers of different customers may never have needed each other.
+fn split(shown: Hosting<'_>, network: &VpsNetwork) -> Option<Alert> {
+    let mut running = Vec::from_iter(shown.compute.servers_on(network).filter(|vps| vps.is_on));
+    running.sort_by_key(|vps| (&vps.profile.partition, vps.place.host));
+    let is_parted = |[one, other]: &&[&Vps; 2]| {
+        one.profile.partition == other.profile.partition && one.place.host != other.place.host
+    };
+    let [one, other] = running.array_windows().find(is_parted)?;
+    let text = format!(
+        "{} does not reach {}, since the network {} ends at each host",
+        one.profile.name, other.profile.name, network.name
+    );
+    let remedy = format!("`palisade network set {} --span on` joins the hosts", network.name);
+    Some(About::server(one).alert(AlertKind::NetworkSplit, &text, &remedy))
+}

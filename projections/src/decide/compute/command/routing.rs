@@ -1,0 +1,36 @@
+//! The commands about routed networks, tunnels and forwards.
+
+use std::net::IpAddr;
+
+use log_format::event::{Forward, NetworkPolicy, NetworkServices, PortRange, Protocol, VpsNetwork};
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+/// How the addresses of a new network reach their hosts.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct NewRouting {
+    /// Whether each address is routed by the host of its server.
+    pub is_routed: bool,
+    /// The name of the hook that brings an address to another host.
+    pub on_move: Option<String>,
+}
+
+/// A variant is encoded by its position, so new ones go to the end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RoutingCommand {
+    /// Add a network that is routed, or has a hook.
+    AddNetwork(VpsNetwork, NetworkServices, NetworkPolicy, NewRouting),
+    /// Change a network. `None` leaves a value as it is.
+    Change {
+        /// The network's name.
+        name: String,
+        /// Whether it spans the hosts.
+        spans: Option<bool>,
+        /// Its hook.
+        on_move: Option<Option<String>>,
+    },
+    /// Forward ports of an address; without one, of the server's outside address or of its host.
+    AddForward(VpsId, Forward, Option<IpAddr>),
+    /// Remove the forward of these outside ports.
+    RemoveForward(VpsId, Protocol, PortRange),
+}

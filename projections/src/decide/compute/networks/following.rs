@@ -1,0 +1,230 @@
+//! Whether an address would follow its server, and whether it leads to it now.
+
+use std::net::IpAddr;
+
+use log_format::event::{HostFault, Nic, VpsNetwork};
+use log_format::ids::HostId;
+
+use crate::decide::compute::state::{Compute, Vps, VpsState};
+
+/// How an address follows its server to another host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Follows {
+    /// The hosts share a switch, which hears the server's announcement.
+    Switch,
+    /// The hosts' bridges are joined by VXLAN.
+    Tunnel,
+    /// A routing daemon announces it from the server's host.
+    Bgp,
+    /// The server's host runs the provider's hook.
+    Hook,
+    /// It does not.
+    No,
+}
+
+impl Follows {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Switch => "switch",
+            Self::Tunnel => "tunnel",
+            Self::Bgp => "bgp",
+            Self::Hook => "hook",
+            Self::No => "no",
+        }
+    }
+}
+
+/// Why an address does not lead to its running server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unreachable {
+    /// The hook has not ended yet.
+    HookPending,
+    /// The hook has failed, and is repeated.
+    HookFailed,
+    /// Its host has no BGP session, while others have one.
+    NotAnnounced,
+    /// The other host that holds it does not answer.
+    HostDown,
+    /// The tunnel to that host carries nothing.
+    TunnelDown,
+    /// A program of its host listens on a forwarded port.
+    PortInUse,
+    /// The server has left the network to which its forwards lead.
+    NoNetwork,
+}
+
+impl Unreachable {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::HookPending => "hook_pending",
+            Self::HookFailed => "hook_failed",
+            Self::NotAnnounced => "not_announced",
+            Self::HostDown => "host_down",
+            Self::TunnelDown => "tunnel_down",
+            Self::PortInUse => "port_in_use",
+            Self::NoNetwork => "no_network",
+        }
+    }
+}
+
+/// What a start on another host would mean in one of a server's networks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MoveWarning {
+    /// It would no longer reach the servers that stay.
+    PartsServers,
+    /// Its address would go on leading to its present host.
+    AddressStays,
+    /// The tunnel to some host carries nothing.
+    TunnelDown,
+    /// The outside would see it under another host's address.
+    NatChanges,
+}
+
+impl MoveWarning {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::PartsServers => "parts_servers",
+            Self::AddressStays => "address_stays",
+            Self::TunnelDown => "tunnel_down",
+            Self::NatChanges => "nat_changes",
+        }
+    }
+}
+
+impl Compute {
+    /// How the addresses of a network follow their servers.
+    pub fn follows(&self, network: &VpsNetwork) -> Follows {
+        let routing = self.routing_of(network);
+        let announces = |host| !self.is_removed(host) && !self.lacks_route(host, network);
+        match routing.spans {
+            _ if routing.on_move.is_some() => Follows::Hook,
+            _ if routing.is_routed && self.engine_hosts().any(announces) => Follows::Bgp,
+            true if routing.is_routed => Follows::No,
+            true if self.has_tunnel(network) => Follows::Tunnel,
+            true => Follows::Switch,
+            false => Follows::No,
+        }
+    }
+
+    /// Whether a host lacks a network's hook, or a BGP session for its routes.
+    pub fn lacks_route(&self, host: HostId, network: &VpsNetwork) -> bool {
+        self.faults_of(host)
+            .any(|(fault, _)| matches!(fault, HostFault::Route(name) if *name == network.name))
+    }
+
+    /// The hosts that answer, but not through their tunnel to this one.
+    pub fn beyond_tunnels(&self, host: HostId) -> impl Iterator<Item = HostId> {
+        self.faults_of(host).filter_map(|(fault, _)| {
+            let HostFault::Tunnel(peer) = *fault else { return None };
+            (!self.is_away(peer) && !self.is_removed(peer)).then_some(peer)
+        })
+    }
+
+    /// Whether no packet of a network passes from one host to another.
+    pub fn ends_at_each_host(&self, network: &VpsNetwork) -> bool {
+        let routing = self.routing_of(network);
+        !routing.spans && routing.on_move.is_none()
+    }
+
+    /// The servers with an address in a network.
+    pub fn servers_on<'a>(&'a self, network: &'a VpsNetwork) -> impl Iterator<Item = &'a Vps> {
+        self.servers().filter(|vps| vps.profile.addresses().any(|own| network.range.contains(&own.address)))
+    }
+
+    /// The networks of these cards, and that of their server's outside address.
+    fn networks_reaching<'a>(&'a self, cards: &[Nic]) -> impl Iterator<Item = &'a VpsNetwork> {
+        let moving = self.routes.forwards.iter().filter(|(_, own)| own.host.is_none());
+        let outside =
+            moving.filter(move |(id, _)| self.vps(**id).is_some_and(|vps| vps.profile.nics == cards));
+        let own = cards.iter().flat_map(|card| &card.addresses).filter_map(|own| self.network(&own.network));
+        own.chain(outside.filter_map(|(_, own)| self.network_with(own.outside.address)))
+    }
+
+    /// A network whose addresses would follow these cards to other hosts, but not to this one.
+    pub(in crate::decide::compute) fn missing_route(
+        &self,
+        host: HostId,
+        cards: &[Nic],
+    ) -> Option<&VpsNetwork> {
+        self.faults_of(host).next()?;
+        self.networks_reaching(cards)
+            .find(|network| self.lacks_route(host, network) && self.follows(network) != Follows::No)
+    }
+
+    /// What a start on another host would mean, for each network that has something to say.
+    pub fn move_warnings(&self, vps: &Vps) -> Vec<(MoveWarning, &VpsNetwork)> {
+        let (host, forwards) = (vps.place.host, self.forwards_of(vps.id));
+        let warning = |network: &VpsNetwork| match self.follows(network) {
+            Follows::No if self.neighbours(vps, network).next().is_some() => Some(MoveWarning::PartsServers),
+            Follows::No => Some(MoveWarning::AddressStays),
+            Follows::Tunnel if self.beyond_tunnels(host).next().is_some() => Some(MoveWarning::TunnelDown),
+            Follows::Tunnel => {
+                (self.services_of(network).has_nat && forwards.is_none()).then_some(MoveWarning::NatChanges)
+            }
+            Follows::Switch | Follows::Bgp | Follows::Hook => None,
+        };
+        let outside =
+            forwards.filter(|own| own.host.is_none()).and_then(|own| self.network_with(own.outside.address));
+        let networks = self.networks_of(&vps.profile).chain(outside);
+        let mut found = Vec::from_iter(networks.filter_map(|network| Some((warning(network)?, network))));
+        found.dedup();
+        found
+    }
+
+    /// The other running servers that one reaches in an own network only while it shares their host.
+    fn neighbours<'a>(&'a self, vps: &'a Vps, network: &'a VpsNetwork) -> impl Iterator<Item = &'a Vps> {
+        let is_local = self.is_own(network) == Some(true) && self.ends_at_each_host(network);
+        let all = is_local.then(|| self.servers_on(network)).into_iter().flatten();
+        all.filter(|other| other.id != vps.id && other.is_on && other.place.host == vps.place.host)
+    }
+
+    /// Whether a failover to this host would leave the server's address or its neighbours behind.
+    pub(in crate::decide::compute) fn would_be_cut_off(&self, vps: &Vps, to: HostId) -> bool {
+        let stays = |other: &Vps| self.replicas(other).all(|point| point.place.host != to);
+        let mut parted = self.networks_of(&vps.profile).filter(|network| self.ends_at_each_host(network));
+        parted.any(|network| self.awaits_bridge(network) || self.neighbours(vps, network).any(stays))
+    }
+
+    /// An address that does not lead to its server although that runs, and why.
+    pub fn unreachable(&self, vps: &Vps) -> Option<(IpAddr, Unreachable)> {
+        let outside = self.forwards_of(vps.id).map(|own| own.outside.address);
+        let mut addresses = vps.profile.addresses().map(|own| own.address).chain(outside);
+        (outside.zip(self.trouble_of_forwards(vps)))
+            .or_else(|| addresses.find_map(|address| Some((address, self.trouble_of_route(address)?))))
+            .filter(|_| self.state_of(vps) == VpsState::Running)
+    }
+
+    fn trouble_of_route(&self, address: IpAddr) -> Option<Unreachable> {
+        let (holder, network) = (self.routes.holders.get(&address)?, self.network_with(address)?);
+        match (self.follows(network), &holder.hook) {
+            (Follows::Hook, None) => Some(Unreachable::HookPending),
+            (Follows::Hook, Some(Err(_))) => Some(Unreachable::HookFailed),
+            (Follows::Bgp, _) => self.lacks_route(holder.host, network).then_some(Unreachable::NotAnnounced),
+            _ => None,
+        }
+    }
+
+    fn trouble_of_forwards(&self, vps: &Vps) -> Option<Unreachable> {
+        let own = self.forwards_of(vps.id)?;
+        let holder = self.forwarding_host(own)?;
+        // Only an address that moves ends with the leases. A host's own works while its machine does.
+        let is_down = if own.host.is_some() {
+            self.silent.contains_key(&holder)
+        } else {
+            self.down_since(holder).is_some()
+        };
+        let is_taken = |(fault, _): (&HostFault, _)| matches!(*fault, HostFault::Port(protocol, port) if own.outside.forwards.iter().any(|it| it.protocol == protocol && it.ports.has(port)));
+        if self.inside_address(vps).is_none() {
+            Some(Unreachable::NoNetwork)
+        } else if holder != vps.place.host && (is_down || self.is_removed(holder)) {
+            Some(Unreachable::HostDown)
+        } else if self.beyond_tunnels(vps.place.host).any(|peer| peer == holder) {
+            Some(Unreachable::TunnelDown)
+        } else {
+            (own.host.is_some() && self.faults_of(holder).any(is_taken)).then_some(Unreachable::PortInUse)
+        }
+    }
+}

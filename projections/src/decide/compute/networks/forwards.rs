@@ -1,0 +1,199 @@
+//! The rules for ports of an outside address that lead to a server.
+
+use std::net::IpAddr;
+
+use engine_protocol::{NAT_PORTS, Outside};
+use log_format::event::{Forward, ForwardSet, NetworkRouting, PortRange, Privilege, Protocol, VpsNetwork};
+use log_format::ids::{HostId, VpsId};
+
+use crate::decide::access::reach::allow;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::networks::Forwards;
+use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::{Refused, SYSTEM};
+
+/// The most forwards of one server.
+const MAX_FORWARDS: usize = 32;
+/// From here on, Linux gives ports to the connections that the host's own programs open.
+const FIRST_LOCAL_PORT: u16 = 32_768;
+/// SSH, BGP and the tunnels, whether they are in use at the moment or not.
+const HOST_PORTS: [(Protocol, u16); 3] =
+    [(Protocol::Tcp, 22), (Protocol::Tcp, 179), (Protocol::Udp, NetworkRouting::PORT)];
+
+impl Compute {
+    /// The servers that have forwards.
+    pub fn forwards(&self) -> impl Iterator<Item = (&Vps, &Forwards)> {
+        self.routes.forwards.iter().filter_map(|(id, own)| Some((self.vps(*id)?, own)))
+    }
+
+    /// The forwards of a server.
+    pub fn forwards_of(&self, vps: VpsId) -> Option<&Forwards> {
+        self.routes.forwards.get(&vps)
+    }
+
+    /// The servers with forwards at this address.
+    pub fn servers_behind(&self, address: IpAddr) -> impl Iterator<Item = &Vps> {
+        let behind = self.routes.forwards.iter().filter(move |(_, own)| own.outside.address == address);
+        behind.filter_map(|(id, _)| self.vps(*id))
+    }
+
+    /// The address to which a server's forwards lead: its first one of IPv4, whose gateway gets the
+    /// answers. `None` unless that gateway is a host, and the address is not reached by itself.
+    pub fn inside_address(&self, vps: &Vps) -> Option<(&VpsNetwork, IpAddr)> {
+        let first = vps.profile.addresses().find(|own| own.address.is_ipv4())?;
+        let network = self.network(&first.network)?;
+        (self.has_tunnel(network) && !self.routing_of(network).is_routed).then_some((network, first.address))
+    }
+
+    pub(in crate::decide::compute) fn apply_forward(&mut self, set: &ForwardSet) {
+        let before = self.routes.forwards.remove(&set.subject.id);
+        let mut forwards = before.map(|own| own.outside.forwards).unwrap_or_default();
+        forwards.retain(|other| *other != set.forward);
+        forwards.extend(set.is_added.then_some(set.forward));
+        forwards.sort();
+        if !forwards.is_empty() {
+            let outside = Outside { address: set.at, forwards };
+            self.routes.forwards.insert(set.subject.id, Forwards { outside, host: set.host });
+        }
+    }
+}
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn add_forward(
+        &self,
+        id: VpsId,
+        forward: Forward,
+        at: Option<IpAddr>,
+    ) -> Decided {
+        let vps = self.vps_for_forwards(id)?;
+        let (name, known) = (&vps.profile.name, self.compute.forwards_of(id));
+        if self.compute.inside_address(vps).is_none() {
+            let advice = "needs its first IPv4 address in a network of the cluster's own that spans the hosts; \
+                          see `palisade network add NAME RANGE --nat`, or `palisade network set NAME --span on`";
+            return Err(Refused::invalid("vps", name, advice));
+        }
+        let (at, host) = match (known, at) {
+            (Some(Forwards { outside, .. }), Some(other)) if other != outside.address => {
+                let advice = format!(
+                    "is not {}, the one outside address of {name}; remove its forwards first",
+                    outside.address
+                );
+                return Err(Refused::invalid("at", &other.to_string(), advice));
+            }
+            (Some(known), _) if known.outside.forwards.contains(&forward) => return Ok(Vec::new()),
+            (Some(known), _) if MAX_FORWARDS <= known.outside.forwards.len() => {
+                return Err(Refused::Full("forwards", MAX_FORWARDS));
+            }
+            (Some(known), _) => (known.outside.address, known.host),
+            (None, Some(at)) => (at, self.host_of_outside(vps, at)?),
+            (None, None) => (self.address_of_host(vps.place.host)?, Some(vps.place.host)),
+        };
+        self.check_ports(forward, host.is_some())?;
+        self.check_free_ports(id, forward, at)?;
+        Ok(vec![ForwardSet { subject: vps.subject(), at, host, forward, is_added: true }.into()])
+    }
+
+    pub(in crate::decide::compute) fn remove_forward(
+        &self,
+        id: VpsId,
+        protocol: Protocol,
+        ports: PortRange,
+    ) -> Decided {
+        let subject = self.vps_for_forwards(id)?.subject();
+        let removed = self.compute.forwards_of(id).and_then(|Forwards { outside, host }| {
+            let forward =
+                *outside.forwards.iter().find(|own| (own.protocol, own.ports) == (protocol, ports))?;
+            Some(vec![
+                ForwardSet { subject, at: outside.address, host: *host, forward, is_added: false }.into(),
+            ])
+        });
+        removed.ok_or_else(|| Refused::NotFound("forward", format!("{} {ports}", protocol.name())))
+    }
+
+    fn vps_for_forwards(&self, id: VpsId) -> Result<&'a Vps, Refused> {
+        let vps = self.vps(id, Privilege::StorageEdit)?;
+        allow(self.is_provider(), "only the provider forwards ports").map(|()| vps)
+    }
+
+    /// A host's IPv4 address, a public one if it has any.
+    fn address_of_host(&self, host: HostId) -> Result<IpAddr, Refused> {
+        let hosts = &self.model.hosts;
+        let own = hosts
+            .addresses()
+            .filter(|own| own.is_ipv4() && !own.is_loopback() && hosts.owner(*own) == Some(host));
+        own.min_by_key(|own| matches!(own, IpAddr::V4(own) if own.is_private())).ok_or_else(|| {
+            Refused::invalid(
+                "at",
+                "",
+                format!("is missing, and host {} has no IPv4 address for it", self.host_name(host)),
+            )
+        })
+    }
+
+    /// The host whose own address this is; `None` for an address of a routed network.
+    fn host_of_outside(&self, vps: &Vps, at: IpAddr) -> Result<Option<HostId>, Refused> {
+        let invalid = |advice: &str| Refused::invalid("at", &at.to_string(), advice);
+        if !at.is_ipv4() || at.is_loopback() {
+            return Err(invalid("is no IPv4 address that the outside reaches, such as 203.0.113.7"));
+        }
+        if let Some(host) = self.model.hosts.owner(at) {
+            return self.survey_of_active_host(host).map(|_| Some(host));
+        }
+        let is_usable = |network: &&VpsNetwork| {
+            self.compute.routing_of(network).is_routed
+                && [SYSTEM, &vps.profile.partition].contains(&network.partition.as_str())
+        };
+        let network = self.compute.network_with(at).filter(is_usable).ok_or_else(|| {
+            invalid(&format!(
+                "is no host's address (own_addresses in palisade.toml), and in no routed network; \
+                 `palisade network add PUBLIC {at}/32 --routed` adds one"
+            ))
+        })?;
+        let is_shared = self.compute.servers_behind(at).next().is_some();
+        if is_shared { Ok(None) } else { self.check_address(&vps.profile, network, at).map(|_| None) }
+    }
+
+    fn check_ports(
+        &self,
+        Forward { protocol, ports, to_port }: Forward,
+        is_at_host: bool,
+    ) -> Result<(), Refused> {
+        let of_cluster = self.model.members().filter_map(|member| Some((protocol, member.peer?.port())));
+        let taken = of_cluster.chain(HOST_PORTS).find(|(own, port)| *own == protocol && ports.has(*port));
+        let end = if is_at_host { FIRST_LOCAL_PORT } else { NAT_PORTS.first };
+        let advice = if ports.first == 0 || ports.last < ports.first {
+            "is no port or range, such as 5060 or 10000-10199".to_owned()
+        } else if to_port == 0 || (to_port != ports.first && ports.first != ports.last) {
+            let advice =
+                "is for a single port, and from 1 to 65535; a range keeps its numbers, which SDP names";
+            return Err(Refused::invalid("to_port", &to_port.to_string(), advice));
+        } else if let Some((_, port)) = taken {
+            format!("cannot be forwarded, since the hosts use port {port}; choose another, with --to-port")
+        } else if end <= ports.last {
+            format!(
+                "cannot be forwarded, since connections from that address take the ports from {end} on; stay below"
+            )
+        } else {
+            return Ok(());
+        };
+        Err(Refused::invalid("ports", &ports.to_string(), advice))
+    }
+
+    /// An answer must have one way out, so a server's port belongs to one forward too.
+    fn check_free_ports(&self, id: VpsId, new: Forward, at: IpAddr) -> Result<(), Refused> {
+        for (vps, own) in self.compute.forwards().filter(|(_, own)| own.outside.address == at) {
+            let collides = |old: &&Forward| {
+                old.protocol == new.protocol
+                    && (old.ports.overlaps(new.ports)
+                        || (vps.id == id && old.to_ports().overlaps(new.to_ports())))
+            };
+            if let Some(old) = own.outside.forwards.iter().find(collides) {
+                let (ports, holder) = (old.to_ports(), self.describe_server_for_caller(vps));
+                let advice =
+                    format!("overlaps {old} of {at}, which leads to {ports} of {holder}; choose other ports");
+                return Err(Refused::invalid("ports", &new.ports.to_string(), advice));
+            }
+        }
+        Ok(())
+    }
+}

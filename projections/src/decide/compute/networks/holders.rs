@@ -1,0 +1,139 @@
+//! Which host holds each address that a route or a hook moves.
+//!
+//! An address that servers share leaves its host only when none of them may run there. So the stop
+//! or the lease that precedes a server's start elsewhere also ends that host's announcement.
+
+use std::net::IpAddr;
+
+use engine_protocol::HookResult;
+use log_format::event::{AddressRouted, ComputeEvent, Condition, Event, NetworkRoutingSet, NicAddress};
+use log_format::ids::{HostId, VpsId};
+
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::networks::{Forwards, Holder};
+use crate::decide::compute::state::{Compute, Vps};
+
+/// The most characters of a hook's error that the log keeps.
+const MAX_PROBLEM_CHARACTERS: usize = 300;
+
+const fn may_run(vps: &Vps) -> bool {
+    match vps.condition.0 {
+        Condition::Running(_) => true,
+        Condition::Stopped(_) => vps.is_on,
+        Condition::Failed(_) => false,
+    }
+}
+
+impl Compute {
+    /// The addresses that a route or a hook moves, each with its host.
+    pub fn holders(&self) -> impl Iterator<Item = (IpAddr, &Holder)> {
+        self.routes.holders.iter().map(|(address, holder)| (*address, holder))
+    }
+
+    /// The host that gets the packets for these forwards.
+    pub fn forwarding_host(&self, own: &Forwards) -> Option<HostId> {
+        own.host.or_else(|| Some(self.routes.holders.get(&own.outside.address)?.host))
+    }
+
+    /// Whether the log should get a hook's result: its success, and its first failure.
+    pub fn is_hook_news(&self, host: HostId, result: &HookResult) -> bool {
+        self.routes.holders.get(&result.address).is_some_and(|holder| {
+            (holder.host, holder.turn) == (host, result.turn)
+                && holder.hook.as_ref().is_none_or(|known| known.is_err() && result.problem.is_none())
+        })
+    }
+
+    pub(in crate::decide::compute) fn apply_address_routed(&mut self, routed: &AddressRouted) {
+        let result = routed.problem.clone().map_or(Ok(()), Err);
+        self.routes.holders.entry(routed.address).and_modify(|holder| holder.hook = Some(result));
+    }
+
+    pub(in crate::decide::compute) fn apply_routing(
+        &mut self,
+        NetworkRoutingSet { name, routing }: &NetworkRoutingSet,
+    ) {
+        let before = self.routes.networks.insert(name.to_ascii_lowercase(), routing.clone());
+        if routing.is_routed {
+            self.bridges_mut(name).is_own = Some(true);
+        }
+        let has_other_hook = before.and_then(|before| before.on_move) != routing.on_move;
+        if let Some(range) = self.network(name).map(|network| network.range).filter(|_| has_other_hook) {
+            self.run_hooks_again(|address, _| range.contains(&address));
+            Vec::from_iter(self.servers.keys().copied()).into_iter().for_each(|id| self.follow_server(id));
+        }
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few events move an address")]
+    pub(in crate::decide::compute) fn follow_holders(&mut self, event: &ComputeEvent) {
+        let id = match event {
+            ComputeEvent::VpsAdded(added) => added.vps,
+            ComputeEvent::VpsChanged(changed) => changed.vps,
+            ComputeEvent::VpsMoved(moved) => moved.subject.id,
+            ComputeEvent::VpsPowerSet(set) => set.subject.id,
+            ComputeEvent::VpsObserved(observed) => observed.subject.id,
+            ComputeEvent::ForwardSet(set) => set.subject.id,
+            ComputeEvent::VpsRemoved(removed) => {
+                self.routes.forwards.remove(&removed.subject.id);
+                removed.subject.id
+            }
+            // A site may have taken the address.
+            ComputeEvent::WhereaboutsSet(set) => {
+                return self.run_hooks_again(|_, holder| holder.vps == set.subject.id);
+            }
+            _ => return,
+        };
+        self.follow_server(id);
+    }
+
+    fn run_hooks_again(&mut self, is_meant: impl Fn(IpAddr, &Holder) -> bool) {
+        let turn = self.revision();
+        for (_, holder) in self.routes.holders.iter_mut().filter(|(address, own)| is_meant(**address, own)) {
+            (holder.turn, holder.hook) = (turn, None);
+        }
+    }
+
+    fn follow_server(&mut self, id: VpsId) {
+        let is_moved = |own: &&NicAddress| {
+            let routing = self.routes.networks.get(&own.network.to_ascii_lowercase());
+            routing.is_some_and(|routing| routing.is_routed || routing.on_move.is_some())
+        };
+        let all = self.vps(id).into_iter().flat_map(|vps| vps.profile.addresses());
+        let own = Vec::from_iter(all.filter(is_moved).map(|own| own.address));
+        let outside = self.forwards_of(id).filter(|own| own.host.is_none()).map(|own| own.outside.address);
+        let held = self.holders().filter(|(_, holder)| holder.vps == id).map(|(address, _)| address);
+        for address in Vec::from_iter(held.chain(outside).chain(own.iter().copied())) {
+            let before = self.routes.holders.remove(&address);
+            let is_elsewhere = |vps: &Vps| before.as_ref().is_none_or(|before| before.host != vps.place.host);
+            // Its host may not have heard yet that a server has lost its forwards.
+            let last = before.as_ref().and_then(|before| self.vps(before.vps));
+            let unconfirmed = last.filter(|vps| !is_elsewhere(vps) && may_run(vps) && !vps.is_reconciled);
+            let chosen = match own.contains(&address) {
+                true => self.vps(id),
+                false if unconfirmed.is_some() => unconfirmed,
+                false => self.servers_behind(address).min_by_key(|vps| {
+                    (
+                        !may_run(vps) || self.inside_address(vps).is_none(),
+                        is_elsewhere(vps),
+                        self.is_away(vps.place.host),
+                    )
+                }),
+            };
+            let Some(vps) = chosen else { continue };
+            let holder = match before.filter(|before| before.host == vps.place.host) {
+                Some(before) => Holder { vps: vps.id, ..before },
+                None => Holder { host: vps.place.host, vps: vps.id, turn: self.revision(), hook: None },
+            };
+            self.routes.holders.insert(address, holder);
+        }
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn record_hook(&self, result: HookResult) -> Option<Vec<Event>> {
+        let host = self.command.origin.host;
+        self.compute.is_hook_news(host, &result).then(|| {
+            let problem = result.problem.map(|text| text.chars().take(MAX_PROBLEM_CHARACTERS).collect());
+            vec![AddressRouted { address: result.address, host, problem }.into()]
+        })
+    }
+}

@@ -1,0 +1,181 @@
+//! The rules by which a network spans the hosts, is routed, or has a hook.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use engine_protocol::is_hook_name;
+use ipnet::IpNet;
+use log_format::event::{Feature, NetworkRouting, NetworkRoutingSet, Privilege, VpsNetwork};
+
+use crate::address::special;
+use crate::decide::Refused;
+use crate::decide::access::reach::allow;
+use crate::decide::compute::command::NewRouting;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+
+/// Whether a server may have an address of a network. Only a subnet with its gateway inside loses
+/// its first and its last address.
+pub(super) fn is_assignable(network: &VpsNetwork, is_routed: bool, address: IpAddr) -> bool {
+    let range = network.range;
+    let has_no_ends = range.max_prefix_len() - 1 <= range.prefix_len()
+        || (address.is_ipv4() && (is_routed || !range.contains(&network.gateway)));
+    range.contains(&address) && (has_no_ends || ![range.network(), range.broadcast()].contains(&address))
+}
+
+const fn is_link_local(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(address) => address.is_link_local(),
+        IpAddr::V6(address) => address.is_unicast_link_local(),
+    }
+}
+
+impl Compute {
+    /// How a network's addresses reach their hosts. Of the networks of 0.1.0, those on the
+    /// administrator's bridges span them.
+    pub fn routing_of(&self, network: &VpsNetwork) -> NetworkRouting {
+        let older =
+            || NetworkRouting { spans: self.is_own(network) != Some(true), ..NetworkRouting::default() };
+        self.routes.networks.get(&network.name.to_ascii_lowercase()).cloned().unwrap_or_else(older)
+    }
+
+    /// Whether the hosts join a network's bridges by a tunnel.
+    pub fn has_tunnel(&self, network: &VpsNetwork) -> bool {
+        self.is_own(network) == Some(true) && self.routing_of(network).spans
+    }
+
+    /// The network whose range has this address.
+    pub fn network_with(&self, address: IpAddr) -> Option<&VpsNetwork> {
+        self.networks().find(|network| network.range.contains(&address))
+    }
+
+    /// An address with the prefix that its guest gets. Where the range is no subnet, it stands alone.
+    pub fn with_prefix(&self, network: &VpsNetwork, address: IpAddr) -> Option<IpNet> {
+        let is_alone = self.routing_of(network).is_routed
+            || (address.is_ipv4() && !network.range.contains(&network.gateway));
+        if is_alone { Some(address.into()) } else { IpNet::new(address, network.range.prefix_len()).ok() }
+    }
+
+    fn networks_on<'a>(&'a self, bridge: &'a str) -> impl Iterator<Item = &'a VpsNetwork> {
+        self.networks().filter(move |network| network.bridge == bridge)
+    }
+
+    /// The number of a bridge's tunnel, or a free one.
+    fn tunnel_for(&self, bridge: &str) -> u16 {
+        let taken = BTreeSet::from_iter(self.routes.networks.values().map(|routing| routing.tunnel));
+        let known =
+            self.networks_on(bridge).map(|network| self.routing_of(network).tunnel).find(|own| *own != 0);
+        known.or_else(|| (1..u16::MAX).find(|number| !taken.contains(number))).unwrap_or(u16::MAX)
+    }
+}
+
+pub(super) fn check_gateway(network: &VpsNetwork, is_routed: bool) -> Result<(), Refused> {
+    let VpsNetwork { range, gateway, .. } = *network;
+    let is_odd = gateway.is_ipv4() != range.addr().is_ipv4()
+        || (special(gateway).is_some() && !is_link_local(gateway));
+    let advice = if range == gateway.into() {
+        "is the only address of the range; add --routed, or name the provider's --gateway and your --bridge"
+            .to_owned()
+    } else if is_assignable(network, is_routed, gateway) {
+        return Ok(());
+    } else if is_odd || range.contains(&gateway) {
+        format!("is no address of a host in {range}")
+    } else if is_routed && !is_link_local(gateway) {
+        "is not needed, since each host is the gateway of a routed network; leave it out".to_owned()
+    } else if !is_routed && network.bridge == VpsNetwork::default_bridge(&network.name) {
+        format!(
+            "is no address of a host in {range}; for a gateway outside, name the bridge that leads to it, as in --bridge br0"
+        )
+    } else {
+        return Ok(());
+    };
+    Err(Refused::invalid("gateway", &gateway.to_string(), advice))
+}
+
+impl Rules<'_> {
+    /// While older hosts are in the cluster, a plain network is added as they would add it.
+    pub(super) fn first_routing(&self, network: &VpsNetwork, new: NewRouting) -> Decided {
+        let is_subnet = network.range.contains(&network.gateway);
+        let is_plain = is_subnet && network.range.prefix_len() < network.range.max_prefix_len() - 1;
+        if is_plain && new == NewRouting::default() && !self.compute.has(Feature::Routing) {
+            return Ok(Vec::new());
+        }
+        let NewRouting { is_routed, on_move } = new;
+        allow(!is_routed || self.is_provider(), "only the provider adds a routed network")?;
+        on_move.iter().try_for_each(|name| self.check_hook(name))?;
+        let beside =
+            self.compute.networks_on(&network.bridge).find(|other| self.compute.is_own(other).is_some());
+        if let Some(other) = beside.filter(|other| is_routed && !self.compute.has_tunnel(other)) {
+            let advice = format!(
+                "is that of {}; the hosts make the bridge of a routed network, so leave it out",
+                other.name
+            );
+            return Err(Refused::invalid("bridge", &network.bridge, advice));
+        }
+        let is_parted = beside
+            .is_some_and(|other| self.compute.is_own(other) == Some(true) && !self.compute.has_tunnel(other));
+        // A provider who names a gateway outside the range mostly ties the address to one machine.
+        let spans = is_routed || (is_subnet && !is_parted);
+        let routing =
+            NetworkRouting { spans, tunnel: self.compute.tunnel_for(&network.bridge), is_routed, on_move };
+        Ok(vec![NetworkRoutingSet { name: network.name.clone(), routing }.into()])
+    }
+
+    pub(in crate::decide::compute) fn change_routing(
+        &self,
+        name: &str,
+        spans: Option<bool>,
+        on_move: Option<Option<String>>,
+    ) -> Decided {
+        let (network, compute) = (self.network(name)?, self.compute);
+        self.rights.need(Privilege::StorageEdit)?;
+        allow(self.is_provider(), "only the provider changes how addresses follow their servers")?;
+        let is_own = compute.is_own(network) == Some(true);
+        if let Some(Some(hook)) = &on_move {
+            self.check_hook(hook)?;
+            if is_own && !compute.routing_of(network).is_routed {
+                return Err(Refused::invalid(
+                    "on_move",
+                    hook,
+                    "is for routed networks, and for those on your own bridge",
+                ));
+            }
+        }
+        let mut events = Vec::new();
+        // A tunnel joins a bridge with all its networks.
+        for other in compute.networks_on(&network.bridge).filter(|other| is_own || *other == network) {
+            let before = compute.routing_of(other);
+            if spans == Some(false) {
+                self.check_parting(other)?;
+            }
+            let routing = NetworkRouting {
+                spans: spans.unwrap_or(before.spans),
+                on_move: on_move.clone().filter(|_| other == network).unwrap_or(before.on_move.clone()),
+                ..before
+            };
+            if routing != compute.routing_of(other) {
+                let routing = NetworkRouting { tunnel: compute.tunnel_for(&other.bridge), ..routing };
+                events.push(NetworkRoutingSet { name: other.name.clone(), routing }.into());
+            }
+        }
+        Ok(events)
+    }
+
+    fn check_parting(&self, network: &VpsNetwork) -> Result<(), Refused> {
+        if self.compute.routing_of(network).is_routed {
+            return Err(Refused::invalid("span", &network.name, "is routed, and so always spans the hosts"));
+        }
+        let mut inside = self.compute.forwards().filter_map(|(vps, _)| self.compute.inside_address(vps));
+        match inside.any(|(own, _)| own == network) {
+            true => Err(Refused::InUse(network.name.clone(), "forwards")),
+            false => Ok(()),
+        }
+    }
+
+    fn check_hook(&self, name: &str) -> Result<(), Refused> {
+        allow(self.is_provider(), "only the provider names a hook")?;
+        let advice = "is not the name of a hook, such as hetzner-failover; as root, put the program into \
+                      /var/lib/palisade-engines/hooks on each host, and give its name there";
+        is_hook_name(name).then_some(()).ok_or_else(|| Refused::invalid("on_move", name, advice))
+    }
+}

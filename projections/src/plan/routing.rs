@@ -1,0 +1,119 @@
+//! The tunnels, routes, forwards and hooks that a host should have, and what it reports of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use engine_protocol::{Claim, ForwardedServer, Routing, RoutingReport, TunnelledNetwork};
+use log_format::event::{HostFault, VpsNetwork};
+use log_format::ids::HostId;
+
+use crate::decide::{Compute, Forwards, Holder, Report, Vps};
+
+/// The routing of one host. `peers` has the hosts' addresses in the cluster.
+pub fn routing(
+    compute: &Compute,
+    host: HostId,
+    host_name: String,
+    mut peers: Vec<(HostId, IpAddr)>,
+) -> Routing {
+    peers.retain(|(peer, _)| compute.host(*peer).is_some() && !compute.is_removed(*peer));
+    let tunnelled = Vec::from_iter(compute.networks().filter(|network| compute.has_tunnel(network)));
+    let all = compute.servers_with_address().take_while(|_| !tunnelled.is_empty());
+    let hosts = BTreeMap::from_iter(all.map(|(address, vps)| (address, vps.place.host)));
+    let network = |network: &VpsNetwork| {
+        let (routing, range) = (compute.routing_of(network), network.range);
+        let servers = hosts
+            .range(range.network()..=range.broadcast())
+            .map(|(address, host)| (*address, *host))
+            .collect();
+        TunnelledNetwork {
+            bridge: network.bridge.clone(),
+            tunnel: routing.tunnel,
+            range,
+            is_routed: routing.is_routed,
+            servers,
+        }
+    };
+    let forwarded = |(vps, own): (&Vps, &Forwards)| {
+        let holder =
+            compute.forwarding_host(own).filter(|holder| [*holder, vps.place.host].contains(&host))?;
+        let (_, address) = compute.inside_address(vps)?;
+        Some(ForwardedServer {
+            address,
+            outside: own.outside.clone(),
+            holder,
+            is_at_host: own.host.is_some(),
+        })
+    };
+    let with_nat = compute.networks().filter(|network| compute.services_of(network).has_nat);
+    let hooks =
+        BTreeSet::from_iter(compute.networks().filter_map(|network| compute.routing_of(network).on_move));
+    Routing {
+        host,
+        host_name,
+        peers,
+        networks: tunnelled.into_iter().map(network).collect(),
+        masqueraded: with_nat.map(|network| network.range).collect(),
+        forwarded: compute.forwards().filter_map(forwarded).collect(),
+        claims: claims(compute, host),
+        hooks: hooks.into_iter().collect(),
+    }
+}
+
+/// The addresses that should lead to a host.
+pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
+    let claim = |(address, holder): (IpAddr, &Holder)| {
+        let (vps, network) = (compute.vps(holder.vps)?, compute.network_with(address)?);
+        let behind = compute.servers_behind(address).filter(|other| other.place.host == host);
+        let own = if vps.profile.has_address(address) {
+            network
+        } else {
+            compute
+                .servers_behind(address)
+                .filter(|own| own.place.host == host)
+                .find_map(|own| compute.inside_address(own))?
+                .0
+        };
+        let routing = compute.routing_of(network);
+        Some(Claim {
+            address,
+            servers: vps
+                .profile
+                .has_address(address)
+                .then_some(vps)
+                .into_iter()
+                .chain(behind)
+                .map(|vps| vps.id)
+                .collect(),
+            server_name: vps.profile.name.clone(),
+            bridge: routing.is_routed.then(|| own.bridge.clone()),
+            hook: routing.on_move.filter(|_| holder.hook != Some(Ok(()))),
+            turn: holder.turn,
+        })
+    };
+    compute.holders().filter(|(_, holder)| holder.host == host).filter_map(claim).collect()
+}
+
+/// What the log lacks of that which a host's engine service has seen.
+pub fn news(compute: &Compute, host: HostId, seen: RoutingReport) -> Vec<Report> {
+    let lacks_route = |network: &&VpsNetwork| {
+        let routing = compute.routing_of(network);
+        routing.on_move.map_or(routing.is_routed && !seen.has_bgp, |hook| seen.missing_hooks.contains(&hook))
+    };
+    let mut found = BTreeSet::from_iter(seen.silent.iter().copied().map(HostFault::Tunnel));
+    found
+        .extend(compute.networks().filter(lacks_route).map(|network| HostFault::Route(network.name.clone())));
+    found.extend(seen.taken_ports.iter().map(|(protocol, port)| HostFault::Port(*protocol, *port)));
+    let known = compute.faults_of(host).map(|(fault, _)| fault);
+    let known = known
+        .filter(|fault| matches!(fault, HostFault::Route(_) | HostFault::Tunnel(_) | HostFault::Port(..)));
+    let faults = known
+        .chain(&found)
+        .filter_map(|fault| compute.fault_news(host, fault.clone(), found.contains(fault)));
+    seen.results
+        .into_iter()
+        .filter(|result| compute.is_hook_news(host, result))
+        .map(Report::Hook)
+        .chain(faults)
+        .collect()
+}

@@ -1,0 +1,216 @@
+//! Networks that span the hosts or are routed, their hooks, and forwards.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use engine_protocol::HookResult;
+use projections::plan::routing::claims;
+use projections::plan::servers::run_config;
+use projections::readiness::GapKind;
+
+use super::*;
+
+pub(super) const PUBLIC: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 0));
+
+fn public(range: &str, gateway: &str, bridge: &str) -> VpsNetwork {
+    let (range, gateway) = (range.parse().unwrap(), gateway.parse().unwrap());
+    VpsNetwork { range, gateway, bridge: bridge.to_owned(), ..network("public", "10.9.0.0/24", SYSTEM) }
+}
+
+fn add_routed(network: VpsNetwork, hook: Option<&str>) -> ComputeCommand {
+    let routing = NewRouting { is_routed: true, on_move: hook.map(str::to_owned) };
+    ComputeCommand::Routing(RoutingCommand::AddNetwork(
+        network,
+        Default::default(),
+        Default::default(),
+        routing,
+    ))
+}
+
+pub(super) fn add_public(hook: Option<&str>) -> ComputeCommand {
+    add_routed(public("203.0.113.0/30", "169.254.1.1", "pal-public"), hook)
+}
+
+pub(super) fn span(name: &str, spans: bool) -> ComputeCommand {
+    ComputeCommand::Routing(RoutingCommand::Change {
+        name: name.to_owned(),
+        spans: Some(spans),
+        on_move: None,
+    })
+}
+
+pub(super) fn forward(
+    vps: VpsId,
+    (first, last): (u16, u16),
+    to_port: u16,
+    at: Option<IpAddr>,
+) -> ComputeCommand {
+    let forward = Forward { protocol: Protocol::Udp, ports: PortRange { first, last }, to_port };
+    ComputeCommand::Routing(RoutingCommand::AddForward(vps, forward, at))
+}
+
+fn new_on(network: &str, name: &str, host: HostId) -> NewVps {
+    NewVps {
+        host: Some(host),
+        card: NicRequest { network: Some(network.to_owned()), ..Default::default() },
+        ..new(name)
+    }
+}
+
+impl Cluster {
+    pub(super) fn forward_pbx(&mut self, hook: Option<&str>) {
+        self.see(&[BridgeState::Missing; 3]);
+        self.grant(add_public(hook));
+        self.grant(forward(self.pbx, (5060, 5060), 5060, Some(PUBLIC)));
+        self.observe("pbx", Condition::Running(None));
+    }
+
+    pub(super) fn end_hook(&mut self, host: HostId, problem: Option<&str>) -> Vec<Event> {
+        let turn = claims(self.state(), host)[0].turn;
+        self.report(
+            host,
+            Report::Hook(HookResult { address: PUBLIC, turn, problem: problem.map(str::to_owned) }),
+        )
+    }
+
+    fn claimed(&self) -> [usize; 3] {
+        [ONE, TWO, THREE].map(|host| claims(self.state(), host).len())
+    }
+
+    fn why_unreachable(&self, name: &str) -> Option<Unreachable> {
+        self.state().unreachable(self.vps(name)).map(|(_, cause)| cause)
+    }
+
+    fn move_pbx(&mut self, to: HostId) {
+        self.clean(to);
+        self.complete(ComputeCommand::Move(self.pbx, Some(to)));
+        self.observe("pbx", Condition::Running(None));
+    }
+}
+
+#[test]
+fn every_address_of_a_routed_range_is_given_but_that_of_forwards() {
+    let mut cluster = Cluster::new();
+    cluster.forward_pbx(None);
+    for last in 1..=3 {
+        cluster.create(new_on("public", &format!("p{last}"), TWO));
+        let card =
+            run_config(cluster.state(), &cluster.vps(&format!("p{last}")).profile, "main").card.unwrap();
+        assert_eq!((card.address.to_string(), card.awaits_bridge), (format!("203.0.113.{last}/32"), false));
+    }
+    cluster.refuse(create(new_on("public", "more", ONE)), "network_full", "public");
+    assert_eq!(cluster.claimed(), [1, 3, 0]);
+}
+
+#[test]
+fn no_host_takes_the_address_of_a_providers_gateway() {
+    let mut cluster = Cluster::new();
+    let single = |bridge| public("203.0.113.7/32", "198.51.100.1", bridge);
+    for (command, words) in [
+        (ComputeCommand::add_plain_network(single("pal-public")), "--bridge br0"),
+        (add_routed(single("pal-public"), None), "each host is the gateway"),
+        (add_public(Some("/bin/sh")), "is not the name of a hook"),
+    ] {
+        assert!(cluster.ask(command).unwrap_err().to_string().contains(words), "{words}");
+    }
+    cluster.grant(ComputeCommand::add_plain_network(single("br7")));
+    cluster.report(ONE, Report::Bridges(vec![(single("br7"), BridgeState::Missing)]));
+    assert_eq!(
+        (cluster.state().is_own(&single("br7")), cluster.state().follows(&single("br7"))),
+        (Some(false), Follows::No)
+    );
+}
+
+#[test]
+fn a_hook_runs_after_each_move_and_a_late_success_counts_for_nothing() {
+    let mut cluster = Cluster::new();
+    cluster.forward_pbx(Some("switch"));
+    let late = Report::Hook(HookResult {
+        address: PUBLIC,
+        turn: claims(cluster.state(), ONE)[0].turn,
+        problem: None,
+    });
+    assert_eq!([1, 2].map(|_| cluster.end_hook(ONE, Some("no answer")).len()), [1, 0]);
+    assert_eq!(cluster.why_unreachable("pbx"), Some(Unreachable::HookFailed));
+    cluster.end_hook(ONE, None);
+    assert_eq!((cluster.why_unreachable("pbx"), &claims(cluster.state(), ONE)[0].hook), (None, &None));
+    cluster.move_pbx(TWO);
+    assert_eq!(cluster.claimed(), [0, 1, 0]);
+    cluster.move_pbx(ONE);
+    assert_eq!(cluster.report(ONE, late), []);
+    assert_eq!(cluster.why_unreachable("pbx"), Some(Unreachable::HookPending));
+    cluster.note_fault(THREE, HostFault::Route("public".to_owned()), true);
+    cluster.refuse(ComputeCommand::Move(cluster.pbx, Some(THREE)), "host_not_ready", "lacks the hook switch");
+}
+
+#[test]
+fn a_shared_address_leaves_its_host_with_the_last_of_its_servers() {
+    let mut cluster = Cluster::new();
+    cluster.forward_pbx(None);
+    let other = cluster.create(new_on("lan", "other", ONE));
+    cluster.grant(forward(other, (5070, 5070), 5060, Some(PUBLIC)));
+    cluster.observe("other", Condition::Running(None));
+    cluster.move_pbx(TWO);
+    cluster.grant(ComputeCommand::Stop(other, None));
+    cluster.lose(ONE);
+    assert_eq!((cluster.claimed(), cluster.why_unreachable("pbx")), ([1, 0, 0], Some(Unreachable::HostDown)));
+    cluster.revive(ONE);
+    cluster.observe("other", Condition::Stopped(None));
+    assert_eq!((cluster.claimed(), cluster.why_unreachable("pbx")), ([0, 1, 0], None));
+}
+
+#[test]
+fn an_address_stays_until_its_host_has_heard_that_the_last_forward_there_is_gone() {
+    let mut cluster = Cluster::new();
+    cluster.forward_pbx(None);
+    let other = cluster.create(new_on("lan", "other", TWO));
+    cluster.grant(forward(other, (5070, 5070), 5060, Some(PUBLIC)));
+    cluster.grant(ComputeCommand::Routing(RoutingCommand::RemoveForward(
+        cluster.pbx,
+        Protocol::Udp,
+        PortRange::single(5060),
+    )));
+    assert_eq!(cluster.claimed(), [0, 0, 0]);
+    cluster.observe("pbx", Condition::Running(None));
+    assert_eq!(cluster.claimed(), [0, 1, 0]);
+}
+
+#[test]
+fn a_forward_takes_no_port_that_is_in_use_and_at_a_host_it_is_a_gap() {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.see(&[BridgeState::Missing; 3]);
+    cluster.grant(forward(cluster.pbx, (10_000, 10_199), 10_000, None));
+    for (ports, to_port, words) in [
+        ((4_000, 5_000), 4_000, "use port 4789"),
+        ((40_000, 40_000), 5_060, "from 32768 on"),
+        ((10_199, 10_300), 10_199, "overlaps udp 10000-10199 of 10.1.0.101"),
+        ((5_060, 5_060), 10_000, "overlaps"),
+        ((6_000, 6_010), 7_000, "single port"),
+        ((6_000, 5_000), 6_000, "is no port or range"),
+    ] {
+        let refusal = cluster.ask(forward(cluster.pbx, ports, to_port, None)).unwrap_err().to_string();
+        assert!(refusal.contains(words), "{refusal}");
+    }
+    assert!(cluster.ask(span("lan", false)).unwrap_err().to_string().contains("forwards"));
+    cluster.expect_gap(GapKind::ForwardAtHost, "network add PUBLIC ADDRESS/32 --routed --on-move HOOK");
+    cluster.complete(clone_of(cluster.pbx, "copy"));
+    let has_outside =
+        |name| run_config(cluster.state(), &cluster.vps(name).profile, "main").outside.is_some();
+    assert_eq!(["pbx", "copy"].map(has_outside), [true, false]);
+}
+
+#[test]
+fn the_servers_of_a_network_that_ends_at_each_host_stay_together() {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.see(&[BridgeState::Missing; 3]);
+    cluster.grant(span("lan", false));
+    cluster.expect_gap(GapKind::AddressStays, "network set lan --span on");
+    cluster.complete(create(NewVps { host: None, ..new("db") }).anywhere());
+    assert_eq!((cluster.vps("db").place.host, cluster.state().balance().len()), (ONE, 0));
+    assert_eq!(cluster.state().move_warnings(cluster.vps("pbx"))[0].0, MoveWarning::PartsServers);
+    cluster.lose(ONE);
+    let hold =
+        |cluster: &Cluster| cluster.state().failover_of(cluster.vps("pbx"), cluster.world.now).unwrap().err();
+    assert_eq!(hold(&cluster), Some(FailoverHold::AddressStays));
+    cluster.grant(span("lan", true));
+    assert_eq!(hold(&cluster), None);
+}

@@ -1,0 +1,89 @@
+//! The steps that route a network, let it span the hosts, and forward ports.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use log_format::event::{BridgeState, Forward, PortRange, Protocol, VpsNetwork};
+use projections::decide::{ComputeCommand, NewRouting, Report, RoutingCommand};
+
+use super::steps::Choice;
+use super::world::{Side, World};
+
+/// The one address at which all servers have their forwards.
+const PUBLIC: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 7));
+
+fn hook(choice: &mut Choice) -> Option<String> {
+    choice.chance(500).then(|| "switch".to_owned())
+}
+
+impl World {
+    fn add_routed(&mut self, side: Side, network: VpsNetwork, on_move: Option<String>) -> Option<()> {
+        let line = format!(
+            "network add {} --routed --on-move '{}'",
+            network.name,
+            on_move.as_deref().unwrap_or_default()
+        );
+        let add = RoutingCommand::AddNetwork(
+            network,
+            Default::default(),
+            Default::default(),
+            NewRouting { is_routed: true, on_move },
+        );
+        self.ask(side, &line, ComputeCommand::Routing(add)).ok()
+    }
+
+    fn remove_lan(&mut self, side: Side) -> Option<VpsNetwork> {
+        let lan = self.state(side).network("lan")?.clone();
+        self.ask(side, "network remove lan", ComputeCommand::RemoveNetwork(lan.name.clone()))
+            .ok()
+            .map(|()| lan)
+    }
+
+    pub(super) fn route_network(&mut self, choice: &mut Choice) -> Option<()> {
+        Side::BOTH.into_iter().try_for_each(|side| {
+            self.remove_lan(side).and_then(|lan| self.add_routed(side, lan, hook(choice)))
+        })
+    }
+
+    pub(super) fn span_network(&mut self, choice: &mut Choice) -> Option<()> {
+        let lan = self.remove_lan(Side::Source)?;
+        self.ask(Side::Source, "network add lan", ComputeCommand::add_plain_network(lan.clone())).ok()?;
+        for host in self.source.members() {
+            self.source.report_from(host, Report::Bridges(vec![(lan.clone(), BridgeState::Missing)]));
+        }
+        let (name, bridge) = ("public".to_owned(), "pal-public".to_owned());
+        let public =
+            VpsNetwork { name, bridge, range: PUBLIC.into(), gateway: [169, 254, 1, 1].into(), ..lan };
+        self.add_routed(Side::Source, public, hook(choice))
+    }
+
+    pub(super) fn set_hook(&mut self, choice: &mut Choice) -> Option<()> {
+        let (state, on_move) = (self.source.state(), hook(choice));
+        let name = state.networks().find(|network| state.routing_of(network).is_routed)?.name.clone();
+        let line = format!("network set {name} --on-move '{}'", on_move.as_deref().unwrap_or_default());
+        let change = RoutingCommand::Change { name, spans: None, on_move: Some(on_move) };
+        self.ask(Side::Source, &line, ComputeCommand::Routing(change)).ok()
+    }
+
+    pub(super) fn forward(&mut self, choice: &mut Choice) -> Option<()> {
+        self.source.state().network_with(PUBLIC)?;
+        let vps =
+            choice.server(self, Side::Source, |vps| self.source.state().forwards_of(vps.id).is_none())?;
+        let ports = PortRange::single(5_060 + u16::from(choice.prng.bytes::<1>()[0] % 16));
+        let forward = Forward { protocol: Protocol::Udp, ports, to_port: 5_060 };
+        let line = format!("vps forward add {} {forward} --to-port 5060 --at {PUBLIC}", vps.profile.name);
+        self.ask(
+            Side::Source,
+            &line,
+            ComputeCommand::Routing(RoutingCommand::AddForward(vps.id, forward, Some(PUBLIC))),
+        )
+        .ok()
+    }
+
+    pub(super) fn remove_forward(&mut self, choice: &mut Choice) -> Option<()> {
+        let (vps, own) = choice.among(self.source.state().forwards(), |(vps, _)| vps.profile.name.clone())?;
+        let forward = *own.outside.forwards.first()?;
+        let line = format!("vps forward remove {} {forward}", vps.profile.name);
+        let remove = RoutingCommand::RemoveForward(vps.id, forward.protocol, forward.ports);
+        self.ask(Side::Source, &line, ComputeCommand::Routing(remove)).ok()
+    }
+}

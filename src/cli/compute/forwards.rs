@@ -1,0 +1,115 @@
+//! `palisade vps forward`: ports of an outside address that lead to a virtual server.
+
+use api_types::compute::{PostVpsForward, VpsForward};
+use clap::{Args, Subcommand};
+use serde::Deserialize;
+
+use super::{List, NameArguments, resource_path, shown, submit, submit_empty};
+use crate::Failure;
+use crate::ask::{Received, get};
+use crate::client::named;
+use crate::print::plain;
+use crate::table::Table;
+
+const TABLE: Table<VpsForward, 6> = Table {
+    headings: ["PROTOCOL", "AT", "PORTS", "TO PORTS", "HOST", "FOLLOWS"],
+    row: |forward| {
+        let host = forward.host.as_ref().map_or("", |host| &host.name);
+        let follows = if forward.follows { "yes" } else { "no" };
+        [forward.protocol.as_str(), &forward.at, &forward.ports, &forward.to_ports, host, follows].map(plain)
+    },
+    empty: "no forwards; `palisade vps forward add NAME udp 5060` adds one",
+};
+
+#[derive(Deserialize)]
+struct WithForwards {
+    #[serde(default)]
+    forwards: Vec<Received<VpsForward>>,
+}
+
+#[derive(Subcommand)]
+pub enum Command {
+    /// Forward ports of an outside address to a virtual server. A telephone template restarts its
+    /// service to offer them, which ends its calls
+    Add {
+        #[command(flatten)]
+        forward: Ports,
+        /// Another port at the server, for a single port
+        #[arg(long, value_name = "N")]
+        to_port: Option<u16>,
+        /// An IPv4 address of a host or of a routed network [default: that of the server's other
+        /// forwards, or else that of its host]
+        #[arg(long, value_name = "ADDRESS")]
+        at: Option<String>,
+    },
+    /// List the forwards of a virtual server
+    List {
+        /// The name of the virtual server
+        #[arg(value_parser = named)]
+        name: String,
+        #[command(flatten)]
+        list: List,
+    },
+    /// Remove a forward of a virtual server
+    Remove(Ports),
+}
+
+#[derive(Args)]
+pub struct Ports {
+    #[command(flatten)]
+    vps: NameArguments,
+    /// The protocol
+    #[arg(value_parser = ["udp", "tcp"], ignore_case = true)]
+    protocol: String,
+    /// A port or a range at the outside address, such as 5060 or 10000-10199
+    #[arg(value_parser = named)]
+    ports: String,
+}
+
+pub(crate) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Add {
+            forward: Ports { vps: NameArguments { name, host }, protocol, ports },
+            to_port,
+            at,
+        } => {
+            let form = PostVpsForward {
+                protocol: protocol.as_str().into(),
+                ports: ports.clone(),
+                to_port: *to_port,
+                at: at.clone(),
+            };
+            submit(host, "POST", &format!("{}/forwards", resource_path("vps", name)), &form)?;
+            let (after, _) = shown::wait_until_changes_applied(host, name)?;
+            println!("{name} has the forwards {}", in_words(&after.forwards));
+            if let [VpsForward { follows: false, host: Some(owner), at, .. }] = after.forwards.as_slice() {
+                println!(
+                    "{} belongs to {}, so forwards there do not survive that host",
+                    plain(at),
+                    plain(&owner.name)
+                );
+            }
+            after.unreachable.iter().for_each(|own| println!("{}", plain(&own.detail)));
+        }
+        Command::List { name, list: List { format, host } } => {
+            let vps: WithForwards = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+            TABLE.print(&vps.forwards, *format);
+        }
+        Command::Remove(Ports { vps: NameArguments { name, host }, protocol, ports }) => {
+            let path = format!("{}/forwards{}", resource_path("vps", name), resource_path(protocol, ports));
+            submit_empty(host, "DELETE", &path)?;
+            println!("removed the forward {protocol} {ports} of {name}");
+        }
+    }
+    Ok(())
+}
+
+/// The forwards of one server, such as `udp 5070 to 5060, udp 10000-10199 at 203.0.113.7`.
+pub(super) fn in_words(forwards: &[VpsForward]) -> String {
+    let one = |VpsForward { protocol, ports, to_ports, .. }: &VpsForward| match ports == to_ports {
+        true => format!("{protocol} {ports}"),
+        false => format!("{protocol} {ports} to {to_ports}"),
+    };
+    let at = forwards.first().map_or("", |first| &first.at);
+    plain(&format!("{} at {at}", Vec::from_iter(forwards.iter().map(one)).join(", ")))
+}

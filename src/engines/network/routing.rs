@@ -1,0 +1,136 @@
+//! Brings the kernel's tunnels, routes and forwards in line with a [`Routing`].
+//! docs/internals/routing.md gives the reasons.
+
+pub(crate) mod announced;
+mod flows;
+mod routes;
+mod rules;
+pub(crate) mod tunnels;
+
+use std::io::Write;
+use std::time::{Duration, Instant};
+
+use engine_protocol::Routing;
+use log_format::event::{Problem, Protocol};
+
+use self::routes::Routes;
+use self::tunnels::Underlay;
+use super::netlink::{self, Link};
+use super::{nat, nftables, sockets};
+use crate::context::CallContext;
+use crate::problem::IoContext;
+use crate::program;
+
+/// How often everything is written again, in case another program has changed a part.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(30);
+/// The most ports of the host's own that are kept out of forwards.
+const MAX_TAKEN_PORTS: usize = 256;
+
+/// What this service has given the kernel.
+pub(crate) struct Kernel {
+    table: String,
+    /// The last state for which all has succeeded, and when.
+    applied: Option<(Seen, Instant)>,
+    script: String,
+    /// What `nft` listed just after that script.
+    listing: String,
+    routes: Routes,
+}
+
+/// All on which the kernel's state depends.
+#[derive(PartialEq, Eq)]
+struct Seen {
+    routing: Routing,
+    links: Vec<Link>,
+    taken_ports: Vec<(Protocol, u16)>,
+}
+
+impl Kernel {
+    /// `tag` tells this service's tables from those of other services on the machine.
+    pub(crate) fn new(tag: &str) -> Self {
+        let table = format!("palisade_routing_{tag}");
+        Self {
+            table,
+            applied: None,
+            script: String::new(),
+            listing: String::new(),
+            routes: Routes::default(),
+        }
+    }
+
+    /// It starts no program unless something has changed, or a repair is due.
+    pub(crate) fn follow(&mut self, routing: &Routing) -> Result<(), Problem> {
+        let seen = Seen { routing: routing.clone(), links: links()?, taken_ports: taken_ports(routing) };
+        let has_tables = nftables::chains(&self.table).is_ok_and(|chains| !chains.is_empty());
+        let is_flushed = !has_tables && !self.listing.is_empty();
+        let last = self.applied.take().filter(|(_, at)| at.elapsed() < REPAIR_INTERVAL && !is_flushed);
+        if last.as_ref().is_some_and(|(last, _)| *last == seen) {
+            self.applied = last;
+            return Ok(());
+        }
+        let underlay = Underlay::of(routing, &seen.links)?;
+        let mut outcome = tunnels::shape_bridges(routing, &underlay, &seen.links);
+        let routed = routing
+            .networks
+            .iter()
+            .filter(|own| own.is_routed || (own.range.addr().is_ipv4() && !routing.forwarded.is_empty()));
+        let routed = Vec::from_iter(routed.map(|own| own.range));
+        let is_needed = !underlay.peers.is_empty() || !routed.is_empty();
+        if is_needed {
+            // No tunnel opens its port before the rules guard it.
+            let script = rules::script(&self.table, routing, &underlay, &seen.links, &seen.taken_ports);
+            self.load(script, last.is_none(), routing)?;
+        }
+        if is_needed || has_tables {
+            outcome = outcome
+                .and(tunnels::follow(routing, &underlay, &seen.links))
+                .and(nat::turn_on_forwarding(&routed));
+            outcome = outcome.and(self.routes.follow(is_needed.then_some(routing), &underlay, &links()?));
+        }
+        if !is_needed && has_tables && outcome.is_ok() {
+            self.load(rules::removal(&self.table), true, routing)?;
+        }
+        self.applied = outcome.is_ok().then(|| (seen, last.map_or_else(Instant::now, |(_, at)| at)));
+        outcome
+    }
+
+    fn load(&mut self, script: String, is_checked: bool, routing: &Routing) -> Result<(), Problem> {
+        let context = CallContext::default();
+        let all = rules::FAMILIES.map(|family| format!("list table {family} {}", self.table));
+        let list = || {
+            String::from_iter(
+                all.iter().flat_map(|line| program::run(program::command("nft").arg(line), &context)),
+            )
+        };
+        if script == self.script && (!is_checked || list() == self.listing) {
+            return Ok(());
+        }
+        program::write_to("nft", program::command("nft").args(["--file", "-"]), &context, |input| {
+            input.write_all(script.as_bytes())
+        })?;
+        (self.script, self.listing) = (script, list());
+        if let Err(error) = flows::end_outdated(routing) {
+            tracing::warn!(%error, "connections from before a forward keep their address and port");
+        }
+        Ok(())
+    }
+}
+
+fn links() -> Result<Vec<Link>, Problem> {
+    netlink::links().doing("list the host's interfaces")
+}
+
+/// The forwarded ports of this host's own addresses on which one of its programs listens.
+pub(crate) fn taken_ports(routing: &Routing) -> Vec<(Protocol, u16)> {
+    let at_host = routing.held().filter(|server| server.is_at_host);
+    let forwards = Vec::from_iter(at_host.flat_map(|server| &server.outside.forwards));
+    let protocols = [Protocol::Udp, Protocol::Tcp].into_iter().filter(|_| !forwards.is_empty());
+    let all = protocols.flat_map(|protocol| {
+        sockets::listening_ports(protocol).into_iter().map(move |port| (protocol, port))
+    });
+    all.filter(|(protocol, port)| {
+        forwards.iter().any(|own| own.protocol == *protocol && own.ports.has(*port))
+    })
+    .take(MAX_TAKEN_PORTS)
+    .collect()
+}

@@ -1,0 +1,76 @@
+//! The kernel table from which a routing daemon announces this host's addresses. No packet is
+//! routed by it.
+//!
+//! Routes of IPv4 cannot expire, but addresses can, and a device that loses its last address loses
+//! its routes. So the routes of leased servers lead to a device whose address ends with the leases.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use log_format::event::{NetworkRouting, Problem};
+
+use crate::network::{batch, netlink, ports};
+use crate::problem::IoContext;
+use crate::process::since_boot;
+
+const TABLE: u32 = 7_100;
+const LEASE_DEVICE: &str = "palisade-lease";
+const LEASE_ADDRESS: &str = "169.254.1.2/32";
+/// How often unchanged routes are written again, since they go with their bridge.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
+
+/// For how long an address is announced.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum Term {
+    /// While its server runs on this bridge.
+    Open(String),
+    /// Until this time of the boot clock.
+    Until(Duration),
+}
+
+/// The routes that this service has last written, and when; `None`: the table is unknown.
+#[derive(Default)]
+pub(crate) struct Announced(Option<(BTreeMap<IpAddr, Term>, Instant)>);
+
+impl Announced {
+    pub(crate) fn follow(&mut self, wanted: BTreeMap<IpAddr, Term>) -> Result<(), Problem> {
+        if self.0.as_ref().is_some_and(|(last, at)| {
+            *last == wanted && (wanted.is_empty() || at.elapsed() < REPAIR_INTERVAL)
+        }) {
+            return Ok(());
+        }
+        let mut lines = Vec::new();
+        if self.0.take().is_none_or(|(last, _)| last.keys().ne(wanted.keys())) {
+            let present = BTreeSet::from_iter(netlink::destinations(TABLE).doing("read the host's routes")?);
+            lines.extend(
+                present
+                    .iter()
+                    .filter(|to| !wanted.contains_key(&to.addr()))
+                    .map(|to| format!("route delete {to} table {TABLE}")),
+            );
+        }
+        let seconds = |end: Duration| end.saturating_sub(since_boot()).as_secs().max(1);
+        let last_end = wanted
+            .values()
+            .filter_map(|term| if let Term::Until(end) = term { Some(*end) } else { None })
+            .max();
+        let has_device = ports::named(&super::links()?, LEASE_DEVICE).is_some();
+        if let Some(left) = last_end.map(seconds) {
+            lines.extend((!has_device).then(|| {
+                format!("link add name {LEASE_DEVICE} group {} type ifb", NetworkRouting::DEVICE_GROUP)
+            }));
+            lines.push(format!("link set dev {LEASE_DEVICE} up"));
+            lines.push(format!("address replace {LEASE_ADDRESS} dev {LEASE_DEVICE} scope link valid_lft {left} preferred_lft {left}"));
+        }
+        for (address, term) in &wanted {
+            let way = match term {
+                Term::Open(bridge) => bridge.clone(),
+                Term::Until(end) if address.is_ipv6() => format!("{LEASE_DEVICE} expires {}", seconds(*end)),
+                Term::Until(_) => LEASE_DEVICE.to_owned(),
+            };
+            lines.push(format!("route replace {address} table {TABLE} proto static dev {way}"));
+        }
+        batch("ip", &lines).map(|()| self.0 = Some((wanted, Instant::now())))
+    }
+}

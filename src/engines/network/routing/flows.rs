@@ -1,0 +1,63 @@
+//! Ends the connections that NAT has bound before a forward was added or has moved. One that keeps
+//! sending would keep its address and port for ever.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+
+use engine_protocol::Routing;
+use rustix::net::netlink::NETFILTER;
+
+use crate::network::netlink::{NLM_F_ACK, NLM_F_DUMP, attribute, new_attribute, query};
+
+// These constants are from linux/netfilter/nfnetlink_conntrack.h.
+const IPCTNL_MSG_CT_GET: u16 = 0x0101;
+const IPCTNL_MSG_CT_DELETE: u16 = 0x0102;
+const CTA_TUPLE_ORIG: u16 = 1;
+const CTA_TUPLE_REPLY: u16 = 2;
+const CTA_TUPLE_IP: u16 = 1;
+const CTA_TUPLE_PROTO: u16 = 2;
+/// The attributes for the address and the port of a tuple's source, and of its destination.
+const SOURCE: (u16, u16) = (1, 2);
+const DESTINATION: (u16, u16) = (2, 3);
+const NLA_F_NESTED: u16 = 0x8000;
+/// The `nfgenmsg` that selects IPv4.
+const IPV4: [u8; 4] = [2, 0, 0, 0];
+
+pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
+    if routing.forwarded.is_empty() {
+        return Ok(());
+    }
+    let outdated = query(Some(NETFILTER), (IPCTNL_MSG_CT_GET, NLM_F_DUMP), &IPV4, |body| {
+        let tuple = |kind| attribute(body.get(IPV4.len()..)?, kind);
+        let (sent, answer) = (tuple(CTA_TUPLE_ORIG)?, tuple(CTA_TUPLE_REPLY)?);
+        let ends = [end_of(sent, SOURCE)?, end_of(answer, DESTINATION)?, end_of(sent, DESTINATION)?];
+        is_outdated(routing, ends)
+            .then(|| [IPV4.into(), new_attribute(CTA_TUPLE_ORIG | NLA_F_NESTED, sent)].concat())
+    })?;
+    for request in outdated {
+        let _has_ended_meanwhile =
+            query(Some(NETFILTER), (IPCTNL_MSG_CT_DELETE, NLM_F_ACK), &request, |_| None::<()>);
+    }
+    Ok(())
+}
+
+fn end_of(tuple: &[u8], (address, port): (u16, u16)) -> Option<SocketAddr> {
+    let address = IpAddr::from(*attribute(attribute(tuple, CTA_TUPLE_IP)?, address)?.first_chunk::<4>()?);
+    Some(SocketAddr::new(
+        address,
+        u16::from_be_bytes(*attribute(attribute(tuple, CTA_TUPLE_PROTO)?, port)?.first_chunk()?),
+    ))
+}
+
+/// `shown` is the source as it leaves this host.
+fn is_outdated(routing: &Routing, [source, shown, to]: [SocketAddr; 3]) -> bool {
+    let stays_inside = || routing.networks.iter().any(|network| network.range.contains(&to.ip()));
+    routing.forwarded.iter().any(|server| {
+        let (outside, is_held) = (&server.outside, server.holder == routing.host);
+        let takes_port = source != shown
+            && shown.ip() == outside.address
+            && outside.forwards.iter().any(|own| own.ports.has(shown.port()));
+        let right = if is_held { outside.address } else { server.address };
+        takes_port || (source.ip() == server.address && shown.ip() != right && !stays_inside())
+    })
+}

@@ -1,0 +1,108 @@
+//! The routes by which this host reaches each server, and by which a server with forwards answers
+//! through the host that holds its outside address.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use engine_protocol::{Routing, tunnel_address, tunnel_number};
+use ipnet::IpNet;
+use log_format::event::Problem;
+use log_format::ids::HostId;
+
+use super::tunnels::{BETWEEN_HOSTS, Underlay, link_local};
+use crate::network::netlink::{self, Link};
+use crate::network::{batch, ip, ports};
+use crate::problem::IoContext;
+
+/// The table of the servers, and the priority of its rule.
+const SERVERS: u32 = 7_101;
+/// The priority of the rules for servers that answer through another host.
+const EXITS: u32 = 7_102;
+/// This plus a host's number is the table whose default route leads to that host.
+const EXIT_TABLES: u32 = 710_000;
+
+/// The routes that this service has written, each with its command.
+#[derive(Default)]
+pub(super) struct Routes(BTreeMap<IpNet, String>);
+
+impl Routes {
+    /// Without a routing, it removes all routes and rules.
+    pub(super) fn follow(
+        &mut self,
+        routing: Option<&Routing>,
+        underlay: &Underlay,
+        links: &[Link],
+    ) -> Result<(), Problem> {
+        let wanted = routing.map(|routing| to_servers(routing, underlay, links)).unwrap_or_default();
+        let present = BTreeSet::from_iter(netlink::destinations(SERVERS).doing("read the host's routes")?);
+        let written = std::mem::take(&mut self.0);
+        let new = wanted.iter().filter(|(to, route)| !present.contains(to) || written.get(to) != Some(route));
+        let mut lines =
+            Vec::from_iter(new.map(|(_, route)| format!("route replace {route} table {SERVERS}")));
+        lines.extend(
+            present
+                .iter()
+                .filter(|to| !wanted.contains_key(to))
+                .map(|to| format!("route delete {to} table {SERVERS}")),
+        );
+        let has = |is_ipv4| {
+            routing.is_some_and(|own| {
+                own.networks.iter().any(|network| network.range.addr().is_ipv4() == is_ipv4)
+            })
+        };
+        let [mut rules, rules_v6] = [true, false].map(|is_ipv4| {
+            BTreeSet::from_iter(has(is_ipv4).then(|| format!("{SERVERS} from all lookup {SERVERS}")))
+        });
+        for server in routing
+            .iter()
+            .flat_map(|own| &own.forwarded)
+            .filter(|own| underlay.peers.contains_key(&own.holder))
+        {
+            let table = EXIT_TABLES + u32::from(tunnel_number(server.holder));
+            lines.push(format!(
+                "route replace default via {} dev {BETWEEN_HOSTS} table {table}",
+                tunnel_address(server.holder)
+            ));
+            rules.insert(format!("{EXITS} from {} lookup {table}", server.address));
+        }
+        let routed = batch("ip", &lines).map(|()| self.0 = wanted);
+        routed.and(follow_rules("-4", &rules)).and(follow_rules("-6", &rules_v6))
+    }
+}
+
+fn to_servers(routing: &Routing, underlay: &Underlay, links: &[Link]) -> BTreeMap<IpNet, String> {
+    let through = |address: IpAddr, host: HostId| match address {
+        IpAddr::V4(_) => format!(
+            "{address} via {} dev {BETWEEN_HOSTS} src {}",
+            tunnel_address(host),
+            tunnel_address(routing.host)
+        ),
+        IpAddr::V6(_) => format!("{address} via {} dev {BETWEEN_HOSTS}", link_local(host)),
+    };
+    let mut routes = BTreeMap::new();
+    for network in &routing.networks {
+        let has_bridge = ports::named(links, &network.bridge).is_some_and(|bridge| bridge.is_up);
+        for (address, host) in network.servers.iter().copied() {
+            if underlay.peers.contains_key(&host) {
+                routes.insert(address.into(), through(address, host));
+            } else if has_bridge {
+                routes.insert(address.into(), format!("{address} dev {}", network.bridge));
+            }
+        }
+    }
+    routes
+}
+
+/// Each rule is its priority, and then the words with which `ip` lists it.
+fn follow_rules(family: &str, wanted: &BTreeSet<String>) -> Result<(), Problem> {
+    // A kernel without IPv6 has no rules of it.
+    let listed = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
+    let is_own = |line: &&str| {
+        [SERVERS, EXITS].iter().any(|own| line.starts_with(&format!("{own}:"))) && line.contains(" lookup 71")
+    };
+    let present =
+        BTreeSet::from_iter(listed.lines().filter(is_own).map(|line| line.trim().replacen(":\t", " ", 1)));
+    let change = |verb, rule| ip(&format!("{family} rule {verb} priority {rule}")).map(drop);
+    wanted.difference(&present).try_for_each(|rule| change("add", rule))?;
+    present.difference(wanted).try_for_each(|rule| change("delete", rule))
+}

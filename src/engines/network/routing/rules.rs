@@ -1,0 +1,258 @@
+//! Writes the nftables commands for tunnels and forwards, from `rules.nft`. It does no IO.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::net::IpAddr;
+
+use engine_protocol::{ForwardedServer, NAT_PORTS, Routing};
+use ipnet::IpNet;
+use log_format::event::{Forward, NetworkRouting, Protocol};
+
+use super::tunnels::{BETWEEN_HOSTS, Underlay, VNI_PREFIX};
+use crate::network::netlink::Link;
+use crate::network::ports::TUNNEL_GROUP;
+
+/// The service has one table in each of these families.
+pub(super) const FAMILIES: [&str; 3] = ["netdev", "bridge", "inet"];
+/// The most devices that one chain can hang on.
+const MAX_DEVICES: usize = 255;
+/// How the names of the devices begin that lead to guests, and so bring nothing from outside.
+const INNER_DEVICES: [&str; 6] = ["veth", "vps", "tap", "ask", "wake", "palisade"];
+/// The bit in the mark of a packet that must get its outside address back.
+const REWRITTEN: u32 = 0x0020_0000;
+
+/// The commands that remove the tables. Adding one first lets its deletion succeed.
+pub(super) fn removal(table: &str) -> String {
+    FAMILIES.map(|family| format!("add table {family} {table}\ndelete table {family} {table}\n")).concat()
+}
+
+/// The commands that replace the tables in one transaction. `taken` has the host's own ports.
+pub(super) fn script(
+    table: &str,
+    routing: &Routing,
+    underlay: &Underlay,
+    links: &[Link],
+    taken: &[(Protocol, u16)],
+) -> String {
+    let family = |address: &IpAddr| if address.is_ipv4() { "ip" } else { "ip6" };
+    let to_own = |peer: &IpAddr| {
+        let local = underlay.local.filter(|own| family(own) == family(peer));
+        format!(
+            "{} saddr {peer} {} accept\n",
+            family(peer),
+            local.map(|own| format!("{} daddr {own}", family(&own))).unwrap_or_default()
+        )
+    };
+    let (inward, to_servers) = inward(routing, taken, "notrack accept");
+    let by_server = |test: &str, chain: &str, servers: Vec<&ForwardedServer>| {
+        jumps(test, servers.into_iter().map(|own| (own.address, name(chain, own.address))))
+    };
+    let untracked = by_server("iifgroup $GROUP ip saddr", "from", routing.forwarded.iter().collect());
+    let passed_on =
+        by_server("iifname \"$BETWEEN_HOSTS\" ip daddr", "passed", routing.forwarded.iter().collect());
+    let words = [
+        ("$EARLY", early(routing, links, taken)),
+        ("$SETS", sets(routing)),
+        ("$CHAINS", inward + &String::from_iter(routing.forwarded.iter().map(chains_of))),
+        (
+            "$RESTORE",
+            by_server(&format!("meta mark & {REWRITTEN} != 0 ip daddr"), "restore", routing.held().collect()),
+        ),
+        (
+            "$ARRIVING",
+            format!("{untracked}{passed_on}iifgroup $GROUP accept\n$IS_TOO_LONG accept\n{to_servers}"),
+        ),
+        ("$TRACKED", tracked(routing, taken)),
+        ("$FROM_HOSTS", underlay.peers.values().map(to_own).collect()),
+        ("$ANSWERING", by_server("iifgroup $GROUP ip saddr", "answer", routing.held().collect())),
+        ("$LEAVING", leaving(routing)),
+        ("$IS_TUNNEL", format!("udp dport {} @th,96,8 {VNI_PREFIX}", NetworkRouting::PORT)),
+        ("$BETWEEN_HOSTS", BETWEEN_HOSTS.to_owned()),
+        ("$TUNNELS", TUNNEL_GROUP.to_string()),
+        ("$GROUP", NetworkRouting::DEVICE_GROUP.to_string()),
+        ("$IS_TOO_LONG", format!("ip frag-off 0x4000 ip length > {} ip protocol udp", underlay.mtu)),
+        ("$TABLE", table.to_owned()),
+    ];
+    removal(table)
+        + &words
+            .iter()
+            .fold(include_str!("rules.nft").to_owned(), |text, (word, value)| text.replace(word, value))
+}
+
+fn name(chain: &str, address: IpAddr) -> String {
+    format!("{chain}_{}", address.to_string().replace('.', "_"))
+}
+
+/// The rule that goes to a chain by the value of `test`; none without values.
+fn jumps(test: &str, chains: impl Iterator<Item = (impl Display, String)>) -> String {
+    match Vec::from_iter(chains).as_slice() {
+        [] => String::new(),
+        [(value, chain)] => format!("{test} {value} goto {chain}\n"),
+        all => format!(
+            "{test} vmap {{ {} }}\n",
+            Vec::from_iter(all.iter().map(|(value, chain)| format!("{value}: goto {chain}"))).join(", ")
+        ),
+    }
+}
+
+fn sets(routing: &Routing) -> String {
+    let ranges = |is_all: bool| {
+        Vec::from_iter(routing.networks.iter().filter(|own| is_all || own.is_routed).map(|own| own.range))
+    };
+    let mut text = String::new();
+    for (name, all) in
+        [("inside", ranges(true)), ("routed", ranges(false)), ("masqueraded", routing.masqueraded.clone())]
+    {
+        for version in [4, 6] {
+            let own =
+                IpNet::aggregate(&all).into_iter().filter(|range| range.addr().is_ipv4() == (version == 4));
+            let own = Vec::from_iter(own.map(|range| range.to_string())).join(", ");
+            let elements = if own.is_empty() { own } else { format!("elements = {{ {own} }};") };
+            text +=
+                &format!("set {name}{version} {{ type ipv{version}_addr; flags interval; {elements} }}\n");
+        }
+    }
+    text
+}
+
+/// The rules that give a packet which passes `test` another `sport` or `dport`, and go on with
+/// `then`. Changing the port would turn UDP's "no checksum" into a wrong one.
+fn rewrite(forward: &Forward, test: &str, (field, port): (&str, u16), then: &str) -> String {
+    let set = format!("{} {field} set {port}", forward.protocol.name());
+    match forward.protocol {
+        _ if forward.to_port == forward.ports.first => format!("{test} {then}\n"),
+        Protocol::Udp => {
+            format!("{test} udp checksum 0 {set} udp checksum set 0 {then}\n{test} {set} {then}\n")
+        }
+        Protocol::Tcp => format!("{test} {set} {then}\n"),
+    }
+}
+
+/// The chains that rewrite what comes for the held addresses, and the rule that leads to them.
+fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, String) {
+    let (mut text, mut addresses) = (String::new(), BTreeMap::<_, Vec<_>>::new());
+    for ForwardedServer { address, outside, is_at_host, .. } in routing.held() {
+        for forward in &outside.forwards {
+            let protocol = forward.protocol.name();
+            let chain = name(&format!("{protocol}{}", forward.ports.first), *address);
+            let own = taken
+                .iter()
+                .filter(|(own, port)| *is_at_host && *own == forward.protocol && forward.ports.has(*port));
+            let kept = String::from_iter(own.map(|(_, port)| format!("{protocol} dport {port} accept\n")));
+            let rules =
+                rewrite(forward, "", ("dport", forward.to_port), &format!("ip daddr set {address} {then}"));
+            text += &format!("chain {chain} {{\n{kept}{rules}}}\n");
+            addresses.entry(outside.address).or_default().push((forward, chain));
+        }
+    }
+    for (address, chains) in &addresses {
+        let by_port = [Protocol::Udp, Protocol::Tcp].map(|protocol| {
+            let own = chains.iter().filter(|(forward, _)| forward.protocol == protocol);
+            jumps(
+                &format!("{} dport", protocol.name()),
+                own.map(|(forward, chain)| (forward.ports, chain.clone())),
+            )
+        });
+        text += &format!(
+            "chain {} {{\nip frag-off & 0x1fff != 0 accept\n{}}}\n",
+            name("at", *address),
+            by_port.concat()
+        );
+    }
+    (text, jumps("ip daddr", addresses.into_keys().map(|address| (address, name("at", address)))))
+}
+
+/// Rewrites on the devices, ahead of the firewall, which so sees the server's address and port.
+fn early(routing: &Routing, links: &[Link], taken: &[(Protocol, u16)]) -> String {
+    let is_outer = |link: &&Link| {
+        ![NetworkRouting::DEVICE_GROUP, TUNNEL_GROUP].contains(&link.group)
+            && link.name != "lo"
+            && link.kind != "ifb"
+            && !INNER_DEVICES.iter().any(|start| link.name.starts_with(start))
+            && link.name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
+    };
+    let (names, numbers): (Vec<_>, Vec<_>) = links
+        .iter()
+        .filter(is_outer)
+        .take(MAX_DEVICES)
+        .map(|link| (format!("\"{}\"", link.name), link.number))
+        .unzip();
+    let (chains, to_servers) = inward(routing, taken, "goto rewritten");
+    if names.is_empty() || chains.is_empty() {
+        return String::new();
+    }
+    let mark = format!("meta mark set meta mark | {REWRITTEN} accept");
+    // The numbers change the script when a device was made again.
+    format!(
+        "chain rewritten {{\nip frag-off & 0x2000 != 0 {mark}\n$IS_TOO_LONG {mark}\nnotrack\n}}\n\
+         {chains}# {numbers:?}\n\
+         chain early {{\ntype filter hook ingress devices = {{ {} }} priority -501;\n{to_servers}}}\n",
+        names.join(", ")
+    )
+}
+
+/// The chains that know a packet of a forward by the server's own address and port.
+fn chains_of(ForwardedServer { address, outside, .. }: &ForwardedServer) -> String {
+    let each = |field: &str, is_rewritten: bool, then: &str| {
+        // Ranges carry the audio, and so come first.
+        let mut forwards = outside.forwards.clone();
+        forwards.sort_by_key(|forward| forward.ports.first == forward.ports.last);
+        String::from_iter(forwards.iter().map(|forward| {
+            let test = format!("{} {field} {}", forward.protocol.name(), forward.to_ports());
+            if is_rewritten {
+                rewrite(forward, &test, (field, forward.ports.first), then)
+            } else {
+                format!("{test} {then}\n")
+            }
+        }))
+    };
+    let inside = |field| format!("ip {field} 169.254.0.0/16 accept\nip {field} @inside4 accept\n");
+    let chains = [
+        ("from", inside("daddr") + &each("sport", false, "notrack accept")),
+        ("passed", inside("saddr") + &each("dport", false, "notrack accept")),
+        (
+            "answer",
+            each("sport", true, &format!("ip saddr set {} accept", outside.address))
+                + "ct state invalid drop\n",
+        ),
+        (
+            "restore",
+            format!("meta mark set meta mark ^ {REWRITTEN}\n")
+                + &each("dport", true, &format!("ip daddr set {} accept", outside.address)),
+        ),
+    ];
+    chains.map(|(chain, rules)| format!("chain {} {{\n{rules}}}\n", name(chain, *address))).concat()
+}
+
+/// The rules for packets that are too long for their server.
+fn tracked(routing: &Routing, taken: &[(Protocol, u16)]) -> String {
+    let mut text = String::from_iter(
+        taken.iter().map(|(protocol, port)| format!("{} dport {port} accept\n", protocol.name())),
+    );
+    for ForwardedServer { address, outside, .. } in routing.held() {
+        for forward in outside.forwards.iter().filter(|own| own.protocol == Protocol::Udp) {
+            let (at, to) = (outside.address, forward.to_ports());
+            text += &format!(
+                "$IS_TOO_LONG ip daddr {at} udp dport {} dnat ip to {address}:{to}\n",
+                forward.ports
+            );
+        }
+    }
+    text
+}
+
+/// NAT for what servers open themselves, on ports that no forward has.
+fn leaving(routing: &Routing) -> String {
+    let mut text = String::new();
+    for ForwardedServer { address, outside, .. } in routing.held() {
+        let to = format!("snat ip to {}", outside.address);
+        text += &format!(
+            "ip saddr {address} meta l4proto {{ tcp, udp }} {to}:{NAT_PORTS}\nip saddr {address} {to}\n"
+        );
+    }
+    if routing.held().any(|server| server.is_at_host) {
+        text +=
+            &format!("ip daddr != @masqueraded4 meta l4proto {{ tcp, udp }} masquerade to :{NAT_PORTS}\n");
+    }
+    text
+}

@@ -1,0 +1,228 @@
+//! The VXLAN devices of a host: one in each bridge for the frames of its servers, and one for all
+//! that hosts route to each other.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::net::{IpAddr, UdpSocket};
+use std::os::fd::OwnedFd;
+
+use engine_protocol::{Routing, tunnel_address, tunnel_number};
+use log_format::event::{Mac, NetworkRouting, Nic, Problem};
+use log_format::ids::HostId;
+
+use crate::context::CallContext;
+use crate::network::filter::PortFiles;
+use crate::network::netlink::{self, Link};
+use crate::network::ports::{self, TUNNEL_GROUP};
+use crate::network::{batch, bridges, ip, wake};
+use crate::problem::IoContext;
+use crate::program;
+
+/// The device between the hosts.
+pub(super) const BETWEEN_HOSTS: &str = "palisade-hosts";
+/// The first byte of every VNI, which tells these tunnels from others on the same port.
+pub(super) const VNI_PREFIX: u32 = 0x70;
+const GROUP: u32 = NetworkRouting::DEVICE_GROUP;
+const ETHERNET_MTU: u32 = 1_500;
+/// Below this, IPv6 does not work. Larger packets then travel in fragments.
+const MIN_MTU: u32 = 1_280;
+/// The bytes that VXLAN adds over IPv4, and over IPv6.
+const OVERHEAD: (u32, u32) = (50, 70);
+/// The entry of a tunnel's table that gets broadcasts, and frames for unknown addresses.
+const FLOODED: &str = "00:00:00:00:00:00";
+const DISCARD_PORT: u16 = 9;
+
+/// The network between the hosts.
+pub(super) struct Underlay {
+    /// This host's address in the cluster; `None` behind a provider's NAT.
+    pub(super) local: Option<IpAddr>,
+    /// The hosts on other machines. Those on this one share its bridges.
+    pub(super) peers: BTreeMap<HostId, IpAddr>,
+    /// The MTU that is left for guests.
+    pub(super) mtu: u32,
+}
+
+impl Underlay {
+    pub(super) fn of(routing: &Routing, links: &[Link]) -> Result<Self, Problem> {
+        let present = netlink::addresses().doing("list the host's addresses")?;
+        let here = |address: IpAddr| present.iter().find(|own| own.net.addr() == address);
+        let own =
+            routing.peers.iter().find_map(|(host, address)| (*host == routing.host).then_some(*address));
+        let is_remote = |(host, address): &(HostId, IpAddr)| {
+            *host != routing.host
+                && !address.is_loopback()
+                && here(*address).is_none()
+                && !routing.networks.is_empty()
+        };
+        let local = own.and_then(here);
+        let device = links
+            .iter()
+            .find(|link| local.is_some_and(|own| own.link == Some(link.number)) && link.name != "lo");
+        let overhead = if own.is_some_and(|own| own.is_ipv6()) { OVERHEAD.1 } else { OVERHEAD.0 };
+        Ok(Self {
+            local: local.map(|own| own.net.addr()),
+            peers: routing.peers.iter().copied().filter(is_remote).collect(),
+            mtu: device
+                .map_or(ETHERNET_MTU, |link| link.mtu)
+                .saturating_sub(overhead)
+                .clamp(MIN_MTU, ETHERNET_MTU),
+        })
+    }
+
+    /// Makes a tunnel unless it exists, and gives it the peers. Its alias says with which addresses
+    /// that was last done. `set_up` has the commands for a device that is down.
+    fn provide(
+        &self,
+        name: &str,
+        number: u16,
+        found: Option<&Link>,
+        set_up: &[String],
+    ) -> Result<(), Problem> {
+        let local = self.local.map(|own| own.to_string()).unwrap_or_default();
+        let alias = format!("{local}/{:.12}", blake3::hash(format!("{:?}", self.peers).as_bytes()).to_hex());
+        if found.is_some_and(|link| link.alias == alias && link.is_up) {
+            return Ok(());
+        }
+        if !found.is_some_and(|link| link.is_up && link.alias.starts_with(&format!("{local}/"))) {
+            let _there_may_be_none = ip(&format!("link delete dev {name} type vxlan"));
+            let from = self.local.map(|own| format!(" local {own}")).unwrap_or_default();
+            let (vni, port) = (VNI_PREFIX << 16 | u32::from(number), NetworkRouting::PORT);
+            ip(&format!(
+                "link add name {name} group {TUNNEL_GROUP} type vxlan id {vni} dstport {port}{from}"
+            ))?;
+            batch("ip", set_up)?;
+        }
+        let listed = program::run(
+            program::command("bridge").args(["fdb", "show", "dev", name]),
+            &CallContext::default(),
+        )?;
+        let peer_in =
+            |line: &str| line.strip_prefix(FLOODED)?.split_whitespace().nth(1)?.parse::<IpAddr>().ok();
+        let (known, wanted) = (
+            BTreeSet::from_iter(listed.lines().filter_map(peer_in)),
+            BTreeSet::from_iter(self.peers.values().copied()),
+        );
+        let change = |peer| {
+            format!(
+                "fdb {} {FLOODED} dev {name} dst {peer}",
+                if known.contains(peer) { "delete" } else { "append" }
+            )
+        };
+        batch("bridge", &Vec::from_iter(wanted.symmetric_difference(&known).map(change)))?;
+        ip(&format!("link set dev {name} alias {alias} up")).map(drop)
+    }
+}
+
+/// The bridges that this host has made for the networks, by the numbers of their tunnels.
+fn bridges_of<'a>(routing: &Routing, links: &'a [Link]) -> BTreeMap<u16, &'a Link> {
+    let found = routing
+        .networks
+        .iter()
+        .filter_map(|network| Some((network.tunnel, ports::named(links, &network.bridge)?)));
+    found.filter(|(_, bridge)| bridges::is_marked_as_own(bridge, links)).collect()
+}
+
+/// Gives the bridges their MTU, and the gateway's MAC address. The kernel announces that to guests.
+pub(super) fn shape_bridges(routing: &Routing, underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
+    let (mac, mut lines) = (NetworkRouting::GATEWAY_MAC, Vec::new());
+    for bridge @ Link { name, .. } in bridges_of(routing, links).into_values() {
+        // The servers of a routed network reach the outside without a tunnel.
+        let is_routed = routing.networks.iter().all(|own| own.is_routed || own.bridge != *name);
+        let mtu = if is_routed { ETHERNET_MTU } else { underlay.mtu };
+        if (bridge.mac, bridge.mtu, bridge.group) == (Some(mac), mtu, GROUP) {
+            continue;
+        }
+        set(&format!("ipv4/conf/{name}/arp_notify"), "1");
+        set(&format!("ipv6/conf/{name}/ndisc_notify"), "1");
+        lines.push(format!("link set dev {name} address {mac} mtu {mtu} group {GROUP}"));
+    }
+    batch("ip", &lines)
+}
+
+/// Makes the tunnels that are needed, and removes the others.
+pub(super) fn follow(routing: &Routing, underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
+    let (mut kept, mut outcome) = (BTreeSet::new(), Ok(()));
+    if !underlay.peers.is_empty() {
+        kept.insert(BETWEEN_HOSTS.to_owned());
+        outcome = join_hosts(routing.host, underlay, links);
+        for (number, bridge) in bridges_of(routing, links) {
+            let name = format!("palx{number}");
+            let found = ports::named(links, &name).filter(|link| link.master == Some(bridge.number));
+            // A guest with a larger MTU than the bridge's then gets an ICMP error, or fragments.
+            let set_up = [format!("link set dev {name} mtu {ETHERNET_MTU} master {}", bridge.name)];
+            outcome = outcome.and(underlay.provide(&name, number, found, &set_up));
+            set(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
+            kept.insert(name);
+        }
+    }
+    let others = links
+        .iter()
+        .filter(|link| (ports::is_tunnel(link) || link.name == BETWEEN_HOSTS) && !kept.contains(&link.name));
+    outcome.and(batch("ip", &Vec::from_iter(others.map(|link| format!("link delete dev {}", link.name)))))
+}
+
+fn join_hosts(host: HostId, underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
+    let (Mac([a, b, c, d, ..]), [e, f]) = (NetworkRouting::GATEWAY_MAC, tunnel_number(host).to_be_bytes());
+    let (mac, mtu) = (Mac([a, b, c, d, e, f]), underlay.mtu);
+    let mut set_up = vec![
+        format!("link set dev {BETWEEN_HOSTS} address {mac} mtu {mtu} group {GROUP}"),
+        format!("address add {}/20 dev {BETWEEN_HOSTS} scope link", tunnel_address(host)),
+    ];
+    if fs::read_to_string("/proc/sys/net/ipv6/conf/default/disable_ipv6").is_ok_and(|off| off.trim() == "0") {
+        set_up.push(format!("address add {}/64 dev {BETWEEN_HOSTS} nodad", link_local(host)));
+    }
+    let found = ports::named(links, BETWEEN_HOSTS).filter(|link| (link.mac, link.mtu) == (Some(mac), mtu));
+    underlay.provide(BETWEEN_HOSTS, 0, found, &set_up)?;
+    // What comes from outside through another host does not come by the way of its answer.
+    set(&format!("ipv4/conf/{BETWEEN_HOSTS}/rp_filter"), "2");
+    set(&format!("ipv4/neigh/{BETWEEN_HOSTS}/base_reachable_time_ms"), "5000");
+    Ok(())
+}
+
+/// A host's IPv6 address in the tunnel between the hosts.
+pub(super) fn link_local(host: HostId) -> IpAddr {
+    [0xfe80, 0, 0, 0, 0, 0, 0x7100, tunnel_number(host)].into()
+}
+
+fn set(setting: &str, value: &str) {
+    let _missing_without_its_family = fs::write(format!("/proc/sys/net/{setting}"), value);
+}
+
+/// The hosts that have not answered ARP through the tunnel, which no firewall of theirs filters.
+/// A datagram to each makes the kernel ask again for the next call.
+pub(crate) fn silent_hosts(routing: &Routing) -> Result<Vec<HostId>, Problem> {
+    let peers = Underlay::of(routing, &[])?.peers;
+    let Ok(socket) = UdpSocket::bind((tunnel_address(routing.host), 0)) else {
+        return Ok(peers.into_keys().collect());
+    };
+    socket.set_nonblocking(true).doing("ask through the tunnel")?;
+    let known = netlink::neighbours().doing("list the host's neighbours")?;
+    peers.keys().for_each(|host| drop(socket.send_to(&[], (tunnel_address(*host), DISCARD_PORT))));
+    Ok(peers
+        .into_keys()
+        .filter(|host| known.iter().all(|(address, _)| *address != tunnel_address(*host)))
+        .collect())
+}
+
+/// The MTU of a bridge with a tunnel.
+pub(crate) fn mtu_of(bridge: &str) -> Option<u32> {
+    ports::named(&netlink::links().ok()?, bridge).filter(|link| link.group == GROUP).map(|link| link.mtu)
+}
+
+/// The MTU that a container's port should have and has not, as after its network was joined.
+pub(crate) fn missed_mtu(port: &Link, links: &[Link]) -> Option<u32> {
+    let bridge = links.iter().find(|link| Some(link.number) == port.master && link.group == GROUP)?;
+    (port.kind == "veth" && port.mtu != bridge.mtu).then_some(bridge.mtu)
+}
+
+/// Gives both ends of the cards of the container with this process the MTU of their bridges.
+pub(crate) fn follow_mtu(files: PortFiles<'_>, process: &OwnedFd, links: &[Link]) -> Result<(), Problem> {
+    for card in files.settings().into_iter().flat_map(|settings| settings.cards) {
+        let Some(port) = files.port(card.number, links) else { continue };
+        let Some(mtu) = missed_mtu(port, links) else { continue };
+        let set = |name: &str| ip(&format!("link set dev {name} mtu {mtu}")).map(drop);
+        let _the_guest_may_have_renamed_it = wake::inside(process, || set(&Nic::name_of(card.number)));
+        set(&port.name)?;
+    }
+    Ok(())
+}

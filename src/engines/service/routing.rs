@@ -1,0 +1,153 @@
+//! Keeps the host's routing, and announces an address only while its server runs under its lease.
+
+mod hooks;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
+
+use engine_protocol::{Claim, Routing, RoutingReport};
+use log_format::event::Problem;
+
+use self::hooks::Hooks;
+use super::{InstanceDirs, Service, folder};
+use crate::network::filter::PortFiles;
+use crate::network::routing::announced::{Announced, Term};
+use crate::network::routing::{self, Kernel, tunnels};
+use crate::network::{netlink, sockets};
+use crate::problem::IoContext;
+use crate::process::since_boot;
+use crate::records::{self, held};
+
+/// The file in the service's folder with the last routing.
+const FILE: &str = "routing.json";
+/// How often the service looks whether interfaces or rules have changed.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+/// How often it looks whether a server has started or ended, or its lease.
+const CLAIM_INTERVAL: Duration = Duration::from_millis(100);
+
+pub(super) struct Router {
+    path: PathBuf,
+    /// `None` on a host that has never had anything to route.
+    wanted: Mutex<Option<Arc<Routing>>>,
+    kernel: Mutex<Kernel>,
+    hooks: Mutex<Hooks>,
+    /// Why the table for the routing daemon is not up to date.
+    unannounced: Mutex<Option<Problem>>,
+}
+
+impl Router {
+    pub(super) fn open(places: &InstanceDirs) -> Self {
+        let path = places.directory.join(FILE);
+        Self {
+            // The host sends it again, if a power cut has damaged the record.
+            wanted: Mutex::new(records::read(&path).ok().flatten().map(Arc::new)),
+            path,
+            kernel: Mutex::new(Kernel::new(&places.tag)),
+            hooks: Mutex::new(Hooks::new(places.directory.join(folder::HOOKS))),
+            unannounced: Mutex::default(),
+        }
+    }
+
+    fn wanted(&self) -> Option<Arc<Routing>> {
+        held(&self.wanted).clone()
+    }
+
+    /// Stores and applies a routing, and returns what the host sees of it.
+    pub(super) fn route(&self, routing: Routing) -> Result<RoutingReport, Problem> {
+        let (routing, mut outcome) = (Arc::new(routing), Ok(()));
+        if self.wanted().map_or(!routing.is_empty(), |known| known != routing) {
+            *held(&self.wanted) = Some(Arc::clone(&routing));
+            outcome = records::replace_without_sync(&self.path, &*routing);
+        }
+        let problem = outcome.and(self.follow()).err().or_else(|| held(&self.unannounced).clone());
+        let (results, missing_hooks) = {
+            let hooks = held(&self.hooks);
+            (
+                hooks.results(),
+                routing.hooks.iter().filter(|name| hooks.find(name).is_err()).cloned().collect(),
+            )
+        };
+        Ok(RoutingReport {
+            results,
+            missing_hooks,
+            has_bgp: routing.networks.iter().any(|network| network.is_routed) && sockets::has_bgp_session(),
+            silent: tunnels::silent_hosts(&routing)?,
+            taken_ports: routing::taken_ports(&routing),
+            problem: problem.map(|problem| problem.detail),
+        })
+    }
+
+    /// Call it after a bridge was made. A failure shows in the answer to the next `Route`.
+    pub(super) fn follow(&self) -> Result<(), Problem> {
+        let mut kernel = held(&self.kernel);
+        self.wanted().map_or(Ok(()), |routing| kernel.follow(&routing))
+    }
+
+    /// Removes tunnels, routes and rules, once no server runs.
+    pub(super) fn remove(&self) -> Result<(), Problem> {
+        let Some(last) = self.wanted() else { return Ok(()) };
+        let nothing = Routing { networks: Vec::new(), forwarded: Vec::new(), ..Routing::clone(&last) };
+        Announced::default().follow(BTreeMap::new()).and(held(&self.kernel).follow(&nothing))
+    }
+}
+
+impl Service {
+    pub(super) fn watch_routing(self: &Arc<Self>) {
+        loop {
+            if self.router.wanted().is_some()
+                && let Err(problem) = self.router.follow().and(self.follow_mtus())
+            {
+                tracing::debug!("cannot restore tunnels, routes and forwards: {problem}");
+            }
+            thread::sleep(WATCH_INTERVAL);
+        }
+    }
+
+    fn follow_mtus(&self) -> Result<(), Problem> {
+        let links = netlink::links().doing("list the host's interfaces")?;
+        if links.iter().all(|port| tunnels::missed_mtu(port, &links).is_none()) {
+            return Ok(());
+        }
+        self.runs.live().into_iter().try_for_each(|(vps, run)| {
+            tunnels::follow_mtu(PortFiles(&self.places.of(vps).folder), &run.pidfd, &links)
+        })
+    }
+
+    /// It has a thread of its own, so that no slow rule delays the end of an announcement.
+    pub(super) fn watch_claims(self: &Arc<Self>) {
+        let mut announced = Announced::default();
+        loop {
+            let Some(routing) = self.router.wanted() else {
+                thread::sleep(WATCH_INTERVAL);
+                continue;
+            };
+            let valid =
+                Vec::from_iter(routing.claims.iter().filter_map(|claim| Some((claim, self.end_of(claim)?))));
+            let routes = valid.iter().filter_map(|(claim, end)| {
+                let bridge = claim.bridge.clone()?;
+                Some((
+                    claim.address,
+                    if *end == Duration::MAX { Term::Open(bridge) } else { Term::Until(*end) },
+                ))
+            });
+            let problem = announced.follow(routes.collect()).err();
+            let pause = if problem.is_some() { WATCH_INTERVAL } else { CLAIM_INTERVAL };
+            *held(&self.router.unannounced) = problem;
+            held(&self.router.hooks)
+                .follow(&routing.host_name, valid.into_iter().map(|(claim, _)| claim).collect());
+            thread::sleep(pause);
+        }
+    }
+
+    /// Until when a running server of a claim may be on the network; `None` if none may.
+    fn end_of(&self, claim: &Claim) -> Option<Duration> {
+        let running = claim.servers.iter().filter(|vps| self.runs.is_live(**vps));
+        running
+            .map(|vps| self.leases.end(*vps).unwrap_or(Duration::MAX))
+            .max()
+            .filter(|end| since_boot() < *end)
+    }
+}

@@ -1,0 +1,118 @@
+//! Gives the engine service this host's routing, and reports its state.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine_protocol::{EngineRequest, EngineResponse, Routing};
+use log_format::event::HostFault;
+use log_format::ids::HostId;
+use projections::decide::Compute;
+use projections::plan::routing::{news, routing};
+use projections::read::Hosting;
+
+use super::host::EngineHost;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+/// How often the engine service is asked while nothing changes.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// The same while a hook has yet to succeed.
+const POLL_INTERVAL_FOR_HOOKS: Duration = Duration::from_millis(500);
+/// How long a host that answers may be silent in the tunnel, as while it sets that up.
+const TUNNEL_PATIENCE: Duration = Duration::from_secs(15);
+
+pub(crate) struct RoutingTask {
+    engines: Arc<EngineHost>,
+    /// The routing for which the service last answered, and the monotonic time.
+    answered: Option<(Routing, Duration)>,
+    /// The revision of the state that was last looked at.
+    revision: u64,
+    silent_since: BTreeMap<HostId, Duration>,
+}
+
+impl BackgroundTask for RoutingTask {
+    const NAME: &'static str = "vps_routing";
+    const PAUSE: Duration = Duration::from_millis(100);
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        if let Some(wanted) = self.due()
+            && let Err(problem) = self.route(wanted).await
+        {
+            self.answered = None;
+            return TaskOutcome::failed(
+                Next::After(POLL_INTERVAL),
+                format!("packets may not reach their servers: {problem}"),
+            );
+        }
+        TaskOutcome::ok(Next::OnLogOrAfter(self.interval()))
+    }
+}
+
+impl RoutingTask {
+    pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
+        Self { engines, answered: None, revision: 0, silent_since: BTreeMap::new() }
+    }
+
+    fn interval(&self) -> Duration {
+        let mut claims = self.answered.iter().flat_map(|(last, _)| &last.claims);
+        if claims.any(|claim| claim.hook.is_some()) { POLL_INTERVAL_FOR_HOOKS } else { POLL_INTERVAL }
+    }
+
+    /// The routing, if it has changed or the service is to be asked again.
+    fn due(&mut self) -> Option<Routing> {
+        let host = &self.engines.host;
+        let (this, now, peers) = (host.identity.host, host.clocks.now(), host.peers());
+        let own = host.address_of(this).map(|address| (this, address.ip()));
+        let views = host.views();
+        views.compute.survey_of(this).ok()?;
+        let fresh = self
+            .answered
+            .as_ref()
+            .filter(|(last, at)| last.is_empty() || now.monotonic < *at + self.interval());
+        if std::mem::replace(&mut self.revision, views.compute.revision()) == self.revision && fresh.is_some()
+        {
+            return None;
+        }
+        let peers = peers.into_iter().map(|(peer, address)| (peer, address.ip())).chain(own).collect();
+        let wanted = routing(&views.compute, this, Hosting::new(&views, now.wall).host_name(this), peers);
+        fresh.is_none_or(|(last, _)| *last != wanted).then_some(wanted)
+    }
+
+    async fn route(&mut self, wanted: Routing) -> Result<(), String> {
+        let (host, is_empty) = (Arc::clone(&self.engines.host), wanted.is_empty());
+        let now = host.clocks.now().monotonic;
+        self.answered = Some((wanted.clone(), now));
+        let mut seen = match self.engines.query(EngineRequest::Route(wanted)).await {
+            Ok(EngineResponse::Routed(seen)) => *seen,
+            // A service of 0.1.0 does not know the request, and need not.
+            Err(problem) if is_empty && problem.to_string().contains(engines::UNKNOWN_REQUEST) => {
+                return Ok(());
+            }
+            other => return other.map(drop).map_err(|problem| problem.to_string()),
+        };
+        let problem = seen.problem.take();
+        let reports = {
+            let compute = &host.views().compute;
+            seen.silent = self.lastingly_silent(compute, &seen.silent, now);
+            news(compute, host.identity.host, seen)
+        };
+        for report in reports {
+            self.engines.report(report).await?;
+        }
+        problem.map_or(Ok(()), Err)
+    }
+
+    fn lastingly_silent(&mut self, compute: &Compute, silent: &[HostId], now: Duration) -> Vec<HostId> {
+        let answering =
+            silent.iter().filter(|peer| !compute.is_away(**peer) && compute.survey_of(**peer).is_ok());
+        self.silent_since =
+            answering.map(|peer| (*peer, self.silent_since.get(peer).copied().unwrap_or(now))).collect();
+        let is_known =
+            |peer| compute.fault_since(self.engines.local_host_id(), &HostFault::Tunnel(peer)).is_some();
+        let lasting = self
+            .silent_since
+            .iter()
+            .filter(|(peer, since)| **since + TUNNEL_PATIENCE <= now || is_known(**peer));
+        lasting.map(|(peer, _)| *peer).collect()
+    }
+}

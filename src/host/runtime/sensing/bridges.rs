@@ -1,0 +1,79 @@
+//! Keeps a sensor on each bridge with a tunnel on which this host has a server. Only there are both
+//! directions of a call seen, with the server's own address.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use actuators::firewall::tunnelled_bridges;
+use log_format::ids::HostId;
+use projections::decide::Compute;
+
+use super::sensor::SensorState;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::workers::job::Job;
+
+/// How often new bridges are looked for. A server takes longer from its start to its first answer.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+
+/// The sensor of one bridge.
+#[derive(Clone)]
+pub(super) struct BridgeSensor {
+    pub(super) bridge: String,
+    pub(super) number: usize,
+    /// Set when the host no longer has a server there.
+    pub(super) is_over: Arc<AtomicBool>,
+}
+
+/// The bridges to watch. Those with forwards come first, since no other sensor judges these.
+fn wanted(compute: &Compute, host: HostId) -> Vec<String> {
+    let own =
+        compute.forwards().map(|(vps, _)| vps).chain(compute.servers()).filter(|vps| vps.place.host == host);
+    let networks =
+        own.flat_map(|vps| compute.networks_of(&vps.profile)).filter(|network| compute.has_tunnel(network));
+    let mut seen = BTreeSet::new();
+    networks
+        .map(|network| &network.bridge)
+        .filter(|bridge| seen.insert(*bridge))
+        .take(Job::MAX_BRIDGES)
+        .cloned()
+        .collect()
+}
+
+/// Starts and ends the sensors until the host stops.
+pub(super) fn follow(
+    host: &HostHandle,
+    shared: &SensorState,
+    start: impl Fn(BridgeSensor) -> io::Result<JoinHandle<()>>,
+) {
+    let (mut revision, mut bridges) = (None, Vec::new());
+    let mut running: BTreeMap<String, (BridgeSensor, JoinHandle<()>)> = BTreeMap::new();
+    while !shared.is_stopped() {
+        std::thread::park_timeout(LOOK_EVERY);
+        let now = Some(host.views().compute.revision());
+        if std::mem::replace(&mut revision, now) != now {
+            bridges = wanted(&host.views().compute, host.identity.host);
+            running
+                .values()
+                .for_each(|(own, _)| own.is_over.store(!bridges.contains(&own.bridge), Ordering::Relaxed));
+        }
+        running.retain(|_, (_, thread)| !thread.is_finished());
+        if bridges.iter().all(|bridge| running.contains_key(bridge)) {
+            continue;
+        }
+        for bridge in tunnelled_bridges().unwrap_or_default().into_iter().filter(|own| bridges.contains(own))
+        {
+            let free =
+                (0..Job::MAX_BRIDGES).find(|number| running.values().all(|(own, _)| own.number != *number));
+            let Some(number) = free.filter(|_| !running.contains_key(&bridge)) else { continue };
+            let sensor = BridgeSensor { bridge: bridge.clone(), number, is_over: Arc::default() };
+            match start(sensor.clone()) {
+                Ok(thread) => drop(running.insert(bridge, (sensor, thread))),
+                Err(error) => tracing::error!(bridge, %error, "cannot start a sensor"),
+            }
+        }
+    }
+}
