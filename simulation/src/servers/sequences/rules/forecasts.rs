@@ -52,8 +52,14 @@ impl World {
                 write == 0
                     || self.volume(server, now_on).is_some_and(|last| self.judge.writes.has(last, write))
             };
+            // A drained host takes a server in a failover, and its drain then moves it on.
+            let state = self.source.state();
+            let failover =
+                state.jobs().find(|job| job.vps() == Some(id) && job.is_failover() && job.at.host == host);
+            let target = failover.and_then(|job| Some(job.work.target()?.host));
+            let arrived_on = target.filter(|to| state.is_draining(*to)).unwrap_or(now_on);
             let wrong = match expected {
-                Some((to, _)) if now_on != to || !runs => {
+                Some((to, _)) if arrived_on != to || !runs => {
                     format!("was to fail over to h{to}, and does not run there")
                 }
                 Some((_, write)) if !has(write) => "has lost more than it was to lose".to_owned(),
