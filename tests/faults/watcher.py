@@ -112,10 +112,12 @@ class Watcher:
         self.wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL))
         program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in NOT_FROM_HOSTS))
         self.wire.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(NOT_FROM_HOSTS), ctypes.addressof(program)))
-        self.wire.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 16 << 20)
+        self.wire.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 256 << 20)
         self.wire.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
         self.wire.setsockopt(SOL_PACKET, PACKET_IGNORE_OUTGOING, 1)
         self.wire.setblocking(False)
+        # Reading clears the count of frames that were lost before the filter and the buffer were set.
+        self.wire.getsockopt(SOL_PACKET, PACKET_STATISTICS, 8)
         # The switch must not learn from the answers where a server is: that is the product's work.
         run("nft", "add table bridge watcher; add chain bridge watcher answers { type filter hook prerouting priority 0; }; "
             f"add rule bridge watcher answers ether daddr {OWN_MAC.hex(':')} drop; "
