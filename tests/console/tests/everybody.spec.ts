@@ -74,6 +74,7 @@ for (const locale of ['en', 'de']) {
 
 test('on a phone the menu opens as a sheet', async ({ watch }) => {
   const page = await watch.open('/', { viewport: { width: 390, height: 844 } });
+  await loaded(page);
   await page.getByRole('button', { name: 'Menu' }).click();
   await picture(page, 'sheet-phone');
   await page
