@@ -1,0 +1,146 @@
+//! The rules for what is no readable SIP: malformed requests, other protocols, TLS, ICMP and DNS.
+
+use log_format::event::{AttackKind, NoteKind, Rule, Text};
+
+use super::charge::Charge;
+use super::setting::Origin;
+use super::{Engine, Seen};
+use crate::detect::dns_flood::Flow;
+use crate::detect::sources::Count;
+use crate::observation::Finding;
+use crate::packet::Datagram;
+use crate::policy::{DNS, Limit};
+use crate::streams::TlsEnded;
+use crate::transaction::Path;
+
+/// How a balancer begins a connection that it passes on, in versions 1 and 2 of the PROXY protocol.
+/// Line ends in front are left out.
+const PROXY_PROTOCOL: [&[u8]; 2] = [b"PROXY ", b"\0"];
+
+impl Engine {
+    /// An unreadable request, or another protocol. In a report this is the reporter's fault, not
+    /// the caller's.
+    #[cold]
+    pub(super) fn malformed(
+        &mut self,
+        datagram: &Datagram<'_>,
+        origin: Origin,
+        seen: Seen,
+        findings: &mut Vec<Finding>,
+    ) {
+        let path = datagram.path();
+        let limits = &self.setting.policy.limits;
+        let (count, limit) = match origin {
+            Origin::Datagram => (Count::Malformed, limits.malformed),
+            Origin::Connection { .. } => (Count::MalformedTcp, limits.malformed_tcp),
+            Origin::Report { .. } => return,
+        };
+        if !self.setting.ports(origin).has(path.victim_port) || self.is_exempt(path) {
+            return;
+        }
+        let charge = |count| Charge::new(Rule::Malformed, AttackKind::Other, origin.is_proven(), count);
+        self.offend((path, datagram.source_port), (count, limit, seen), charge, findings);
+    }
+
+    /// Another protocol on a SIP port over TCP.
+    #[cold]
+    pub(super) fn not_sip(
+        &mut self,
+        (path, port): (Path, u16),
+        (line, is_proven): (&[u8], bool),
+        seen: Seen,
+        findings: &mut Vec<Finding>,
+    ) {
+        self.statistics.not_sip += 1;
+        if self.is_exempt(path) {
+            return;
+        }
+        if is_proven && PROXY_PROTOCOL.iter().any(|start| line.starts_with(start)) {
+            self.protected.balances(path);
+        }
+        let limit = self.setting.policy.limits.not_sip;
+        let charge = |count| Charge {
+            line: Text::new(line),
+            ..Charge::new(Rule::NotSip, AttackKind::Other, is_proven, count)
+        };
+        self.offend((path, port), (Count::NotSip, limit, seen), charge, findings);
+    }
+
+    /// A router or the receiver's kernel reported that the receiver of a request cannot be reached.
+    #[cold]
+    pub(super) fn unreachable(&mut self, path: Path, seen: Seen) {
+        if !seen.is_tunnelled && !self.visibility.seen(path.victim, seen.now).answers {
+            self.visibility.refused(path.victim, seen.now);
+            let victim = self.sources.victim_hash(path.victim);
+            if let Some(source) = self.sources.get(path.source) {
+                source.excuse(victim);
+            }
+        }
+    }
+
+    /// A TLS session ended. A session without data is a probe.
+    pub(super) fn tls_ended(&mut self, ended: &TlsEnded, seen: Seen, findings: &mut Vec<Finding>) {
+        let TlsEnded { client: (source, port), server: (victim, victim_port), is_proven, .. } = *ended;
+        let path = Path { source, victim, victim_port };
+        if ended.is_refused_by_client {
+            // The certificate or the client's clock is wrong.
+            if let Some(count) = self.visibility.certificate_refused(victim) {
+                let charge = Charge::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
+                let about = (NoteKind::CertificateRefused, 0);
+                self.note((path, port), about, (&charge, seen), findings);
+            }
+            return;
+        }
+        let is_use = ended.has_data && !ended.has_failed;
+        if is_use && let Some(source) = self.sources.enter(source, seen.now).filter(|_| is_proven) {
+            source.uses_tls = true;
+        }
+        let uses_tls = self.sources.get(source).is_some_and(|source| source.uses_tls);
+        if is_use || uses_tls || self.is_exempt(path) || self.has_business(path, seen) {
+            return;
+        }
+        let limit = self.setting.policy.limits.tls_sessions;
+        let charge = |count| Charge::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
+        self.offend((path, port), (Count::TlsSessions, limit, seen), charge, findings);
+    }
+
+    /// Counts an offence of a source and charges the source if it reaches the limit.
+    pub(super) fn offend(
+        &mut self,
+        (path, port): (Path, u16),
+        (count, limit, seen): (Count, Limit, Seen),
+        charge: impl FnOnce(u32) -> Charge,
+        findings: &mut Vec<Finding>,
+    ) {
+        let source = self.sources.enter(path.source, seen.now);
+        if let Some(count) = source.and_then(|source| source.offend(count, 1, limit, seen.now)) {
+            self.charge((path, port), charge(count), seen, findings);
+        }
+    }
+
+    pub(super) fn dns(&mut self, datagram: &Datagram<'_>, seen: Seen, findings: &mut Vec<Finding>) {
+        let is_answer = datagram.source_port == DNS;
+        let (path, port) = if is_answer {
+            (datagram.path_back(), datagram.destination_port)
+        } else {
+            (datagram.path(), datagram.source_port)
+        };
+        if !self.setting.policy.is_on_for(Rule::Dns, path.victim) || self.is_exempt(path) {
+            return;
+        }
+        let limits = &self.setting.policy.limits;
+        match self.dns.seen((path.source, is_answer), datagram.payload, limits, seen.now) {
+            Flow::Usual => {}
+            Flow::TooMuch => {
+                let charge = Charge::new(Rule::Dns, AttackKind::Dns, false, limits.dns.burst);
+                self.charge((path, port), charge, seen, findings);
+            }
+            // The client sent no queries: it is the victim of abused name servers.
+            Flow::Unasked { answers } => {
+                let charge = Charge::new(Rule::Reflection, AttackKind::Dns, false, answers);
+                let reflected = Path { victim_port: port, ..datagram.path() };
+                self.alarm((reflected, datagram.source_port), &charge, seen, findings);
+            }
+        }
+    }
+}
