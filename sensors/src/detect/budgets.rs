@@ -24,8 +24,9 @@ use crate::policy::Policy;
 pub(super) const MAX_LIMIT: u32 = 1_000;
 /// So many first failures of different accounts may be those of phones that start together.
 const CROWD: usize = 5;
-/// Past the shared budget, so many accounts may begin to fail at the port of a working phone.
-const FEW_NEW_LINES: usize = 8;
+/// Past the shared budget, so many accounts may begin to fail at the port of a working phone,
+/// beside its second line.
+const FEW_NEW_LINES: usize = 7;
 /// Such phones may wait for a success with this many times the limit.
 pub(super) const TOGETHER: u32 = 3;
 /// The strikes of every port and line.

@@ -202,44 +202,51 @@ impl Striker {
         // A phone with an old nonce behind a proxy with a realm of its own takes both steps.
         let step = |strike: &Strike| (strike.name, strike.doubt == Doubt::OtherRealm);
         strike.is_repeated = self.strikes.iter().any(|known| step(known) == step(&strike));
+        let place = self.line_for(strike)?;
+        let earlier = self.strikes.iter().filter(|known| known.account == strike.account);
+        let line = self.lines.get_mut(place)?;
+        if line.last == Timestamp::ZERO {
+            // An account that gets its line late must not look as if it had just begun.
+            earlier.clone().for_each(|known| line.follow(known));
+        }
+        line.add(strike, earlier.count() + 1);
         self.strikes.push_back(strike);
-        let recent = self.strikes.iter().filter(|known| known.account == strike.account).count();
-        self.line_for(strike)?.add(strike, recent);
         self.note_name(strike);
         Some(strike)
     }
 
-    /// Returns the line that a strike counts for, new if need be. One that has been silent for an
+    /// The place of the line that a strike counts for, new if need be. One that has been silent for an
     /// hour makes room, and any other for a line at a phone's port. It then counts on with the
     /// further accounts.
-    fn line_for(&mut self, strike: Strike) -> Option<&mut Line> {
+    fn line_for(&mut self, strike: Strike) -> Option<usize> {
         let account = Some(strike.account);
         let named = self.lines.iter().enumerate().filter(|(_, line)| line.account.is_some());
         if named.clone().count() < LINES || named.clone().any(|(_, line)| line.account == account) {
-            return self.enter(Line::new(account, strike));
+            return Some(self.enter(Line::new(account, strike)));
         }
         let yields =
             |line: &Line| !line.is_within(Span::Hour, strike.at) || (strike.is_at_phone && !line.is_at_phone);
         let Some((place, _)) = named.filter(|(_, line)| yields(line)).min_by_key(|(_, line)| line.last)
         else {
-            return self.enter(Line::new(None, strike));
+            return Some(self.enter(Line::new(None, strike)));
         };
         let gone = self.lines.swap_remove(place);
-        let others = self.enter(Line { port: gone.port, ..Line::new(None, strike) })?;
+        let others = self.enter(Line { port: gone.port, ..Line::new(None, strike) });
+        let others = self.lines.get_mut(others)?;
         others.port = others.port.filter(|_| others.port == gone.port);
         others.count([Span::Hour, Span::Day].map(|span| gone.sum(span, strike.at)), strike.at);
-        self.enter(Line::new(account, strike))
+        Some(self.enter(Line::new(account, strike)))
     }
 
-    /// The line with the account of this one, which is added if there is none.
-    fn enter(&mut self, new: Line) -> Option<&mut Line> {
+    /// The place of the line with the account of this one, which is added if there is none.
+    fn enter(&mut self, new: Line) -> usize {
         let place =
             self.lines.iter().position(|line| line.account == new.account).unwrap_or(self.lines.len());
         if place == self.lines.len() {
             self.lines.reserve_exact(1);
             self.lines.push(new);
         }
-        self.lines.get_mut(place)
+        place
     }
 
     /// The place of the line that counts the strikes of an account.
@@ -364,15 +371,20 @@ impl Line {
         now.since(self.last) < span.length()
     }
 
-    /// Adds a strike, with which the account has had `recent` within the minute.
-    fn add(&mut self, strike: Strike, recent: usize) {
-        self.count([strike.weight(true); 2], strike.at);
+    /// Notes from where and when a strike came.
+    fn follow(&mut self, strike: &Strike) {
         self.port = self.port.filter(|port| port.get() == strike.port);
         self.is_connected &= strike.is_connected;
         if self.last != Timestamp::ZERO {
             self.gaps.add(strike.at.since(self.last));
         }
         self.last = strike.at;
+    }
+
+    /// Adds a strike, with which the account has had `recent` within the minute.
+    fn add(&mut self, strike: Strike, recent: usize) {
+        self.count([strike.weight(true); 2], strike.at);
+        self.follow(&strike);
         let is_one_device = self.account.is_some() && (self.port.is_some() || self.is_connected);
         self.pace = match self.gaps.count + 1 {
             _ if !is_one_device

@@ -168,7 +168,18 @@ fn past_the_budget_a_phones_port_buys_no_guess_for_each_of_many_accounts() {
         ask("REGISTER", 3_000, account).attempt(&mut wire, 401);
         dropped(&wire).contains(&(Scope::PortAtSystem(3_000), Sanction::Block))
     };
-    assert_eq!((5_001..5_020).find(is_dropped), Some(5_010), "sixty passwords in all");
+    assert_eq!((5_001..5_020).find(is_dropped), Some(5_009), "the sixtieth password may be on its way");
+}
+
+#[test]
+fn past_the_budget_accounts_from_other_ports_are_no_forgotten_lines_of_a_phone() {
+    let mut wire = office(1);
+    (0..50).for_each(|turn| ask("REGISTER", 10_000 + turn, 500 + turn % 20).attempt(&mut wire, 401));
+    for account in [510, 511] {
+        assert!(cut_off(&wire, 1).is_empty(), "{account}");
+        ask("REGISTER", 3_000, account).attempt(&mut wire, 401);
+    }
+    assert_eq!(cut_off(&wire, 1), [0]);
 }
 
 #[test]
