@@ -302,7 +302,7 @@ impl Default for Layout {
 }
 
 /// Sorts ranges and joins those that touch: the kernel refuses ranges that overlap.
-fn merged_ports(ranges: &[PortRange]) -> Result<Vec<PortRange>, LayoutError> {
+pub(super) fn merged_ports(ranges: &[PortRange]) -> Result<Vec<PortRange>, LayoutError> {
     let mut sorted = ranges.to_vec();
     sorted.sort();
     let mut merged: Vec<PortRange> = Vec::new();

@@ -9,7 +9,9 @@
 //!     2. drop    blocked and provisional, to the ports that blocks close
 //!     3. drop    denied, denied_nets
 //!        jump    partitions     (their own lists and countries, if any partition has some)
-//!        drop    partly_blocked and blocked_nets, to the ports that blocks close
+//!        drop    partly_blocked, to the ports that blocks close
+//!        accept  UDP to ports that no later rule names, such as audio
+//!        drop    blocked_nets, to the ports that blocks close
 //!     4. drop    narrow, to SIP ports over UDP and TCP
 //!     5. drop    soft, to SIP ports over UDP and TCP
 //!        drop    pairs, soft_pairs, narrow_pairs: as 2, 5 and 4, at one destination
@@ -37,7 +39,7 @@ use log_format::event::PortRange;
 use sha2::{Digest, Sha256};
 
 use super::coverage::Coverage;
-use super::layout::{DeviceName, Layout};
+use super::layout::{DeviceName, Layout, Traffic, merged_ports};
 use super::partition_script::{self, PARTITIONS};
 use super::ranges::{Range, address};
 use super::sets::{Family, Holds, List, Meter, SetId, Shape};
@@ -51,6 +53,8 @@ pub(super) const CHAIN: &str = "ingress";
 const NAMED_PORTS: usize = 96;
 /// The port of name servers.
 const DNS: u16 = 53;
+/// The port from which phones load their files.
+const TFTP: u16 = 69;
 /// Elements on one line of a script.
 const ELEMENTS_PER_LINE: usize = 1_000;
 
@@ -101,12 +105,26 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
             rules
                 .push(Rule { comment: format!("ask {PARTITIONS}"), statement: format!("jump {PARTITIONS}") });
         }
+        if set.list == List::BlockedNets {
+            rules.extend(pass_other_ports(layout.traffic()));
+        }
         rules.extend(rule(*set, (&sip, &block)).or_else(|| rule_at_systems(*set, &at_systems)));
     }
     let limits: Vec<Rule> = Meter::ALL.into_iter().filter(is_on).map(|meter| limit(meter, &sip)).collect();
     rules.extend(count_once(repeats).filter(|_| !limits.is_empty()));
     rules.extend(limits);
     rules
+}
+
+/// Spares audio and tunnels the later rules, which are all about ports of signalling unless blocks
+/// close everything.
+fn pass_other_ports(Traffic { sip_ports, block_ports, system_ports, shaped: _ }: &Traffic) -> Option<Rule> {
+    let limited = [DNS, TFTP].map(|port| PortRange { first: port, last: port });
+    let all = ports(&merged_ports(&[sip_ports, block_ports, system_ports, &limited[..]].concat()).ok()?);
+    (!block_ports.is_empty()).then(|| Rule {
+        comment: format!("accept udp except to {}", named(&all)),
+        statement: format!("udp dport != {{ {all} }} accept"),
+    })
 }
 
 fn rule(set: SetId, (sip, block): (&str, &str)) -> Option<Rule> {
@@ -198,7 +216,7 @@ fn limit(meter: Meter, sip: &str) -> Rule {
     let name = meter.name();
     let protocol = protocol(meter.family);
     let (port, rate) = match meter.shape {
-        Shape::Tftp => (69, "10/minute burst 60 packets"),
+        Shape::Tftp => (TFTP, "10/minute burst 60 packets"),
         Shape::Dns => (DNS, "20/second burst 100 packets"),
         Shape::Strangers => return limit_unknown_sources(meter, sip),
     };
@@ -456,7 +474,7 @@ fn devices_clause(devices: &[DeviceName]) -> String {
 mod tests {
     use log_format::event::PortRange;
 
-    use super::super::layout::{TableName, Traffic};
+    use super::super::layout::TableName;
     use super::*;
 
     fn on_two_devices() -> Layout {
@@ -512,6 +530,17 @@ mod tests {
         let rules = rules(&layout, &[]);
         let has = |comment: &str| rules.iter().any(|rule| rule.comment == comment);
         assert!(has("drop blocked_nets6 to 69") && has("drop denied_nets6"));
+    }
+
+    #[test]
+    fn audio_skips_only_rules_about_other_ports() {
+        let layout = on_two_devices().with_awake(SetId::ALL.map(|set| set.list).into());
+        let block_ports = vec![PortRange { first: 443, last: 443 }];
+        let layout = layout.with_traffic(Traffic { block_ports, ..layout.traffic().clone() }).unwrap();
+        let rules = rules(&layout, &[]);
+        let mut later = rules.iter().skip_while(|rule| !rule.comment.starts_with("accept udp"));
+        assert_eq!(later.next().unwrap().statement, "udp dport != { 53,69,443,5060-5061,5080 } accept");
+        assert_eq!(later.find(|rule| !rule.statement.contains(" dport { ")), None);
     }
 
     #[test]
