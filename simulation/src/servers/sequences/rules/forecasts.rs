@@ -1,5 +1,6 @@
 //! Rule 8: what `readiness` says before a host dies is what then happens, server by server.
 
+use log_format::event::JobKind;
 use log_format::ids::{HostId, VpsId};
 use projections::cluster_view::ClusterView;
 use projections::decide::Survival;
@@ -57,7 +58,16 @@ impl World {
             let failover =
                 state.jobs().find(|job| job.vps() == Some(id) && job.is_failover() && job.at.host == host);
             let target = failover.and_then(|job| Some(job.work.target()?.host));
-            let arrived_on = target.filter(|to| state.is_draining(*to)).unwrap_or(now_on);
+            let is_moved_on = |from: &HostId| {
+                let mut later = state
+                    .jobs()
+                    .filter(|job| job.vps() == Some(id) && failover.is_some_and(|first| first.id < job.id));
+                state.is_draining(*from)
+                    && later.any(|job| {
+                        job.at.host == *from && matches!(&job.work, JobKind::Move { to } if to.host == now_on)
+                    })
+            };
+            let arrived_on = target.filter(is_moved_on).unwrap_or(now_on);
             let wrong = match expected {
                 Some((to, _)) if arrived_on != to || !runs => {
                     format!("was to fail over to h{to}, and does not run there")
