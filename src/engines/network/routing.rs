@@ -116,7 +116,7 @@ impl Kernel {
     }
 }
 
-fn links() -> Result<Vec<Link>, Problem> {
+pub(crate) fn links() -> Result<Vec<Link>, Problem> {
     netlink::links().doing("list the host's interfaces")
 }
 

@@ -16,8 +16,7 @@ use super::{InstanceDirs, Service, folder};
 use crate::network::filter::PortFiles;
 use crate::network::routing::announced::{Announced, Term};
 use crate::network::routing::{self, Kernel, tunnels};
-use crate::network::{netlink, sockets};
-use crate::problem::IoContext;
+use crate::network::sockets;
 use crate::process::since_boot;
 use crate::records::{self, held};
 
@@ -107,7 +106,7 @@ impl Service {
     }
 
     fn follow_mtus(&self) -> Result<(), Problem> {
-        let links = netlink::links().doing("list the host's interfaces")?;
+        let links = routing::links()?;
         if links.iter().all(|port| tunnels::missed_mtu(port, &links).is_none()) {
             return Ok(());
         }
