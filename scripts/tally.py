@@ -30,6 +30,8 @@ NAME = re.compile(r"test (\S+|\S+ - .*?\(line \d+\))(?: - [a-z ]+)? \.\.\. ")
 OUTCOME = re.compile(r"ok(?!  )|FAILED|ignored")
 ENDED_IN_BROWSER = re.compile(r"(ok  |FAIL) (.*) \(([0-9.]+) s\)$")
 NOT_RUN = re.compile(r"NOT RUN (.+?): (.*)")
+PANIC = re.compile(r"thread '(.+?)'.* panicked at (\S+)$")
+LONGEST_REASON = 400
 STEP = re.compile(r"== .*: (done in|FAILED after) \d+ s$")
 
 
@@ -52,16 +54,21 @@ class Tally:
     steps: list[str] = field(default_factory=list)
     seconds: list[tuple[float, str]] = field(default_factory=list)
     failed: list[str] = field(default_factory=list)
+    # The place and the first line of each thread's first panic.
+    panics: dict[str, str] = field(default_factory=dict)
     # Tests that returned early, which the harness counts as passed, with their reasons.
     returned: dict[str, set[str]] = field(default_factory=dict)
     ignored: list[str] = field(default_factory=list)
 
     def read(self, log: str) -> None:
-        began, name = 0.0, None
+        began, name, panic = 0.0, None, None
         ends: list[tuple[float, str]] = []
         for stamped in COLOUR.sub("", log).split("\n"):
             stamp = STAMP.match(stamped)
             at, threads, line = (float(stamp[1]), int(stamp[2]), stamped[stamp.end() :]) if stamp else (0.0, 1, stamped)
+            if panic:
+                self.panics.setdefault(panic[1], f"{panic[2]} {line[:LONGEST_REASON]}")
+            panic = PANIC.search(line)
             if found := NOT_RUN.search(line):
                 self.returned.setdefault(found[1], set()).add(found[2])
             if found := NAME.search(line):
@@ -117,6 +124,7 @@ def summarise(tally: Tally, may_not_run: Path | None) -> bool:
     section("The steps:", [step.removeprefix("== ") for step in tally.steps])
     section("NOT RUN, so not counted as passed:", [test for test in not_run if test not in refused])
     section(f"NOT RUN, which is a failure, since {may_not_run} does not list them:", refused)
+    section("Why tests failed:", [f"{name}: {why}" for name, why in tally.panics.items() if name in tally.failed])
     section("FAILED:", tally.failed)
     print(f"\n{passed} passed, {failed} failed, {len(not_run)} not run" + (f", of which {len(refused)} must run" if refused else ""))
     return passed > 0 and not failed and not refused

@@ -87,6 +87,10 @@ class Sums(unittest.TestCase):
         code, lines = self.sum_of(self.log_of("breaks", "passes"))
         self.assertEqual((code, lines[-3:]), (1, ["  breaks_after_a_part_was_left_out", "", "1 passed, 1 failed, 0 not run"]))
 
+    def test_the_summary_says_where_a_test_failed(self) -> None:
+        _, lines = self.sum_of(self.log_of("breaks"))
+        self.assertRegex(lines[lines.index("Why tests failed:") + 1], r"breaks_after_a_part_was_left_out: \S+:\d+:\d+: \w")
+
     def test_a_failed_step_and_an_empty_run_fail(self) -> None:
         self.assertEqual(self.sum_of(self.log_of("passes") + "== build: FAILED after 3 s\n")[0], 1)
         self.assertEqual(self.sum_of(self.log_of("no_such_test"))[0], 1)
