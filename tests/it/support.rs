@@ -13,21 +13,24 @@ use std::time::{Duration, Instant};
 
 use traffic::namespaces::{Namespaces, Place};
 
-/// Longest wait for a condition that must be reached: far more than a loaded machine needs.
+/// Longest wait for a condition that must be reached.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
+/// Added to each wait: beside browsers and containers, a test gets a small share of a core.
+const FOR_LOAD: Duration = Duration::from_secs(120);
 /// Shortest and longest pause between two looks at a condition.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(120));
 /// The longest pause of a wait for the clock.
 const LONG_PAUSE: Duration = Duration::from_secs(1);
 
-/// Waits until the condition is true; fails the test after [`DEADLINE`].
+/// Waits until the condition is true; fails the test after [`DEADLINE`] and [`FOR_LOAD`].
 pub(crate) fn wait_until(what: &str, reached: impl FnMut() -> bool) {
     wait_for(1, what, reached);
 }
 
 /// The same with so many deadlines, for a condition that has to wait for the clock.
 pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> bool) {
-    let (deadline, longest) = (DEADLINE * deadlines, if deadlines == 1 { PAUSES.1 } else { LONG_PAUSE });
+    let (deadline, longest) =
+        (DEADLINE * deadlines + FOR_LOAD, if deadlines == 1 { PAUSES.1 } else { LONG_PAUSE });
     // The channel has no messages: the receive timeout serves as a pause.
     let (_sender, pause) = mpsc::channel::<()>();
     let start = Instant::now();

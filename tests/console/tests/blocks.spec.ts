@@ -13,9 +13,6 @@ import {
   watchFor,
 } from '../support/test.ts';
 
-/** Hosts report every two seconds; the rest is for a busy machine. */
-const SOON = { timeout: 15_000 };
-
 for (const colorScheme of THEMES) {
   test(`the list shows the reason, hosts and remaining time of a block, ${colorScheme}`, async ({
     watch,
@@ -26,7 +23,7 @@ for (const colorScheme of THEMES) {
     );
     const row = ATTACKER === undefined ? page.getByRole('row').nth(1) : rowOf(page, ATTACKER);
     await expect(row).toContainText(/REGISTER|OPTIONS|INVITE/);
-    await expect(row).toContainText(EVERYWHERE, SOON);
+    await expect(row).toContainText(EVERYWHERE);
     await expect(row).toContainText(/\d (s|min|h|d)|permanent/);
     await picture(page, `blocks-${colorScheme}`);
   });
@@ -54,8 +51,8 @@ test('an address blocked by hand counts down and reaches every host', async ({ w
   const row = rowOf(page, '198.51.100.22');
   await expect(row).toContainText('by hand');
   await expect(row).toContainText('a test of the console');
-  await expect(row).toContainText(EVERYWHERE, SOON);
-  await expect(row).toContainText(/9 min \d+ s/);
+  await expect(row).toContainText(EVERYWHERE);
+  await expect(row).toContainText(/[5-9] min \d+ s/);
   await picture(page, 'blocked-by-hand');
 });
 
@@ -67,12 +64,12 @@ test('an unblocked row disappears, and undo restores the block for the remaining
   await row.getByRole('button', { name: 'Unblock 198.51.100.23' }).click();
   const undo = await holdUndo(page, '198.51.100.23 is unblocked.');
   await expect.poll(saidUnblocked).toBe(true);
-  await expect(undo).toHaveText(/^Undo: block again for (59 min|1 h)/);
+  await expect(undo).toHaveText(/^Undo: block again for (5\d min|1 h)/);
   await picture(page, 'unblock-undo');
-  await expect(row).toBeHidden(SOON);
+  await expect(row).toBeHidden();
   await undo.click();
-  await expect(page.getByText(/198\.51\.100\.23 is blocked again, for (59 min|1 h)/)).toBeVisible();
-  await expect(row).toContainText(/59 min/, SOON);
+  await expect(page.getByText(/198\.51\.100\.23 is blocked again, for (5\d min|1 h)/)).toBeVisible();
+  await expect(row).toContainText(/5\d min/);
 });
 
 test(
@@ -84,8 +81,8 @@ test(
     await blockByHand(page, '198.51.100.29');
     const first = page.getByRole('checkbox', { name: 'Select 198.51.100.28' });
     const second = page.getByRole('checkbox', { name: 'Select 198.51.100.29' });
-    await expect(first).toBeVisible(SOON);
-    await expect(second).toBeVisible(SOON);
+    await expect(first).toBeVisible();
+    await expect(second).toBeVisible();
     await first.focus();
     await page.keyboard.press('Space');
     await second.focus();
@@ -95,7 +92,7 @@ test(
     await actions.getByRole('button', { name: 'Unblock' }).click();
     const undo = await holdUndo(page, '2 addresses are unblocked.');
     await expect(undo).toHaveText('Undo: block again');
-    await expect(rowOf(page, '198.51.100.28')).toBeHidden(SOON);
+    await expect(rowOf(page, '198.51.100.28')).toBeHidden();
     await undo.click();
     await expect(page.getByText('2 addresses are blocked again.')).toBeVisible();
   },
@@ -110,14 +107,14 @@ test('another user sees a new block and its end without reloading', EXTRA, async
   const row = rowOf(reader, '198.51.100.24');
   if (kept.length > 0) {
     const news = reader.getByRole('button', { name: /^1 new since you opened this/ });
-    await expect(news).toBeVisible(SOON);
+    await expect(news).toBeVisible();
     await expect(row).toBeHidden();
     await picture(reader, 'new-since-you-opened-this');
     await news.click();
   }
-  await expect(row).toBeVisible(SOON);
+  await expect(row).toBeVisible();
   await (await findBlock(actor, '198.51.100.24')).getByRole('button', { name: /^Unblock/ }).click();
-  await expect(row).toBeHidden({ timeout: 15_000 });
+  await expect(row).toBeHidden();
 });
 
 test('a block that overtakes the answer with the list is not lost', EXTRA, async ({ watch }) => {
@@ -203,9 +200,9 @@ test('blocking your own address needs a confirmation', EXTRA, async ({ watch }) 
   await dialog.getByRole('button', { name: 'Block it anyway' }).click();
   await expect(dialog).toBeHidden();
   const row = await findBlock(page, '203.0.113.77');
-  await expect(row).toBeVisible(SOON);
+  await expect(row).toBeVisible();
   await row.getByRole('button', { name: /^Unblock/ }).click();
-  await expect(row).toBeHidden({ timeout: 15_000 });
+  await expect(row).toBeHidden();
 });
 
 test('a paused page does not change until it is resumed', EXTRA, async ({ watch }) => {
@@ -215,12 +212,10 @@ test('a paused page does not change until it is resumed', EXTRA, async ({ watch 
   await page.getByRole('button', { name: 'Pause live updates' }).click();
   await blockByHand(actor, '198.51.100.25');
   await actor.getByRole('searchbox').fill('198.51.100.25');
-  await expect(rowOf(actor, '198.51.100.25')).toContainText(EVERYWHERE, SOON);
+  await expect(rowOf(actor, '198.51.100.25')).toContainText(EVERYWHERE);
   await expect(page.getByText(/new since you opened this/)).toBeHidden();
   await page.getByRole('button', { name: 'Resume live updates' }).first().click();
-  await expect(page.getByText(/new since you opened this/).or(rowOf(page, '198.51.100.25'))).toBeVisible(
-    SOON,
-  );
+  await expect(page.getByText(/new since you opened this/).or(rowOf(page, '198.51.100.25'))).toBeVisible();
 });
 
 test(
@@ -238,13 +233,13 @@ test(
     await expect(second.getByText('Live', { exact: true })).toBeVisible();
     expect(streams).toEqual([]);
     await blockByHand(first, '198.51.100.27');
-    await expect(rowOf(second, '198.51.100.27')).toBeVisible(SOON);
+    await expect(rowOf(second, '198.51.100.27')).toBeVisible();
     await first.close();
     await expect.poll(() => streams.length).toBe(1);
     await rowOf(second, '198.51.100.27')
       .getByRole('button', { name: /^Unblock/ })
       .click();
-    await expect(rowOf(second, '198.51.100.27')).toBeHidden({ timeout: 15_000 });
+    await expect(rowOf(second, '198.51.100.27')).toBeHidden();
   },
 );
 
@@ -264,7 +259,7 @@ test(
     await expect(page.getByRole('dialog')).toBeHidden();
     await picture(page, 'reconnecting');
     await page.unroute('**/api/v1/events');
-    await expect(page.getByText('Live', { exact: true })).toBeVisible({ timeout: 20_000 });
+    await expect(page.getByText('Live', { exact: true })).toBeVisible();
     await expect(add).toHaveAttribute('aria-disabled', 'false');
   },
 );

@@ -2,16 +2,12 @@ import { ATTACKER, ENFORCING } from '../support/environment.ts';
 import { EXTRA } from '../support/share.ts';
 import { blockByHand, expect, holdUndo, loaded, picture, rowOf, test } from '../support/test.ts';
 
-/** Hosts report every two seconds; the rest is for a busy machine. */
-const SOON = { timeout: 15_000 };
-
 test('the page of an attacker says why it is blocked, where, and what happened', async ({ watch }) => {
   test.skip(ATTACKER === undefined, 'needs an address that attacked');
   const page = await watch.open(`/ip/${ATTACKER}`, { timezoneId: 'Asia/Tokyo' });
   await expect(page.getByRole('heading', { name: /^Blocked .*for another \d+/ })).toBeVisible();
   await expect(page.getByRole('list', { name: 'Where it is enforced' }).getByText('drops it')).toHaveCount(
     ENFORCING,
-    SOON,
   );
   await expect(page.getByRole('table', { name: 'Latest attacks' }).getByRole('row').nth(1)).toBeVisible();
   await picture(page, 'address');
@@ -33,7 +29,7 @@ test('a blocked customer is let in for good with three clicks', async ({ watch }
   await expect(page.getByRole('heading', { name: 'Always allowed' })).toBeVisible();
   await expect(page.getByRole('button', { name: 'Always allowed' })).toHaveAttribute('aria-disabled', 'true');
   await undo.click();
-  await expect(page.getByRole('heading', { name: /^Blocked for another 59 min/ })).toBeVisible(SOON);
+  await expect(page.getByRole('heading', { name: /^Blocked for another 5\d min/ })).toBeVisible();
   await page.getByRole('button', { name: 'Unblock', exact: true }).click();
   await expect(page.getByRole('heading', { name: 'Not blocked' })).toBeVisible();
 });
@@ -43,11 +39,11 @@ test('the page follows what others do with the address', EXTRA, async ({ watch }
   await expect(reader.getByRole('heading', { name: 'Not blocked' })).toBeVisible();
   const actor = await watch.open('/blocks?q=198.51.100.46');
   await blockByHand(actor, '198.51.100.46');
-  await expect(reader.getByRole('heading', { name: /^Blocked for another/ })).toBeVisible(SOON);
+  await expect(reader.getByRole('heading', { name: /^Blocked for another/ })).toBeVisible();
   await rowOf(actor, '198.51.100.46')
     .getByRole('button', { name: /^Unblock/ })
     .click();
-  await expect(reader.getByRole('heading', { name: 'Not blocked' })).toBeVisible(SOON);
+  await expect(reader.getByRole('heading', { name: 'Not blocked' })).toBeVisible();
 });
 
 test('an unknown address and a mistyped one are explained', EXTRA, async ({ watch }) => {

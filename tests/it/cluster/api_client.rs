@@ -9,8 +9,8 @@ use cli::Answer;
 use config::LOCAL_TOKEN;
 use serde_json::Value;
 
-/// Longer than a host keeps a command waiting for a leader.
-const TIMEOUT: Duration = Duration::from_secs(20);
+/// Longer than a host keeps a command waiting for a leader, also with a small share of a core.
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A client of one host.
 #[derive(Debug, Clone)]
