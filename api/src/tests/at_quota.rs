@@ -117,7 +117,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         "POST /sites/{site}/drill"
         | "POST /vps/{vps}/move"
         | "POST /vps/{vps}/forwards"
-        | "DELETE /vps/{vps}/forwards/{protocol}/{ports}"
+        | "DELETE /vps/{vps}/forwards/{name}"
         | "POST /vps/{vps}/failback"
         | "POST /vps/{vps}/takeover"
         | "POST /vps/{vps}/drill"

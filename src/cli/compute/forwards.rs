@@ -96,7 +96,8 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
             TABLE.print(&vps.forwards, *format);
         }
         Command::Remove(Ports { vps: NameArguments { name, host }, protocol, ports }) => {
-            let path = format!("{}/forwards{}", resource_path("vps", name), resource_path(protocol, ports));
+            let path =
+                resource_path("vps", name) + &resource_path("forwards", &format!("{protocol}:{ports}"));
             submit_empty(host, "DELETE", &path)?;
             println!("removed the forward {protocol} {ports} of {name}");
         }

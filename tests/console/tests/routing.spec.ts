@@ -45,7 +45,7 @@ test('a server shows an address that does not lead to it, its forwards, and the 
   await dialog.getByRole('button', { name: 'Remove' }).click();
   await expect
     .poll(() => sent)
-    .toEqual([{ protocol: 'udp', ports: '10000-10199', at }, '/api/v1/vps/v1/forwards/udp/5062']);
+    .toEqual([{ protocol: 'udp', ports: '10000-10199', at }, '/api/v1/vps/v1/forwards/udp:5062']);
 
   await page.goto(`/hosts?open=${host.id}`);
   await loaded(page);

@@ -13,7 +13,7 @@ use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/vps/{vps}/forwards", |call| Box::pin(add_forward(call))).may(Privilege::StorageEdit),
-    Route::delete("/vps/{vps}/forwards/{protocol}/{ports}", |call| Box::pin(remove_forward(call)))
+    Route::delete("/vps/{vps}/forwards/{name}", |call| Box::pin(remove_forward(call)))
         .may(Privilege::StorageEdit),
 ];
 
@@ -38,8 +38,11 @@ async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
 
 async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let (protocol, ports) =
-        (parse_protocol(call.path_value("protocol"))?, parse_ports(call.path_value("ports"))?);
+    let name = call.path_value("name");
+    let (protocol, ports) = name.split_once(':').ok_or_else(|| {
+        ApiError::invalid_parameter("name", format!("{} names no forward, such as udp:5060", quoted(name)))
+    })?;
+    let (protocol, ports) = (parse_protocol(protocol)?, parse_ports(ports)?);
     call.submit_compute(
         StatusCode::OK,
         ComputeCommand::Routing(RoutingCommand::RemoveForward(vps, protocol, ports)),

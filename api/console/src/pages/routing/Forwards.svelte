@@ -20,7 +20,7 @@
   let adding = $state(false);
 
   async function remove(forward: Vps['forwards'][number]): Promise<void> {
-    const path = `/vps/${vps.id}/forwards/${forward.protocol}/${forward.ports}`;
+    const path = `/vps/${vps.id}/forwards/${forward.protocol}:${forward.ports}`;
     const isAgreed = await questions.ask({
       title: shared.named(shared.remove, nameOf(forward)),
       text: `${say.removeMore(forward.at)} ${say.restarts}`,
