@@ -59,9 +59,9 @@ impl World {
                 state.jobs().find(|job| job.vps() == Some(id) && job.is_failover() && job.at.host == host);
             let target = failover.and_then(|job| Some(job.work.target()?.host));
             let is_moved_on = |from: &HostId| {
-                let mut later = state
-                    .jobs()
-                    .filter(|job| job.vps() == Some(id) && failover.is_some_and(|first| first.id < job.id));
+                let mut later = state.jobs().filter(|job| {
+                    job.vps() == Some(id) && failover.is_some_and(|first| first.started_at < job.started_at)
+                });
                 state.is_draining(*from)
                     && later.any(|job| {
                         job.at.host == *from && matches!(&job.work, JobKind::Move { to } if to.host == now_on)
