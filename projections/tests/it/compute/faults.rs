@@ -112,6 +112,18 @@ fn a_fault_that_all_hosts_share_or_a_manual_job_moves_nothing() {
 }
 
 #[test]
+fn the_death_of_the_last_host_with_an_uplink_makes_no_shared_fault_of_older_ones() {
+    for (earlier, is_shared) in [(60, false), (5, true)] {
+        let mut cluster = Cluster::protected(Automatic);
+        [TWO, THREE].into_iter().for_each(|host| cluster.note_fault(host, uplink(), true));
+        cluster.world.pass(earlier);
+        cluster.lose(ONE);
+        let hold = cluster.failover("pbx").unwrap().err();
+        assert_eq!(hold, (!is_shared).then_some(FailoverHold::NoTarget), "{earlier}");
+    }
+}
+
+#[test]
 fn a_server_in_a_broken_pool_is_taken_over_unless_its_copy_is_in_one_too() {
     let mut cluster = Cluster::protected(Automatic);
     let pool = HostFault::Pool(cluster.vps("pbx").place.pool.clone());

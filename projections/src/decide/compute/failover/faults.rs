@@ -10,6 +10,9 @@ use crate::decide::compute::command::Report;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::{Compute, Vps};
 
+/// How much later than another one a host may report a fault that they share.
+const REPORTS_APART: Duration = Duration::from_secs(20);
+
 /// Why a server cannot serve on its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outage {
@@ -68,6 +71,15 @@ impl Compute {
         })
     }
 
+    /// Whether a host that is silent now still reached these networks after another had lost them.
+    fn had_uplink_after(&self, cards: &[Nic], lost: Timestamp) -> bool {
+        self.silent.iter().any(|(host, heard)| {
+            REPORTS_APART < heard.since(lost)
+                && self.survey_of(*host).is_ok()
+                && self.lost_uplink(*host, cards).is_none()
+        })
+    }
+
     /// Why a server in this pool and with these cards would not serve. The text continues a
     /// sentence that begins with the host's name.
     pub(in crate::decide::compute) fn hindrance(&self, place: &PoolRef, cards: &[Nic]) -> Option<String> {
@@ -80,7 +92,9 @@ impl Compute {
         if let Some(network) = self.missing_route(place.host, cards) {
             return Some(self.route_lack(network));
         }
-        let (network, _) = self.lost_uplink(place.host, cards).filter(|_| self.has_uplink_anywhere(cards))?;
+        let (network, _) = self
+            .lost_uplink(place.host, cards)
+            .filter(|(_, since)| self.has_uplink_anywhere(cards) || self.had_uplink_after(cards, *since))?;
         Some(format!("does not reach the network {network}; check the cable of its bridge"))
     }
 
