@@ -203,13 +203,17 @@ impl Striker {
         let step = |strike: &Strike| (strike.name, strike.doubt == Doubt::OtherRealm);
         strike.is_repeated = self.strikes.iter().any(|known| step(known) == step(&strike));
         let place = self.line_for(strike)?;
-        let earlier = self.strikes.iter().filter(|known| known.account == strike.account);
         let line = self.lines.get_mut(place)?;
         if line.last == Timestamp::ZERO {
-            // An account that gets its line late must not look as if it had just begun.
-            earlier.clone().for_each(|known| line.follow(known));
+            // An account that gets its line late must not look as if it had just begun. At a phone's
+            // port, where new ones are spared, another spelling does not make it new either.
+            let is_same = |known: &&Strike| {
+                known.account == strike.account
+                    || (strike.is_at_phone && known.name == strike.name && known.port != strike.port)
+            };
+            self.strikes.iter().filter(is_same).for_each(|known| line.follow(known));
         }
-        line.add(strike, earlier.count() + 1);
+        line.add(strike, self.strikes.iter().filter(|known| known.account == strike.account).count() + 1);
         self.strikes.push_back(strike);
         self.note_name(strike);
         Some(strike)
