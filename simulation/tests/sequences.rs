@@ -6,7 +6,8 @@ use simulation::sequences::{COMMANDS, draw, every_step, judge, shrink};
 
 #[test]
 fn the_eight_rules_hold_in_any_order_of_commands() {
-    for seed in 1..=8 {
+    // In the last one, a move ends after a power cut during which the site has taken its server over.
+    for seed in (1..=7).chain([3_101]) {
         let steps = draw(seed);
         if let Some((check, detail)) = judge(&steps).findings.pop_first() {
             panic!("seed {seed}, {check:?}: {detail}\n{}", judge(&shrink(steps, check)).lines.join("\n"));

@@ -10,6 +10,7 @@ use log_format::ids::VpsId;
 use super::leases::Situation;
 use super::reconciler::Effect;
 use super::servers::{Action, ActionKey, PlannedAction};
+use crate::decide::Job;
 
 /// How long after its start a host waits for a majority. Then it starts the servers that need no
 /// lease from the state that it has.
@@ -76,6 +77,9 @@ impl Boot {
                 self.is_removed
                     || !(is_confirmed || self.is_alone(at.now))
                     || self.awaits_site(*vps, at, effects)
+            }
+            (ActionKey::Step(job, ..), Action::StartLeased(_)) => {
+                at.compute.job(*job).and_then(Job::vps).is_some_and(|vps| self.awaits_site(vps, at, effects))
             }
             // The snapshot of a copy would have outdated data and the present time.
             (_, Action::Probed(EngineRequest::Probe(vps, _), _))
