@@ -3,7 +3,7 @@
 
 use log_format::event::{Point, SnapshotPurpose};
 use log_format::ids::VpsId;
-use projections::decide::{ComputeCommand, Vps};
+use projections::decide::{ComputeCommand, NicRequest, Vps};
 
 use super::Check;
 use super::cluster::Power;
@@ -133,6 +133,10 @@ impl World {
             }
         }
         let name = format!("again-{:.6}", id.to_string());
-        Some(self.restore_as(Side::Source, &point, name, (false, false)).map_or(id, |(_, new)| new))
+        // For a server without an address, a restore asks which of several networks it is to get.
+        let first =
+            self.source.state().networks().next().filter(|_| point.profile.addresses().next().is_none());
+        let card = NicRequest { network: first.map(|network| network.name.clone()), ..NicRequest::default() };
+        Some(self.restore_as(Side::Source, &point, name, (Some(card), false)).map_or(id, |(_, new)| new))
     }
 }

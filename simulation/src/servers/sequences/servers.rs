@@ -102,7 +102,8 @@ impl World {
         let name = self
             .free_name(side, choice)
             .map(|free| if is_taken { free } else { point.profile.name.clone() })?;
-        self.restore_as(side, &point, name, (choice.chance(150), choice.chance(100))).map(drop)
+        let card = (!choice.chance(150)).then(NicRequest::default);
+        self.restore_as(side, &point, name, (card, choice.chance(100))).map(drop)
     }
 
     pub(super) fn restore_as(
@@ -110,11 +111,13 @@ impl World {
         side: Side,
         point: &Point,
         name: String,
-        (is_isolated, with_trunks): (bool, bool),
+        (card, with_trunks): (Option<NicRequest>, bool),
     ) -> Option<Server> {
-        let options = option("isolated", is_isolated) + &option("with-trunks", with_trunks);
-        let (command, form) =
-            messages::restore(point, name.clone(), (!is_isolated).then(NicRequest::default), with_trunks);
+        let network = card.iter().flat_map(|card| &card.network).map(|name| format!(" --network {name}"));
+        let options = String::from_iter(network)
+            + &option("isolated", card.is_none())
+            + &option("with-trunks", with_trunks);
+        let (command, form) = messages::restore(point, name.clone(), card, with_trunks);
         let line = format!("backup restore {} --as {name}{options}{form}", describe(point));
         let server = self.add(side, (&name, &line), command)?;
         self.note_copy(server, (side, point.vps), &point.profile, with_trunks);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{Destination, JobKind, Point, SnapshotPurpose, Step};
+use log_format::event::{Destination, HostFault, JobKind, Point, PoolRef, SnapshotPurpose, Step};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{Compute, Job};
 
@@ -40,7 +40,11 @@ impl World {
                 .entry(id)
                 .and_modify(|(_, tried)| _ = tried.insert(plan.schedule.name.clone()));
         } else if let JobKind::Move { .. } = job.work {
-            self.judge.moves.insert(job.id, self.hosts_with_points(id));
+            // The points of a server whose copies a person has just switched off are about to go.
+            let is_copied = state.vps(id).is_some_and(|vps| {
+                state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(vps))
+            });
+            self.judge.moves.extend(is_copied.then(|| (job.id, self.hosts_with_points(id))));
         } else if let (JobKind::Takeover { to, point, .. }, true) = (&job.work, job.is_failover()) {
             let data = state.point(id, *point, to).and_then(|point| self.contents(Side::Source, point));
             if data.is_some_and(|data| !self.is_current(id, data)) {
@@ -95,6 +99,13 @@ impl World {
         }
     }
 
+    /// Whether the pool of any other host takes writes.
+    fn has_pool_beside(&self, place: &PoolRef) -> bool {
+        let broken = HostFault::Pool(place.pool.clone());
+        let mut others = self.source.members().into_iter().filter(|host| *host != place.host);
+        others.any(|host| self.source.is(host, |own| !own.faults.contains(&broken)))
+    }
+
     pub(super) fn check_copies_of_new_volumes(&mut self) {
         let state = self.source.state();
         let all_answer = self.source.members().into_iter().all(|host| self.source.follows(host));
@@ -108,8 +119,9 @@ impl World {
                 let newest = state
                     .replicas(vps)
                     .rfind(|point| point.keeper == SnapshotPurpose::Replica(name.clone()))?;
-                let is_late =
-                    !tried.contains(name) && !self.is_current(*id, self.contents(Side::Source, newest)?);
+                let is_late = self.has_pool_beside(&vps.place)
+                    && !tried.contains(name)
+                    && !self.is_current(*id, self.contents(Side::Source, newest)?);
                 is_late.then(|| {
                     format!("{name} has not copied {} since its data was replaced", vps.profile.name)
                 })
