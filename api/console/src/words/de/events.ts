@@ -443,7 +443,7 @@ export const events: Words['events'] = {
     AddressRouted: ({ of, host }) =>
       of('problem') === ''
         ? `Ein Hook hat ${of('address')} zu ${host(of('host'))} umgeleitet.`
-        : `Ein Hook konnte ${of('address')} nicht zu ${host(of('host'))} umleiten: ${of('problem')}`,
+        : `Ein Hook konnte ${of('address')} nicht zu ${host(of('host'))} umleiten: ${of('problem')}.`,
     FaultObserved: fault,
     ImageDefined: ({ of }) => `Das Image „${of('image')}“ steht bereit.`,
     ImageUnpacked: (event) => `Ein Image wurde in den Pool ${pool(event)} entpackt.`,
