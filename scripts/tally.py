@@ -81,6 +81,8 @@ class Tally:
                 if line.startswith("test result:"):
                     self.seconds += durations(began, ends, threads)
                     ends = []
+            elif line.startswith(" FAIL  "):
+                self.failed.append(f"in the console: {line.removeprefix(' FAIL  ')}")
             elif STEP.match(line):
                 self.steps.append(line)
             elif name and (found := OUTCOME.match(line)):

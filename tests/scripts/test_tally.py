@@ -91,6 +91,10 @@ class Sums(unittest.TestCase):
         _, lines = self.sum_of(self.log_of("breaks"))
         self.assertRegex(lines[lines.index("Why tests failed:") + 1], r"breaks_after_a_part_was_left_out: \S+:\d+:\d+: \w")
 
+    def test_a_failed_test_of_the_console_is_named(self) -> None:
+        _, lines = self.sum_of("\x1b[41m FAIL \x1b[49m a.test.ts > it works\n      Tests  1 failed (1)\n")
+        self.assertIn("  in the console: a.test.ts > it works", lines)
+
     def test_a_failed_step_and_an_empty_run_fail(self) -> None:
         self.assertEqual(self.sum_of(self.log_of("passes") + "== build: FAILED after 3 s\n")[0], 1)
         self.assertEqual(self.sum_of(self.log_of("no_such_test"))[0], 1)
