@@ -232,7 +232,11 @@ impl Reconciler {
                     at.now < *until && wanted.is_none_or(|wanted| wanted.generation == known.generation)
                 }
                 Stage::Waits(_) | Stage::AwaitsRenewal(_) => {
-                    wanted.is_some_and(|wanted| !is_power || **wanted == *known)
+                    // A server may be switched off while the step that starts it waits.
+                    let starts = |own: &PlannedAction| matches!(own.action, Action::StartLeased(_));
+                    wanted.is_some_and(|wanted| {
+                        if is_power { **wanted == *known } else { starts(wanted) || !starts(known) }
+                    })
                 }
             }
         });
