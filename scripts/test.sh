@@ -106,8 +106,11 @@ everything() {
     log=$TMPDIR/unit.log threads=$(nproc) step 'unit tests and simulated clusters, beside the integration tests' \
         nice -n 3 "${cargo_test[@]}" --workspace -- --test-threads="$(nproc)" >"$TMPDIR/beside" &
     log=$TMPDIR/alerts.log test_alerts_and_stores >"$TMPDIR/alerts" &
-    run_tests 'integration tests' --workspace --test hosts -- --skip servers::alerts::
+    # A host writes checkpoints with a low priority. Beside browsers, this large one would starve.
+    local alone=attacks::a_host_with_many_attacks
+    run_tests 'integration tests' --workspace --test hosts -- --skip servers::alerts:: --skip "$alone"
     wait
+    run_tests 'the test of many attacks, alone' --workspace --test hosts -- "$alone"
     cat "$TMPDIR/alerts" "$TMPDIR/beside"
 }
 
