@@ -1,0 +1,166 @@
+"""The RTP and RTCP of a scripted peer, with faults that are exact to the packet."""
+
+import asyncio
+import contextlib
+import random
+import socket
+import struct
+import time
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+
+# Packets a second, and samples a packet.
+RATE, SAMPLES = 50, 160
+PCMU, COMFORT_NOISE, EVENT = 0, 13, 101
+MARKER = 0x80
+SENDER_REPORT, RECEIVER_REPORT, DESCRIPTION = 200, 201, 202
+REPORT_EVERY = 2 * RATE
+NTP_EPOCH = 2208988800
+# The packets of one key, of which the last three say that it has ended.
+KEY_PACKETS = 10
+
+
+@dataclass
+class Voice:
+    """What happens to a peer's audio. Times are ticks of 20 ms from the answer."""
+
+    lost: Collection[int] = ()
+    # Seconds for each tick.
+    delays: Sequence[float] = ()
+    # The ticks at which what comes from the server does not arrive.
+    unheard: Collection[int] = ()
+    muted: range = range(0)
+    has_comfort_noise: bool = False
+    keys: Collection[int] = ()
+    # Neither its RTP nor its RTCP reaches the server.
+    is_blocked: bool = False
+    first_sequence: int = 1000
+
+
+def losses(chance: random.Random, seconds: int, percent: float, burst: int = 1) -> set[int]:
+    """This share of a call's ticks. Nobody can count a loss at either end, so none lies there."""
+    starts = chance.sample(range(5, seconds * RATE - 5 - burst, burst), round(seconds * RATE * percent / 100 / burst))
+    return {start + step for start in starts for step in range(burst)}
+
+
+def bound(address: str, port: int) -> socket.socket:
+    made = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM)
+    made.bind((address, port))
+    made.setblocking(False)
+    return made
+
+
+def waiting(wire: socket.socket) -> Iterator[bytes]:
+    with contextlib.suppress(BlockingIOError):
+        while True:
+            yield wire.recv(65535)
+
+
+def rtp(kind: int, sequence: int, stamp: int, ssrc: int, payload: bytes = b"\x55" * SAMPLES) -> bytes:
+    return struct.pack("!BBHII", 0x80, kind, sequence % 2**16, stamp % 2**32, ssrc) + payload
+
+
+class Reception:
+    """The counts of RFC 3550, A.3, for one source."""
+
+    def __init__(self, ssrc: int, sequence: int) -> None:
+        self.ssrc, self.first, self.highest = ssrc, sequence, sequence
+        self.packets, self.reported = 0, (0, 0)
+
+    def count(self, sequence: int) -> None:
+        self.packets += 1
+        if (ahead := (sequence - self.highest) % 2**16) < 2**15:
+            self.highest += ahead
+
+    def block(self, last_report: int, delay: float) -> bytes:
+        expected = self.highest - self.first + 1
+        lost = max(expected - self.packets, 0)
+        fraction = min(255, 256 * max(lost - self.reported[1], 0) // max(expected - self.reported[0], 1))
+        self.reported = (expected, lost)
+        return struct.pack("!6I", self.ssrc, fraction << 24 | lost, self.highest, 0, last_report, int(delay * 2**16))
+
+
+class Audio:
+    def __init__(self, address: str, port: int, voice: Voice) -> None:
+        self.port, self.voice = port, voice
+        self.media, self.control = bound(address, port), bound(address, port + 1)
+        self.ssrc, self.sequence = random.getrandbits(32), voice.first_sequence
+        # SDP sets these three.
+        self.target, self.may_send, self.is_fax = ("", 0), True, False
+        self.sent = self.heard = 0
+        self.has_paused = True
+        self.reception: Reception | None = None
+        self.last_report = (0, 0.0)
+        asyncio.get_running_loop().add_reader(self.control, self.read_reports)
+
+    def close(self) -> None:
+        asyncio.get_running_loop().remove_reader(self.control)
+        self.media.close()
+        self.control.close()
+
+    async def talk(self, seconds: int) -> None:
+        began, pages = time.monotonic(), 0
+        for tick in range(seconds * RATE):
+            await asyncio.sleep(began + tick / RATE - time.monotonic())
+            if self.is_fax:
+                # UDPTL: a sequence number, one packet of T.38 with image data, and no redundancy.
+                self.media.sendto(struct.pack("!H", pages) + b"\x29\xd0\x01\xe0\x00\x23" + bytes(38), self.target)
+                pages += 1
+                continue
+            self.listen(tick)
+            if not self.voice.is_blocked:
+                self.speak(tick)
+                if (tick + 1) % REPORT_EVERY == 0:
+                    self.report(tick)
+        await asyncio.sleep(max(self.voice.delays, default=0) + 0.1)
+
+    def packet(self, tick: int) -> bytes | None:
+        voice, stamp = self.voice, tick * SAMPLES
+        if not self.may_send or tick in voice.muted:
+            self.has_paused = True
+            is_due = voice.has_comfort_noise and tick == voice.muted.start
+            return rtp(COMFORT_NOISE, self.sequence, stamp, self.ssrc, b"\x46") if is_due else None
+        for pressed in voice.keys:
+            if (step := tick - pressed) in range(KEY_PACKETS):
+                last = KEY_PACKETS - 3
+                event = struct.pack("!BBH", pressed % 10, 10 | 0x80 * (last <= step), (min(step, last) + 1) * SAMPLES)
+                return rtp(EVENT | MARKER * (step == 0), self.sequence, pressed * SAMPLES, self.ssrc, event)
+        marker, self.has_paused = MARKER * self.has_paused, False
+        return rtp(PCMU | marker, self.sequence, stamp, self.ssrc)
+
+    def speak(self, tick: int) -> None:
+        if not (packet := self.packet(tick)):
+            return
+        self.sequence += 1
+        if tick in self.voice.lost:
+            return
+        self.sent += 1
+        if self.voice.delays:
+            asyncio.get_running_loop().call_later(self.voice.delays[tick], self.media.sendto, packet, self.target)
+        else:
+            self.media.sendto(packet, self.target)
+
+    def listen(self, tick: int) -> None:
+        for packet in waiting(self.media):
+            if len(packet) < 12 or packet[0] >> 6 != 2 or tick in self.voice.unheard:
+                continue
+            sequence, ssrc = struct.unpack_from("!2xH4xI", packet)
+            if not self.reception or self.reception.ssrc != ssrc:
+                self.reception = Reception(ssrc, sequence)
+            self.reception.count(sequence)
+            self.heard += 1
+
+    def read_reports(self) -> None:
+        for packet in waiting(self.control):
+            if 28 <= len(packet) and packet[1] == SENDER_REPORT:
+                self.last_report = (int.from_bytes(packet[10:14]), time.monotonic())
+
+    def report(self, tick: int) -> None:
+        stamp, came = self.last_report
+        block = self.reception.block(stamp, time.monotonic() - came if stamp else 0) if self.reception else b""
+        count = self.sequence - self.voice.first_sequence
+        own = struct.pack("!Q3I", int((time.time() + NTP_EPOCH) * 2**32) % 2**64, tick * SAMPLES, count, count * SAMPLES)
+        kind, body = (RECEIVER_REPORT, block) if self.has_paused else (SENDER_REPORT, own + block)
+        packet = struct.pack("!BBHI", 0x80 | bool(block), kind, len(body) // 4 + 1, self.ssrc) + body
+        packet += struct.pack("!BBHI", 0x81, DESCRIPTION, 3, self.ssrc) + b"\x01\x05phone\0"
+        self.control.sendto(packet, (self.target[0], self.target[1] + 1))
