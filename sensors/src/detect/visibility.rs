@@ -9,8 +9,9 @@ use log_format::time::Timestamp;
 use super::Subject;
 use crate::keyed::{Key, Purpose};
 
-/// Number of places for victims. Two victims with the same place evict each other and start as new.
-const PLACES: usize = 4_096;
+/// Number of places for victims, and how many of them one victim can have.
+const PLACES: usize = 16_384;
+const CHOICES: usize = 16;
 /// A direction that is silent for this long counts as not seen.
 const SILENCE: Duration = Duration::from_secs(60);
 /// Unanswered requests that are worth a report.
@@ -195,8 +196,15 @@ impl Visibility {
 
     #[inline(never)]
     fn search(&self, victim: IpAddr) -> Option<&Victim> {
-        let index = usize::from(*self.places.get(self.place_of(victim))?).checked_sub(1)?;
-        self.victims.get(index).filter(|held| held.address == victim)
+        self.rivals(victim).map(|(_, held)| held).find(|held| held.address == victim)
+    }
+
+    /// Those at a victim's places up to the first free one, each with its index.
+    fn rivals(&self, victim: IpAddr) -> impl Iterator<Item = (usize, &Victim)> {
+        self.places_of(victim).map_while(|place| {
+            let index = usize::from(*self.places.get(place)?).checked_sub(1)?;
+            Some((index, self.victims.get(index)?))
+        })
     }
 
     #[inline]
@@ -207,25 +215,26 @@ impl Visibility {
         self.victims.get_mut(self.last)
     }
 
-    /// The index of a victim, which takes over its place if need be.
+    /// The index of a victim. If none of its places is free, it evicts the least useful one there.
     #[inline(never)]
     fn enter(&mut self, victim: IpAddr) -> Option<usize> {
-        let place = self.place_of(victim);
-        let number = self.places.get_mut(place)?;
-        if *number == 0 {
+        if let Some((index, _)) = self.rivals(victim).find(|(_, held)| held.address == victim) {
+            return Some(index);
+        }
+        if let Some(free) = self.places_of(victim).find(|place| self.places.get(*place) == Some(&0)) {
             self.victims.push(Victim::new(victim));
-            *number = u16::try_from(self.victims.len()).ok()?;
+            *self.places.get_mut(free)? = u16::try_from(self.victims.len()).ok()?;
+            return Some(self.victims.len() - 1);
         }
-        let index = usize::from(*number) - 1;
-        let held = self.victims.get_mut(index)?;
-        if held.address != victim {
-            *held = Victim::new(victim);
-        }
+        let (index, _) =
+            self.rivals(victim).min_by_key(|(_, held)| (held.is_system(), held.answered, held.asked))?;
+        *self.victims.get_mut(index)? = Victim::new(victim);
         Some(index)
     }
 
-    fn place_of(&self, victim: IpAddr) -> usize {
-        self.key.hash(Purpose::Source).address(victim).finish() as usize % PLACES
+    fn places_of(&self, victim: IpAddr) -> impl Iterator<Item = usize> + use<> {
+        let first = self.key.hash(Purpose::Source).address(victim).finish() as usize % PLACES;
+        (0..CHOICES).map(move |step| (first + step * step) % PLACES)
     }
 }
 
@@ -296,6 +305,16 @@ mod tests {
         visibility.answered((VICTIM, 5060), SOURCE, at(2));
         assert_eq!(visibility.seen(VICTIM, at(3)), Seen { requests: true, answers: true });
         assert_eq!(visibility.seen(VICTIM, at(61)), Seen { requests: false, answers: true });
+    }
+
+    #[test]
+    fn neither_other_systems_nor_a_sweep_make_a_system_unseen() {
+        let mut visibility = Visibility::new(Key::new([1; 16]));
+        let addresses =
+            |numbers: std::ops::Range<u32>| numbers.map(|number| IpAddr::from(number.to_be_bytes()));
+        addresses(0..3_000).for_each(|system| visibility.answered((system, 5060), SOURCE, at(0)));
+        addresses(3_000..100_000).for_each(|unused| _ = visibility.asked(unused, Some(SOURCE), at(1)));
+        assert!(addresses(0..3_000).all(|system| visibility.has_responded(system)));
     }
 
     #[test]
