@@ -3,24 +3,41 @@
 
 use crate::paged::Paged;
 
-/// Places for hashes. A new one replaces the one at its place, whose request then proves no
-/// account.
-const PLACES: usize = 4_096;
+/// Buckets, and the hashes in each. A new hash pushes out the oldest of its bucket, whose request
+/// then proves no account.
+const BUCKETS: usize = 1_024;
+const HASHES: usize = 16;
 
-pub(crate) struct Challenged(Paged<u32, 1_024>);
+pub(crate) struct Challenged(Paged<[u32; HASHES], 64>);
 
 impl Challenged {
     pub(crate) fn new() -> Self {
-        Self(Paged::new(PLACES))
+        Self(Paged::new(BUCKETS))
     }
 
     pub(crate) fn note(&mut self, request: u64) {
-        if let Some(place) = self.0.get_mut((request >> 32) as usize % PLACES) {
-            *place = request as u32;
+        if let Some(bucket) = self.0.get_mut((request >> 32) as usize % BUCKETS) {
+            let place = bucket.iter().position(|known| *known == request as u32).unwrap_or(HASHES - 1);
+            bucket.copy_within(..place, 1);
+            bucket[0] = request as u32;
         }
     }
 
     pub(crate) fn has(&self, request: u64) -> bool {
-        self.0.get((request >> 32) as usize % PLACES) == request as u32
+        self.0.get((request >> 32) as usize % BUCKETS).contains(&(request as u32))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::keyed::{Key, Purpose};
+
+    #[test]
+    fn two_thousand_challenges_at_once_are_all_kept() {
+        let hash = |number| Key::new([1; 16]).hash(Purpose::Challenged).number(number).finish();
+        let mut challenged = Challenged::new();
+        (0..2_000).chain([7; 100]).for_each(|number| challenged.note(hash(number)));
+        assert!((0..4_000).all(|number| challenged.has(hash(number)) == (number < 2_000)));
     }
 }
