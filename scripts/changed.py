@@ -60,6 +60,8 @@ def tests_of(file: str, folders: dict[str, str]) -> list[str]:
         return ["module servers::"]
     if file.startswith("tests/protection/") or file == "docs/integrations/asterisk.md":
         return ["module real_systems::"]
+    if file.startswith("tests/calls/"):
+        return ["module calls::"]
     if file.startswith("tests/it/"):
         return [f"module {Path(parts[2]).stem}::"]
     if file.startswith(("src/engines/tests/conformance/", "src/engines/tests/stores/")):

@@ -69,6 +69,8 @@ enum Command {
     Status(status::Arguments),
     /// Show whether the servers would survive each host, and what is missing
     Readiness(compute::readiness::Arguments),
+    /// List and trace calls, and choose how long they are kept
+    Calls(compute::calls::Arguments),
     /// List attacks, the newest first
     Attacks(attacks::Arguments),
     /// Show who attacks most, who is attacked most, and from where
@@ -268,6 +270,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Registrar => engines::registrar(),
         Command::Status(arguments) => status::run(&arguments),
         Command::Readiness(arguments) => compute::readiness::run(&arguments),
+        Command::Calls(arguments) => compute::calls::run(&arguments),
         Command::Attacks(arguments) => attacks::run(&arguments),
         Command::Top(arguments) => top::run(&arguments),
         Command::History(arguments) => history::run(&arguments),

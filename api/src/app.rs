@@ -1,12 +1,13 @@
 //! What all requests share: ports, sessions, limits and the host's name.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, RwLock};
 
 use ipnet::IpNet;
 use log_format::ids::UserId;
+use projections::decide::RecordedSystem;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
@@ -70,6 +71,8 @@ pub(crate) struct App {
     sign_ins: Mutex<SignIns>,
     notes: Mutex<Notes>,
     rations: Mutex<Rations>,
+    /// When the log has last recorded that a caller reads a system's calls, or also its messages.
+    pub(crate) call_readings: Mutex<BTreeMap<(String, RecordedSystem, bool), Instant>>,
     /// Connections that were closed because no place was free.
     pub(crate) refused_connections: AtomicU64,
     pub(crate) subscribers: BTreeSet<IpNet>,
@@ -117,6 +120,7 @@ impl App {
             sign_ins: Mutex::default(),
             notes: Mutex::default(),
             rations: Mutex::default(),
+            call_readings: Mutex::default(),
             refused_connections: AtomicU64::new(0),
             subscribers,
             stop,

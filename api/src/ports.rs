@@ -44,7 +44,9 @@ pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError,
 pub use self::delivery::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 pub use self::engines::{Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD};
 pub use self::figures::{Figures, HistoryStep, LatestFigures};
-pub use self::health::{Health, HostHealth, PhoneQuery, ServerCondition, ServerHealth};
+pub use self::health::{
+    CallAnswer, CallQuery, CallQuestion, Health, HostHealth, PhoneQuery, ServerCondition, ServerHealth,
+};
 pub use self::license::LicenseFetchError;
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};

@@ -140,6 +140,8 @@ impl Viewer<'_> {
             E::VpsMoved(event) => subject(&event.subject),
             E::VpsRemoved(event) => subject(&event.subject),
             E::VpsEntered(event) => subject(&event.subject),
+            E::CallRecordsSet(set) => set.partition.as_ref().is_none_or(partition),
+            E::CallsRead(read) => partition(&read.partition),
             E::PacketsFiltered(event) => subject(&event.subject),
             E::SipAnswered(event) => subject(&event.subject),
             E::PointLost(event) => subject(&event.subject),

@@ -1,5 +1,6 @@
 //! Requests and answers about virtual servers and customers.
 
+mod calls;
 mod customer;
 mod dataset;
 mod failover;
@@ -26,6 +27,7 @@ mod vps_changes;
 
 use serde::{Deserialize, Deserializer};
 
+pub use self::calls::*;
 pub use self::customer::*;
 pub use self::dataset::*;
 pub use self::failover::*;

@@ -41,6 +41,17 @@ pub struct Outcomes {
     pub offices: Outcome<OfficesGone>,
 }
 
+/// Whether calls sound well, by the side that would be to blame; else how many lately did not.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AudioOutcomes {
+    /// The networks of its phones.
+    pub offices: Outcome<u32>,
+    /// Its carriers.
+    pub carriers: Outcome<u32>,
+    /// The server or its host.
+    pub server: Outcome<u32>,
+}
+
 /// A carrier that does not serve a telephone system.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CarrierFailure {
@@ -85,4 +96,6 @@ pub enum Part {
     Trunks,
     /// [`Outcomes::offices`].
     Offices,
+    /// [`AudioOutcomes`].
+    Audio,
 }

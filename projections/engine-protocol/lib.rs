@@ -5,6 +5,7 @@
 //! omitted while it has its default value, so that an older service keeps working.
 
 mod archives;
+pub mod audio;
 mod figures;
 mod isolation;
 mod lease;
@@ -249,6 +250,9 @@ pub enum EngineRequest {
     /// Reads the counters of these servers, without a wait for a guest or a disk. Answered by
     /// [`EngineResponse::Counters`].
     Counters(Vec<VpsId>),
+    /// Counts the audio of these servers from now on, and of no others. Answered by
+    /// [`EngineResponse::Audio`].
+    Audio(Vec<VpsId>),
     /// Scans all processes of the machine. Answered by [`EngineResponse::BusiestProcesses`], within
     /// a second or two however busy the host is.
     BusiestProcesses,
@@ -492,6 +496,8 @@ pub enum EngineResponse {
     Usage(Usage),
     /// The counters of each server that was asked for.
     Counters(Vec<(VpsId, Counters)>),
+    /// The audio of each server whose ports count it, or why the kernel cannot count.
+    Audio(Result<Vec<audio::ServerAudio>, log_format::event::Problem>),
     /// The busiest processes of the machine.
     BusiestProcesses(BusiestProcesses),
     /// What the host can give to virtual servers.

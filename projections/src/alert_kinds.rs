@@ -75,6 +75,10 @@ kinds! {
     Twin = "twin", Critical, SET_UP, "Copied Host";
     Secrets = "secrets", Critical, SET_UP, "Secrets Readable";
     PhonesGone = "phones-gone", Warning, Some(15), "Phones Gone";
+    AudioUplink = "audio-uplink", Warning, Some(0), "Bad Sound Through the Uplink";
+    AudioServer = "audio-server", Warning, Some(0), "Bad Sound From a Server";
+    AudioCarrier = "audio-carrier", Warning, Some(0), "Bad Sound From a Carrier";
+    AudioOffice = "audio-office", Warning, Some(0), "Bad Sound From an Office";
     PhonesNotBack = "phones-not-back", Warning, Some(0), "Phones Not Back";
     PoolNearlyFull = "pool-nearly-full", Warning, Some(0), "Pool Nearly Full";
     HostDiskNearlyFull = "host-disk-nearly-full", Warning, Some(30), "Disk of a Host Nearly Full";
@@ -120,6 +124,7 @@ kinds! {
     MessagesFailed = "messages-failed", Warning, SET_UP, "Messages Not Sent";
     License = "license", Warning, SET_UP, "Licence Expiring";
     NoDefaults = "no-defaults", Notice, SET_UP, "No Defaults for Safety";
+    CallsOff = "calls-off", Notice, SET_UP, "Calls Not Recorded";
     SafetyOff = "safety-off", Notice, SET_UP, "Servers Without Failover";
     BackupsLacking = "backups-lacking", Notice, SET_UP, "Backups Lacking";
     Misplaced = "misplaced", Notice, SET_UP, "Servers on the Wrong Hosts";
@@ -128,13 +133,17 @@ kinds! {
     FilterObserved = "filter-observed", Notice, SET_UP, "Address Filter Only Observes";
 }
 
-const PARTS: [(AlertKind, Part); 6] = [
+const PARTS: [(AlertKind, Part); 10] = [
     (AlertKind::SystemSilent, Part::Responses),
     (AlertKind::RegistrationsFailing, Part::Registrations),
     (AlertKind::CallsFailing, Part::Calls),
     (AlertKind::CarrierFailing, Part::Carriers),
     (AlertKind::TrunkUnregistered, Part::Trunks),
     (AlertKind::PhonesGone, Part::Offices),
+    (AlertKind::AudioUplink, Part::Audio),
+    (AlertKind::AudioServer, Part::Audio),
+    (AlertKind::AudioCarrier, Part::Audio),
+    (AlertKind::AudioOffice, Part::Audio),
 ];
 
 impl AlertKind {

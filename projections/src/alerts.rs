@@ -7,6 +7,7 @@
 //! ```
 
 mod affected;
+mod audio;
 mod cluster;
 mod copies;
 mod direct;

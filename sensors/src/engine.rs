@@ -68,6 +68,7 @@ use crate::prefetch;
 use crate::proof::{FilterSize, NonceEcho};
 use crate::servers::{CardId, Servers};
 use crate::service::reader::Reader;
+use crate::signalling::recorder::Recorder;
 use crate::statistics::Statistics;
 use crate::streams::{Segment, StreamItem, Streams};
 use crate::timeline::Timeline;
@@ -139,6 +140,7 @@ pub struct Engine {
     has_suspect: bool,
     clues: coverage::Clues,
     service: Reader,
+    recorder: Recorder,
     /// The MAC address that sent the current frame, as a number; 0 if it is not known.
     sender: u64,
 }
@@ -246,6 +248,7 @@ impl Engine {
             has_suspect: false,
             clues: coverage::Clues::default(),
             service: Reader::new(&policy.followed, key),
+            recorder: Recorder::new(key),
             sender: 0,
             setting: Setting::new(policy),
         }

@@ -36,6 +36,7 @@ mod proof;
 mod records;
 mod servers;
 pub mod service;
+pub mod signalling;
 mod statistics;
 mod streams;
 mod table;

@@ -5,6 +5,7 @@ mod adoption;
 mod archives;
 pub mod backup;
 pub mod balance;
+pub mod calls;
 mod copy;
 pub mod customers;
 mod datasets;

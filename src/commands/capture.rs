@@ -5,6 +5,7 @@
     reason = "the command line is a shell: it measures the time that a capture takes"
 )]
 
+mod calls;
 mod json;
 mod recording;
 
@@ -36,6 +37,9 @@ pub(super) struct Arguments {
     /// Country database (.mmdb), to show the country of each source
     #[arg(long, value_name = "FILE")]
     countries: Option<PathBuf>,
+    /// List the calls and their quality, instead of attacks
+    #[arg(long, conflicts_with_all = ["policy", "against", "countries"])]
+    calls: bool,
     /// Output format
     #[arg(long, default_value = "text")]
     format: Format,
@@ -50,6 +54,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let mut ended = Ok(());
     for path in &arguments.files {
         let played = match &second {
+            None if arguments.calls => calls::list(path, format),
             None => play(path, first.clone(), |finding| print(finding, countries.as_ref(), format))
                 .and_then(|played| summarize(path, format, played)),
             Some(second) => compare(path, &first, second, format),

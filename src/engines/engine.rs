@@ -182,6 +182,11 @@ pub(crate) trait Guest: Send + Sync {
     /// The memory that the server uses now.
     fn memory_bytes(&self) -> Option<u64>;
 
+    /// What has held the server up so far.
+    fn strain(&self) -> Option<engine_protocol::audio::Strain> {
+        Some(crate::strain::of_host())
+    }
+
     /// Samples the server's memory use and processes. On a busy host that can take long.
     fn load(&self) -> Load;
 

@@ -28,6 +28,7 @@ mod service;
 pub mod session;
 mod spawn;
 pub mod stores;
+mod strain;
 pub mod streams;
 mod user;
 mod volume;

@@ -319,6 +319,11 @@ impl Guest for Container {
         self.cgroups()?.memory_bytes()
     }
 
+    fn strain(&self) -> Option<engine_protocol::audio::Strain> {
+        let (cgroups, init) = (self.cgroups()?, self.init()?);
+        Some(crate::strain::of_container(|controller| cgroups.folder(controller), &init.path("net/snmp")))
+    }
+
     fn load(&self) -> Load {
         self.cgroups().map(|cgroups| cgroups.load()).unwrap_or_default()
     }

@@ -1,7 +1,9 @@
 //! Bridges of the host, and the network cards of a container. Everything here acts on the network
 //! namespace of the calling thread.
 
+pub(crate) mod audio;
 pub(crate) mod bridges;
+pub(crate) mod classifier;
 pub(crate) mod deadline;
 pub(crate) mod dhcp;
 pub(crate) mod filter;

@@ -7,6 +7,7 @@
 
 mod agent;
 mod archives;
+mod audio;
 mod busiest;
 mod capacity;
 mod checks;
@@ -132,6 +133,7 @@ pub(crate) struct Service {
     runs: Arc<Runs>,
     pool_checks: PoolChecks,
     readings: gauges::Readings,
+    audio: audio::Audio,
     troubles: undoing::Troubles,
     checks: RunningChecks,
     private_links: PrivateLinks,
@@ -188,6 +190,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         runs,
         pool_checks: PoolChecks::default(),
         readings: gauges::Readings::default(),
+        audio: audio::Audio::default(),
         troubles: undoing::Troubles::default(),
         checks: RunningChecks::default(),
         private_links: PrivateLinks::default(),

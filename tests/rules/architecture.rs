@@ -27,6 +27,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("projections", "engine-protocol log-format"),
     ("api", "api-types projections engine-protocol log-format"),
     ("traffic", "sip log-format"),
+    ("calls", "api-types engine-protocol log-format sensors"),
     ("actuators", "log-format sensors projections"),
     ("engines", "log-format engine-protocol btrfs-calls"),
     ("node", "log-format consensus projections"),
@@ -34,7 +35,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("cli", "actuators api-types config consensus engine-protocol engines log-format node projections"),
     (
         "host",
-        "actuators api api-types config consensus engine-protocol engines log-format node projections sensors sip",
+        "actuators api api-types calls config consensus engine-protocol engines log-format node projections sensors sip",
     ),
     (
         "bench",
@@ -42,7 +43,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ),
     (
         "palisade",
-        "actuators api api-types bench cli config console engines host log-format node projections sensors traffic",
+        "actuators api api-types bench calls cli config console engines host log-format node projections sensors traffic",
     ),
     ("simulation", "node log-format consensus projections engine-protocol"),
     (

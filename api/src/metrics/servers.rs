@@ -1,6 +1,8 @@
 //! The metrics of this host's servers and of its machine. An unknown value has no series.
 
-use api_types::compute::{HostLoad, ServerState, Service, ServiceState, TrunkState, VpsFigures};
+use api_types::compute::{
+    HostLoad, QualityPoint, ServerState, Service, ServiceState, TrunkState, VpsFigures,
+};
 use log_format::time::Timestamp;
 
 use super::{Exposition, Kind, escaped};
@@ -44,6 +46,16 @@ const GAUGES: &[Gauge] = &[
     ("palisade_vps_failed_calls_ratio", "The share of the last 15 minutes' calls that failed.", |of| {
         Some(f64::from(of.service()?.failed_percent?) / 100.0)
     }),
+    ("palisade_vps_failing_accounts", "Its accounts that cannot register.", |of| {
+        Some(of.service()?.failing_accounts.into())
+    }),
+    ("palisade_vps_recent_calls", "Its calls that ended in the last hour.", |of| {
+        Some(of.service()?.recent_calls.as_ref()?.calls.into())
+    }),
+    ("palisade_vps_recent_bad_calls", "Those of them that sounded bad.", |of| {
+        Some(of.service()?.recent_calls.as_ref()?.bad.into())
+    }),
+    ("palisade_vps_mos", "Their mean estimated MOS.", |of| of.service()?.recent_calls.as_ref()?.mos),
     ("palisade_vps_blocked_addresses", "The blocked addresses from which its phones work.", |of| {
         of.service()?.blocked_addresses.map(f64::from)
     }),
@@ -114,8 +126,33 @@ pub(super) fn exposition(app: &App) -> String {
             to.line(format_args!("{name}{{{labels}}} {value}"));
         }
     }
+    peers(&mut to, &own);
     machine(&mut to, &latest.host);
     to.text
+}
+
+fn peers(to: &mut Exposition, servers: &[Server<'_>]) {
+    type PeerGauge = (&'static str, &'static str, fn(&QualityPoint) -> Option<f64>);
+    let gauges: [PeerGauge; 3] = [
+        ("palisade_vps_peer_recent_calls", "The calls of an office or a trunk in the last hour.", |of| {
+            Some(of.calls.into())
+        }),
+        ("palisade_vps_peer_recent_bad_calls", "Those of them that it has spoilt.", |of| Some(of.bad.into())),
+        ("palisade_vps_peer_mos", "The mean estimated MOS of its audio.", |of| of.mos),
+    ];
+    for (name, help, value_of) in gauges {
+        to.family(Kind::Gauge, name, help);
+        for Server { labels, health, .. } in servers {
+            for peer in health.iter().flat_map(|health| &health.peers) {
+                if let Some((side, value)) = peer.side.as_ref().zip(peer.points.first().and_then(value_of)) {
+                    to.line(format_args!(
+                        r#"{name}{{{labels},side="{side}",address="{}"}} {value}"#,
+                        peer.address
+                    ));
+                }
+            }
+        }
+    }
 }
 
 fn machine(to: &mut Exposition, load: &HostLoad) {

@@ -9,9 +9,12 @@ use ipnet::IpNet;
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 pub use projections::alerts::ServerCondition;
+use projections::decide::RecordedSystem;
 use serde::{Deserialize, Serialize};
 
-use crate::dto::compute::{PhoneList, Service, VpsEndings};
+use crate::dto::compute::{
+    CallFilter, CallGap, CallRecord, PhoneList, QualitySeries, Service, TracedMessage, VpsEndings,
+};
 
 /// What one host has seen at its last look. Hosts of other versions read it as JSON.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -38,6 +41,9 @@ pub struct ServerHealth {
     /// Whether its port shows it on the network.
     #[serde(default)]
     pub connection: Option<Connection>,
+    /// The last hour of its offices and trunks, for this host's own metrics.
+    #[serde(skip)]
+    pub peers: Vec<QualitySeries>,
 }
 
 /// Which phones a host is to list.
@@ -55,6 +61,49 @@ pub struct PhoneQuery {
     pub take: usize,
 }
 
+/// What a host is to find in its records of calls.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallQuery {
+    /// The systems, each with its partition. Only a list has several.
+    pub systems: Vec<(RecordedSystem, String)>,
+    /// What of them.
+    pub question: CallQuestion,
+}
+
+/// What is asked about calls. Times are in microseconds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CallQuestion {
+    /// The newest calls.
+    List(CallFilter),
+    /// A call, with its messages after a time.
+    Call(String, u64),
+    /// The messages of an account after a time.
+    Account(String, u64),
+    /// The quality over time.
+    Quality {
+        /// From when.
+        since: u64,
+        /// The time of one point.
+        step: u64,
+    },
+}
+
+/// What one host has found.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CallAnswer {
+    /// The calls, the newest first.
+    pub calls: Vec<(RecordedSystem, CallRecord)>,
+    /// The messages, the oldest first.
+    pub messages: Vec<TracedMessage>,
+    /// Whether earlier messages were left out.
+    pub more: bool,
+    /// The quality.
+    pub series: Vec<QualitySeries>,
+    /// What it lacks, without its name and without words.
+    pub gaps: Vec<CallGap>,
+}
+
 /// Asks the cluster's hosts. The implementation limits the time.
 pub trait Health: Send + Sync + 'static {
     /// What this host has last seen.
@@ -62,6 +111,9 @@ pub trait Health: Send + Sync + 'static {
 
     /// What a host has seen in the last seconds; `None` if it does not answer.
     fn report(&self, host: HostId) -> BoxFuture<'_, Option<Arc<HostHealth>>>;
+
+    /// What a host has recorded of calls; `None` if it does not answer.
+    fn calls(&self, host: HostId, query: CallQuery) -> BoxFuture<'_, Option<CallAnswer>>;
 
     /// The phones that a host knows; `None` if it does not answer.
     fn phones(&self, host: HostId, query: PhoneQuery) -> BoxFuture<'_, Option<PhoneList>>;

@@ -6,6 +6,7 @@ pub(super) mod adoption;
 pub(super) mod archives;
 pub(super) mod backups;
 mod batch;
+pub(super) mod calls;
 pub(super) mod customers;
 mod entering;
 pub(super) mod exec;

@@ -75,7 +75,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 66] = [
+const RESOURCES: [&[Route]; 67] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -104,6 +104,7 @@ const RESOURCES: [&[Route]; 66] = [
     compute::addresses::ROUTES,
     compute::forwards::ROUTES,
     compute::phones::ROUTES,
+    compute::calls::ROUTES,
     compute::figures::ROUTES,
     compute::exec::ROUTES,
     compute::screen::ROUTES,

@@ -16,8 +16,10 @@ use serde_json::{Value, json};
 use super::compute::{set_up, work};
 use super::host::{Client, Host};
 use super::world::World;
-use crate::dto::compute::{Phone, PhoneList, Service, VpsEndings, VpsName};
-use crate::ports::{Health, HostHealth, PhoneQuery, Reads, ServerCondition, ServerHealth};
+use crate::dto::compute::{CallRecord, Phone, PhoneList, Service, VpsEndings, VpsName};
+use crate::ports::{
+    CallAnswer, CallQuery, Health, HostHealth, PhoneQuery, Reads, ServerCondition, ServerHealth,
+};
 
 /// Hosts at which each server has one phone with the server's name, `bank1` keeps ending, and
 /// `busy` has two calls.
@@ -37,6 +39,7 @@ impl Health for Lookout {
             (
                 vps.id.to_string(),
                 ServerHealth {
+                    peers: Vec::new(),
                     log_since: vps.condition.1,
                     connection: None,
                     condition,
@@ -50,6 +53,7 @@ impl Health for Lookout {
             (
                 vps.id.to_string(),
                 ServerHealth {
+                    peers: Vec::new(),
                     log_since: vps.condition.1,
                     connection: None,
                     condition: None,
@@ -65,6 +69,17 @@ impl Health for Lookout {
         std::future::ready(Some(self.own_report())).boxed()
     }
 
+    fn calls(&self, _: HostId, query: CallQuery) -> BoxFuture<'_, Option<CallAnswer>> {
+        let call = |from| CallRecord {
+            from,
+            at: log_format::time::Timestamp::ZERO.into(),
+            state: "completed".into(),
+            ..CallRecord::default()
+        };
+        let calls = query.systems.into_iter().map(|(system, partition)| (system, call(partition))).collect();
+        std::future::ready(Some(CallAnswer { calls, ..CallAnswer::default() })).boxed()
+    }
+
     fn phones(&self, _: HostId, query: PhoneQuery) -> BoxFuture<'_, Option<PhoneList>> {
         let views = self.0.views();
         let items =
@@ -74,7 +89,8 @@ impl Health for Lookout {
                 server: Some(VpsName::new(vps.id, &vps.profile.name)),
                 ..Phone::default()
             }));
-        std::future::ready(Some(PhoneList { total: items.len(), items, complete: true })).boxed()
+        std::future::ready(Some(PhoneList { total: items.len(), items, complete: true, failing: Vec::new() }))
+            .boxed()
     }
 }
 
@@ -197,6 +213,41 @@ async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
     for path in ["log?per=200", "outbox"] {
         assert!(!viewer.get(&format!("/api/v1/{path}")).await.body.contains("bank"), "{path}");
     }
+}
+
+#[tokio::test]
+async fn calls_need_their_privilege_and_each_reader_is_audited_once() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
+    let auditor = host.user("au@a.net", "auditor", &["bank"]).await;
+    host.local()
+        .patch("/api/v1/calls/settings", &json!({ "message_days": 7, "summary_days": 30 }))
+        .await
+        .ok();
+    assert_eq!(auditor.get("/api/v1/calls").await.status, StatusCode::FORBIDDEN);
+    for path in [
+        "calls?vps=pbx1",
+        "calls/trace?vps=pbx1&account=1",
+        "calls/quality?vps=pbx1",
+        "partitions/system/calls",
+    ] {
+        assert_eq!(customer.get(&format!("/api/v1/{path}")).await.status, StatusCode::NOT_FOUND, "{path}");
+    }
+    for path in ["calls", "calls?vps=bank1", "calls/trace?vps=bank1&call=1"] {
+        let own = customer.get(&format!("/api/v1/{path}")).await.body;
+        assert!(own.contains("bank1") && !own.contains("pbx1"), "{path}: {own}");
+    }
+    let records = auditor.get("/api/v1/audit").await.ok()["items"].as_array().unwrap().clone();
+    let is_reading =
+        |record: &&Value| record["action"] == "calls.read" && record.to_string().contains("bo@a.net");
+    assert_eq!(records.iter().filter(is_reading).count(), 2, "one for the lists, and one for the messages");
+    let keep = async |days: u16| {
+        customer.patch("/api/v1/partitions/bank/calls", &json!({ "summary_days": days })).await
+    };
+    assert!(keep(31).await.body.contains("0 to 30 days"));
+    assert_eq!(keep(0).await.ok()["message_days"], 0);
+    assert_eq!(customer.get("/api/v1/calls?vps=bank1").await.ok()["gaps"][0]["code"], "off");
 }
 
 #[tokio::test]

@@ -102,6 +102,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "PUT /vps/{vps}/mac"
         | "POST /vps-tasks/{task}/cancel"
         | "PUT /partitions/{partition}/countries"
+        | "PATCH /partitions/{partition}/calls"
         | "POST /partitions/{partition}/blocks/remove"
         | "POST /partitions/{partition}/lists/{list}"
         | "POST /partitions/{partition}/lists/{list}/remove" => (Free, none),
@@ -124,6 +125,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "POST /vps/{vps}/replicate"
         | "POST /vps/{vps}/backup"
         | "DELETE /points/{point}"
+        | "PATCH /calls/settings"
         | "POST /partitions"
         | "PATCH /partitions/{partition}"
         | "DELETE /partitions/{partition}"

@@ -84,7 +84,7 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 63] = [
+const READS: [(&str, &str); 68] = [
     ("/vps", "VpsList"),
     ("/vps/pbx1", "VpsWithUsage"),
     ("/vps/pbx1/points", "PointList"),
@@ -108,6 +108,11 @@ const READS: [(&str, &str); 63] = [
     ("/alerts?all=true", "ClusterAlertList"),
     ("/phones?q=10", "PhoneList"),
     ("/vps/pbx1/phones", "PhoneList"),
+    ("/calls?vps=pbx1", "CallList"),
+    ("/calls/trace?vps=pbx1&account=101", "CallTrace"),
+    ("/calls/quality?vps=pbx1", "CallQuality"),
+    ("/calls/settings", "CallSettings"),
+    ("/partitions/system/calls", "CallSettings"),
     ("/me", "Me"),
     ("/users", "UserList"),
     ("/tokens", "ApiTokenList"),

@@ -34,6 +34,10 @@ pub struct Service {
     pub longest_registration_seconds: Option<u32>,
     /// Set for two hours after a start that has interrupted phones.
     pub phones_back: Option<PhonesBack>,
+    /// The accounts that cannot register, without those of strangers.
+    pub failing_accounts: u32,
+    /// Null while calls are not recorded.
+    pub recent_calls: Option<super::RecentCalls>,
 }
 
 impl Default for Service {
@@ -51,6 +55,8 @@ impl Default for Service {
             trunks: Vec::new(),
             longest_registration_seconds: None,
             phones_back: None,
+            failing_accounts: 0,
+            recent_calls: None,
         }
     }
 }
@@ -164,6 +170,8 @@ pub struct PhoneList {
     pub total: usize,
     /// False if there may be further phones that no host can see now.
     pub complete: bool,
+    /// The accounts that cannot register, on the first page only.
+    pub failing: Vec<super::FailingAccount>,
 }
 
 words! {

@@ -35,6 +35,8 @@ named! {
         VpsEdit = "vps.edit",
         /// Run commands in virtual servers, read their output, and copy files in and out.
         VpsEnter = "vps.enter",
+        /// See calls, their quality and their SIP messages.
+        CallsRead = "calls.read",
         /// Move virtual servers, take them over, and drill that.
         VpsTakeover = "vps.takeover",
         /// Take a virtual server over without waiting for its host.

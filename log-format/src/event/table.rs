@@ -543,5 +543,9 @@ events! {
         0x0c58 ForwardSet(ForwardSet), schema 1, Audit, level 16;
         /// A hook has brought an address to a host, or has failed.
         0x0c59 AddressRouted(AddressRouted), schema 1, Control, level 16;
+        /// The cluster or a customer keeps calls for another time.
+        0x0c5a CallRecordsSet(CallRecordsSet), schema 1, Audit, level 16;
+        /// A user reads the calls of a telephone system.
+        0x0c5b CallsRead(CallsRead), schema 1, Audit, level 16;
     }
 }

@@ -3,11 +3,12 @@
 use engine_protocol::{Connection, Fill, Gauges, Pause, PoolFault, PoolVitals, SnapshotTrouble};
 use log_format::event::{Alert, PoolRef, ServiceCheck, SubjectKind, VpsOption};
 use log_format::ids::{HostId, VpsId};
+use log_format::outcomes::{AudioOutcomes, Outcome};
 use serde::{Deserialize, Serialize};
 
 use super::phones::{self, PhoneFacts, System};
 use super::tracker::AT_LIMIT_PERCENT;
-use super::{About, AlertKind, Findings, keeper, with_servers};
+use super::{About, AlertKind, Findings, audio, keeper, with_servers};
 use crate::cluster_view::ClusterView;
 use crate::decide::{Compute, Vps, VpsState};
 use crate::read::Hosting;
@@ -29,6 +30,8 @@ pub struct OwnFacts {
     pub servers: Vec<ServerFacts>,
     /// The named telephone systems whose traffic it sees.
     pub systems: Vec<SystemFacts>,
+    /// Whether audio arrives well through its uplink.
+    pub uplink_audio: Outcome<u32>,
 }
 
 /// A background task that fails.
@@ -55,6 +58,8 @@ pub struct ServerFacts {
     pub is_proven: bool,
     /// Its port and its limits.
     pub gauges: Gauges,
+    /// How its calls sound.
+    pub audio: AudioOutcomes,
     /// Its phones and carriers.
     pub phones: PhoneFacts,
 }
@@ -133,6 +138,7 @@ pub fn off_network(compute: &Compute, vps: &Vps, seen: Option<Connection>) -> Op
 pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts) -> Findings {
     let (this, mut findings) = (cluster.this, Findings::default());
     findings.found.extend(failing_tasks(cluster, &facts.tasks));
+    audio::of_uplink(&About::host(this, &shown.host_name(this)), &facts.uplink_audio, &mut findings);
     for PoolVitals { pool, fault } in facts.pools.iter().flatten() {
         findings
             .found
@@ -251,6 +257,7 @@ fn of_server(
         findings.undecided.insert(about.id(AlertKind::ServerOffNetwork));
     }
     of_snapshot(&about, facts, findings);
+    audio::of_server(&about, &facts.audio, findings);
     of_limits(shown, (vps, &about), facts.gauges, findings);
     let (listing, advice) = (
         &format!("`palisade vps phones {name}` lists the phones"),

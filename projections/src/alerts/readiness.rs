@@ -50,6 +50,13 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
             "`palisade readiness defaults` shows what the safe ones would change",
         )
     }));
+    findings.found.extend(compute.awaits_call_retention().then(|| {
+        about.alert(
+            AlertKind::CallsOff,
+            "the cluster can record calls and their quality, and does not until you choose",
+            "`palisade calls keep --message-days 7 --summary-days 30` begins; `--summary-days 0` declines",
+        )
+    }));
     let has_servers = compute.servers().next().is_some();
     // Until a person has chosen defaults, that notice stands for all that follows from choices.
     let has_chosen = compute.defaults().is_some();

@@ -124,6 +124,7 @@ pub fn datasets_and_jobs(compute: &Compute) -> Vec<Event> {
         .chain(jobs)
         .chain(defaults)
         .chain(following)
+        .chain(compute.call_choices().map(Event::from))
         .chain(compute.grants())
         .collect()
 }

@@ -108,6 +108,16 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::ServerRemembered(known) => {
             format!("The restored state had the server {}.", named(&known.profile.name))
         }
+        ComputeEvent::CallRecordsSet(set) => format!(
+            "The days for which {} keeps calls are {} for summaries and {} for messages.",
+            set.partition.as_ref().map_or("the cluster".to_owned(), |name| named(name)),
+            set.retention.summary_days,
+            set.retention.message_days
+        ),
+        ComputeEvent::CallsRead(read) => {
+            let what = if read.has_messages { "SIP messages" } else { "calls" };
+            format!("The {what} of {} were read.", named(&read.system))
+        }
         ComputeEvent::DefaultsSet(set) => {
             let (every, failover) = (set.defaults.copy_every(), set.defaults.failover.name());
             let backups = set.defaults.backup.dataset().map_or("off".to_owned(), |name| named(name));

@@ -10,12 +10,32 @@ use super::{Engine, Seen};
 use crate::packet::Datagram;
 use crate::service::Activity;
 use crate::service::reader::{Passage, Sent, Source};
+use crate::signalling::{Hop, Signals, Transport};
 use crate::streams::Segment;
 
 impl Engine {
     /// What the followed telephone systems have done since the last call.
     pub fn drain_activity(&mut self) -> Vec<Activity> {
         self.service.drain()
+    }
+
+    /// The messages of their phones and trunks since the last call, if there are at least so many.
+    pub fn drain_signals(&mut self, at_least: usize) -> Option<Signals> {
+        self.recorder.drain(at_least)
+    }
+
+    fn record(&mut self, passage: &Passage<'_, '_>, bytes: &[u8], is_sent: bool, seen: Seen) {
+        let (system, peer) = if is_sent { (passage.from, passage.to) } else { (passage.to, passage.from) };
+        let transport = match passage.origin {
+            Source::Datagram => Transport::Udp,
+            Source::Connection => Transport::Tcp,
+            Source::ReportedConnection | Source::Other => Transport::Reported,
+        };
+        let is_known = self.protected.knows(peer.ip(), system.ip(), seen.now)
+            || self.setting.is_allowed(peer.ip())
+            || self.setting.policy.partitions.allows(peer.ip(), system.ip());
+        let hop = Hop { at: seen.at, system, peer, is_sent, transport };
+        self.recorder.take((passage.message, bytes), hop, seen.now, is_known);
     }
 
     /// A provisional response is worth parsing only if a followed system sends or gets it.
@@ -55,10 +75,12 @@ impl Engine {
             let has_standing = || self.protected.knows(datagram.destination, datagram.source, seen.now);
             let listens = self.setting.ports(origin).has(datagram.source_port);
             self.service.sent(&passage, listens, has_standing);
+            self.record(&passage, datagram.payload, true, seen);
         }
         if self.service.follows(datagram.destination) {
             let has_standing = || self.protected.knows(datagram.source, datagram.destination, seen.now);
             self.service.received(&passage, has_standing);
+            self.record(&passage, datagram.payload, false, seen);
         }
     }
 

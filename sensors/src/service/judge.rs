@@ -159,6 +159,7 @@ impl System {
             }
             Part::Carriers => self.carriers.dismiss(at),
             Part::Trunks => self.trunks.dismiss(at),
+            Part::Audio => {}
             Part::Offices => {
                 self.offices.dismiss(at);
                 self.phones.dismiss(at);

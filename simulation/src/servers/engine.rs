@@ -225,6 +225,7 @@ impl Engine {
             EngineRequest::Version
             | EngineRequest::Survey
             | EngineRequest::Observe
+            | EngineRequest::Audio(_)
             | EngineRequest::Vitals
             | EngineRequest::Ask(_)
             | EngineRequest::Wake(..)
@@ -271,6 +272,7 @@ impl Engine {
             EngineRequest::Version
             | EngineRequest::Survey
             | EngineRequest::Observe
+            | EngineRequest::Audio(_)
             | EngineRequest::Vitals
             | EngineRequest::Ask(_)
             | EngineRequest::Wake(..)

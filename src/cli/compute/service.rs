@@ -1,13 +1,15 @@
 //! The service of a virtual server: the options for its check, its rows in `vps show`, and
 //! `vps phones`.
 
-use api_types::compute::{PatchVps, Phone, PhoneList, Service, Trunks, Vps, WantedState, seconds_in_words};
+use api_types::compute::{
+    FailingAccount, PatchVps, Phone, PhoneList, Service, Trunks, Vps, WantedState, seconds_in_words,
+};
 use clap::Args;
 use log_format::event::ServiceCheck;
 
 use super::{NameArguments, format_time, is_on, resource_path};
-use crate::ask::get;
-use crate::print::{counted, plain};
+use crate::ask::{Received, get};
+use crate::print::{counted, or_dash, plain};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format};
 
@@ -15,6 +17,10 @@ use crate::{Failure, Format};
 pub(super) const OPTIONS: [&str; 2] = ["check", "restart_when_silent"];
 /// A system that grants no more needs no advice. Some add a few seconds to what is set.
 const SHORT_REGISTRATION_SECONDS: u32 = 150;
+
+/// Why a list of phones may lack some.
+const UNSEEN: &str = "the server's host is down or has just started, no sensor sees the server, or its phones use \
+                      TLS and it sends no reports";
 
 const PHONE_TABLE: Table<Phone, 5> = Table {
     headings: ["ACCOUNT", "ADDRESS", "STATE", "UNTIL", "USER AGENT"],
@@ -36,6 +42,22 @@ const PHONE_TABLE: Table<Phone, 5> = Table {
         ]
     },
     empty: "no phone is registered",
+};
+
+const FAILING_TABLE: Table<FailingAccount, 6> = Table {
+    headings: ["FAILING ACCOUNT", "ADDRESS", "STATUS", "TIMES", "SINCE", "LIKELY CAUSE"],
+    row: |own| {
+        let cause = plain(&own.detail) + if own.stranger { " (no phone works at this address)" } else { "" };
+        [
+            plain(&own.account),
+            plain(&own.address),
+            or_dash(own.status),
+            own.count.to_string(),
+            format_time(&own.since),
+            cause,
+        ]
+    },
+    empty: "no account was seen to fail",
 };
 
 #[derive(Args)]
@@ -62,19 +84,29 @@ impl Checks {
 
 pub(super) fn list_phones(
     NameArguments { name, host }: &NameArguments,
+    only_failing: bool,
     format: Format,
 ) -> Result<(), Failure> {
     let path = format!("{}/phones", resource_path("vps", name));
-    let (first, phones) = (get::<PhoneList>(host, &format!("{path}?per=1"))?, all_pages(host, &path, "")?);
+    let first = get::<PhoneList>(host, &format!("{path}?per=1"))?;
+    if only_failing {
+        FAILING_TABLE.print(&Vec::from_iter(first.failing.into_iter().map(Received::from)), format);
+        if !first.complete {
+            eprintln!("further accounts may fail: {UNSEEN}");
+        }
+        return Ok(());
+    }
+    let phones = all_pages(host, &path, "")?;
     if first.complete || !phones.is_empty() {
         PHONE_TABLE.print(&phones, format);
     }
+    if format == Format::Text && !first.failing.is_empty() {
+        println!("");
+        FAILING_TABLE.print_text(&first.failing);
+    }
     if !first.complete {
         let which = if phones.is_empty() { "its phones are" } else { "further phones are" };
-        eprintln!(
-            "{which} unknown: the server's host is down or has just started, no sensor sees the server, or its \
-             phones use TLS and it sends no reports"
-        );
+        eprintln!("{which} unknown: {UNSEEN}");
     }
     Ok(())
 }
@@ -90,6 +122,17 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     );
     rows.extend(vps.unreachable.as_ref().map(|own| ("unreachable", plain(&own.detail))));
     rows.extend((!vps.forwards.is_empty()).then(|| ("forwards", super::forwards::in_words(&vps.forwards))));
+    let (name, failing) = (plain(&vps.name), vps.service.failing_accounts);
+    rows.extend((0 < failing).then(|| {
+        ("accounts", format!("{failing} cannot register; see `palisade vps phones {name} --failing`"))
+    }));
+    rows.extend(vps.service.recent_calls.iter().filter(|recent| 0 < recent.calls).map(|recent| {
+        let calls = counted(recent.calls.into(), "call", "calls");
+        (
+            "last hour",
+            format!("{calls}, {} failed, {} bad; see `palisade vps calls {name}`", recent.failed, recent.bad),
+        )
+    }));
     rows.extend(vps.service.phones_back.as_ref().map(|count| ("since its start", plain(&count.detail))));
     rows.extend(vps.service.longest_registration_seconds.map(|seconds| ("phones away", time_away(seconds))));
     rows.extend(vps.service.trunks.iter().map(|trunk| {

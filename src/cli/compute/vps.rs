@@ -18,7 +18,7 @@ use super::safety::{self, Safety};
 use super::service::{self, Checks};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, addresses, archives, copy, exec, figures, forwards, image, logs, parse_size,
+    List, NameArguments, addresses, archives, calls, copy, exec, figures, forwards, image, logs, parse_size,
     parting, power, resource_path, shown, snapshots, submit, submit_empty, switch, word,
 };
 use crate::address::seconds;
@@ -97,10 +97,34 @@ pub enum Command {
         #[arg(long, short)]
         follow: bool,
     },
+    /// List a server's calls, with why they failed or sounded bad
+    Calls {
+        #[command(flatten)]
+        vps: NameArguments,
+        #[command(flatten)]
+        options: calls::ListOptions,
+    },
+    /// Show the SIP messages of a call or an account
+    Trace {
+        #[command(flatten)]
+        vps: NameArguments,
+        #[command(flatten)]
+        options: calls::TraceOptions,
+    },
+    /// Show how a server's calls sound, for each office and trunk
+    Quality {
+        #[command(flatten)]
+        vps: NameArguments,
+        #[command(flatten)]
+        options: calls::QualityOptions,
+    },
     /// List the phones that are registered at a server, or have lapsed in the last 24 hours
     Phones {
         #[command(flatten)]
         vps: NameArguments,
+        /// Only the accounts that cannot register, with the likely cause
+        #[arg(long)]
+        failing: bool,
         /// Output format
         #[arg(long, default_value = "text")]
         format: Format,
@@ -426,18 +450,15 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Exec { target, command } => exec::run(target, command),
         Command::Shell(target) => exec::run(target, &[]),
         Command::Console(vps) => exec::open(vps, Default::default()),
-        Command::Password(NameArguments { name, host }) => {
-            let path = format!("{}/root-password", resource_path("vps", name));
-            submit(host, "PUT", &path, &PutVpsRootPassword { root_password: secret::password()? })?;
-            output::set("name", name);
-            println!("root of {name} has the new password");
-            Ok(())
-        }
+        Command::Password(vps) => set_password(vps),
         Command::Eject(vps) => eject(vps),
         Command::Replicate(target) => safety::copy_now(target, "replicate"),
         Command::Backup(target) => safety::copy_now(target, "backup"),
         Command::Logs { vps, follow } => logs::run(vps, *follow),
-        Command::Phones { vps, format } => service::list_phones(vps, *format),
+        Command::Phones { vps, failing, format } => service::list_phones(vps, *failing, *format),
+        Command::Calls { vps, options } => calls::list(calls::of_server(vps), options),
+        Command::Trace { vps, options } => calls::trace(calls::of_server(vps), options),
+        Command::Quality { vps, options } => calls::quality(calls::of_server(vps), options),
         Command::History(arguments) => figures::history(arguments),
         Command::Cp(arguments) => copy::run(arguments),
         Command::Snapshots(command) => snapshots::run(command),
@@ -522,6 +543,14 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         );
     }
     started
+}
+
+fn set_password(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
+    let path = format!("{}/root-password", resource_path("vps", name));
+    submit(host, "PUT", &path, &PutVpsRootPassword { root_password: secret::password()? })?;
+    output::set("name", name);
+    println!("root of {name} has the new password");
+    Ok(())
 }
 
 fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {

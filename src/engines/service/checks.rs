@@ -72,6 +72,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::ShutDown
         | EngineRequest::Survey
         | EngineRequest::Observe
+        | EngineRequest::Audio(_)
         | EngineRequest::Vitals
         | EngineRequest::Space
         | EngineRequest::Inspect(_)

@@ -21,7 +21,8 @@ use log_format::ids::VpsId;
 use super::leases::{self, Expiry, Leases};
 use super::{InstanceDirs, guest};
 use crate::engine::InstanceDir;
-use crate::network::deadline::{self, Classifier, Existing};
+use crate::network::classifier::{Existing, has_gone};
+use crate::network::deadline::{self, Classifier};
 use crate::network::filter::{self, PortFiles};
 use crate::network::netlink::{self, Link};
 use crate::network::ports;
@@ -207,7 +208,7 @@ impl State {
 
 /// Sets a port down that cannot get its deadline.
 fn fail_closed(vps: VpsId, port: &Link, error: &std::io::Error) -> Result<(), Problem> {
-    if deadline::has_gone(error) || !port.is_up {
+    if has_gone(error) || !port.is_up {
         return Ok(());
     }
     tracing::warn!(%vps, "a port is set down, since it cannot get the deadline of its lease: {error}");

@@ -35,13 +35,13 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         checks::request(&request)?;
         let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
-
         let (started, tried) = (EngineResponse::Started, |answers_sip| EngineResponse::Tried { answers_sip });
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
             EngineRequest::Survey => Ok(survey(())),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
             EngineRequest::Vitals => Ok(EngineResponse::Vitals(self.vitals())),
+            EngineRequest::Audio(servers) => Ok(EngineResponse::Audio(self.audio(&servers))),
             EngineRequest::Ask(questions) => Ok(EngineResponse::Replies(self.ask(questions))),
             EngineRequest::Wake(vps, definition, dead) => self.wake(vps, &definition, &dead).map(done),
             EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),

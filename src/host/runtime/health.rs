@@ -2,6 +2,9 @@
 //! that it sees, its answers to other hosts, and the tasks that record alerts.
 
 pub(crate) mod alerts;
+mod call_answers;
+mod call_facts;
+pub(crate) mod call_task;
 mod handover;
 pub(crate) mod monitor;
 mod phones;

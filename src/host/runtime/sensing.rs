@@ -1,6 +1,7 @@
 //! Sensors: the processes that watch packets and reports, and the policy that they follow.
 
 mod bridges;
+pub(crate) mod calls;
 pub(crate) mod coverage;
 pub(crate) mod guest_reports;
 pub(crate) mod guests;

@@ -52,6 +52,7 @@ use super::firewall::warnings::{WarningReceiver, Warnings};
 use super::firewall::worker;
 use super::handle::HostHandle;
 use super::health::alerts::AlertListTask;
+use super::health::call_task::CallTask;
 use super::health::monitor::ServiceMonitor;
 use super::health::reports::HealthReports;
 use super::identity::{Addresses, CertificateFiles};
@@ -394,6 +395,7 @@ impl Startup<'_> {
         services.engines.sensors.get_or_init(|| Arc::clone(sensors));
         self.start_task(SipReportTask::new(&services.engines, sensors));
         self.start_task(ServiceMonitor::new(self.config, Arc::clone(&services.health), Arc::clone(sensors)));
+        self.start_task(CallTask::new(self.config, Arc::clone(self.host), Arc::clone(sensors)));
         self.start_task(SamplerTask::new(Arc::clone(&services.figures), services.health.clone()));
         self.start_task(HandoverTask::new(Arc::clone(&services.figures)));
         self.start_task(UsageTask::new(self.config, Arc::clone(&services.figures), services.health.clone()));

@@ -113,8 +113,8 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Makes a browser save a response under this name.
-fn named(mut response: Response, name: &str) -> Response {
-    let (stem, ending) = [".tar.zst", ".tar"]
+pub(super) fn named(mut response: Response, name: &str) -> Response {
+    let (stem, ending) = [".tar.zst", ".tar", ".pcap"]
         .into_iter()
         .find_map(|ending| Some((name.strip_suffix(ending)?, ending)))
         .unwrap_or((name, ""));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api_types::compute::{Phone, PhoneList};
+use api_types::compute::{FailingAccount, Phone, PhoneList};
 use futures_util::future::join_all;
 use log_format::event::Privilege;
 use log_format::ids::HostId;
@@ -105,13 +105,25 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
     let lists = join_all(queries.into_iter().map(ask)).await;
     let complete = lists.iter().all(|list| list.as_ref().is_some_and(|list| list.complete));
     let total: usize = lists.iter().flatten().map(|list| list.total).sum();
+    let mut failing =
+        Vec::from_iter(lists.iter().flatten().flat_map(|list| list.failing.clone()).filter(|_| skip == 0));
+    let rank =
+        |own: &FailingAccount| (own.stranger, own.system.clone(), own.account.clone(), own.address.clone());
+    failing.sort_by_cached_key(rank);
+    failing.dedup_by_key(|own| rank(own));
+    failing.truncate(MAX_PHONES_OF_A_HOST);
     let mut items = Vec::from_iter(lists.into_iter().flatten().flat_map(|list| list.items));
     // Several hosts may see the traffic of one named system, and a phone may have a lapsed contact too.
     let fetched = items.len();
     items.sort_by_cached_key(|phone: &Phone| (phone.rank(), !phone.registered));
     items.dedup_by(|one, other| one.rank() == other.rank());
     let total = total.saturating_sub(fetched - items.len());
-    context.json(&PhoneList { items: items.into_iter().skip(skip).take(take).collect(), total, complete })
+    context.json(&PhoneList {
+        items: items.into_iter().skip(skip).take(take).collect(),
+        total,
+        complete,
+        failing,
+    })
 }
 
 /// Each host is asked only for the servers and systems that the caller may see.

@@ -643,6 +643,14 @@ fn safety() -> Vec<Event> {
         }
         .into(),
         SpentPointsRemoved { host: HostId::new(2), servers: vec![VPS] }.into(),
+        CallRecordsSet { partition: None, retention: CallRetention::USUAL, size_bytes: Some(1 << 30) }.into(),
+        CallRecordsSet {
+            partition: Some("acme".to_owned()),
+            retention: CallRetention::default(),
+            size_bytes: None,
+        }
+        .into(),
+        CallsRead { system: "pbx1".to_owned(), partition: "acme".to_owned(), has_messages: true }.into(),
     ];
     [&changes[..], &others, &repository_checks(), &routing(), &CpuModel::ALL.map(with_model)].concat()
 }

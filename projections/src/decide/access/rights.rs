@@ -53,7 +53,10 @@ pub(in crate::decide) fn check(
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "no user may ask for a command that is not named")]
 fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result<(), Refused> {
-    rights.need_to_write()?;
+    if !matches!(body, CommandBody::Compute(asked) if matches!(**asked, crate::decide::ComputeCommand::ReadCalls(..)))
+    {
+        rights.need_to_write()?;
+    }
     match body {
         CommandBody::UnblockAddress { allow_seconds: Some(_), .. } => {
             rights.need(Privilege::SipBlock).and(rights.need(Privilege::SipLists))

@@ -3,9 +3,10 @@
 use std::sync::LazyLock;
 
 use log_format::event::Privilege::{
-    AuditEdit, AuditExport, AuditRead, HostEdit, HostMembers, HostOperate, HostRead, LogRead, MailEdit,
-    PartitionEdit, ReplicationEdit, RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead, StorageEdit,
-    TokenAdmin, UserEdit, UserRead, VpsEdit, VpsEnter, VpsOperate, VpsRead, VpsTakeover, VpsTakeoverForce,
+    AuditEdit, AuditExport, AuditRead, CallsRead, HostEdit, HostMembers, HostOperate, HostRead, LogRead,
+    MailEdit, PartitionEdit, ReplicationEdit, RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead,
+    StorageEdit, TokenAdmin, UserEdit, UserRead, VpsEdit, VpsEnter, VpsOperate, VpsRead, VpsTakeover,
+    VpsTakeoverForce,
 };
 use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
 
@@ -26,7 +27,7 @@ const MAX_ROLES: usize = 4_096;
 
 pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
     let (view, operate) =
-        ([SipRead, HostRead, LogRead, VpsRead], [SipBlock, SipLists, HostOperate, VpsOperate]);
+        ([SipRead, HostRead, LogRead, VpsRead], [SipBlock, SipLists, HostOperate, VpsOperate, CallsRead]);
     let (audit, manage) =
         ([UserRead, AuditRead, AuditExport], [UserEdit, RoleEdit, TokenAdmin, VpsEdit, VpsEnter]);
     let role = |name: &str, groups: &[&[Privilege]]| Role {
@@ -57,7 +58,10 @@ pub(super) fn privileges_of(role: &Role) -> impl Iterator<Item = Privilege> {
 
 /// Whether a read-only token keeps a privilege.
 pub(super) const fn only_reads(privilege: Privilege) -> bool {
-    matches!(privilege, SipRead | HostRead | LogRead | VpsRead | UserRead | AuditRead | AuditExport)
+    matches!(
+        privilege,
+        SipRead | HostRead | LogRead | VpsRead | UserRead | AuditRead | AuditExport | CallsRead
+    )
 }
 
 /// Whether all objects of a privilege are in [`SYSTEM`].
@@ -67,7 +71,7 @@ pub(super) const fn is_of_system(privilege: Privilege) -> bool {
         | LogRead | MailEdit | PartitionEdit | AuditEdit | VpsTakeover | VpsTakeoverForce | StorageEdit
         | ReplicationEdit => true,
         UserRead | UserEdit | RoleEdit | TokenAdmin | AuditRead | AuditExport | VpsRead | VpsOperate
-        | VpsEdit | VpsEnter => false,
+        | VpsEdit | VpsEnter | CallsRead => false,
     }
 }
 

@@ -2,6 +2,7 @@
 //! inside them travel as they are, so their variants are only ever added at the end, and their
 //! fields never change: see docs/internals/versions.md.
 
+mod calls;
 mod partition;
 mod remote;
 mod routing;
@@ -19,6 +20,7 @@ use log_format::ids::{HostId, JobId, PointId, RunId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub use self::calls::{RecordedSystem, RetentionChange};
 pub use self::partition::{NetworkOffer, PartitionCommand, UsageReport};
 pub use self::remote::{
     FoundCopy, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,
@@ -447,6 +449,10 @@ pub enum ComputeCommand {
     BackUp(VpsId),
     /// A command about routed networks, tunnels or forwards.
     Routing(RoutingCommand),
+    /// Changes how long calls are kept.
+    KeepCalls(RetentionChange),
+    /// Records that the caller reads the calls of these systems, and whether their messages too.
+    ReadCalls(Vec<RecordedSystem>, bool),
 }
 
 impl ComputeCommand {

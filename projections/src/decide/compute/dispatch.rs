@@ -43,16 +43,14 @@ pub(in crate::decide) fn decide(
 }
 
 fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
+    let need_host = || allow(rules.command.by.credential.is_none(), "only a host reports that");
     match asked {
-        ComputeCommand::Report(report) => {
-            allow(rules.command.by.credential.is_none(), "only a host reports that")
-                .map(|()| rules.report(report))
-        }
+        ComputeCommand::Report(report) => need_host().map(|()| rules.report(report)),
         ComputeCommand::Partition(partition, asked) => rules.decide_for_partition(partition, asked),
         ComputeCommand::OfferNetwork(NetworkOffer(name, offer)) => rules.set_network_offer(&name, offer),
         ComputeCommand::Remote(asked) => dispatch_remote(rules, asked),
         ComputeCommand::RemoteReport(report) => {
-            allow(rules.command.by.credential.is_none(), "only a host reports that")?;
+            need_host()?;
             dispatch_remote_report(rules, report)
         }
         ComputeCommand::MakePool { host, name, kind, site } => {
@@ -71,6 +69,8 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Create(new, options, setup) => rules.create(new, options, setup, false),
         ComputeCommand::CreateAnywhere(new, options, setup) => rules.create(new, options, setup, true),
         ComputeCommand::SetDefaults(change) => rules.set_defaults(&change),
+        ComputeCommand::KeepCalls(change) => rules.keep_calls(change),
+        ComputeCommand::ReadCalls(systems, has_messages) => rules.read_calls(&systems, has_messages),
         ComputeCommand::AddFollowingJob(schedule) => rules.add_following_job(schedule),
         ComputeCommand::Replicate(vps) => rules.copy_now(vps, false),
         ComputeCommand::BackUp(vps) => rules.copy_now(vps, true),

@@ -24,8 +24,8 @@ pub use command::{
     SealedSetup, SourceChange, ToldServer, VpsChange,
 };
 pub use command::{
-    DefaultsChange, NetworkOffer, NewRestore, NewRouting, PartitionCommand, RoutineResult, RoutingCommand,
-    Trusted, UsageReport,
+    DefaultsChange, NetworkOffer, NewRestore, NewRouting, PartitionCommand, RecordedSystem, RetentionChange,
+    RoutineResult, RoutingCommand, Trusted, UsageReport,
 };
 pub use copies::defaults::DEFAULT_POINTS_KEPT;
 pub use copies::protection::ProtectionGap;

@@ -20,10 +20,10 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    AllowedAddress, BackupExclusion, Condition, Dataset, Defaults, Destination, FailoverPolicy, Feature,
-    Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac, NetworkPolicy,
-    NetworkServices, Point, Pool, PoolRef, Resource, Schedule, Selection, Skip, SnapshotPurpose, Step, Stop,
-    Subject, VpsNetwork, VpsSpec,
+    AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
+    FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac,
+    NetworkPolicy, NetworkServices, Point, Pool, PoolRef, Resource, Schedule, Selection, Skip,
+    SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
@@ -312,6 +312,8 @@ pub struct Compute {
     pub(super) usage: UsageBook,
     pub(super) terms: Terms,
     pub(super) defaults: Option<Defaults>,
+    /// What the cluster, under `None`, and each customer have chosen for their calls.
+    pub(super) call_records: BTreeMap<Option<String>, CallRecordsSet>,
     /// Whether this version has begun the log; `None` until that shows.
     pub(super) is_new: Option<bool>,
     /// When the defaults got their present time between two proofs.

@@ -404,6 +404,11 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::Replicate(VPS),
             ComputeCommand::BackUp(VPS),
             routing::add_public(Some("switch")),
+            ComputeCommand::KeepCalls(projections::decide::RetentionChange {
+                message_days: Some(3),
+                ..Default::default()
+            }),
+            ComputeCommand::ReadCalls(vec![projections::decide::RecordedSystem::Server(VPS)], true),
         ],
     ]
     .concat()

@@ -38,6 +38,8 @@ commands! {
     "Create": Asked::Create(..) => DRAWN;
     "CreateAnywhere": Asked::CreateAnywhere(..) => DRAWN;
     "SetDefaults": Asked::SetDefaults(_) => DRAWN;
+    "KeepCalls": Asked::KeepCalls(_) => NO_SERVER;
+    "ReadCalls": Asked::ReadCalls(..) => NO_SERVER;
     "AddFollowingJob": Asked::AddFollowingJob(_) => DRAWN;
     "Replicate": Asked::Replicate(_) => DRAWN;
     "BackUp": Asked::BackUp(_) => DRAWN;

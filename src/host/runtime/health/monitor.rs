@@ -24,7 +24,7 @@ use projections::alerts::{
     About, AlertKind, Findings, OwnFacts, PhoneFacts, ServerFacts, SystemFacts, Tracker, own_findings,
 };
 use projections::decide::{
-    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, Report, Vps, VpsState,
+    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, Vps, VpsState,
 };
 use projections::plan::servers::run_config;
 use projections::read::Hosting;
@@ -33,6 +33,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::alerts::record;
+use super::call_facts;
 use super::handover::{Exported, Handover};
 use super::phones::{Blocks, addresses_in, addresses_of};
 use super::reports::HealthReports;
@@ -213,6 +214,7 @@ impl ServiceMonitor {
             self.look_at_server(blocks, Sighting { vps, log_since: *log_since, vitals, now }, &mut look);
         }
         self.look_at_systems(blocks, &mut look);
+        look.facts.uplink_audio = call_facts::of_uplink(blocks, &self.sensors.calls);
         look.reports
             .extend(vitals.into_iter().flat_map(|vitals| pool_news(compute, cluster.this, &vitals.pools)));
         look.findings = own_findings(Hosting::new(blocks.views, now.wall), &cluster, &look.facts);
@@ -276,7 +278,13 @@ impl ServiceMonitor {
             _ => ServiceState::Unknown,
         };
         let back = summary.back.clone();
-        let (service, mut phones) = blocks.service(&about, &addresses, state, summary);
+        let (mut service, mut phones) = blocks.service(&about, &addresses, state, summary);
+        let (audio, peers) = call_facts::of_system(
+            blocks,
+            &self.sensors.calls,
+            RecordedSystem::Server(vps.id), &about,
+            &mut service,
+        );
         phones.back = PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.handover.awaits(vps.id)));
         let (endings, gauges) =
             (own.and_then(|own| endings(own, now.wall)), own.map(|own| own.gauges).unwrap_or_default());
@@ -290,9 +298,11 @@ impl ServiceMonitor {
             last_ending: endings.as_ref().map(|endings| endings.cause.clone()).unwrap_or_default(),
             is_proven: is_in_service && watched.watch.is_proven(now.monotonic),
             gauges,
+            audio,
             phones,
         });
-        let health = ServerHealth { log_since, condition, service, endings, connection: gauges.connection };
+        let health =
+            ServerHealth { log_since, condition, service, endings, connection: gauges.connection, peers };
         look.health.servers.insert(vps.id.to_string(), health);
         if let Some(run) = run.filter(|_| is_young && is_in_service && log_since == vps.condition.1) {
             look.reports.extend(self.bring_phones_back(compute, sighting, run, back.unwrap_or_default()));
@@ -308,6 +318,12 @@ impl ServiceMonitor {
         if watched.watch.follow_run(run, now.monotonic) {
             (watched.has_restarted, watched.waking) = (true, Waking::default());
             self.sensors.system_ended(&addresses, began);
+            self.sensors
+                .calls
+                .recordings()
+                .systems
+                .entry(RecordedSystem::Server(vps.id))
+                .and_modify(|own| own.ledger.interrupt(began));
         }
         let is_young = run.is_some_and(|run| run < YOUNG_RUN)
             && !self.handover.awaits(vps.id)
@@ -361,7 +377,13 @@ impl ServiceMonitor {
                 Some((at, _)) if now.since(at) < SYSTEM_ANSWER_LASTS => ServiceState::Answering,
                 Some(_) | None => ServiceState::Unknown,
             };
-            let (service, phones) = blocks.service(&about, &addresses, state, summary);
+            let (mut service, phones) = blocks.service(&about, &addresses, state, summary);
+            call_facts::of_system(
+                blocks,
+                &self.sensors.calls,
+                RecordedSystem::Named(network), &about,
+                &mut service,
+            );
             look.facts.systems.push(SystemFacts { about, phones });
             look.health.systems.insert(network, service);
         }

@@ -6,12 +6,14 @@ use std::sync::PoisonError;
 
 use actuators::geo::Geo;
 use api::ports::PhoneQuery;
-use api_types::compute::{self as dto, Phone, PhoneList, Service, ServiceState, Trunk, VpsName};
+use api_types::compute::{
+    self as dto, FailingAccount, Phone, PhoneList, Service, ServiceState, Trunk, VpsName,
+};
 use ipnet::IpNet;
 use log_format::outcomes::Outcome;
 use log_format::time::Timestamp;
 use projections::alerts::{About, AlertKind, PhoneFacts};
-use projections::decide::{SYSTEM, Vps};
+use projections::decide::{RecordedSystem, SYSTEM, Vps};
 use projections::read::{LocalFacts, PartitionView, ReadModels};
 use projections::times::DAY;
 use sensors::service::{Summary, TrunkState};
@@ -89,6 +91,7 @@ impl<'a> Blocks<'a> {
             trunks: summary.trunks.iter().map(trunk).collect(),
             longest_registration_seconds: summary.longest_registration,
             phones_back: summary.back.as_ref().map(dto::PhonesBack::from),
+            ..Service::default()
         };
         (service, facts)
     }
@@ -191,5 +194,25 @@ pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &
     items.sort_by_cached_key(Phone::rank);
     let total = items.len();
     let items = items.into_iter().skip(query.skip).take(query.take.min(MAX_PHONES_IN_AN_ANSWER)).collect();
-    PhoneList { items, total, complete }
+    let mut failing = if query.skip == 0 { failing(host, sensors, query) } else { Vec::new() };
+    failing.retain(|own| own.address.parse().ok() == address || own.account.to_lowercase().contains(&text));
+    failing.truncate(MAX_PHONES_IN_AN_ANSWER);
+    PhoneList { items, total, complete, failing }
+}
+
+fn failing(host: &HostHandle, sensors: &SensorState, query: &PhoneQuery) -> Vec<FailingAccount> {
+    let now = host.clocks.system();
+    let of_servers = query.servers.iter().flat_map(|id| {
+        let server = host.views().compute.vps(*id).map(|vps| VpsName::new(*id, &vps.profile.name));
+        let failing = sensors.calls.failing(RecordedSystem::Server(*id), now);
+        failing.into_iter().map(move |own| FailingAccount { server: server.clone(), ..own })
+    });
+    of_servers
+        .chain(
+            query
+                .systems
+                .iter()
+                .flat_map(|network| sensors.calls.failing(RecordedSystem::Named(*network), now)),
+        )
+        .collect()
 }

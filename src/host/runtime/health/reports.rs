@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use actuators::geo::Geo;
-use api::ports::{Health, HostHealth, PhoneQuery};
+use api::ports::{CallAnswer, CallQuery, Health, HostHealth, PhoneQuery};
 use api_types::compute::PhoneList;
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -19,7 +19,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::handover::{self, Exported};
-use super::phones;
+use super::{call_answers, phones};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
 use crate::runtime::sensing::sensor::SensorState;
@@ -30,6 +30,8 @@ const PEER_REQUEST_PREFIX: &[u8] = b"health:";
 const REPORT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long a list of phones waits for another host.
 const PHONES_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same for calls, which a host may have to read from its disk.
+const CALLS_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long another host's report is used before that host is asked again.
 const REPORT_IS_FRESH: Duration = Duration::from_millis(500);
 /// How long a report is shown when no newer one comes.
@@ -39,6 +41,7 @@ const REPORT_LASTS: Duration = Duration::from_secs(15);
 enum PeerRequest {
     Report,
     Phones(PhoneQuery),
+    Calls(CallQuery),
     /// What is known of the phones and trunks of these servers.
     Knowledge(Vec<VpsId>),
 }
@@ -90,6 +93,9 @@ impl HealthReports {
             (Ok(PeerRequest::Knowledge(servers)), Some(sensors)) => {
                 serde_json::to_vec(&handover::export(&self.host, sensors, &servers))
             }
+            (Ok(PeerRequest::Calls(query)), Some(sensors)) => {
+                serde_json::to_vec(&call_answers::answer(&self.host, sensors, &query))
+            }
             (Ok(PeerRequest::Report), _) => serde_json::to_vec(&*self.own_report()),
             (Ok(PeerRequest::Phones(query)), Some(sensors)) => {
                 serde_json::to_vec(&phones::list(&self.host, &self.geo, sensors, &query))
@@ -132,6 +138,20 @@ impl Health for HealthReports {
                 self.keep(host, health);
             }
             self.kept(host, REPORT_LASTS)
+        }
+        .boxed()
+    }
+
+    fn calls(&self, host: HostId, query: CallQuery) -> BoxFuture<'_, Option<CallAnswer>> {
+        async move {
+            if host != self.host.identity.host {
+                return self.ask(host, PeerRequest::Calls(query), CALLS_TIMEOUT).await;
+            }
+            let (host, sensors) = (Arc::clone(&self.host), Arc::clone(self.sensors.get()?));
+            timeout(CALLS_TIMEOUT, spawn_blocking(move || call_answers::answer(&host, &sensors, &query)))
+                .await
+                .ok()?
+                .ok()
         }
         .boxed()
     }

@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use log_format::event::Standing;
 use log_format::time::Timestamp;
 use sensors::service::Activity;
+use sensors::signalling::Signals;
 use sensors::{Coverage, Finding, Policy, Rejection};
 use serde::{Deserialize, Serialize};
 
@@ -49,6 +50,7 @@ pub(super) enum Report {
     Counts(Counts),
     /// Sent even when empty, which shows that the sensor watches.
     Service(Vec<Activity>),
+    Signals(Signals),
     Systems {
         active: Vec<SocketAddr>,
         flooded: Vec<IpAddr>,

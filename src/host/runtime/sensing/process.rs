@@ -35,6 +35,8 @@ const SYSTEMS_EVERY: Duration = Duration::from_secs(5);
 const FRAMES_AT_ONCE: u32 = 64;
 /// Orders that wait for the next packet at most; further ones wait in the host.
 const MAX_ORDERS: usize = 256;
+/// SIP messages that go to the host at once. More would hold up the next packet.
+const SIGNALS_AT_ONCE: usize = 32;
 
 /// Whether regular work was due.
 #[derive(PartialEq, Eq)]
@@ -170,6 +172,7 @@ impl Sensor {
         self.follow_orders();
         let now = self.clocks.now();
         if now.monotonic < self.next_report {
+            self.report_signals(SIGNALS_AT_ONCE)?;
             return Ok(Due::No);
         }
         self.next_report = now.monotonic + STRIKES_EVERY;
@@ -182,6 +185,12 @@ impl Sensor {
             self.host.send(&Report::Systems { active, flooded })?;
         }
         Ok(Due::Yes)
+    }
+
+    fn report_signals(&mut self, at_least: usize) -> io::Result<()> {
+        self.engine
+            .drain_signals(at_least)
+            .map_or(Ok(()), |signals| self.host.send(&Report::Signals(signals)))
     }
 
     fn report_counts(&mut self, now: Timestamp) -> io::Result<()> {
@@ -197,6 +206,7 @@ impl Sensor {
             self.host.send(&Report::Registered(registered))?;
         }
         self.host.send(&Report::Service(self.engine.drain_activity()))?;
+        self.report_signals(0)?;
         let (statistics, tables) = (self.engine.statistics(), self.engine.tables().into_iter());
         self.host.send(&Report::Counts(Counts {
             packets: statistics.packets,

@@ -317,6 +317,7 @@ impl Relay {
                 flooded.into_iter().for_each(|system| actuator.ration(system, RATIONED));
             }
             Report::Counts(counts) => self.count(counts),
+            Report::Signals(signals) => shared.calls.offer(signals),
             Report::Service(activities) => {
                 lock(&self.together.exchange).tell_phones(self.number, &activities);
                 shared.service.tracker().hear(activities, now);

@@ -15,6 +15,7 @@ use projections::host_status::SensorStatus;
 use sensors::service::{Arrival, Connection, Phone, Summary};
 use sensors::{Coverage, Policy};
 
+use super::calls::CallRecords;
 use super::coverage::Clues;
 use super::guest_reports::GuestReportQueues;
 use super::service::ServiceState;
@@ -35,6 +36,8 @@ pub(crate) struct SensorState {
     pub(crate) guest_reports: GuestReportQueues,
     /// The phones, calls and trunks of telephone systems.
     pub(crate) service: Arc<ServiceState>,
+    /// The records of their calls.
+    pub(crate) calls: CallRecords,
 }
 
 impl SensorState {
@@ -47,6 +50,7 @@ impl SensorState {
             clues: Mutex::default(),
             guest_reports: GuestReportQueues::default(),
             service: Arc::default(),
+            calls: CallRecords::default(),
         }
     }
 
@@ -60,6 +64,7 @@ impl SensorState {
     pub(crate) fn stop(&self) {
         self.stop.store(true, Ordering::Relaxed);
         self.service.save();
+        self.calls.stop();
     }
 
     /// What all sensors have counted; they read from `source`.
@@ -118,6 +123,7 @@ impl SensorState {
     /// follow them.
     pub(super) fn start_service(&self, host: &HostHandle) -> std::io::Result<()> {
         self.service.start(&host.data, host.clocks.now().wall)?;
+        self.calls.start(&host.data);
         let followed = self.service.follow(host);
         self.set_policy(Policy { followed, ..self.policy().1 });
         Ok(())

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     ComputeCommand, DefaultsChange, IdleWork, NetworkChange, NetworkOffer, NewClone, NewImage, NewVps,
-    NicRequest, PartitionCommand, PolicyChange, RemoteCommand, RemoteReport, Report, RoutingCommand,
-    ScheduleDefinition, SealedSetup, VpsChange,
+    NicRequest, PartitionCommand, PolicyChange, RecordedSystem, RemoteCommand, RemoteReport, Report,
+    RetentionChange, RoutingCommand, ScheduleDefinition, SealedSetup, VpsChange,
 };
 
 /// A variant is encoded by its position. So variants are only added at the end, and their fields
@@ -118,6 +118,8 @@ pub(super) enum WireCommand {
     Replicate(VpsId),
     BackUp(VpsId),
     Routing(RoutingCommand),
+    KeepCalls(RetentionChange),
+    ReadCalls(Vec<RecordedSystem>, bool),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -161,7 +163,7 @@ macro_rules! convert {
             SetQuotas(a, b), SetOverbooking(a), ChangePool(a, b), WhenIdle(a, b, c), Drain(a, b),
             Undrain(a, b), Remote(a), RemoteReport(a), Partition(a, b), OfferNetwork(a), MoveLive(a, b),
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
-            BackUp(a), Routing(a),
+            BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

@@ -122,6 +122,7 @@ impl Compute {
             self.terms.remembered.retain(|_, spec| spec.partition != *partition);
             self.withdraw_offers(partition);
             self.quotas.remove(partition);
+            self.call_records.remove(&Some(partition.clone()));
             self.abandoned.retain(|_, (_, spec)| spec.partition != *partition);
             self.policies.values_mut().for_each(|policy| policy.open_to.retain(|name| name != partition));
             self.offers.values_mut().for_each(|offers| _ = offers.remove(&Some(partition.clone())));

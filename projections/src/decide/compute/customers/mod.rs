@@ -1,5 +1,6 @@
 //! Partitions as customers: their quotas, usage, own lists, suspension and removal.
 
+mod calls;
 pub(super) mod lifecycle;
 mod limits;
 pub(super) mod partition_lists;

@@ -30,7 +30,8 @@ impl Compute {
     pub(crate) fn evolve(&mut self, event: &Event, command: CommandId, at: Timestamp) {
         if let Event::Compute(event) = event {
             // Entering a server must not make every host plan its actions again.
-            self.revision += u64::from(!matches!(**event, ComputeEvent::VpsEntered(_)));
+            self.revision +=
+                u64::from(!matches!(**event, ComputeEvent::VpsEntered(_) | ComputeEvent::CallsRead(_)));
             self.evolve_compute_event(event, command, at);
             self.follow_change(event);
             self.follow_holders(event);
@@ -257,6 +258,10 @@ impl Compute {
             }
             ComputeEvent::RunClaimed(claimed) => self.apply_run_claimed(claimed, command, at),
             ComputeEvent::DefaultsSet(set) => self.apply_defaults_set(&set.defaults, at),
+            ComputeEvent::CallRecordsSet(set) => {
+                drop(self.call_records.insert(set.partition.clone(), set.clone()))
+            }
+            ComputeEvent::CallsRead(_) => {}
             ComputeEvent::DefaultsFollowed(followed) => self.apply_defaults_followed(followed),
             ComputeEvent::RoundClaimed(round) => self.apply_round_claimed(round, command, at),
             ComputeEvent::RoutinesBegun(begun) => self.apply_routines_begun(begun),

@@ -44,6 +44,26 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::TrunkUnregistered, |scene| scene.outcomes().trunks = refusal(), serve),
     (AlertKind::PhonesGone, |scene| scene.outcomes().offices = OFFICE_GONE, serve),
     (
+        AlertKind::AudioUplink,
+        |scene| scene.facts.uplink_audio = Outcome::Fails(3),
+        |scene| scene.facts.uplink_audio = Outcome::Works,
+    ),
+    (
+        AlertKind::AudioServer,
+        |scene| scene.server().audio.server = Outcome::Fails(3),
+        |scene| scene.server().audio.server = Outcome::Works,
+    ),
+    (
+        AlertKind::AudioCarrier,
+        |scene| scene.server().audio.carriers = Outcome::Fails(3),
+        |scene| scene.server().audio.carriers = Outcome::Works,
+    ),
+    (
+        AlertKind::AudioOffice,
+        |scene| scene.server().audio.offices = Outcome::Fails(3),
+        |scene| scene.server().audio.offices = Outcome::Works,
+    ),
+    (
         AlertKind::PhonesNotBack,
         |scene| {
             scene.server().phones.back = Outcome::Fails(PhonesBack { phones: 2, ..PhonesBack::default() })

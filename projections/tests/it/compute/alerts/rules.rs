@@ -20,6 +20,7 @@ fn an_unknown_outcome_ends_no_alert() {
         cause(&mut scene);
         scene.settle();
         scene.server().phones = PhoneFacts::default();
+        (scene.server().audio, scene.facts.uplink_audio) = Default::default();
         scene.settle();
         assert!(scene.recorded(kind).is_some(), "{kind:?}");
     }

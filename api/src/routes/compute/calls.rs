@@ -1,0 +1,187 @@
+//! Routes for calls, their messages and their quality.
+
+mod asking;
+mod pcap;
+mod settings;
+
+use std::collections::BTreeMap;
+
+use api_types::compute::{CallFilter, CallList, CallQuality, CallTrace, QualityPoint, QualitySeries};
+use http::StatusCode;
+use log_format::event::Privilege;
+use projections::decide::Refused;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use self::asking::{Scope, ask};
+use super::files::named;
+use crate::error::ApiError;
+use crate::ports::CallQuestion;
+use crate::routes::call::Call;
+use crate::routes::past::instant;
+use crate::routes::respond;
+use crate::routes::route::Route;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/calls", |call| Box::pin(list(call))).may(Privilege::CallsRead).by_partition(),
+    Route::get("/calls/trace", |call| Box::pin(show_trace(call))).may(Privilege::CallsRead),
+    Route::get("/calls/capture", |call| Box::pin(download_trace(call))).may(Privilege::CallsRead),
+    Route::get("/calls/quality", |call| Box::pin(quality(call))).may(Privilege::CallsRead),
+    Route::get("/calls/settings", |call| Box::pin(settings::show(call))).may(Privilege::HostRead),
+    Route::patch("/calls/settings", |call| Box::pin(settings::change(call))).may(Privilege::SettingsEdit),
+    Route::get("/partitions/{partition}/calls", |call| Box::pin(settings::show(call)))
+        .may(Privilege::VpsRead),
+    Route::patch("/partitions/{partition}/calls", |call| Box::pin(settings::change(call)))
+        .may(Privilege::VpsEdit),
+];
+
+/// The calls of a page: unless the request says, and at most.
+const USUAL_CALLS: usize = 50;
+const MAX_CALLS: usize = 200;
+/// The longest account, number or Call-ID to look for.
+const MAX_TEXT_BYTES: usize = 256;
+const HOUR_MICROS: u64 = 3_600_000_000;
+/// Two hosts that see a named system have each of its messages within this time.
+const SAME_WITHIN_MICROS: u64 = 150_000;
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct ListQuery {
+    vps: Option<String>,
+    system: Option<String>,
+    account: Option<String>,
+    number: Option<String>,
+    failed: bool,
+    bad: bool,
+    since: Option<String>,
+    before: Option<String>,
+    limit: Option<usize>,
+}
+
+fn text(parameter: &str, typed: Option<String>) -> Result<Option<String>, ApiError> {
+    match typed.as_deref().map(str::trim).filter(|text| !text.is_empty()) {
+        Some(text) if MAX_TEXT_BYTES < text.len() || text.contains(char::is_control) => {
+            Err(ApiError::invalid_parameter(
+                parameter,
+                format!("is not one line of up to {MAX_TEXT_BYTES} bytes, such as 104"),
+            ))
+        }
+        text => Ok(text.map(str::to_owned)),
+    }
+}
+
+async fn list(mut call: Call) -> Result<Response, ApiError> {
+    let ListQuery { vps, system, account, number, failed, bad, since, before, limit } = call.query()?;
+    let limit = limit.unwrap_or(USUAL_CALLS);
+    if !(1..=MAX_CALLS).contains(&limit) {
+        return Err(ApiError::invalid_parameter("limit", format!("{limit} is not from 1 to {MAX_CALLS}")));
+    }
+    let time = |typed: String| {
+        let advice = || {
+            ApiError::invalid_parameter(
+                "since",
+                format!("{typed:?} is not a time; use one such as 2026-03-01T08:00:00Z"),
+            )
+        };
+        instant(&typed).map(|at| at.nanos() / 1_000).ok_or_else(advice)
+    };
+    let filter = CallFilter {
+        call: None,
+        account: text("account", account)?,
+        number: text("number", number)?,
+        failed,
+        bad,
+        since_micros: since.map(time).transpose()?.unwrap_or(0),
+        before: text("before", before)?,
+        limit: limit + 1,
+    };
+    let answer = ask(&mut call, Scope { vps, system }, CallQuestion::List(filter)).await?;
+    let items = answer.calls.into_iter().map(|(_, call)| call).collect();
+    respond::json(StatusCode::OK, &CallList { items, more: answer.more, gaps: answer.gaps })
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct TraceQuery {
+    vps: Option<String>,
+    system: Option<String>,
+    call: Option<String>,
+    account: Option<String>,
+    after: u64,
+}
+
+async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
+    let TraceQuery { vps, system, call, account, after } = request.query()?;
+    let id = text("call", call)?;
+    let question = match (id.clone(), text("account", account)?) {
+        (Some(id), None) => CallQuestion::Call(id, after),
+        (None, Some(account)) => CallQuestion::Account(account, after),
+        _ => return Err(ApiError::invalid_parameter("call", "give either the id of a call or an account")),
+    };
+    let answer = ask(request, Scope { vps, system }, question).await?;
+    let (call, mut messages) = (answer.calls.into_iter().next().map(|(_, call)| call), answer.messages);
+    // A gap says why the call may exist all the same.
+    if let Some(id) = id.filter(|_| call.is_none() && answer.gaps.is_empty()) {
+        return Err(Refused::NotFound("call", id).into());
+    }
+    messages.sort_by_key(|message| message.micros);
+    let mut seen = BTreeMap::new();
+    messages.retain(|own| {
+        seen.insert((own.inbound, own.text.clone()), own.micros)
+            .is_none_or(|at| SAME_WITHIN_MICROS <= own.micros - at)
+    });
+    Ok(CallTrace { call, messages, more: answer.more, gaps: answer.gaps })
+}
+
+async fn show_trace(mut call: Call) -> Result<Response, ApiError> {
+    respond::json(StatusCode::OK, &trace(&mut call).await?)
+}
+
+async fn download_trace(mut call: Call) -> Result<Response, ApiError> {
+    let CallTrace { call, messages, .. } = trace(&mut call).await?;
+    let name =
+        call.map(|call| call.id).or(messages.first().map(|first| first.account.clone())).unwrap_or_default();
+    Ok(named(
+        respond::text_of("application/vnd.tcpdump.pcap", pcap::file(&messages)),
+        &format!("trace-{name}.pcap"),
+    ))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct QualityQuery {
+    vps: Option<String>,
+    system: Option<String>,
+    step: Option<String>,
+}
+
+async fn quality(mut call: Call) -> Result<Response, ApiError> {
+    let QualityQuery { vps, system, step } = call.query()?;
+    let (step, steps) = match step.as_deref() {
+        None | Some("hour") => (HOUR_MICROS, 48),
+        Some("day") => (24 * HOUR_MICROS, 30),
+        Some(other) => {
+            return Err(ApiError::invalid_parameter("step", format!("{other:?} is neither hour nor day")));
+        }
+    };
+    let since = (call.app.ports.reads.now().nanos() / 1_000 / step + 1).saturating_sub(steps) * step;
+    let answer = ask(&mut call, Scope { vps, system }, CallQuestion::Quality { since, step }).await?;
+    let mut peers = BTreeMap::<_, BTreeMap<_, QualityPoint>>::new();
+    for QualitySeries { side, address, points } in answer.series {
+        let sums = peers.entry((side, address)).or_default();
+        points.iter().for_each(|point| sums.entry(point.at.0.clone()).or_default().add(point));
+    }
+    let shown = |(at, sum): (_, QualityPoint)| QualityPoint {
+        at: api_types::Time(at),
+        mos: sum.mos.map(|mos| (mos * 100.0).round() / 100.0),
+        ..sum
+    };
+    let series = peers.into_iter().map(|((side, address), sums)| QualitySeries {
+        side,
+        address,
+        points: sums.into_iter().map(shown).collect(),
+    });
+    let mut series = Vec::from_iter(series);
+    QualitySeries::keep_worst(&mut series);
+    respond::json(StatusCode::OK, &CallQuality { series, gaps: answer.gaps })
+}

@@ -1,0 +1,213 @@
+//! Asks every host that may have records of a system, and puts the reading into the audit log.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use api_types::compute::{CallGap, CallGapCode, VpsName};
+use futures_util::future::join_all;
+use log_format::event::Privilege;
+use log_format::ids::HostId;
+use projections::decide::{CommandBody, ComputeCommand, HostState, RecordedSystem, Refused, Rights, SYSTEM};
+use projections::read::ReadModels;
+
+use crate::auth::{check_origin, lock};
+use crate::dto::list_entry::parse_network;
+use crate::error::ApiError;
+use crate::ports::{CallAnswer, CallQuery, CallQuestion};
+use crate::routes::call::Call;
+use crate::routes::compute::find_vps;
+use crate::routes::compute::phones::answering_hosts;
+
+/// One audit record stands for a caller's readings of a system for so long.
+const RECORD_LASTS: Duration = Duration::from_secs(600);
+/// The most readings that are remembered. Further ones are recorded each time.
+const MAX_READINGS: usize = 16_384;
+
+/// The system that a request names; neither: all that the caller may see.
+pub(super) struct Scope {
+    pub(super) vps: Option<String>,
+    pub(super) system: Option<String>,
+}
+
+type Systems = Vec<(RecordedSystem, String)>;
+
+impl Scope {
+    fn systems(&self, views: &ReadModels, rights: &Rights, is_list: bool) -> Result<Systems, ApiError> {
+        let named = views.endpoints.iter().map(|(network, _)| network).filter(|_| rights.reaches(SYSTEM));
+        let servers = views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition));
+        let of_network = |network| (RecordedSystem::Named(network), SYSTEM.to_owned());
+        let of_server =
+            |vps: &projections::decide::Vps| (RecordedSystem::Server(vps.id), vps.profile.partition.clone());
+        match (&self.vps, &self.system) {
+            (Some(typed), None) => {
+                Ok(Vec::from_iter(views.compute.vps(find_vps(views, rights, typed)?).map(of_server)))
+            }
+            (None, Some(typed)) => {
+                let advice =
+                    || format!("{typed:?} is not an address or a network; use one such as 192.0.2.10");
+                let wanted = parse_network("system", typed)
+                    .map_err(|_| ApiError::invalid_parameter("system", advice()))?;
+                let server =
+                    { servers }.find(|vps| vps.profile.addresses().any(|own| wanted == own.address.into()));
+                let narrowest =
+                    named.filter(|network| network.contains(&wanted)).max_by_key(ipnet::IpNet::prefix_len);
+                let found = server.map(of_server).or(narrowest.map(of_network));
+                Ok(vec![found.ok_or_else(|| Refused::NotFound("named telephone system", typed.clone()))?])
+            }
+            (None, None) if is_list => Ok(servers.map(of_server).chain(named.map(of_network)).collect()),
+            _ => Err(ApiError::invalid_parameter(
+                "vps",
+                "give either a virtual server or the address of a system",
+            )),
+        }
+    }
+}
+
+/// The hosts that may have records of some of these systems, with those. The log does not keep all
+/// hosts of a server, so any may have had one that has ever moved.
+fn by_host(views: &ReadModels, systems: &Systems) -> Vec<(HostId, Systems)> {
+    let may_have = |host, system: RecordedSystem| match system {
+        RecordedSystem::Server(id) => views.compute.vps(id).is_some_and(|vps| {
+            vps.place.host == host || (vps.former_place.is_some() && views.compute.host(host).is_some())
+        }),
+        RecordedSystem::Named(_) => true,
+    };
+    let hosts = views.hosts.rows().filter(|row| row.state != HostState::Removed).map(|row| row.host);
+    let own =
+        |host| (host, Vec::from_iter(systems.iter().filter(|(system, _)| may_have(host, *system)).cloned()));
+    hosts.map(own).filter(|(_, systems)| !systems.is_empty()).collect()
+}
+
+/// The answers of all hosts as one. A list has one call fewer than its filter's limit at most.
+pub(super) async fn ask(
+    call: &mut Call,
+    scope: Scope,
+    question: CallQuestion,
+) -> Result<CallAnswer, ApiError> {
+    call.catch_up_with_log().await;
+    let (app, _place) = (Arc::clone(&call.app), call.stream_place()?);
+    let limit =
+        if let CallQuestion::List(filter) = &question { Some(filter.limit.saturating_sub(1)) } else { None };
+    let has_messages = matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..));
+    let systems = scope.systems(&app.ports.reads.views(), call.rights()?, limit.is_some())?;
+    let asked = by_host(&app.ports.reads.views(), &systems);
+    let answering = answering_hosts(&app);
+    let answers = join_all(asked.into_iter().map(|(host, systems)| {
+        let (health, query) = (
+            &app.ports.health,
+            answering.contains(&host).then(|| CallQuery { systems, question: question.clone() }),
+        );
+        async move { (host, if let Some(query) = query { health.calls(host, query).await } else { None }) }
+    }));
+    let answers = answers.await;
+    let mut all = merge(&app.ports.reads.views(), call.rights()?, answers);
+    all.more |= limit.is_some_and(|limit| limit < all.calls.len());
+    all.calls.truncate(limit.unwrap_or(1));
+    all.gaps.extend(switched_off(&app.ports.reads.views(), &systems, has_messages));
+    all.gaps.iter_mut().for_each(|gap| gap.detail = in_words(gap));
+    let read = match scope {
+        _ if all.gaps.iter().any(|gap| gap.code == CallGapCode::Off)
+            && all.calls.is_empty()
+            && all.messages.is_empty() =>
+        {
+            BTreeSet::new()
+        }
+        Scope { vps: None, system: None } => all.calls.iter().map(|(system, _)| *system).collect(),
+        _ => systems.into_iter().map(|(system, _)| system).collect(),
+    };
+    record(call, read, has_messages).await.map(|()| all)
+}
+
+fn merge(views: &ReadModels, rights: &Rights, answers: Vec<(HostId, Option<CallAnswer>)>) -> CallAnswer {
+    // Several hosts may see the traffic of one named system.
+    let (mut all, mut seen_by) = (CallAnswer::default(), BTreeMap::new());
+    for (host, answer) in answers {
+        let away = || CallAnswer {
+            gaps: vec![CallGap { code: CallGapCode::HostAway, ..CallGap::default() }],
+            ..CallAnswer::default()
+        };
+        let CallAnswer { calls, messages, more, series, gaps } = answer.unwrap_or_else(away);
+        for (system, mut call) in calls {
+            if let RecordedSystem::Server(id) = system {
+                call.server = views.compute.vps(id).map(|vps| VpsName::new(id, &vps.profile.name));
+            }
+            let first_host =
+                *seen_by.entry((system, call.legs.first().map(|leg| leg.call_id.clone()))).or_insert(host);
+            all.calls.extend((first_host == host).then_some((system, call)));
+        }
+        let name =
+            views.hosts.get(host).filter(|_| rights.has(Privilege::HostRead)).map(|row| row.name.visible());
+        all.gaps
+            .extend(gaps.into_iter().map(|gap| CallGap { host: name.clone().unwrap_or_default(), ..gap }));
+        all.messages.extend(messages);
+        all.series.extend(series);
+        all.more |= more;
+    }
+    all.calls.sort_by(|(_, one), (_, other)| other.id.cmp(&one.id));
+    all
+}
+
+fn switched_off(views: &ReadModels, systems: &Systems, has_messages: bool) -> Option<CallGap> {
+    let kept = systems.iter().map(|(_, partition)| views.compute.call_retention(Some(partition)));
+    let code = match kept.map(|own| (own.summary_days, own.message_days)).max()? {
+        (0, _) => CallGapCode::Off,
+        (_, 0) if has_messages => CallGapCode::MessagesOff,
+        _ => return None,
+    };
+    Some(CallGap { code, ..CallGap::default() })
+}
+
+fn in_words(CallGap { code, host, until, count, .. }: &CallGap) -> String {
+    let host = if host.is_empty() { "a host" } else { host };
+    let until = until
+        .as_ref()
+        .and_then(|time| time.0.get(..16))
+        .map(|minute| minute.replace('T', " ") + " UTC")
+        .unwrap_or_default();
+    match code {
+        CallGapCode::Off => "calls are not recorded; `palisade calls keep` shows the choice".to_owned(),
+        CallGapCode::MessagesOff => {
+            "messages are not recorded; `palisade calls keep` shows the choice".to_owned()
+        }
+        CallGapCode::HostAway => format!("{host} is away, so what it has recorded is missing"),
+        CallGapCode::CallsDropped => {
+            format!("the store of {host} was full, and has dropped calls up to {until}")
+        }
+        CallGapCode::MessagesDropped => {
+            format!("the store of {host} was full, and has dropped messages up to {until}")
+        }
+        CallGapCode::Overload => format!("{host} could not record {count} messages, last at {until}"),
+        CallGapCode::Damaged | CallGapCode::Other(_) => format!("{host} cannot read some of its records"),
+    }
+}
+
+async fn record(
+    call: &mut Call,
+    mut systems: BTreeSet<RecordedSystem>,
+    has_messages: bool,
+) -> Result<(), ApiError> {
+    let (app, caller) = (Arc::clone(&call.app), call.caller()?.name.clone());
+    let (key, now) = (|system| (caller.clone(), system, has_messages), app.clock());
+    {
+        let mut readings = lock(&app.call_readings);
+        readings.retain(|_, at| now.duration_since(*at) < RECORD_LASTS);
+        systems.retain(|system| !readings.contains_key(&key(*system)));
+    }
+    if systems.is_empty() {
+        return Ok(());
+    }
+    // A page of another site can make a browser send a GET, and a repeated key must be recorded again.
+    check_origin(&call.request.headers, app.auth.cookie())?;
+    call.take_record()?;
+    call.hide_body()?;
+    call.submit(CommandBody::compute(ComputeCommand::ReadCalls(
+        systems.iter().copied().collect(),
+        has_messages,
+    )))
+    .await?;
+    let mut readings = lock(&app.call_readings);
+    let room = MAX_READINGS.saturating_sub(readings.len());
+    readings.extend(systems.into_iter().take(room).map(|system| (key(system), now)));
+    Ok(())
+}

@@ -1,0 +1,432 @@
+//! Calls, their messages and their quality. Hosts also store calls and messages in this form.
+
+use serde::{Deserialize, Serialize};
+
+use super::VpsName;
+use crate::Time;
+
+/// One call, with all its legs. A figure is null if no audio was counted.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct CallRecord {
+    /// Ids sort by the time at which their calls began.
+    pub id: String,
+    pub at: Time,
+    pub from: String,
+    pub to: String,
+    /// The final response that the caller got.
+    pub status: Option<u16>,
+    pub state: CallState,
+    /// The time from the answer to the end.
+    pub seconds: u32,
+    pub ended_by: Option<CallEnder>,
+    /// The carrier's host, or else its address.
+    pub trunk: Option<String>,
+    /// Whether only times and numbers say that the legs belong together.
+    pub joined_by_guess: bool,
+    /// The estimated MOS of the worst stream, from 1 to 4.5.
+    pub mos: Option<f64>,
+    /// The highest loss of a stream.
+    pub loss_percent: Option<f64>,
+    /// The highest jitter of a stream.
+    pub jitter_ms: Option<f64>,
+    pub one_way: bool,
+    /// Whose fault the bad sound was; null if it was not bad.
+    pub blame: Option<Blame>,
+    pub finding: Option<CallFinding>,
+    /// Why the call failed or sounded bad, in one sentence with the evidence.
+    pub detail: String,
+    /// The caller's leg first.
+    pub legs: Vec<CallLeg>,
+    /// Null for a telephone system that is no virtual server.
+    pub server: Option<VpsName>,
+    /// The address of the telephone system.
+    pub system: String,
+}
+
+/// The evidence for the blame.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct CallFinding {
+    pub code: CallFindingCode,
+    /// The position of the leg that shows it, from 0.
+    pub leg: usize,
+    /// The packets that were lost or too late.
+    pub loss_percent: f64,
+    /// The mean jitter.
+    pub jitter_ms: f64,
+    /// What has held the server up, if it is to blame and the host has seen a cause.
+    pub cause: Option<ServerStrain>,
+    /// Milliseconds, or packets for full buffers.
+    pub amount: u64,
+}
+
+/// The part of a call between the telephone system and one phone or carrier.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct CallLeg {
+    pub call_id: String,
+    /// Whether the peer has called the system.
+    pub inbound: bool,
+    pub side: PeerSide,
+    /// The peer's address.
+    pub address: String,
+    pub port: u16,
+    /// The phone's account, or the number at the carrier.
+    pub account: String,
+    pub user_agent: String,
+    pub status: Option<u16>,
+    pub encrypted: bool,
+    /// By RTCP. Without it a MOS is the listening quality, which leaves delay out.
+    pub round_trip_ms: Option<f64>,
+    /// What the peer reports by RTCP as lost on its way there.
+    pub reported_loss_percent: Option<f64>,
+    pub streams: Vec<AudioStream>,
+}
+
+/// One RTP stream, as it has passed the server's port.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct AudioStream {
+    /// Whether it goes to the system.
+    pub inbound: bool,
+    /// An address with its port.
+    pub source: String,
+    pub destination: String,
+    pub ssrc: u32,
+    pub codec: String,
+    pub packets: u32,
+    pub lost: u32,
+    pub duplicates: u32,
+    /// The runs of lost packets.
+    pub bursts: u32,
+    /// The packets that would miss a buffer of 60 ms.
+    pub late: u32,
+    pub loss_percent: f64,
+    /// The highest jitter by RFC 3550; null for an unknown clock rate.
+    pub jitter_ms: Option<f64>,
+    pub mean_jitter_ms: Option<f64>,
+    pub mos: f64,
+    /// The MOS of its worst five seconds.
+    pub worst_mos: f64,
+}
+
+/// Why an answer may lack calls or messages.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct CallGap {
+    pub code: CallGapCode,
+    /// The host's name; empty for `off` and `messages_off`.
+    pub host: String,
+    /// Until when records are missing.
+    pub until: Option<Time>,
+    /// The messages that an overload has cost.
+    pub count: u64,
+    pub detail: String,
+}
+
+/// Which calls a list has. Hosts ask each other with it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CallFilter {
+    /// A call's id, or the Call-ID of one of its legs.
+    pub call: Option<String>,
+    pub account: Option<String>,
+    /// A part of the caller's or the callee's number.
+    pub number: Option<String>,
+    pub failed: bool,
+    pub bad: bool,
+    pub since_micros: u64,
+    /// Only calls with a lower id.
+    pub before: Option<String>,
+    pub limit: usize,
+}
+
+/// Calls, the newest first.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct CallList {
+    pub items: Vec<CallRecord>,
+    /// Whether there are older ones: ask with the last id as `before`.
+    pub more: bool,
+    pub gaps: Vec<CallGap>,
+}
+
+/// A SIP message, in which passwords, keys, texts and DTMF are blanked.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct TracedMessage {
+    pub at: Time,
+    /// The same time, in microseconds since 1970.
+    pub micros: u64,
+    /// Whether it goes to the system.
+    pub inbound: bool,
+    /// An address with its port.
+    pub source: String,
+    pub destination: String,
+    pub transport: TracedTransport,
+    pub call_id: String,
+    /// The account or number at the other end.
+    pub account: String,
+    /// The method, or the status with its reason.
+    pub label: String,
+    /// As its sender wrote it, so it may hold anything.
+    pub text: String,
+}
+
+/// The messages of a call or an account, the oldest first.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct CallTrace {
+    /// Null for an account.
+    pub call: Option<CallRecord>,
+    pub messages: Vec<TracedMessage>,
+    /// Whether earlier messages were left out.
+    pub more: bool,
+    pub gaps: Vec<CallGap>,
+}
+
+/// The calls of one hour or day.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct QualityPoint {
+    pub at: Time,
+    pub calls: u32,
+    pub failed: u32,
+    /// For an office or a trunk: the calls for which it is to blame.
+    pub bad: u32,
+    /// The calls that have a MOS.
+    pub measured: u32,
+    /// Their mean.
+    pub mos: Option<f64>,
+}
+
+impl QualityPoint {
+    /// Adds other calls of the same time.
+    pub fn add(&mut self, other: &Self) {
+        let sum = |point: &Self| point.mos.unwrap_or(0.0) * f64::from(point.measured);
+        let measured = self.measured.saturating_add(other.measured);
+        self.mos = (0 < measured).then(|| (sum(self) + sum(other)) / f64::from(measured));
+        self.calls = self.calls.saturating_add(other.calls);
+        self.failed = self.failed.saturating_add(other.failed);
+        (self.bad, self.measured) = (self.bad.saturating_add(other.bad), measured);
+    }
+}
+
+/// The quality of a whole system, or of one of its offices or trunks.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct QualitySeries {
+    /// Null for the whole system.
+    pub side: Option<PeerSide>,
+    pub address: String,
+    /// The oldest first. Times without a call are left out.
+    pub points: Vec<QualityPoint>,
+}
+
+impl QualitySeries {
+    /// The most series in an answer.
+    pub const MAX: usize = 100;
+
+    /// All its calls together.
+    pub fn total(&self) -> QualityPoint {
+        let mut total = QualityPoint::default();
+        self.points.iter().for_each(|point| total.add(point));
+        total
+    }
+
+    /// Keeps the whole system, and the peers with the most bad calls, in that order.
+    pub fn keep_worst(all: &mut Vec<Self>) {
+        all.sort_by_cached_key(|series| {
+            let total = series.total();
+            (series.side.is_some(), std::cmp::Reverse((total.bad, total.calls)))
+        });
+        all.truncate(Self::MAX);
+    }
+}
+
+/// The whole system first, and then the offices and trunks with the most bad calls.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct CallQuality {
+    pub series: Vec<QualitySeries>,
+    pub gaps: Vec<CallGap>,
+}
+
+/// The calls that have ended in the last hour.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct RecentCalls {
+    pub calls: u32,
+    pub failed: u32,
+    pub bad: u32,
+    pub mos: Option<f64>,
+}
+
+/// An account whose last attempts to register have failed.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct FailingAccount {
+    pub account: String,
+    pub address: String,
+    pub port: u16,
+    pub user_agent: String,
+    /// Null if the system has not responded.
+    pub status: Option<u16>,
+    pub count: u32,
+    pub since: Time,
+    pub last: Time,
+    pub cause: AccountFailure,
+    /// The likely cause in words.
+    pub detail: String,
+    /// Whether no phone works at its address, so that it may be a guesser.
+    pub stranger: bool,
+    /// Null for a telephone system that is no virtual server.
+    pub server: Option<VpsName>,
+    /// The address of the telephone system.
+    pub system: String,
+}
+
+/// How long calls are kept, in the cluster or for one customer. 0 days: not at all.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct CallSettings {
+    /// Null for the cluster.
+    pub partition: Option<String>,
+    pub message_days: u16,
+    pub summary_days: u16,
+    /// The most days that can be chosen.
+    pub max_message_days: u16,
+    pub max_summary_days: u16,
+    /// What each host keeps at most; null for a customer.
+    pub size_bytes: Option<u64>,
+}
+
+/// What is left out stays as it is.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PatchCallSettings {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message_days: Option<u16>,
+    /// Messages are never kept longer than summaries.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub summary_days: Option<u16>,
+    /// For the cluster only.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub size_bytes: Option<u64>,
+}
+
+words! {
+    /// How far a call has come. `unknown`: its end was not seen.
+    CallState {
+        Ringing = "ringing",
+        Talking = "talking",
+        Completed = "completed",
+        Cancelled = "cancelled",
+        Busy = "busy",
+        Failed = "failed",
+        Unknown = "unknown",
+    }
+}
+
+words! {
+    /// Who has ended or refused a call.
+    CallEnder { Caller = "caller", Callee = "callee", Server = "server" }
+}
+
+words! {
+    /// Who is at the other end of a leg.
+    PeerSide { Phone = "phone", Carrier = "carrier" }
+}
+
+words! {
+    /// Whose fault bad sound is. `unknown`: the evidence does not decide.
+    Blame { Phone = "phone", Carrier = "carrier", Uplink = "uplink", Server = "server", Unknown = "unknown" }
+}
+
+words! {
+    /// What was seen of the audio of a bad call.
+    CallFindingCode {
+        /// It arrives bad from this leg's peer.
+        ArrivesBad = "arrives_bad",
+        /// It arrives bad, as that of most peers of the host does at the time.
+        ManyArriveBad = "many_arrive_bad",
+        /// It arrives bad from both ends, which decides nothing.
+        BothArriveBad = "both_arrive_bad",
+        /// It leaves for this leg's peer worse than it has arrived.
+        LeavesWorse = "leaves_worse",
+        /// It leaves bad, and its source was not seen.
+        LeavesBad = "leaves_bad",
+        /// It leaves well, and the peer reports loss.
+        LostOnTheWay = "lost_on_the_way",
+        /// None arrives from this leg's peer.
+        PeerSilent = "peer_silent",
+        /// The server sends none to this leg's peer.
+        ServerSilent = "server_silent",
+    }
+}
+
+words! {
+    /// What holds a server up.
+    ServerStrain {
+        Throttling = "throttling",
+        CpuPressure = "cpu_pressure",
+        MemoryPressure = "memory_pressure",
+        Steal = "steal",
+        FullBuffers = "full_buffers",
+    }
+}
+
+words! {
+    /// Why calls or messages may be missing.
+    CallGapCode {
+        Off = "off",
+        MessagesOff = "messages_off",
+        HostAway = "host_away",
+        /// The store was full.
+        CallsDropped = "calls_dropped",
+        MessagesDropped = "messages_dropped",
+        /// The system had more messages than its budget, or they could not be written.
+        Overload = "overload",
+        /// A file of the store cannot be read.
+        Damaged = "damaged",
+    }
+}
+
+words! {
+    /// How a message has travelled. `reported`: the system has told of it, as it does for TLS.
+    TracedTransport { Udp = "udp", Tcp = "tcp", Reported = "reported" }
+}
+
+words! {
+    /// Why an account is likely to fail.
+    AccountFailure {
+        /// The account has worked, so it exists.
+        WrongPassword = "wrong_password",
+        PasswordOrAccount = "password_or_account",
+        UnknownAccount = "unknown_account",
+        /// It is refused before it is asked for a password.
+        Forbidden = "forbidden",
+        /// The phone does not follow up the challenges: it has no password, or does not get them.
+        NoPassword = "no_password",
+        TooBrief = "too_brief",
+        ServerError = "server_error",
+        NoResponse = "no_response",
+        Refused = "refused",
+    }
+}

@@ -1,0 +1,69 @@
+//! How long hosts keep records of calls, and who has read them. The records are in no event.
+
+use serde::{Deserialize, Serialize};
+
+use super::Fields;
+
+/// How long calls are kept. 0 days: not at all.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallRetention {
+    /// The days for SIP messages.
+    pub message_days: u16,
+    /// The days for the summaries of calls.
+    pub summary_days: u16,
+}
+
+impl CallRetention {
+    /// What a new cluster has until a person chooses. No event holds it, so it must never change.
+    pub const USUAL: Self = Self { message_days: 7, summary_days: 30 };
+    /// The same for the bytes of each host.
+    pub const USUAL_BYTES: u64 = 2 << 30;
+    /// The most that a cluster can choose.
+    pub const LONGEST: Self = Self { message_days: 90, summary_days: 400 };
+
+    /// No more than `limit`, and no message for longer than its summary.
+    #[must_use]
+    pub fn within(self, limit: Self) -> Self {
+        let summary_days = self.summary_days.min(limit.summary_days);
+        Self { message_days: self.message_days.min(limit.message_days).min(summary_days), summary_days }
+    }
+}
+
+/// The cluster or a customer keeps calls for another time.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallRecordsSet {
+    /// The customer; `None`: the cluster.
+    pub partition: Option<String>,
+    /// The times from now on.
+    pub retention: CallRetention,
+    /// What each host keeps at most; `None` for a customer.
+    pub size_bytes: Option<u64>,
+}
+
+impl CallRecordsSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.partition.iter().for_each(|partition| out.string("partition", partition));
+        out.word("message_days", self.retention.message_days);
+        out.word("summary_days", self.retention.summary_days);
+        self.size_bytes.iter().for_each(|bytes| out.word("size_bytes", bytes));
+    }
+}
+
+/// A user reads the calls of a telephone system.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallsRead {
+    /// A server's name, or the address of a named system.
+    pub system: String,
+    /// The partition that owns it.
+    pub partition: String,
+    /// Whether the user reads SIP messages, and not only summaries.
+    pub has_messages: bool,
+}
+
+impl CallsRead {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("system", &self.system);
+        out.string("partition", &self.partition);
+        out.word("access", if self.has_messages { "messages" } else { "list" });
+    }
+}

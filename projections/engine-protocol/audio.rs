@@ -1,0 +1,110 @@
+//! What the kernel has counted of the RTP streams of servers, and what has held the servers up.
+
+use std::net::SocketAddr;
+
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+/// The clock rates for which jitter is kept. The kernel knows no SDP, so it keeps it for each.
+pub const CLOCK_RATES: [u32; 4] = [8_000, 16_000, 32_000, 48_000];
+/// The bytes of an RTCP packet that are kept: a sender report with its first block.
+pub const REPORT_BYTES: usize = 52;
+
+/// The packets of one source on one way.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct StreamId {
+    /// The sender.
+    pub source: SocketAddr,
+    /// The receiver.
+    pub destination: SocketAddr,
+    /// The sender's synchronization source.
+    pub ssrc: u32,
+}
+
+/// The arrival times of a stream, if it has one certain clock rate.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(u32, u32, u64)", into = "(u32, u32, u64)")]
+pub struct Timing {
+    /// The highest jitter by RFC 3550, in sixteenths of a microsecond.
+    pub most_jitter: u32,
+    /// The packets that would miss a buffer of 60 ms.
+    pub late: u32,
+    /// The sum of the changes in transit time, in microseconds.
+    pub variation: u64,
+}
+
+impl From<(u32, u32, u64)> for Timing {
+    fn from((most_jitter, late, variation): (u32, u32, u64)) -> Self {
+        Self { most_jitter, late, variation }
+    }
+}
+
+impl From<Timing> for (u32, u32, u64) {
+    fn from(timing: Timing) -> Self {
+        (timing.most_jitter, timing.late, timing.variation)
+    }
+}
+
+/// A stream since its first packet. Times are microseconds by the clock of [`ServerAudio::now`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StreamCounts {
+    /// The time of its first packet. After a long pause, a stream is counted again.
+    pub first: u64,
+    /// The time of its last packet.
+    pub last: u64,
+    /// The payload type of its audio.
+    pub payload_type: u8,
+    /// Whether its last packet was comfort noise, which announces a silence.
+    pub is_in_silence: bool,
+    /// The packets, with duplicates.
+    pub packets: u32,
+    /// The packets that the sequence numbers ask for.
+    pub expected: u32,
+    /// The packets that came again.
+    pub duplicates: u32,
+    /// The gaps in the sequence.
+    pub bursts: u32,
+    /// One for each of [`CLOCK_RATES`].
+    pub timings: [Timing; 4],
+}
+
+/// The last RTCP report of a source.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportHead {
+    /// When it has passed.
+    pub at: u64,
+    /// Its first [`REPORT_BYTES`], as 32-bit words.
+    pub words: [u32; REPORT_BYTES / 4],
+}
+
+/// What has held a server up so far. What cannot be read is 0.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Strain {
+    /// Microseconds at its limit of processors.
+    pub throttled: u64,
+    /// Microseconds of waiting for a processor.
+    pub cpu_pressure: u64,
+    /// Microseconds of waiting for memory.
+    pub memory_pressure: u64,
+    /// Microseconds that a hypervisor has taken from the host.
+    pub steal: u64,
+    /// UDP packets for which its sockets had no room.
+    pub buffer_drops: u64,
+}
+
+/// The streams of one server that have had packets lately.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerAudio {
+    /// The server.
+    pub vps: VpsId,
+    /// The time of the reading, in microseconds of a monotonic clock.
+    pub now: u64,
+    /// Whether streams may be missing: it has too many, or the counting has just begun.
+    pub is_partial: bool,
+    /// Its RTP streams in both directions.
+    pub streams: Vec<(StreamId, StreamCounts)>,
+    /// Its RTCP reports in both directions.
+    pub reports: Vec<(StreamId, ReportHead)>,
+    /// Read only while it has streams.
+    pub strain: Option<Strain>,
+}

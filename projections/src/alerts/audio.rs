@@ -1,0 +1,38 @@
+//! Alerts about lasting bad sound. They are in the log, so they name no number and no address.
+
+use log_format::outcomes::{AudioOutcomes, Outcome};
+
+use super::{About, AlertKind, Findings};
+
+pub(super) fn of_server(about: &About, outcomes: &AudioOutcomes, findings: &mut Findings) {
+    let remedy = format!("`palisade vps calls {} --bad` has the calls and the evidence", about.subject.name);
+    for (kind, outcome, side) in [
+        (AlertKind::AudioServer, &outcomes.server, "the server or its host"),
+        (AlertKind::AudioCarrier, &outcomes.carriers, "a carrier"),
+        (AlertKind::AudioOffice, &outcomes.offices, "the network of an office"),
+    ] {
+        find(about, (kind, outcome), (side, &remedy), findings);
+    }
+}
+
+pub(super) fn of_uplink(about: &About, outcome: &Outcome<u32>, findings: &mut Findings) {
+    let remedy =
+        "look at the host's card, its switch and its provider; `palisade calls list --bad` has the calls";
+    find(about, (AlertKind::AudioUplink, outcome), ("its uplink", remedy), findings);
+}
+
+fn find(
+    about: &About,
+    (kind, outcome): (AlertKind, &Outcome<u32>),
+    (side, remedy): (&str, &str),
+    findings: &mut Findings,
+) {
+    match outcome {
+        Outcome::Works => {}
+        Outcome::Unknown => drop(findings.undecided.insert(about.id(kind))),
+        Outcome::Fails(calls) => {
+            let text = format!("{}: {calls} recent calls sounded bad because of {side}", about.subject.name);
+            findings.found.push(about.alert(kind, &text, remedy));
+        }
+    }
+}

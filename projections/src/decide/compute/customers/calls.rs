@@ -1,0 +1,102 @@
+//! The rules for how long calls are kept, and for who reads them.
+
+use log_format::event::{CallRecordsSet, CallRetention, CallsRead, Privilege};
+
+use crate::decide::compute::command::{RecordedSystem, RetentionChange};
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::{Refused, SYSTEM};
+
+/// The least that a host can be told to keep.
+const MIN_BYTES: u64 = 1 << 20;
+/// The most systems in one reading: as many as a list has calls.
+const MAX_SYSTEMS: usize = 200;
+
+impl Compute {
+    /// How long the calls of a partition are kept; `None`: the cluster's choice.
+    pub fn call_retention(&self, partition: Option<&str>) -> CallRetention {
+        let chosen = |name: Option<&str>| Some(self.call_records.get(&name.map(str::to_owned))?.retention);
+        let of_cluster =
+            chosen(None).or((self.is_new == Some(true)).then_some(CallRetention::USUAL)).unwrap_or_default();
+        chosen(partition).map_or(of_cluster, |own| own.within(of_cluster))
+    }
+
+    /// The bytes of calls that each host keeps at most.
+    pub fn call_store_bytes(&self) -> u64 {
+        self.call_records.get(&None).and_then(|set| set.size_bytes).unwrap_or(CallRetention::USUAL_BYTES)
+    }
+
+    /// Whether the cluster was upgraded, and nobody has chosen yet whether it records calls.
+    pub fn awaits_call_retention(&self) -> bool {
+        self.is_upgraded() && self.knows_defaults() && !self.call_records.contains_key(&None)
+    }
+
+    /// The events that give a new cluster the same choices.
+    pub fn call_choices(&self) -> impl Iterator<Item = CallRecordsSet> {
+        let off = CallRecordsSet { partition: None, retention: CallRetention::default(), size_bytes: None };
+        self.awaits_call_retention().then_some(off).into_iter().chain(self.call_records.values().cloned())
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn keep_calls(&self, change: RetentionChange) -> Decided {
+        let RetentionChange { partition, message_days, summary_days, size_bytes } = change;
+        let limit = if let Some(partition) = &partition {
+            self.rights.need_in(partition, Privilege::VpsEdit)?;
+            self.check_partition(partition)?;
+            self.compute.call_retention(None)
+        } else {
+            self.rights.need(Privilege::SettingsEdit)?;
+            self.need_all_partitions()?;
+            CallRetention::LONGEST
+        };
+        if let Some(bytes) = size_bytes.filter(|bytes| partition.is_some() || *bytes < MIN_BYTES) {
+            let advice = if partition.is_some() {
+                "is for the whole cluster; leave it out"
+            } else {
+                "is too small; use at least 1 MiB"
+            };
+            return Err(Refused::invalid("size_bytes", &bytes.to_string(), advice));
+        }
+        let checked = |field, asked: Option<u16>, before: u16, most: u16| match asked {
+            Some(days) if most < days => {
+                Err(Refused::invalid(field, &days.to_string(), format!("is too long; use 0 to {most} days")))
+            }
+            _ => Ok(asked.unwrap_or(before).min(most)),
+        };
+        let before = self.compute.call_retention(partition.as_deref());
+        let at_least = before.summary_days.max(message_days.unwrap_or(0));
+        let summary_days = checked("summary_days", summary_days, at_least, limit.summary_days)?;
+        let most = limit.message_days.min(summary_days);
+        let message_days = checked("message_days", message_days, before.message_days, most)?;
+        let size_bytes = partition.is_none().then(|| size_bytes.unwrap_or(self.compute.call_store_bytes()));
+        let set =
+            CallRecordsSet { partition, retention: CallRetention { message_days, summary_days }, size_bytes };
+        Ok(Vec::from_iter((self.compute.call_records.get(&set.partition) != Some(&set)).then(|| set.into())))
+    }
+
+    /// The events that put a reading into the audit log. The API answers only after them.
+    pub(in crate::decide::compute) fn read_calls(
+        &self,
+        systems: &[RecordedSystem],
+        has_messages: bool,
+    ) -> Decided {
+        if MAX_SYSTEMS < systems.len() {
+            return Err(Refused::Full("systems in one reading", MAX_SYSTEMS));
+        }
+        let read = |system: &RecordedSystem| {
+            let (system, partition) = match *system {
+                RecordedSystem::Server(id) => {
+                    let subject = self.vps(id, Privilege::CallsRead)?.subject();
+                    (subject.name, subject.partition)
+                }
+                RecordedSystem::Named(network) => {
+                    self.rights.need_in(SYSTEM, Privilege::CallsRead)?;
+                    (network.to_string(), SYSTEM.to_owned())
+                }
+            };
+            Ok(CallsRead { system, partition, has_messages }.into())
+        };
+        systems.iter().map(read).collect()
+    }
+}

@@ -1,0 +1,142 @@
+//! The SIP messages of phones and trunks, read and blanked for the records of calls. The host gets
+//! their fields, so that it parses nothing that a stranger has written.
+
+mod blank;
+pub(crate) mod recorder;
+mod sdp;
+mod tap;
+
+use std::net::{IpAddr, SocketAddr};
+
+use log_format::event::Text;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use sip::{Message, StartLine, Uri};
+
+pub use sdp::{Codec, Media};
+pub use tap::{Tap, Tapped};
+
+/// The most bytes that are kept of a user, a host, a tag or a reason.
+const MAX_NAME: usize = 64;
+
+/// How a message has travelled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Transport {
+    /// In a datagram.
+    Udp,
+    /// In a connection.
+    Tcp,
+    /// The system has reported it.
+    Reported,
+}
+
+/// When and where a message has passed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hop {
+    /// The time of its capture.
+    pub at: Timestamp,
+    /// The telephone system's end.
+    pub system: SocketAddr,
+    /// The other end.
+    pub peer: SocketAddr,
+    /// Whether the system has sent it.
+    pub is_sent: bool,
+    /// How it has travelled.
+    pub transport: Transport,
+}
+
+/// One SIP message. Its names are safe to show, and have no control characters.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Signal {
+    /// When and where it has passed.
+    pub hop: Hop,
+    /// Whether nothing has ever worked between the peer and the system.
+    pub is_stranger: bool,
+    /// Its Call-ID.
+    pub call_id: String,
+    /// The method of its CSeq.
+    pub method: String,
+    /// The number of its CSeq.
+    pub cseq: u32,
+    /// `None` for a request.
+    pub status: Option<u16>,
+    /// The method, or the status with its reason.
+    pub label: String,
+    /// The user of From.
+    pub from: String,
+    /// The tag of From.
+    pub from_tag: String,
+    /// The user of To.
+    pub to: String,
+    /// Whether To has a tag.
+    pub has_to_tag: bool,
+    /// The host of the peer's side: that of From if it has sent the request, and else that of To.
+    pub peer_host: String,
+    /// The user name of its credentials.
+    pub user_name: Option<String>,
+    /// Whether it is a challenge that only asks for a new nonce.
+    pub is_stale: bool,
+    /// Its User-Agent or Server.
+    pub user_agent: String,
+    /// What its SDP says about audio.
+    pub media: Option<Media>,
+    /// The whole message, without passwords, keys, texts and DTMF.
+    pub text: String,
+}
+
+/// What a sensor hands over at once.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Signals {
+    /// The messages, those of each Call-ID in their order.
+    pub signals: Vec<Signal>,
+    /// How many messages of each system were beyond its budget.
+    pub skipped: Vec<(IpAddr, u64)>,
+}
+
+impl Signal {
+    /// Reads a message; `None` if it lacks what ties it to others.
+    pub fn read(bytes: &[u8], hop: Hop) -> Option<Self> {
+        Self::of(&sip::parse(bytes).ok()?, bytes, hop)
+    }
+
+    fn of(message: &Message<'_>, bytes: &[u8], hop: Hop) -> Option<Self> {
+        let (cseq, from, to) = (message.cseq()?, message.from()?, message.to()?);
+        let is_peers_request = message.status().is_some() == hop.is_sent;
+        let may_have_sdp = matches!(cseq.method, b"INVITE" | b"ACK" | b"UPDATE" | b"PRACK");
+        Some(Self {
+            hop,
+            is_stranger: false,
+            call_id: Text::new(message.call_id()?).visible(),
+            method: name(cseq.method),
+            cseq: cseq.number,
+            status: message.status(),
+            label: match message.start {
+                StartLine::Request { method, .. } => name(method),
+                StartLine::Response { status, reason, .. } => format!("{status} {}", name(reason)),
+            },
+            from: name(from.user()),
+            from_tag: name(from.tag().unwrap_or_default()),
+            to: name(to.user()),
+            has_to_tag: to.tag().is_some(),
+            peer_host: name(Uri::read(if is_peers_request { from.uri } else { to.uri }).host),
+            user_name: message.credentials().and_then(|credentials| credentials.username).map(name),
+            is_stale: message.challenge().is_some_and(|challenge| challenge.stale),
+            user_agent: name(message.user_agents.first().or(message.server()).unwrap_or_default()),
+            media: may_have_sdp.then(|| sdp::read(message.body())).flatten(),
+            text: blank::blanked(bytes, may_have_sdp),
+        })
+    }
+
+    /// Whether the peer has sent this request, or the one that this responds to.
+    pub const fn is_peers_request(&self) -> bool {
+        self.status.is_some() == self.hop.is_sent
+    }
+}
+
+fn name(bytes: &[u8]) -> String {
+    let kept = bytes.get(..MAX_NAME).unwrap_or(bytes);
+    match std::str::from_utf8(kept) {
+        Ok(plain) if kept.iter().all(|byte| (b' '..=b'~').contains(byte)) => plain.to_owned(),
+        _ => Text::new(kept).visible(),
+    }
+}

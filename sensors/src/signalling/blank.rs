@@ -1,0 +1,127 @@
+//! Overwrites what must not be stored of a SIP message. Lengths stay, so the message stays valid.
+
+/// The most bytes of a message that are kept.
+const MAX_BYTES: usize = 16 << 10;
+/// Headers that prove a password.
+const PROOFS: [&str; 4] =
+    ["authorization", "proxy-authorization", "authentication-info", "proxy-authentication-info"];
+/// Their parameters that stay.
+const HARMLESS: [&str; 9] =
+    ["username", "realm", "nonce", "uri", "algorithm", "qop", "nc", "cnonce", "opaque"];
+/// Headers with the words of people.
+const TEXTS: [&str; 3] = ["subject", "s", "user-to-user"];
+/// Lines of SDP whose rest is a key.
+const KEYS: [&str; 3] = ["k=", "a=key-mgmt:", "a=ice-pwd:"];
+
+/// Of a body only SDP stays, and only if the message's method can carry that.
+pub(super) fn blanked(message: &[u8], may_have_sdp: bool) -> String {
+    let message = message.trim_ascii_start();
+    let mut bytes = message.get(..MAX_BYTES).unwrap_or(message).to_vec();
+    let mut rest = &mut bytes[..];
+    while !rest.is_empty() && !rest.starts_with(b"\r\n") && !rest.starts_with(b"\n") {
+        let end =
+            rest.windows(2).position(|pair| matches!(pair, [b'\n', next] if !matches!(next, b' ' | b'\t')));
+        let (header, after) = rest.split_at_mut(end.map_or(rest.len(), |end| end + 1));
+        blank_header(header);
+        rest = after;
+    }
+    if may_have_sdp {
+        blank_around_sdp(rest)
+    } else {
+        blank(rest)
+    }
+    bytes.iter_mut().for_each(|byte| {
+        *byte = if *byte < b' ' && !matches!(byte, b'\r' | b'\n' | b'\t') { b'?' } else { *byte }
+    });
+    String::from_utf8(bytes).unwrap_or_else(|error| {
+        error.as_bytes().iter().map(|byte| if byte.is_ascii() { char::from(*byte) } else { '?' }).collect()
+    })
+}
+
+fn blank_header(header: &mut [u8]) {
+    let Some((name, value)) = split(header, b':') else { return };
+    if is_among(name, &TEXTS) {
+        blank(value);
+    } else if is_among(name, &PROOFS) {
+        let blanks = value.len() - value.trim_ascii_start().len();
+        let scheme = if begins(value.trim_ascii_start(), "digest") { "digest".len() } else { 0 };
+        let parameters = value.get_mut(blanks + scheme..).unwrap_or_default();
+        parameters.split_mut(|byte| *byte == b',' || byte.is_ascii_whitespace()).for_each(blank_parameter);
+    }
+}
+
+fn blank_parameter(parameter: &mut [u8]) {
+    match split(parameter, b'=') {
+        Some((name, _)) if is_among(name, &HARMLESS) => {}
+        Some((name, value)) if is_among(name, &["response", "rspauth"]) => {
+            value.split_mut(|byte| *byte == b'"').for_each(blank)
+        }
+        _ => blank(parameter),
+    }
+}
+
+fn blank_around_sdp(body: &mut [u8]) {
+    let mut is_sdp = false;
+    for line in body.split_mut(|byte| *byte == b'\n') {
+        is_sdp = line.trim_ascii() == b"v=0" || (is_sdp && line.get(1) == Some(&b'='));
+        let kept = if !is_sdp {
+            if begins(line, "--") || begins(line, "content-") { line.len() } else { 0 }
+        } else if let Some(start) = line.windows(7).position(|word| word.eq_ignore_ascii_case(b"inline:")) {
+            start + 7
+        } else {
+            KEYS.iter()
+                .chain(&["a=crypto:"])
+                .find(|key| begins(line, key))
+                .map_or(line.len(), |key| key.len())
+        };
+        blank(line.get_mut(kept..).unwrap_or_default());
+    }
+}
+
+fn blank(bytes: &mut [u8]) {
+    bytes.iter_mut().filter(|byte| !matches!(byte, b'\r' | b'\n')).for_each(|byte| *byte = b'x');
+}
+
+fn split(bytes: &mut [u8], at: u8) -> Option<(&[u8], &mut [u8])> {
+    let (before, rest) = bytes.split_at_mut(bytes.iter().position(|byte| *byte == at)?);
+    Some((before.trim_ascii(), rest.get_mut(1..)?))
+}
+
+fn is_among(name: &[u8], names: &[&str]) -> bool {
+    names.iter().any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
+}
+
+fn begins(bytes: &[u8], start: &str) -> bool {
+    bytes.get(..start.len()).is_some_and(|head| head.eq_ignore_ascii_case(start.as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_secret_is_left_in_any_spelling() {
+        for (rest, may_have_sdp) in [
+            ("Authorization: Digest username=\"kept\",response=\"SECRET\"\r\n\r\n", false),
+            ("proxy-authorization : DIGEST realm=kept,\r\n RESPONSE =\r\n\t\"SECRET\"\r\n\r\n", false),
+            ("Authorization: Basic SECRET==\nTo: kept\n\n", false),
+            ("Authentication-Info: rspauth=\"SECRET\", qop=kept\r\n\r\n", false),
+            ("s: SECRET\r\nTo: kept\r\n\r\nv=0\r\ns=SECRET\r\nSignal=SECRET", false),
+            (
+                "\r\nv=0\r\nk=clear:SECRET\r\na=crypto:1 kept inline:SECRET;inline:SECRET\r\na=ice-pwd:SECRET",
+                true,
+            ),
+            (
+                "\r\n--b\r\n\r\nv=0\r\ns=kept\r\n--b\r\nContent-Type: text/plain\r\n\r\na=SECRET ü\r\n--b--",
+                true,
+            ),
+        ] {
+            let message = format!("INVITE sip:1@pbx SIP/2.0\r\n{rest}");
+            let left = blanked(message.as_bytes(), may_have_sdp);
+            assert!(
+                !left.contains("SECRET") && left.contains("kept") && left.len() == message.len(),
+                "{left}"
+            );
+        }
+    }
+}

@@ -1,0 +1,240 @@
+//! Chooses the messages that the host gets: those of phones and trunks, within a budget for each
+//! system. A stranger's wait until the system's response shows that he is no scanner.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+use sip::Message;
+
+use super::{Hop, Signal, Signals};
+use crate::keyed::{Key, Purpose};
+use crate::service::reader::is_relayed;
+use crate::table::Table;
+
+/// The messages of one system in a second: of calls, and all others. A long one counts as several.
+const BUDGETS: [usize; 2] = [2_000, 1_000];
+const BYTES_OF_A_MESSAGE: usize = 2_048;
+/// The same for all systems. Beyond it, each still has [`ASSURED`] of either kind.
+const BUDGET_IN_ALL: usize = 10_000;
+const ASSURED: usize = 100;
+/// The most systems with a budget in one second, and the most messages that wait for the host.
+const MAX_SYSTEMS: usize = 8_192;
+const MAX_WAITING: usize = 16_384;
+/// The most exchanges of strangers that wait for their outcome, and the bytes of each.
+const MAX_HELD: usize = 2_048;
+const MAX_HELD_BYTES: usize = 8 << 10;
+/// The most peers that are remembered as accepted, and for how long after their last message.
+const MAX_PEERS: usize = 32_768;
+const PEER_LASTS: Duration = Duration::from_secs(24 * 3_600);
+/// The failed registrations of strangers that are kept in ten minutes: of one, and at one system.
+const FAILURES: [u8; 2] = [12, 120];
+const FAILURES_WITHIN: Duration = Duration::from_secs(600);
+
+/// A system and its peer.
+type Pair = (IpAddr, IpAddr);
+
+#[derive(Default)]
+struct Held {
+    messages: Vec<(Hop, Box<[u8]>)>,
+    bytes: usize,
+    has_credentials: bool,
+    challenges: u8,
+}
+
+pub(crate) struct Recorder {
+    key: Key,
+    /// Peers that a system has accepted or approached.
+    peers: Table<Pair, Timestamp>,
+    /// By the hash of their Call-ID.
+    held: Table<(Pair, u64), Held>,
+    /// By stranger, and by system, which is then both ends of its pair.
+    failures: [Table<Pair, (Timestamp, u8)>; 2],
+    second: Timestamp,
+    spent: BTreeMap<IpAddr, [usize; 2]>,
+    spent_in_all: usize,
+    signals: Vec<Signal>,
+    skipped: BTreeMap<IpAddr, u64>,
+}
+
+impl Recorder {
+    pub(crate) fn new(key: Key) -> Self {
+        Self {
+            key,
+            peers: Table::new(MAX_PEERS, key),
+            held: Table::new(MAX_HELD, key),
+            failures: [MAX_SYSTEMS; 2].map(|capacity| Table::new(capacity, key)),
+            second: Timestamp::ZERO,
+            spent: BTreeMap::new(),
+            spent_in_all: 0,
+            signals: Vec::new(),
+            skipped: BTreeMap::new(),
+        }
+    }
+
+    /// Takes a message of a followed system. `now` never runs backwards.
+    pub(crate) fn take(
+        &mut self,
+        (message, bytes): (&Message<'_>, &[u8]),
+        hop: Hop,
+        now: Timestamp,
+        is_known: bool,
+    ) {
+        let (Some(cseq), pair) = (message.cseq(), (hop.system.ip(), hop.peer.ip())) else { return };
+        let opens = matches!(cseq.method, b"INVITE" | b"REGISTER");
+        let accepts = hop.is_sent
+            && match message.status() {
+                Some(status) => opens && (180..300).contains(&status),
+                None => !is_known && (cseq.method == b"INVITE" || !is_relayed(message)),
+            };
+        let is_peer = || self.peers.get(&pair).is_some_and(|seen| now.since(*seen) < PEER_LASTS);
+        let is_peer = is_known || accepts || is_peer();
+        if is_peer && !is_known && hop.is_sent {
+            self.peers.insert(pair, now);
+        }
+        if cseq.method == b"OPTIONS" || !(is_peer || opens || cseq.method == b"ACK") {
+            return;
+        }
+        let id =
+            (pair, self.key.hash(Purpose::Service).bytes(message.call_id().unwrap_or_default()).finish());
+        if !is_peer {
+            return self.hold(id, (message, bytes), hop, now);
+        }
+        self.release(id, now, false);
+        if self.spend(hop, (cseq.method, bytes), now) {
+            self.signals.extend(Signal::of(message, bytes, hop));
+        }
+    }
+
+    fn hold(&mut self, id: (Pair, u64), (message, bytes): (&Message<'_>, &[u8]), hop: Hop, now: Timestamp) {
+        if !hop.is_sent && message.method() != Some(b"ACK") && self.held.get(&id).is_none() {
+            self.held.insert(id, Held::default());
+        }
+        let Some(held) = self.held.get_mut(&id) else { return };
+        if held.bytes + bytes.len() <= MAX_HELD_BYTES {
+            held.bytes += bytes.len();
+            held.messages.push((hop, bytes.into()));
+        }
+        held.has_credentials |= message.has_credentials();
+        let Some(status @ 300..) = message.status().filter(|_| hop.is_sent) else { return };
+        let is_challenge = matches!(status, 401 | 407);
+        held.challenges = held.challenges.saturating_add(is_challenge.into());
+        if message.cseq().is_some_and(|cseq| cseq.method == b"INVITE") {
+            // Any other refusal after a challenge shows that the password was right.
+            if held.has_credentials && 0 < held.challenges && !is_challenge && status != 403 {
+                self.peers.insert(id.0, now);
+                self.release(id, now, false);
+            }
+        } else if (!is_challenge || 2 - u8::from(held.has_credentials) < held.challenges)
+            && self.may_fail(id.0, now)
+        {
+            self.release(id, now, true);
+        }
+    }
+
+    fn may_fail(&mut self, pair @ (system, _): Pair, now: Timestamp) -> bool {
+        self.failures.iter_mut().zip([pair, (system, system)]).zip(FAILURES).all(|((table, key), most)| {
+            let known = table.get(&key).filter(|(since, _)| now.since(*since) < FAILURES_WITHIN);
+            let (since, count) = known.copied().unwrap_or((now, 0));
+            table.insert(key, (since, count.saturating_add(1)));
+            count < most
+        })
+    }
+
+    fn release(&mut self, id: (Pair, u64), now: Timestamp, is_stranger: bool) {
+        for (hop, bytes) in self.held.remove(&id).into_iter().flat_map(|held| held.messages) {
+            if let Some(signal) = Signal::read(&bytes, hop)
+                && self.spend(hop, (signal.method.as_bytes(), &bytes), now)
+            {
+                self.signals.push(Signal { is_stranger, ..signal });
+            }
+        }
+    }
+
+    /// Whether the budget has room for a message.
+    fn spend(&mut self, hop: Hop, (method, bytes): (&[u8], &[u8]), now: Timestamp) -> bool {
+        if Duration::from_secs(1) <= now.since(self.second) || MAX_SYSTEMS <= self.spent.len() {
+            (self.second, self.spent, self.spent_in_all) = (now, BTreeMap::new(), 0);
+        }
+        let [of_calls, of_others] = self.spent.entry(hop.system.ip()).or_default();
+        let (spent, budget) = match method {
+            b"INVITE" | b"ACK" | b"BYE" | b"CANCEL" | b"UPDATE" | b"PRACK" => (of_calls, BUDGETS[0]),
+            _ => (of_others, BUDGETS[1]),
+        };
+        let budget = if self.spent_in_all < BUDGET_IN_ALL { budget } else { ASSURED };
+        let has_room = *spent < budget && self.signals.len() < MAX_WAITING;
+        if has_room {
+            let cost = bytes.len().div_ceil(BYTES_OF_A_MESSAGE);
+            (*spent, self.spent_in_all) = (*spent + cost, self.spent_in_all + cost);
+        } else if self.skipped.len() < MAX_SYSTEMS {
+            *self.skipped.entry(hop.system.ip()).or_default() += 1;
+        }
+        has_room
+    }
+
+    /// What has gathered, if that is at least so many messages.
+    pub(crate) fn drain(&mut self, at_least: usize) -> Option<Signals> {
+        let is_due = at_least <= self.signals.len() && !(self.signals.is_empty() && self.skipped.is_empty());
+        is_due.then(|| Signals {
+            signals: std::mem::take(&mut self.signals),
+            skipped: std::mem::take(&mut self.skipped).into_iter().collect(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Transport;
+    use super::*;
+
+    const NOW: Timestamp = Timestamp::from_seconds(1_000);
+
+    /// Requests of a peer with the system's responses. All but the first have credentials.
+    fn exchange(recorder: &mut Recorder, (system, peer): (u8, u32), method: &str, statuses: &[u16]) {
+        let (system, address) = (([10, 0, 0, system], 5060).into(), (peer.to_be_bytes(), 5060).into());
+        for (cseq, status) in statuses.iter().enumerate() {
+            let proof = if cseq == 0 { "" } else { "\r\nAuthorization: Digest username=\"1\"" };
+            for (is_sent, start) in
+                [(false, format!("{method} sip:2@a SIP/2.0{proof}")), (true, format!("SIP/2.0 {status} X"))]
+            {
+                let text = format!(
+                    "{start}\r\nFrom: <sip:1@a>;tag=1\r\nTo: <sip:2@a>\r\nCall-ID: {peer}\r\nCSeq: {cseq} {method}\r\n\r\n"
+                );
+                let hop = Hop { at: NOW, system, peer: address, is_sent, transport: Transport::Udp };
+                recorder.take((&sip::parse(text.as_bytes()).unwrap(), text.as_bytes()), hop, NOW, false);
+            }
+        }
+    }
+
+    #[test]
+    fn a_stranger_is_recorded_from_his_first_message_unless_he_scans() {
+        for (method, statuses, kept) in [
+            ("INVITE", &[401, 200][..], 4),
+            ("INVITE", &[401, 404], 4),
+            ("INVITE", &[401, 403], 0),
+            ("INVITE", &[404], 0),
+            ("OPTIONS", &[200], 0),
+            ("REGISTER", &[401], 0),
+            ("REGISTER", &[401, 401], 4),
+            ("REGISTER", &[403; 100], 24),
+        ] {
+            let mut recorder = Recorder::new(Key::new([1; 16]));
+            exchange(&mut recorder, (1, 7), method, statuses);
+            assert_eq!(recorder.signals.len(), kept, "{method} {statuses:?}");
+        }
+    }
+
+    #[test]
+    fn floods_cost_another_system_nothing() {
+        let mut recorder = Recorder::new(Key::new([1; 16]));
+        for peer in 100..20_000 {
+            exchange(&mut recorder, (2 + (peer % 8) as u8, peer), "INVITE", &[200]);
+            exchange(&mut recorder, (1, peer), "INVITE", &[401, 403]);
+        }
+        let flood = recorder.drain(0).unwrap();
+        assert_eq!((flood.signals.len(), flood.skipped.len()), (BUDGET_IN_ALL, 8));
+        exchange(&mut recorder, (1, 7), "INVITE", &[401, 200]);
+        assert_eq!(recorder.signals.len(), 4);
+    }
+}

@@ -1,0 +1,109 @@
+//! Reads where a session description (RFC 8866) wants its audio.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use serde::{Deserialize, Serialize};
+
+/// The most payload types that are kept, and the most characters of their names.
+const MAX_CODECS: usize = 24;
+const MAX_CODEC_NAME: usize = 16;
+/// The most lines that are read.
+const MAX_LINES: usize = 512;
+
+/// The first audio stream of a session description.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Media {
+    /// Where its sender wants audio. The port is 0 if there is none, as during a fax by T.38.
+    pub address: SocketAddr,
+    /// Whether audio is to flow both ways, unlike on hold.
+    pub is_two_way: bool,
+    /// Whether it offers SRTP.
+    pub is_encrypted: bool,
+    /// The payload types that it explains.
+    pub codecs: Vec<Codec>,
+}
+
+/// One `a=rtpmap`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Codec {
+    /// Its number in RTP.
+    pub payload_type: u8,
+    /// Such as `opus`.
+    pub name: String,
+    /// The ticks of a second.
+    pub clock_rate: u32,
+}
+
+/// `None` if the body describes no media. It may have other parts around the description.
+pub(super) fn read(body: &[u8]) -> Option<Media> {
+    let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
+    let mut media = Media { address, is_two_way: true, is_encrypted: false, codecs: Vec::new() };
+    let (mut has_media, mut is_skipping, mut is_held) = (false, false, false);
+    let lines = body.split(|byte| *byte == b'\n').take(MAX_LINES);
+    for (kind, value) in lines.filter_map(|line| std::str::from_utf8(line).ok()?.trim().split_once('=')) {
+        let mut words = value.split([' ', '/']).filter(|word| !word.is_empty());
+        match (kind, words.next().unwrap_or_default()) {
+            ("m", name) => {
+                let port = words.next().and_then(|port| port.parse().ok()).unwrap_or(0);
+                (has_media, is_skipping) = (true, name != "audio" || port == 0 || media.address.port() != 0);
+                is_held |= name == "image" && port != 0;
+                if !is_skipping {
+                    media.address.set_port(port);
+                    media.is_encrypted |= value.contains("SAVP");
+                }
+            }
+            _ if is_skipping => {}
+            ("c", _) => {
+                if let Some(address) = words.nth(1).and_then(|address| address.parse::<IpAddr>().ok()) {
+                    media.address.set_ip(address.to_canonical());
+                    is_held |= address.is_unspecified();
+                }
+            }
+            ("a", way @ ("sendrecv" | "sendonly" | "recvonly" | "inactive")) => {
+                media.is_two_way = way == "sendrecv"
+            }
+            ("a", name) if name.starts_with("crypto:") => media.is_encrypted = true,
+            ("a", name) if media.codecs.len() < MAX_CODECS => media.codecs.extend(codec(name, words)),
+            _ => {}
+        }
+    }
+    media.is_two_way &= !is_held && media.address.port() != 0;
+    has_media.then_some(media)
+}
+
+fn codec<'a>(attribute: &str, mut words: impl Iterator<Item = &'a str>) -> Option<Codec> {
+    Some(Codec {
+        payload_type: attribute.strip_prefix("rtpmap:")?.parse().ok()?,
+        name: words.next()?.chars().filter(char::is_ascii_graphic).take(MAX_CODEC_NAME).collect(),
+        clock_rate: words.next()?.parse().ok()?,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_first_audio_counts() {
+        let body = "v=0\nc=IN IP4 192.0.2.1\nm=video 9000 RTP/AVP 96\na=inactive\nm=audio 4000 RTP/SAVP 96\r\n\
+                    c=IN IP6 2001:db8::1\na=rtpmap:96 opus/48000/2\nm=audio 5000 RTP/AVP 0\na=sendonly\n";
+        let codecs = vec![Codec { payload_type: 96, name: "opus".to_owned(), clock_rate: 48_000 }];
+        let address = "[2001:db8::1]:4000".parse().unwrap();
+        assert_eq!(
+            read(body.as_bytes()),
+            Some(Media { address, is_two_way: true, is_encrypted: true, codecs })
+        );
+        assert_eq!(read(b"Signal=5"), None);
+    }
+
+    #[test]
+    fn hold_and_fax_are_not_two_way() {
+        for body in [
+            "m=audio 4 RTP/AVP 0\na=sendonly",
+            "c=IN IP4 0.0.0.0\nm=audio 4 RTP/AVP 0",
+            "m=image 4 udptl t38",
+        ] {
+            assert!(!read(body.as_bytes()).unwrap().is_two_way, "{body}");
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Takes the SIP messages and the other datagrams out of a capture, on any port.
+
+use std::net::SocketAddr;
+
+use log_format::time::Timestamp;
+
+use super::{Hop, Transport};
+use crate::fragments::Fragments;
+use crate::frame::Frame;
+use crate::keyed::Key;
+use crate::packet::{self, Packet};
+use crate::streams::{StreamItem, Streams};
+
+/// A datagram, or a message of a connection. Its receiver stands as the system.
+pub type Tapped<'a> = (Hop, &'a [u8]);
+
+/// Puts fragments and segments together.
+pub struct Tap {
+    fragments: Fragments,
+    streams: Streams,
+}
+
+impl Default for Tap {
+    fn default() -> Self {
+        let key = Key::new(*b"palisade capture");
+        Self { fragments: Fragments::new(key), streams: Streams::new(key) }
+    }
+}
+
+impl Tap {
+    /// Passes on what a frame completes.
+    pub fn frame(&mut self, frame: &Frame<'_>, take: &mut dyn FnMut(Tapped<'_>)) {
+        self.packet(packet::decode(frame).0, frame.at, take);
+    }
+
+    fn packet(&mut self, packet: Packet<'_>, at: Timestamp, take: &mut dyn FnMut(Tapped<'_>)) {
+        let Some((source, destination)) = packet.ends() else { return };
+        let hop = |from, to, transport| {
+            let (peer, system) = (SocketAddr::new(source, from), SocketAddr::new(destination, to));
+            Hop { at, system, peer, is_sent: false, transport }
+        };
+        if let Packet::Udp(datagram) = packet {
+            take((hop(datagram.source_port, datagram.destination_port, Transport::Udp), datagram.payload));
+        } else if let Packet::Tcp(segment) = packet {
+            self.streams.add(&segment);
+            while let Some(item) = self.streams.next_item(&segment.direction()) {
+                if let StreamItem::Message { bytes, .. } = item {
+                    take((hop(segment.source_port, segment.destination_port, Transport::Tcp), &bytes));
+                }
+            }
+        } else if let Packet::Fragment(fragment) = packet
+            && let Some(whole) = self.fragments.add(&fragment, at)
+        {
+            self.packet(packet::decode_whole(&whole).0, at, take);
+        }
+    }
+}

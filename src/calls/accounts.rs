@@ -1,0 +1,188 @@
+//! The accounts of one telephone system: where they have registered, and which ones fail.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use api_types::compute::{AccountFailure, FailingAccount};
+use log_format::time::Timestamp;
+use sensors::signalling::Signal;
+
+use crate::sentences;
+
+/// The most contacts that are remembered.
+const MAX_PHONES: usize = 20_000;
+/// The most accounts with open attempts: in all, of strangers, and of one stranger.
+const MAX_ATTEMPTS: usize = 2_000;
+const MAX_OF_STRANGERS: usize = 100;
+const MAX_OF_A_STRANGER: usize = 3;
+/// A phone follows up a challenge, and a system responds, within this time.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// Challenges or requests in a row without a sequel that make a failure.
+const WITHOUT_SEQUEL: u32 = 3;
+/// How long a failure is shown after its last attempt, and how long that of a stranger.
+const SHOWN: [Duration; 2] = [Duration::from_secs(24 * 3_600), Duration::from_secs(3_600)];
+
+/// What has happened since an account last registered from an address.
+struct Attempts {
+    hop: sensors::signalling::Hop,
+    since: Timestamp,
+    user_agent: String,
+    is_stranger: bool,
+    /// Call-ID and CSeq of the last request, and of the last one that was refused.
+    asked: (String, u32),
+    refused: (String, u32),
+    has_credentials: bool,
+    unanswered: u32,
+    challenges: u32,
+    refusals: u32,
+    /// The last refusal, and whether its request had credentials.
+    refusal: (u16, bool),
+}
+
+/// The accounts of one telephone system.
+#[derive(Default)]
+pub struct Accounts {
+    phones: BTreeSet<(SocketAddr, String)>,
+    attempts: BTreeMap<(IpAddr, String), Attempts>,
+}
+
+impl Accounts {
+    /// Takes over the phones that the host knows, also from before its start.
+    pub fn know(&mut self, phones: impl Iterator<Item = (SocketAddr, String)>) {
+        if MAX_PHONES / 2 < self.phones.len() {
+            self.phones.clear();
+        }
+        self.phones.extend(phones.take(MAX_PHONES));
+    }
+
+    /// The account of the phone at `peer` that calls itself `user`; `None` if it is no phone.
+    pub(crate) fn of(&self, peer: SocketAddr, user: &str) -> Option<&str> {
+        let from = |port| self.phones.range((SocketAddr::new(peer.ip(), port), String::new())..);
+        let at_port = || from(peer.port()).take_while(|(own, _)| *own == peer);
+        let mut at_address = from(0).take_while(|(own, _)| own.ip() == peer.ip());
+        // Some phones add to their account's name in their contact.
+        let named = at_port().filter(|(_, account)| user.starts_with(account)).last();
+        let found =
+            named.or_else(|| at_port().next()).or_else(|| at_address.find(|(_, account)| account == user));
+        found.map(|(_, account)| account.as_str())
+    }
+
+    /// Follows a phone's REGISTER, or the response to it.
+    pub(crate) fn follow(&mut self, signal: &Signal) {
+        let key = (signal.hop.peer.ip(), signal.to.clone());
+        match signal.status {
+            None => self.ask(key, signal),
+            Some(..200) => {}
+            Some(200..300) => {
+                self.attempts.remove(&key);
+                if self.phones.len() < MAX_PHONES {
+                    self.phones.insert((signal.hop.peer, key.1));
+                }
+            }
+            Some(status) => {
+                let Some(own) = self.attempts.get_mut(&key) else { return };
+                own.unanswered = 0;
+                if matches!(status, 401 | 407) && (!own.has_credentials || signal.is_stale) {
+                    own.challenges = own.challenges.saturating_add(1);
+                } else if own.refused != own.asked {
+                    (own.refused, own.refusal) = (own.asked.clone(), (status, own.has_credentials));
+                    (own.challenges, own.refusals) = (0, own.refusals.saturating_add(1));
+                }
+            }
+        }
+    }
+
+    fn ask(&mut self, key: (IpAddr, String), signal: &Signal) {
+        if !self.attempts.contains_key(&key) && !self.has_room(signal) {
+            return;
+        }
+        let own = self.attempts.entry(key).or_insert_with(|| Attempts {
+            hop: signal.hop,
+            since: signal.hop.at,
+            user_agent: String::new(),
+            is_stranger: false,
+            asked: Default::default(),
+            refused: Default::default(),
+            has_credentials: false,
+            unanswered: 0,
+            challenges: 0,
+            refusals: 0,
+            refusal: (0, false),
+        });
+        (own.hop, own.is_stranger, own.has_credentials) =
+            (signal.hop, signal.is_stranger, signal.user_name.is_some());
+        (own.asked, own.unanswered) =
+            ((signal.call_id.clone(), signal.cseq), own.unanswered.saturating_add(1));
+        own.user_agent.clone_from(&signal.user_agent);
+    }
+
+    fn has_room(&self, signal: &Signal) -> bool {
+        let strangers = || self.attempts.values().filter(|own| own.is_stranger).count();
+        let of_address = self.at(signal.hop.peer.ip());
+        self.attempts.len() < MAX_ATTEMPTS
+            && of_address < MAX_ATTEMPTS / 4
+            && (!signal.is_stranger || (of_address <= MAX_OF_A_STRANGER && strangers() < MAX_OF_STRANGERS))
+    }
+
+    fn at(&self, address: IpAddr) -> usize {
+        self.attempts.range((address, String::new())..).take_while(|(key, _)| key.0 == address).count()
+    }
+
+    pub(crate) fn forget_old(&mut self, now: Timestamp) {
+        self.attempts
+            .retain(|_, own| now.since(own.hop.at) < if own.is_stranger { SHOWN[1] } else { SHOWN[0] });
+    }
+
+    /// The accounts that fail, those of strangers last. A stranger who tries many is left out.
+    pub fn failing(&self, now: Timestamp) -> Vec<FailingAccount> {
+        let open = Vec::from_iter(self.attempts.iter().filter(|(_, own)| PATIENCE <= now.since(own.since)));
+        if open.is_empty() {
+            return Vec::new();
+        }
+        let working = BTreeSet::from_iter(self.phones.iter().map(|(_, account)| account));
+        let offices = BTreeSet::from_iter(self.phones.iter().map(|(peer, _)| peer.ip()));
+        let mut failing = Vec::from_iter(open.into_iter().filter_map(|((address, account), own)| {
+            let (status, count, cause) = own.failure(working.contains(account))?;
+            let stranger = own.is_stranger && !offices.contains(address);
+            (!stranger || self.at(*address) <= MAX_OF_A_STRANGER).then(|| FailingAccount {
+                account: account.clone(),
+                address: address.to_string(),
+                port: own.hop.peer.port(),
+                user_agent: own.user_agent.clone(),
+                status,
+                count,
+                since: own.since.into(),
+                last: own.hop.at.into(),
+                detail: sentences::of_account(&cause).to_owned(),
+                cause,
+                stranger,
+                server: None,
+                system: own.hop.system.ip().to_string(),
+            })
+        }));
+        failing.sort_by(|one, other| (one.stranger, &one.account).cmp(&(other.stranger, &other.account)));
+        failing
+    }
+}
+
+impl Attempts {
+    fn failure(&self, has_worked: bool) -> Option<(Option<u16>, u32, AccountFailure)> {
+        if WITHOUT_SEQUEL <= self.unanswered {
+            return Some((None, self.unanswered, AccountFailure::NoResponse));
+        }
+        if WITHOUT_SEQUEL <= self.challenges {
+            return Some((Some(401), self.challenges, AccountFailure::NoPassword));
+        }
+        let cause = match self.refusal {
+            (401 | 403 | 407, true) if has_worked => AccountFailure::WrongPassword,
+            (401 | 403 | 407, true) => AccountFailure::PasswordOrAccount,
+            (403, false) => AccountFailure::Forbidden,
+            (404 | 604, _) => AccountFailure::UnknownAccount,
+            (423, _) => AccountFailure::TooBrief,
+            (500..600, _) => AccountFailure::ServerError,
+            _ => AccountFailure::Refused,
+        };
+        (0 < self.refusals).then_some((Some(self.refusal.0), self.refusals, cause))
+    }
+}

@@ -1,0 +1,109 @@
+//! The calls in a capture file. A file does not say which end is the telephone system: it is the
+//! one that gets a REGISTER or an INVITE first.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use api_types::compute::CallRecord;
+use engine_protocol::audio::{ReportHead, ServerAudio, StreamId};
+use log_format::time::Timestamp;
+use sensors::signalling::{Hop, Signal, Tapped};
+
+use crate::counter::{Counter, Header};
+use crate::ledger::{Ledger, mark_bad_uplink};
+use crate::{micros, rtcp};
+
+/// The most telephone systems, and the most streams at a time.
+const MAX_SYSTEMS: usize = 1_024;
+const MAX_STREAMS: usize = 262_144;
+/// The time of the capture between two readings.
+const READ_EVERY: Duration = Duration::from_secs(1);
+/// A stream is forgotten after so long without a packet, as in the kernel.
+const IDLE_MICROS: u64 = 20_000_000;
+
+/// Finds the calls in the datagrams and messages of a capture.
+#[derive(Default)]
+pub struct CapturedCalls {
+    /// Each with the port at which it was first asked.
+    systems: BTreeMap<IpAddr, (u16, Ledger)>,
+    counters: BTreeMap<StreamId, Counter>,
+    reports: Vec<(StreamId, ReportHead)>,
+    read_at: Timestamp,
+    now: Timestamp,
+    /// The packets that were beyond the bounds.
+    pub skipped: u64,
+}
+
+impl CapturedCalls {
+    /// Returns the calls that were over before this packet.
+    pub fn take(&mut self, (hop, bytes): Tapped<'_>) -> Vec<CallRecord> {
+        let is_due = READ_EVERY <= hop.at.since(self.read_at).max(self.read_at.since(hop.at));
+        let ended = if is_due { self.read(hop.at) } else { Vec::new() };
+        self.now = hop.at;
+        let id = |ssrc| StreamId { source: hop.peer, destination: hop.system, ssrc };
+        if let Some(header) = Header::read(bytes) {
+            if self.counters.len() < MAX_STREAMS || self.counters.contains_key(&id(header.ssrc)) {
+                self.counters.entry(id(header.ssrc)).or_default().count(&header, micros(hop.at));
+            } else {
+                self.skipped += 1;
+            }
+        } else if let Some((ssrc, head)) = rtcp::head(bytes, micros(hop.at)) {
+            self.reports.extend((self.reports.len() < MAX_STREAMS).then_some((id(ssrc), head)));
+        } else {
+            self.take_message(hop, bytes);
+        }
+        ended
+    }
+
+    fn take_message(&mut self, hop: Hop, bytes: &[u8]) {
+        // Between two systems, both directions must go to the same one.
+        let rank = |end: std::net::SocketAddr| {
+            self.systems.get(&end.ip()).map(|(port, _)| (end.ip(), *port == end.port()))
+        };
+        let is_sent = rank(hop.system) < rank(hop.peer);
+        let hop = if is_sent { Hop { system: hop.peer, peer: hop.system, is_sent, ..hop } } else { hop };
+        let Some(signal) = Signal::read(bytes, hop) else { return };
+        // Phones may go on without their proxy.
+        if !self.systems.contains_key(&hop.system.ip())
+            && let Some((_, ledger)) =
+                self.systems.values_mut().find(|(_, ledger)| ledger.has_call(&signal.call_id))
+        {
+            return ledger.take(signal, true);
+        }
+        if signal.status.is_none() && matches!(signal.method.as_str(), "INVITE" | "REGISTER") {
+            if self.systems.len() < MAX_SYSTEMS {
+                self.systems.entry(hop.system.ip()).or_insert_with(|| (hop.system.port(), Ledger::default()));
+            }
+            self.skipped += u64::from(!self.systems.contains_key(&hop.system.ip()));
+        }
+        if let Some((_, ledger)) = self.systems.get_mut(&hop.system.ip()) {
+            ledger.take(signal, true);
+        }
+    }
+
+    fn read(&mut self, next: Timestamp) -> Vec<CallRecord> {
+        let streams = self.counters.iter().map(|(id, counter)| (*id, counter.counts)).collect();
+        let (now, reports) = (self.now, std::mem::take(&mut self.reports));
+        let audio = ServerAudio { now: micros(now), streams, reports, ..ServerAudio::default() };
+        for (address, (_, ledger)) in
+            self.systems.iter_mut().filter(|(_, (_, ledger))| ledger.open_calls(now).len() != 0)
+        {
+            ledger.hear(&audio, &[*address], now);
+        }
+        mark_bad_uplink(self.systems.values_mut().map(|(_, ledger)| ledger));
+        self.counters.retain(|_, counter| micros(next).abs_diff(counter.counts.last) < IDLE_MICROS);
+        self.read_at = next;
+        self.systems.values_mut().flat_map(|(_, ledger)| ledger.harvest(next).ended).collect()
+    }
+
+    /// The remaining calls, as they stand at the end of the file.
+    pub fn end(&mut self) -> Vec<CallRecord> {
+        let mut ended = self.read(self.now);
+        for (_, ledger) in self.systems.values_mut() {
+            ledger.interrupt(Timestamp::MAX);
+            ended.extend(ledger.harvest(self.now).ended);
+        }
+        ended
+    }
+}

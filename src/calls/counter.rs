@@ -1,0 +1,116 @@
+//! Counts an RTP stream of a capture file, as `palisade_audio.c` does in the kernel. That file
+//! explains the steps, and `make test-calls` compares both with tshark.
+
+use engine_protocol::audio::{CLOCK_RATES, StreamCounts, Timing};
+
+const COMFORT_NOISE: u8 = 13;
+const FIRST_DYNAMIC: u8 = 96;
+const MAX_DROPOUT: u32 = 3_000;
+const MAX_MISORDER: u32 = 64;
+const SHORTEST_MICROS: u64 = 2_000;
+const BUFFER_MICROS: u32 = 60_000;
+const STEADY_MICROS: u32 = 5_000;
+const MAX_VARIATION_MICROS: u32 = 200_000;
+const MAX_CHANGE_MICROS: u64 = 100_000_000;
+
+/// The fixed header of an RTP packet (RFC 3550, 5.1).
+pub(crate) struct Header {
+    has_marker: bool,
+    payload_type: u8,
+    sequence: u16,
+    stamp: u32,
+    pub(crate) ssrc: u32,
+    payload_bytes: usize,
+}
+
+impl Header {
+    pub(crate) fn read(packet: &[u8]) -> Option<Self> {
+        let (&[flags, kind, high, low], rest) = packet.split_first_chunk()?;
+        let (stamp, rest) = rest.split_first_chunk()?;
+        let (ssrc, payload) = rest.split_first_chunk()?;
+        (flags >> 6 == 2 && kind & 0x60 != 0x40).then_some(Self {
+            has_marker: kind >> 7 == 1,
+            payload_type: kind & 0x7f,
+            sequence: u16::from_be_bytes([high, low]),
+            stamp: u32::from_be_bytes(*stamp),
+            ssrc: u32::from_be_bytes(*ssrc),
+            payload_bytes: payload.len(),
+        })
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Counter {
+    pub(crate) counts: StreamCounts,
+    sequence: u16,
+    seen: u64,
+    /// The last timestamp of audio, and its arrival.
+    stamp: Option<(u32, u64)>,
+    /// Jitter and delay for each clock rate.
+    running: [(u32, u32); 4],
+}
+
+impl Counter {
+    pub(crate) fn count(&mut self, header: &Header, now: u64) {
+        self.count_sequence(header.sequence, now);
+        let (counts, kind) = (&mut self.counts, header.payload_type);
+        counts.last = now;
+        if FIRST_DYNAMIC <= kind
+            && kind != counts.payload_type
+            && [4, 8, 14, 20].contains(&header.payload_bytes)
+        {
+            return;
+        }
+        if let Some((stamp, at)) = self.stamp.replace((header.stamp, now)) {
+            let is_regular = !(header.has_marker || kind == COMFORT_NOISE || counts.is_in_silence);
+            let ticks = i64::from(header.stamp.wrapping_sub(stamp).cast_signed());
+            let timings = counts.timings.iter_mut().zip(&mut self.running).zip(CLOCK_RATES);
+            for ((timing, running), rate) in
+                timings.take(if kind < FIRST_DYNAMIC { 1 } else { CLOCK_RATES.len() })
+            {
+                let change =
+                    now.wrapping_sub(at).cast_signed().saturating_sub(ticks * 1_000_000 / i64::from(rate));
+                count_timing(timing, running, change, is_regular);
+            }
+        }
+        counts.is_in_silence = kind == COMFORT_NOISE;
+        counts.payload_type = if counts.is_in_silence { counts.payload_type } else { kind };
+    }
+
+    fn count_sequence(&mut self, sequence: u16, now: u64) {
+        let (counts, mut ahead) = (&mut self.counts, u32::from(sequence.wrapping_sub(self.sequence)));
+        let (behind, is_first) = (u32::from(self.sequence.wrapping_sub(sequence)), counts.packets == 0);
+        counts.packets = counts.packets.saturating_add(1);
+        if is_first {
+            counts.first = now;
+        } else if behind < MAX_MISORDER {
+            counts.duplicates = counts.duplicates.saturating_add((self.seen >> behind & 1) as u32);
+            return self.seen |= 1 << behind;
+        }
+        let is_too_soon = now.saturating_sub(counts.last) < u64::from(ahead) * SHORTEST_MICROS;
+        if is_first || MAX_DROPOUT <= ahead || (MAX_MISORDER < ahead && is_too_soon) {
+            (ahead, self.seen) = (1, 0);
+        }
+        counts.expected = counts.expected.saturating_add(ahead);
+        counts.bursts = counts.bursts.saturating_add((1 < ahead).into());
+        (self.sequence, self.seen) = (sequence, self.seen.unbounded_shl(ahead) | 1);
+    }
+}
+
+fn count_timing(timing: &mut Timing, (jitter, delay): &mut (u32, u32), change: i64, is_regular: bool) {
+    let size = change.unsigned_abs().min(MAX_CHANGE_MICROS) as u32;
+    *jitter = *jitter - (*jitter + 8) / 16 + size;
+    if !is_regular {
+        return *delay = 0;
+    }
+    timing.most_jitter = timing.most_jitter.max(*jitter);
+    timing.variation += u64::from(size.min(MAX_VARIATION_MICROS));
+    if size < STEADY_MICROS {
+        *delay /= 2;
+    } else if 0 < change {
+        *delay = delay.saturating_add(size);
+    } else {
+        timing.late = timing.late.saturating_add((BUFFER_MICROS < *delay).into());
+        *delay = delay.saturating_sub(size);
+    }
+}

@@ -1,0 +1,153 @@
+//! The keys by which calls and messages are found. Each is a letter and a value, between tabs;
+//! docs/internals/calls.md lists them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api_types::compute::{Blame, CallFilter, CallRecord, CallState, PeerSide, QualityPoint, TracedMessage};
+use log_format::time::Timestamp;
+
+use crate::micros;
+
+/// The digits of an id that are the milliseconds since 1970, and all its digits.
+const TIME_DIGITS: usize = 11;
+const ID_DIGITS: usize = 16;
+/// A number of this length may have been typed with another prefix than it was dialled.
+const FULL_NUMBER: usize = 7;
+
+/// What a call adds to the figures of its system, which has no side, or of one of its peers.
+pub(crate) type Share<'a> = (Option<PeerSide>, &'a str, QualityPoint);
+
+pub(crate) fn call_id(began: Timestamp, sip_call_id: &str) -> String {
+    format!("{:011x}{:05x}", micros(began) / 1_000, crc32fast::hash(sip_call_id.as_bytes()) >> 12)
+}
+
+/// When the call with this id has begun, in microseconds.
+pub(crate) fn time_of(id: &str) -> Option<u64> {
+    Some(u64::from_str_radix(id.get(..TIME_DIGITS).filter(|_| id.len() == ID_DIGITS)?, 16).ok()? * 1_000)
+}
+
+pub(crate) fn dialog_key(sip_call_id: &str) -> String {
+    format!("c{:x}", crc32fast::hash(sip_call_id.as_bytes()))
+}
+
+pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
+    let point = |is_bad: bool, mos: Option<f64>| QualityPoint {
+        calls: 1,
+        failed: (call.state == CallState::Failed).into(),
+        bad: is_bad.into(),
+        measured: mos.is_some().into(),
+        mos,
+        ..QualityPoint::default()
+    };
+    let culprit = call.finding.as_ref().filter(|_| matches!(call.blame, Some(Blame::Phone | Blame::Carrier)));
+    let mut peers = BTreeMap::<_, (bool, Option<f64>)>::new();
+    for (position, leg) in call.legs.iter().enumerate() {
+        let (is_bad, mos) = peers.entry((leg.side.clone(), leg.address.as_str())).or_default();
+        *is_bad |= culprit.is_some_and(|found| found.leg == position);
+        let arrived = leg.streams.iter().filter(|stream| stream.inbound).max_by_key(|stream| stream.packets);
+        *mos = [*mos, arrived.map(|stream| stream.mos), call.mos.filter(|_| *is_bad)]
+            .into_iter()
+            .flatten()
+            .reduce(f64::min);
+    }
+    let peers =
+        peers.into_iter().map(|((side, address), (is_bad, mos))| (Some(side), address, point(is_bad, mos)));
+    [(None, "", point(call.blame.is_some(), call.mos))].into_iter().chain(peers).collect()
+}
+
+/// A first record has no keys that its last one could lack, and counts in no figure.
+pub(crate) fn keys_of_call(call: &CallRecord, is_last: bool) -> String {
+    let mut keys = BTreeSet::from([format!("n{}", call.from), format!("n{}", call.to)]);
+    keys.extend(call.legs.iter().flat_map(|leg| [format!("a{}", leg.account), dialog_key(&leg.call_id)]));
+    if is_last {
+        keys.extend(matches!(call.state, CallState::Failed | CallState::Busy).then(|| "f".to_owned()));
+        keys.extend(call.blame.as_ref().map(|_| "b".to_owned()));
+        keys.extend(shares(call).into_iter().map(|(side, address, point)| {
+            let side = side.map_or('s', |side| if side == PeerSide::Phone { 'p' } else { 't' });
+            format!("q{side}{}{}{:03.0}{address}", point.failed, point.bad, point.mos.unwrap_or(0.0) * 100.0)
+        }));
+    }
+    joined(&call.id, keys)
+}
+
+pub(crate) fn read_share(key: &str) -> Option<Share<'_>> {
+    let (&[b'q', side, failed, bad], _) = key.as_bytes().split_first_chunk()? else { return None };
+    let mos = key.get(4..7)?.parse::<u16>().ok().filter(|mos| 0 < *mos).map(|mos| f64::from(mos) / 100.0);
+    let (failed, bad, measured) = ((failed == b'1').into(), (bad == b'1').into(), mos.is_some().into());
+    let side = (side != b's').then_some(if side == b'p' { PeerSide::Phone } else { PeerSide::Carrier });
+    Some((
+        side,
+        key.get(7..)?,
+        QualityPoint { calls: 1, failed, bad, measured, mos, ..QualityPoint::default() },
+    ))
+}
+
+/// The keys begin with the time of the newest message.
+pub(crate) fn keys_of_messages(messages: &[TracedMessage]) -> String {
+    let keys =
+        messages.iter().flat_map(|message| [format!("a{}", message.account), dialog_key(&message.call_id)]);
+    joined(&messages.iter().map(|message| message.micros).max().unwrap_or(0).to_string(), keys.collect())
+}
+
+fn joined(first: &str, keys: BTreeSet<String>) -> String {
+    keys.into_iter().fold(format!("{first}\t"), |line, key| line + &key.replace(['\t', '\n'], " ") + "\t")
+}
+
+/// A filter in the terms of keys.
+pub(crate) struct Wanted<'a> {
+    pub(crate) filter: &'a CallFilter,
+    number: Option<String>,
+    dialog: Option<String>,
+}
+
+impl<'a> Wanted<'a> {
+    pub(crate) fn new(filter: &'a CallFilter) -> Self {
+        let dialog = filter.call.as_deref().filter(|call| time_of(call).is_none()).map(dialog_key);
+        Self { filter, number: filter.number.as_deref().map(digits), dialog }
+    }
+
+    /// A text that the keys of all wanted calls have.
+    pub(crate) fn needle(&self) -> String {
+        let CallFilter { call, account, failed, bad, .. } = self.filter;
+        let flag = if *bad {
+            "\tb\t"
+        } else if *failed {
+            "\tf\t"
+        } else {
+            ""
+        };
+        let account = account.as_ref().map(|account| format!("{account}\t"));
+        [&self.dialog, call, &self.number, &account]
+            .into_iter()
+            .find_map(Clone::clone)
+            .unwrap_or(flag.to_owned())
+    }
+
+    /// The id of the call with these keys, if it is wanted.
+    pub(crate) fn id<'k>(&self, keys: &'k str) -> Option<&'k str> {
+        let (CallFilter { call, account, failed, bad, since_micros, before, .. }, (id, keys)) =
+            (self.filter, keys.split_once('\t')?);
+        let values = |letter: char| keys.split('\t').filter_map(move |key| key.strip_prefix(letter));
+        let fits = before.as_deref().is_none_or(|before| id < before)
+            && *since_micros <= time_of(id)?
+            && call.as_deref().is_none_or(|call| call == id || keys.split('\t').any(|key| Some(key) == self.dialog.as_deref()))
+            && (!failed || values('f').next().is_some())
+            && (!bad || values('b').next().is_some())
+            && self.number.as_deref().is_none_or(|number| values('n').any(|own| own.contains(number)))
+            // A call to an account that is not registered has no leg of it.
+            && account.as_deref().is_none_or(|account| values('a').chain(values('n')).any(|own| own == account));
+        fits.then_some(id)
+    }
+}
+
+/// A number as people write it, without its punctuation and its leading zeros.
+fn digits(typed: &str) -> String {
+    let digits = typed.replace("(0)", "").replace(['+', ' ', '\u{a0}', '-', '/', '(', ')', '.'], "");
+    match digits.len() {
+        _ if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) => typed.to_owned(),
+        ..FULL_NUMBER => digits,
+        // The code of a country has up to three digits, and a national call leaves it out.
+        length if typed.starts_with('+') && FULL_NUMBER + 3 < length => digits.chars().skip(3).collect(),
+        _ => digits.trim_start_matches('0').to_owned(),
+    }
+}

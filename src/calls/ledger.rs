@@ -1,0 +1,201 @@
+//! The open calls of one telephone system: gives each message its leg, and each leg its call.
+
+mod audio;
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use api_types::compute::{CallRecord, TracedMessage, TracedTransport};
+use log_format::time::Timestamp;
+use sensors::signalling::{Signal, Transport};
+
+use crate::accounts::Accounts;
+use crate::call::{Call, MAX_LEGS};
+use crate::leg::Leg;
+use crate::micros;
+pub use audio::mark_bad_uplink;
+
+/// The most open legs. Beyond it, the oldest calls are recorded as they stand, unanswered first.
+const MAX_OPEN_LEGS: usize = 12_288;
+/// The newest calls among which a new leg looks for its caller.
+const MAX_CANDIDATES: usize = 2_048;
+/// A call that lasts so long gets a first record, which outlives a crash of the host.
+const ANNOUNCED_AFTER: Duration = Duration::from_secs(10);
+/// Two sensors may see one message. A retransmission comes later than this.
+const SAME_WITHIN: Duration = Duration::from_millis(150);
+/// The most messages that are remembered for that.
+const MAX_RECENT: usize = 4_096;
+const RECENT_FOR: Duration = Duration::from_secs(3);
+
+/// What a ledger has for the store.
+#[derive(Debug, Default)]
+pub struct Harvest {
+    /// The calls that are over.
+    pub ended: Vec<CallRecord>,
+    /// First records of calls that go on.
+    pub announced: Vec<CallRecord>,
+    /// The messages of calls.
+    pub of_calls: Vec<TracedMessage>,
+    /// Registrations, subscriptions and the like.
+    pub of_accounts: Vec<TracedMessage>,
+}
+
+/// The open calls and the accounts of one telephone system.
+#[derive(Default)]
+pub struct Ledger {
+    /// Its accounts.
+    pub accounts: Accounts,
+    /// By a number that grows.
+    calls: BTreeMap<u64, Call>,
+    last_number: u64,
+    open_legs: usize,
+    by_call_id: BTreeMap<String, u64>,
+    /// The checksums of the last messages, by their age and with their time.
+    recent: (VecDeque<(u32, Timestamp)>, BTreeMap<u32, Timestamp>),
+    readings: audio::Readings,
+    harvest: Harvest,
+}
+
+impl Ledger {
+    /// Takes a message. Without `keeps_calls`, it only counts for the accounts.
+    pub fn take(&mut self, signal: Signal, keeps_calls: bool) {
+        if self.is_repeated(&signal) {
+            return;
+        }
+        let is_registration = signal.method == "REGISTER";
+        if is_registration && signal.is_peers_request() {
+            self.accounts.follow(&signal);
+        }
+        if !keeps_calls {
+            return;
+        }
+        self.make_room();
+        if let Some(account) = self.follow(&signal) {
+            return self.harvest.of_calls.push(traced(signal, account));
+        }
+        let user = if signal.is_peers_request() && !is_registration { &signal.from } else { &signal.to };
+        let account = if is_registration { None } else { self.accounts.of(signal.hop.peer, user) };
+        let account = account.unwrap_or(user).to_owned();
+        self.harvest.of_accounts.push(traced(signal, account));
+    }
+
+    fn is_repeated(&mut self, Signal { hop, text, .. }: &Signal) -> bool {
+        let (order, times) = &mut self.recent;
+        let is_full = MAX_RECENT <= order.len();
+        let old = order.iter().take_while(|(_, at)| RECENT_FOR < hop.at.since(*at)).count();
+        order.drain(..old.max(is_full.into())).for_each(|(sum, _)| _ = times.remove(&sum));
+        let sum = crc32fast::hash(text.as_bytes()) ^ u32::from(hop.is_sent);
+        order.push_back((sum, hop.at));
+        times.insert(sum, hop.at).is_some_and(|at| at.since(hop.at).max(hop.at.since(at)) < SAME_WITHIN)
+    }
+
+    /// Returns the account of the message's leg, if it has one.
+    fn follow(&mut self, signal: &Signal) -> Option<String> {
+        let is_invite = signal.method == "INVITE";
+        let opens = is_invite && signal.status.is_none() && !signal.has_to_tag;
+        let number = match self.by_call_id.get(&signal.call_id) {
+            Some(number) => *number,
+            // In a flood of strangers, a sensor may have lost the INVITE of a first call.
+            None if opens || (is_invite && signal.hop.is_sent && matches!(signal.status, Some(180..190))) => {
+                self.open(signal)
+            }
+            None => return None,
+        };
+        let (call, peer) = (self.calls.get_mut(&number)?, signal.hop.peer);
+        let is_its = |leg: &Leg| leg.may_have(signal) && (!opens || leg.is_inbound || leg.hop.peer == peer);
+        if (opens || call.legs.is_empty()) && !call.legs.iter().any(is_its) && call.legs.len() < MAX_LEGS {
+            call.legs.push(Leg::new(signal, &self.accounts));
+            self.open_legs += 1;
+        }
+        let nearness =
+            |leg: &&mut Leg| (leg.hop.peer == peer, leg.hop.peer.ip() == peer.ip(), leg.answered.is_some());
+        let leg = call.legs.iter_mut().filter(|leg| is_its(leg)).max_by_key(nearness)?;
+        leg.follow(signal);
+        call.active = call.active.max(signal.hop.at);
+        Some(leg.account.clone())
+    }
+
+    /// The call for a new Call-ID: the one that the system passes on with it, or else a new one.
+    fn open(&mut self, first: &Signal) -> u64 {
+        let account = self.accounts.of(first.hop.peer, &first.to).unwrap_or(&first.to);
+        let candidates =
+            self.calls.iter().rev().take(if first.is_peers_request() { 0 } else { MAX_CANDIDATES });
+        let best = candidates
+            .filter_map(|(number, call)| Some((call.likeness(first, account)?, Reverse(*number))))
+            .max();
+        let number = best.map(|(_, number)| number.0).unwrap_or_else(|| {
+            self.last_number += 1;
+            self.calls.insert(self.last_number, Call::new(first));
+            self.last_number
+        });
+        self.by_call_id.insert(first.call_id.clone(), number);
+        number
+    }
+
+    fn make_room(&mut self) {
+        if MAX_OPEN_LEGS <= self.open_legs {
+            let rank = |call: &Call| {
+                (!call.has_ended(), call.legs.iter().any(|leg| leg.answered.is_some()), call.active)
+            };
+            let mut ranks = Vec::from_iter(self.calls.values().map(rank));
+            let last = *ranks.select_nth_unstable(self.calls.len() / 8).1;
+            self.close(|call| rank(call) <= last);
+        }
+    }
+
+    fn close(&mut self, is_over: impl Fn(&Call) -> bool) {
+        for (_, call) in self.calls.extract_if(.., |_, call| is_over(call)) {
+            call.legs.iter().for_each(|leg| _ = self.by_call_id.remove(&leg.call_id));
+            self.open_legs -= call.legs.len();
+            self.harvest.ended.push(call.record(None));
+        }
+    }
+
+    /// Records the calls that have begun by this time as they stand, since their system has ended.
+    pub fn interrupt(&mut self, at: Timestamp) {
+        self.close(|call| call.began <= at);
+    }
+
+    /// What is new since the last call.
+    pub fn harvest(&mut self, now: Timestamp) -> Harvest {
+        self.accounts.forget_old(now);
+        self.close(|call| call.is_over(now));
+        for call in self.calls.values_mut() {
+            if !call.is_announced && ANNOUNCED_AFTER <= now.since(call.began) && !call.has_ended() {
+                call.is_announced = true;
+                self.harvest.announced.push(call.record(None));
+            }
+        }
+        std::mem::take(&mut self.harvest)
+    }
+
+    pub(crate) fn has_call(&self, call_id: &str) -> bool {
+        self.by_call_id.contains_key(call_id)
+    }
+
+    /// The calls that the store does not have in their last form yet.
+    pub fn open_calls(&self, now: Timestamp) -> impl ExactSizeIterator<Item = CallRecord> {
+        self.calls.values().map(move |call| call.record(Some(now)))
+    }
+}
+
+fn traced(Signal { hop, call_id, label, text, .. }: Signal, account: String) -> TracedMessage {
+    let (source, destination) = if hop.is_sent { (hop.system, hop.peer) } else { (hop.peer, hop.system) };
+    TracedMessage {
+        at: hop.at.into(),
+        micros: micros(hop.at),
+        inbound: !hop.is_sent,
+        source: source.to_string(),
+        destination: destination.to_string(),
+        transport: match hop.transport {
+            Transport::Udp => TracedTransport::Udp,
+            Transport::Tcp => TracedTransport::Tcp,
+            Transport::Reported => TracedTransport::Reported,
+        },
+        call_id,
+        account,
+        label,
+        text,
+    }
+}

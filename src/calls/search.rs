@@ -1,0 +1,245 @@
+//! Finds calls and messages in the files of one telephone system. It scans the indexes, the newest
+//! first, and unpacks only the blocks that it returns.
+
+#![expect(clippy::disallowed_methods, reason = "this shell reads files")]
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom};
+
+use api_types::compute::{CallFilter, CallRecord, QualityPoint, QualitySeries, TracedMessage};
+use log_format::event::CallRetention;
+use log_format::time::Timestamp;
+use memchr::{memchr, memmem, memrchr};
+use serde::de::DeserializeOwned;
+
+use crate::from_micros;
+use crate::index::{self, Wanted};
+use crate::store::{DAY_MICROS, Files, Folder, Kind, Losses, Store};
+
+/// The most messages of a trace, and the most bytes of their texts.
+const MAX_MESSAGES: usize = 1_000;
+const MAX_TEXT_BYTES: usize = 2 << 20;
+/// The most bytes of an unpacked block.
+const MAX_BLOCK_BYTES: u64 = 64 << 20;
+/// The most offices and trunks that are told apart.
+const MAX_PEERS: usize = 4_096;
+/// The clock of the capture may be so far ahead of the one that names the segments.
+const SLACK_MICROS: u64 = 60_000_000;
+
+/// The start of a segment, and the offset and the length of one of its blocks.
+type Block = (u64, u64, u64);
+
+/// The files that a folder had at one time. Searching them holds up no writer.
+pub struct Search {
+    files: Files,
+    retention: CallRetention,
+    now: Timestamp,
+    /// Whether a file could not be read, so that results may be missing.
+    pub has_met_damage: Cell<bool>,
+}
+
+impl Search {
+    /// It finds nothing that is older than `retention` allows, even while a file still has it.
+    pub fn new(store: &Store, folder: &Folder, retention: CallRetention, now: Timestamp) -> Self {
+        Self {
+            files: store.folders.get(folder).cloned().unwrap_or_default(),
+            retention,
+            now,
+            has_met_damage: Cell::new(false),
+        }
+    }
+
+    /// What is lacking since this time, of what should still be kept.
+    pub fn losses(&self, since: u64) -> Losses {
+        let losses = self.files.losses;
+        let within = |at, kind: Kind| if at < self.horizon(kind).max(since) { 0 } else { at };
+        Losses {
+            calls_until: within(losses.calls_until, Kind::Summaries),
+            messages_until: within(losses.messages_until, Kind::OfCalls),
+            registrations_until: within(losses.registrations_until, Kind::OfAccounts),
+            skipped_at: within(losses.skipped_at, Kind::Summaries),
+            ..losses
+        }
+    }
+
+    fn horizon(&self, kind: Kind) -> u64 {
+        kind.horizon(self.retention, self.now)
+    }
+
+    /// The segments that may have records since this time, the newest first.
+    fn spans(&self, kind: Kind, since: u64) -> impl Iterator<Item = (u64, u64)> {
+        self.files
+            .spans(kind)
+            .map(|(start, end)| (start, end.saturating_add(SLACK_MICROS)))
+            .take_while(move |(_, end)| since <= *end)
+    }
+
+    /// A segment may have been dropped meanwhile.
+    fn unless_damaged<T: Default>(&self, read: io::Result<T>) -> T {
+        let is_damaged = read.as_ref().is_err_and(|error| error.kind() != io::ErrorKind::NotFound);
+        self.has_met_damage.set(self.has_met_damage.get() || is_damaged);
+        read.unwrap_or_default()
+    }
+
+    /// Passes on the whole lines of an index that have `needle`, the oldest first.
+    fn scan(&self, kind: Kind, start: u64, needle: &str, mut take: impl FnMut(Block, &str)) {
+        let [path, _] = self.files.paths(kind, start);
+        let (index, finder) = (self.unless_damaged(fs::read(path)), memmem::Finder::new(needle));
+        let mut rest = &index[..];
+        while let Some((before, after)) = finder.find(rest).map(|found| rest.split_at(found))
+            && let Some(end) = memchr(b'\n', after).map(|end| before.len() + end)
+        {
+            match rest.get(memrchr(b'\n', before).map_or(0, |last| last + 1)..end).and_then(read_line) {
+                Some((offset, length, keys)) => take((start, offset, length), keys),
+                None => self.has_met_damage.set(true),
+            }
+            rest = rest.get(end + 1..).unwrap_or_default();
+        }
+    }
+
+    fn unpack<T: DeserializeOwned>(&self, kind: Kind, (start, offset, length): Block) -> Vec<T> {
+        let [_, path] = self.files.paths(kind, start);
+        self.unless_damaged(File::open(path).and_then(|mut file| {
+            let mut json = Vec::new();
+            file.seek(SeekFrom::Start(offset))?;
+            zstd::Decoder::new(file.take(length))?.take(MAX_BLOCK_BYTES).read_to_end(&mut json)?;
+            Ok(serde_json::from_slice(&json)?)
+        }))
+    }
+
+    /// The newest calls that a filter wants, among the stored ones and the `open` ones.
+    pub fn calls(&self, filter: &CallFilter, open: Vec<CallRecord>) -> Vec<CallRecord> {
+        let began = filter.call.as_deref().and_then(index::time_of).unwrap_or(0);
+        let since_micros = filter.since_micros.max(self.horizon(Kind::Summaries)).max(began);
+        let filter = CallFilter { since_micros, ..filter.clone() };
+        let (wanted, mut found) = (Wanted::new(&filter), BTreeMap::<String, Block>::new());
+        for (start, end) in self.spans(Kind::Summaries, since_micros) {
+            let oldest = found.keys().next().and_then(|id| index::time_of(id));
+            if filter.limit <= found.len() && oldest.is_none_or(|oldest| end < oldest) {
+                break;
+            }
+            self.scan(Kind::Summaries, start, &wanted.needle(), |block, keys| {
+                // The last record of a call replaces its first one.
+                wanted.id(keys).into_iter().for_each(|id| {
+                    _ = found.entry(id.to_owned()).and_modify(|own| *own = block.max(*own)).or_insert(block)
+                });
+                if filter.limit < found.len() {
+                    found.pop_first();
+                }
+            });
+        }
+        let found = &found;
+        let stored = BTreeSet::from_iter(found.values()).into_iter().flat_map(|block| {
+            self.unpack(Kind::Summaries, *block)
+                .into_iter()
+                .filter(move |call: &CallRecord| found.get(&call.id) == Some(block))
+        });
+        let open = open.into_iter().filter(|call| wanted.id(&index::keys_of_call(call, true)).is_some());
+        let all = BTreeMap::from_iter(stored.chain(open).map(|call| (call.id.clone(), call)));
+        all.into_values().rev().take(filter.limit).collect()
+    }
+
+    /// The messages of a call after this time, and whether earlier ones were left out.
+    pub fn messages_of_call(&self, call: &CallRecord, after: u64) -> (Vec<TracedMessage>, bool) {
+        let (began, ids) = (
+            index::time_of(&call.id).unwrap_or(0),
+            BTreeSet::from_iter(call.legs.iter().map(|leg| &leg.call_id)),
+        );
+        let keys = Vec::from_iter(ids.iter().map(|id| index::dialog_key(id)));
+        let span = (
+            after.max(began.saturating_sub(1)),
+            began + u64::from(call.seconds) * 1_000_000 + DAY_MICROS / 4,
+        );
+        self.messages(&[Kind::OfCalls], &keys, span, |message| ids.contains(&message.call_id))
+    }
+
+    /// The same for an account.
+    pub fn messages_of_account(&self, account: &str, after: u64) -> (Vec<TracedMessage>, bool) {
+        let kinds = [Kind::OfCalls, Kind::OfAccounts];
+        self.messages(&kinds, &[format!("a{account}")], (after, u64::MAX), |message| {
+            message.account == account
+        })
+    }
+
+    fn messages(
+        &self,
+        kinds: &[Kind],
+        keys: &[String],
+        (after, until): (u64, u64),
+        is_wanted: impl Fn(&TracedMessage) -> bool,
+    ) -> (Vec<TracedMessage>, bool) {
+        let (after, mut all) = (after.max(self.horizon(Kind::OfCalls)), Vec::new());
+        for &kind in kinds {
+            let blocks =
+                self.spans(kind, after).filter(|(start, _)| *start <= until).flat_map(|(start, _)| {
+                    let mut blocks = BTreeSet::new();
+                    for key in keys {
+                        self.scan(kind, start, &format!("\t{key}\t"), |block, keys| {
+                            let newest = keys.split('\t').next().and_then(|newest| newest.parse().ok());
+                            blocks.extend((Some(after) < newest).then_some(block));
+                        });
+                    }
+                    blocks.into_iter().rev()
+                });
+            let messages =
+                blocks.flat_map(|block| self.unpack::<TracedMessage>(kind, block).into_iter().rev());
+            all.extend(
+                messages
+                    .filter(|message| after < message.micros && is_wanted(message))
+                    .take(MAX_MESSAGES + 1),
+            );
+        }
+        all.sort_by_key(|message| std::cmp::Reverse(message.micros));
+        let (found, mut bytes) = (all.len(), 0);
+        all.truncate(MAX_MESSAGES);
+        all.retain(|message| {
+            bytes += message.text.len();
+            bytes <= MAX_TEXT_BYTES
+        });
+        all.reverse();
+        let more = all.len() < found;
+        (all, more)
+    }
+
+    /// The quality since a time, in steps of so many microseconds.
+    pub fn quality(&self, since: u64, step: u64) -> Vec<QualitySeries> {
+        let since = since.max(self.horizon(Kind::Summaries));
+        let mut peers = BTreeMap::<_, BTreeMap<u64, QualityPoint>>::new();
+        for (start, _) in self.spans(Kind::Summaries, since) {
+            self.scan(Kind::Summaries, start, "", |_, keys| {
+                let mut keys = keys.split('\t');
+                let Some(began) = keys.next().and_then(index::time_of).filter(|began| since <= *began) else {
+                    return;
+                };
+                for (side, address, point) in keys.filter_map(index::read_share) {
+                    let peer = (side, address.to_owned());
+                    if peers.len() < MAX_PEERS || peers.contains_key(&peer) {
+                        peers
+                            .entry(peer)
+                            .or_default()
+                            .entry(began - began % step.max(1))
+                            .or_default()
+                            .add(&point);
+                    }
+                }
+            });
+        }
+        let timed = |(at, point)| QualityPoint { at: from_micros(at).into(), ..point };
+        let series = peers.into_iter().map(|((side, address), points)| QualitySeries {
+            side,
+            address,
+            points: points.into_iter().map(timed).collect(),
+        });
+        let mut series = Vec::from_iter(series);
+        QualitySeries::keep_worst(&mut series);
+        series
+    }
+}
+
+fn read_line(line: &[u8]) -> Option<(u64, u64, &str)> {
+    let (offset, rest) = std::str::from_utf8(line).ok()?.split_once(' ')?;
+    let (length, keys) = rest.split_once(' ')?;
+    Some((offset.parse().ok()?, length.parse().ok()?, keys))
+}

@@ -1,0 +1,311 @@
+//! The files of calls and messages: a folder for each telephone system, with segments that are only
+//! appended to and removed whole. Nothing is synced, so a power failure may cost the last seconds.
+
+#![expect(clippy::disallowed_methods, reason = "this shell keeps files")]
+
+use std::collections::BTreeMap;
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use log_format::disk::{NO_LINK, leave_to_owner};
+use log_format::event::CallRetention;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::ledger::Harvest;
+use crate::{index, micros};
+
+pub(crate) const DAY_MICROS: u64 = 24 * 3_600_000_000;
+/// The longest time that one segment is written to.
+const SEGMENT_MICROS: u64 = DAY_MICROS / 4;
+/// The most bytes of a segment: in all, and as a part of the store.
+const SEGMENT_BYTES: u64 = 4 << 20;
+const SEGMENTS_OF_A_STORE: u64 = 32;
+/// The most records that are compressed together.
+const BLOCK_RECORDS: usize = 128;
+/// The most entries of a folder that are read.
+const MAX_FILES: usize = 1 << 20;
+const LOSSES: &str = "losses.json";
+
+/// What a segment holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Kind {
+    Summaries,
+    OfCalls,
+    OfAccounts,
+}
+
+impl Kind {
+    const ALL: [Self; 3] = [Self::Summaries, Self::OfCalls, Self::OfAccounts];
+
+    /// Its name in files, and how much sooner a full store drops it.
+    const fn facts(self) -> (&'static str, u64) {
+        match self {
+            Self::Summaries => ("calls", 1),
+            Self::OfCalls => ("messages", 4),
+            Self::OfAccounts => ("registrations", 16),
+        }
+    }
+
+    /// The time before which it is not kept.
+    pub(crate) fn horizon(self, retention: CallRetention, now: Timestamp) -> u64 {
+        match if self == Self::Summaries { retention.summary_days } else { retention.message_days } {
+            0 => u64::MAX,
+            days => micros(now).saturating_sub(u64::from(days) * DAY_MICROS),
+        }
+    }
+}
+
+/// The folder of one telephone system. A server that goes to another customer gets another one.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Folder {
+    /// The partition that owns the system.
+    pub partition: String,
+    /// A server's id, or a network with `_` for its slash.
+    pub system: String,
+}
+
+/// What a folder lacks. Times are microseconds since 1970, and 0 for never.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Losses {
+    /// A full store has dropped calls up to this time.
+    pub calls_until: u64,
+    /// The same for the messages of calls.
+    pub messages_until: u64,
+    /// The same for other messages.
+    pub registrations_until: u64,
+    /// The messages that were never stored.
+    pub skipped: u64,
+    /// When the last of them came.
+    pub skipped_at: u64,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Segment {
+    bytes: u64,
+    /// Whether this process has begun it, and every write has succeeded.
+    is_open: bool,
+}
+
+/// The files of one folder.
+#[derive(Clone, Default)]
+pub(crate) struct Files {
+    path: PathBuf,
+    /// By the time of their first write.
+    segments: BTreeMap<(Kind, u64), Segment>,
+    pub(crate) losses: Losses,
+}
+
+impl Files {
+    fn read(path: PathBuf) -> Self {
+        let losses = fs::read(path.join(LOSSES)).ok().and_then(|json| serde_json::from_slice(&json).ok());
+        let mut segments = BTreeMap::<_, Segment>::new();
+        for (name, entry) in entries(&path) {
+            let Some((start, kind)) = name.trim_end_matches(".index").split_once('.') else { continue };
+            if let Some(key) = Kind::ALL.into_iter().find(|own| own.facts().0 == kind).zip(start.parse().ok())
+            {
+                segments.entry(key).or_default().bytes += entry.metadata().map_or(0, |file| file.len());
+            }
+        }
+        Self { path, segments, losses: losses.unwrap_or_default() }
+    }
+
+    /// The files of a segment: its index, and its blocks.
+    pub(crate) fn paths(&self, kind: Kind, start: u64) -> [PathBuf; 2] {
+        [".index", ""].map(|ending| self.path.join(format!("{start}.{}{ending}", kind.facts().0)))
+    }
+
+    /// The times between which the segments of a kind were written, the newest first.
+    pub(crate) fn spans(&self, kind: Kind) -> impl Iterator<Item = (u64, u64)> {
+        self.segments.range((kind, 0)..=(kind, u64::MAX)).rev().scan(u64::MAX, |next, (&(_, start), _)| {
+            Some((start, std::mem::replace(next, start).min(start.saturating_add(SEGMENT_MICROS))))
+        })
+    }
+
+    fn append(
+        &mut self,
+        kind: Kind,
+        records: &[impl Serialize],
+        keys: &[String],
+        (now, most): (u64, u64),
+    ) -> io::Result<()> {
+        let mut compressor = zstd::bulk::Compressor::new(1)?;
+        compressor.include_checksum(true)?;
+        let block = compressor.compress(&serde_json::to_vec(records)?)?;
+        let is_usable =
+            |start, own: &Segment| own.is_open && own.bytes < most && now < start + SEGMENT_MICROS;
+        let last = self.segments.range((kind, 0)..=(kind, now)).next_back();
+        let start =
+            last.filter(|((_, start), own)| is_usable(*start, own)).map_or(now, |((_, start), _)| *start);
+        let [index, blocks] = self.paths(kind, start);
+        let segment = self.segments.entry((kind, start)).or_default();
+        segment.is_open = false;
+        let mut blocks = create(&blocks, OpenOptions::new().append(true))?;
+        let offset = blocks.metadata()?.len();
+        let lines = String::from_iter(keys.iter().map(|keys| format!("{offset} {} {keys}\n", block.len())));
+        segment.bytes += (block.len() + lines.len()) as u64;
+        blocks.write_all(&block)?;
+        create(&index, OpenOptions::new().append(true))?.write_all(lines.as_bytes())?;
+        segment.is_open = true;
+        Ok(())
+    }
+
+    fn remove(&mut self, kind: Kind, start: u64) -> io::Result<u64> {
+        self.paths(kind, start).iter().try_for_each(|path| unless_missing(fs::remove_file(path)))?;
+        Ok(self.segments.remove(&(kind, start)).map_or(0, |segment| segment.bytes))
+    }
+
+    fn save_losses(&self) -> io::Result<()> {
+        let draft = self.path.join("losses.new");
+        create(&draft, OpenOptions::new().write(true).truncate(true))?
+            .write_all(&serde_json::to_vec(&self.losses)?)?;
+        fs::rename(draft, self.path.join(LOSSES))
+    }
+}
+
+/// The calls and messages that one host keeps.
+pub struct Store {
+    root: PathBuf,
+    pub(crate) folders: BTreeMap<Folder, Files>,
+    /// The most bytes of all files.
+    pub limit: u64,
+}
+
+impl Store {
+    /// Lists what the directory has. It is made with the first record.
+    pub fn open(root: PathBuf) -> Self {
+        let folders = entries(&root).filter_map(|(name, entry)| {
+            let (system, partition) = name.split_once('@')?;
+            Some((
+                Folder { partition: partition.to_owned(), system: system.to_owned() },
+                Files::read(entry.path()),
+            ))
+        });
+        Self { folders: folders.collect(), root, limit: CallRetention::USUAL_BYTES }
+    }
+
+    /// The folders that it has.
+    pub fn folders(&self) -> impl Iterator<Item = &Folder> {
+        self.folders.keys()
+    }
+
+    /// The bytes of all segments.
+    pub fn bytes(&self) -> u64 {
+        self.folders.values().flat_map(|files| files.segments.values()).map(|segment| segment.bytes).sum()
+    }
+
+    fn files(&mut self, folder: &Folder) -> &mut Files {
+        let path = || self.root.join(format!("{}@{}", folder.system, folder.partition));
+        self.folders.entry(folder.clone()).or_insert_with(|| Files { path: path(), ..Files::default() })
+    }
+
+    /// Writes records.
+    pub fn add(&mut self, folder: &Folder, harvest: &Harvest, now: Timestamp) -> io::Result<()> {
+        let place = (micros(now), SEGMENT_BYTES.min(self.limit / SEGMENTS_OF_A_STORE));
+        for (calls, is_last) in [(&harvest.announced, false), (&harvest.ended, true)] {
+            for block in calls.chunks(BLOCK_RECORDS) {
+                let keys = Vec::from_iter(block.iter().map(|call| index::keys_of_call(call, is_last)));
+                self.files(folder).append(Kind::Summaries, block, &keys, place)?;
+            }
+        }
+        for (messages, kind) in [(&harvest.of_calls, Kind::OfCalls), (&harvest.of_accounts, Kind::OfAccounts)]
+        {
+            for block in messages.chunks(BLOCK_RECORDS) {
+                self.files(folder).append(kind, block, &[index::keys_of_messages(block)], place)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes messages that were never stored. The count begins again after a day without any.
+    pub fn note_skipped(&mut self, folder: &Folder, count: u64, now: Timestamp) -> io::Result<()> {
+        let files = self.files(folder);
+        let before = if micros(now) < files.losses.skipped_at.saturating_add(DAY_MICROS) {
+            files.losses.skipped
+        } else {
+            0
+        };
+        (files.losses.skipped, files.losses.skipped_at) = (before.saturating_add(count), micros(now));
+        files.save_losses()
+    }
+
+    /// Removes what is too old, and the whole folder if nothing is to be kept.
+    pub fn expire(&mut self, folder: &Folder, retention: CallRetention, now: Timestamp) -> io::Result<()> {
+        let Some(files) = self.folders.get_mut(folder) else { return Ok(()) };
+        if retention.summary_days == 0 {
+            return unless_missing(fs::remove_dir_all(&files.path))
+                .map(|()| drop(self.folders.remove(folder)));
+        }
+        for kind in Kind::ALL {
+            for (start, _) in
+                Vec::from_iter(files.spans(kind).filter(|(_, end)| *end < kind.horizon(retention, now)))
+            {
+                files.remove(kind, start)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Drops the oldest segments of the customer who has most, until the rest is within the limit.
+    /// So nobody loses anything while he has less than an equal share.
+    pub fn shrink(&mut self, now: Timestamp) -> io::Result<()> {
+        let mut bytes = self.bytes();
+        while self.limit < bytes {
+            let Some((folder, kind)) = self.largest() else { break };
+            let files = self.files(&folder);
+            let Some((start, end)) = files.spans(kind).last() else { break };
+            bytes -= files.remove(kind, start)?;
+            *match kind {
+                Kind::Summaries => &mut files.losses.calls_until,
+                Kind::OfCalls => &mut files.losses.messages_until,
+                Kind::OfAccounts => &mut files.losses.registrations_until,
+            } = end.min(micros(now));
+            files.save_losses()?;
+        }
+        Ok(())
+    }
+
+    fn largest(&self) -> Option<(Folder, Kind)> {
+        let mut customers = BTreeMap::<&str, u64>::new();
+        let mut parts = Vec::new();
+        for (folder, files) in &self.folders {
+            for kind in Kind::ALL {
+                let bytes: u64 =
+                    files.segments.range((kind, 0)..=(kind, u64::MAX)).map(|(_, own)| own.bytes).sum();
+                *customers.entry(&folder.partition).or_default() += bytes;
+                parts.push((folder, kind, bytes * kind.facts().1));
+            }
+        }
+        let largest = parts
+            .into_iter()
+            .max_by_key(|(folder, _, weight)| (customers.get(folder.partition.as_str()), *weight));
+        largest.map(|(folder, kind, _)| (folder.clone(), kind))
+    }
+}
+
+fn entries(folder: &Path) -> impl Iterator<Item = (String, fs::DirEntry)> + use<> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten().take(MAX_FILES);
+    let own = entries.filter(|entry| entry.file_type().is_ok_and(|kind| !kind.is_symlink()));
+    own.filter_map(|entry| Some((entry.file_name().into_string().ok()?, entry)))
+}
+
+/// Opens a file, and makes it and its two folders if they are missing.
+fn create(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
+    match options.mode(0o600).custom_flags(NO_LINK).open(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => {}
+        opened => return opened,
+    }
+    for folder in [2, 1].into_iter().filter_map(|up| path.ancestors().nth(up)) {
+        DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        leave_to_owner(&OpenOptions::new().read(true).custom_flags(NO_LINK).open(folder)?, folder)?;
+    }
+    let file = options.create(true).open(path)?;
+    leave_to_owner(&file, path).map(|()| file)
+}
+
+fn unless_missing(outcome: io::Result<()>) -> io::Result<()> {
+    outcome.or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
+}

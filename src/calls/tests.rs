@@ -1,0 +1,246 @@
+//! Calls through a system at 10.0.0.1, as a capture would show them.
+
+mod store;
+
+use std::net::SocketAddr;
+
+use api_types::compute::{AccountFailure, Blame, CallEnder, CallRecord, CallState};
+use log_format::time::Timestamp;
+use sensors::signalling::{Hop, Signal, Transport};
+
+use crate::{CapturedCalls, Ledger, Streak, from_micros};
+
+const SYSTEM: u8 = 1;
+const PHONE: u8 = 2;
+const CARRIER: u8 = 3;
+const PROOF: &str = "Authorization: Digest username=\"101\"\r\n";
+
+fn at(millis: u64) -> Timestamp {
+    from_micros(1_800_000_000_000_000 + millis * 1_000)
+}
+
+fn end(host: u8, port: u16) -> SocketAddr {
+    ([10, 0, 0, host], port).into()
+}
+
+fn message(start: &str, cseq: &str, id: u8, rest: &str) -> Vec<u8> {
+    let start = if start.len() == 3 && start != "BYE" {
+        format!("SIP/2.0 {start} X")
+    } else {
+        format!("{start} sip:x SIP/2.0")
+    };
+    format!("{start}\r\nFrom: <sip:101@a>;tag=1\r\nTo: <sip:0301234567@a>\r\nCall-ID: {id}\r\nCSeq: {cseq}\r\n{rest}\r\n").into()
+}
+
+/// What becomes of each packet of a stream: its delay in milliseconds and its payload type.
+type Fate = fn(u64) -> Option<(u64, u8)>;
+const CLEAN: Fate = |_| Some((0, 0));
+const LOSSY: Fate = |number| (number % 10 != 5).then_some((0, 0));
+const STALLING: Fate = |number| Some(((4 - number % 5) * 20, 0));
+const SILENT: Fate = |_| None;
+
+#[derive(Default)]
+struct Wire(Vec<(u64, SocketAddr, SocketAddr, Vec<u8>)>);
+
+impl Wire {
+    /// A leg of 20 s. `fates` are those of the audio from the peer, and to it.
+    fn leg(&mut self, peer: u8, way: &str, fates: [Fate; 2]) -> &mut Self {
+        let (port, start) = (4_000 + 2 * u16::from(peer), u64::from(peer));
+        let (caller, callee) = if peer == CARRIER { (SYSTEM, peer) } else { (peer, SYSTEM) };
+        let sdp =
+            |host| format!("{PROOF}\r\nv=0\r\nc=IN IP4 10.0.0.{host}\r\nm=audio {port} RTP/AVP 0\r\na={way}");
+        self.0.push((
+            start,
+            end(caller, 5060),
+            end(callee, 5060),
+            message("INVITE", "1 INVITE", peer, &sdp(caller)),
+        ));
+        self.0.push((
+            50,
+            end(callee, 5060),
+            end(caller, 5060),
+            message("200", "1 INVITE", peer, &sdp(callee)),
+        ));
+        self.0.push((
+            20_200 + start,
+            end(caller, 5060),
+            end(callee, 5060),
+            message("BYE", "2 BYE", peer, ""),
+        ));
+        for (fate, (from, to)) in fates.into_iter().zip([(peer, SYSTEM), (SYSTEM, peer)]) {
+            let mut sequence = 65_000_u16;
+            for number in 0..1_000 {
+                sequence = sequence.wrapping_add(1);
+                let Some((delay, kind)) = fate(number) else { continue };
+                // DTMF keeps the timestamp of its beginning.
+                let (stamp, bytes) = if kind == 101 { (number / 10 * 1_600, 4) } else { (number * 160, 160) };
+                let head = [
+                    &[0x80, kind][..],
+                    &sequence.to_be_bytes(),
+                    &(stamp as u32).to_be_bytes(),
+                    &[0, 0, from, to],
+                ];
+                self.0.push((
+                    100 + number * 20 + delay,
+                    end(from, port),
+                    end(to, port),
+                    [head.concat(), vec![0; bytes]].concat(),
+                ));
+            }
+        }
+        self
+    }
+
+    fn calls(&mut self) -> Vec<CallRecord> {
+        let (mut capture, mut calls) = (CapturedCalls::default(), Vec::new());
+        self.0.sort_by_key(|packet| packet.0);
+        for (millis, peer, system, bytes) in self.0.drain(..) {
+            calls.extend(capture.take((
+                Hop { at: at(millis), system, peer, is_sent: false, transport: Transport::Udp },
+                &bytes,
+            )));
+        }
+        [calls, capture.end()].concat()
+    }
+}
+
+fn bridged(way: &str, of_phone: [Fate; 2], of_carrier: [Fate; 2]) -> CallRecord {
+    let [call] =
+        Wire::default().leg(PHONE, way, of_phone).leg(CARRIER, way, of_carrier).calls().try_into().unwrap();
+    call
+}
+
+#[test]
+fn a_clean_call_has_two_legs_and_no_blame() {
+    let call = bridged("sendrecv", [CLEAN; 2], [CLEAN; 2]);
+    assert_eq!(
+        (call.state, call.seconds, call.ended_by),
+        (CallState::Completed, 20, Some(CallEnder::Caller))
+    );
+    assert_eq!(
+        (call.mos, call.loss_percent, call.jitter_ms, call.blame),
+        (Some(4.41), Some(0.0), Some(0.0), None)
+    );
+    assert!(
+        call.joined_by_guess
+            && call.legs.iter().flat_map(|leg| &leg.streams).map(|own| own.packets).eq([1_000; 4])
+    );
+}
+
+#[test]
+fn the_side_at_which_audio_gets_bad_is_blamed() {
+    for (of_phone, of_carrier, blame, words) in [
+        ([LOSSY, CLEAN], [CLEAN, LOSSY], Blame::Phone, "10 % lost"),
+        ([CLEAN, STALLING], [STALLING, CLEAN], Blame::Carrier, "10.0.0.3"),
+        ([CLEAN, STALLING], [CLEAN, STALLING], Blame::Server, "left worse"),
+        ([LOSSY, LOSSY], [LOSSY, LOSSY], Blame::Unknown, "does not decide"),
+        ([CLEAN, SILENT], [SILENT, CLEAN], Blame::Carrier, "one-way"),
+        ([CLEAN, SILENT], [CLEAN, CLEAN], Blame::Server, "one-way"),
+        ([|number| (number < 100).then_some((0, 0)), CLEAN], [CLEAN; 2], Blame::Phone, "one-way"),
+    ] {
+        let call = bridged("sendrecv", of_phone, of_carrier);
+        assert!(call.blame == Some(blame) && call.detail.contains(words), "{words}: {}", call.detail);
+    }
+}
+
+#[test]
+fn hold_mute_and_dtmf_are_no_faults() {
+    let dtmf: Fate = |number| Some((0, if number / 10 % 2 == 1 { 101 } else { 0 }));
+    let mute: Fate = |number| (number <= 100).then_some((0, if number == 100 { 13 } else { 0 }));
+    for (way, fate) in [("sendonly", SILENT), ("sendrecv", dtmf), ("sendrecv", mute)] {
+        let call = bridged(way, [fate, CLEAN], [CLEAN, fate]);
+        assert_eq!((call.blame, call.jitter_ms), (None, Some(0.0)), "{}", call.detail);
+    }
+}
+
+#[test]
+fn the_uplink_is_blamed_only_if_most_peers_arrive_bad() {
+    for (clean, blame) in [(1, Blame::Uplink), (3, Blame::Phone)] {
+        let mut wire = Wire::default();
+        (10..13 + clean)
+            .for_each(|peer| _ = wire.leg(peer, "sendrecv", [if peer < 13 { LOSSY } else { CLEAN }, CLEAN]));
+        assert_eq!(Vec::from_iter(wire.calls().into_iter().filter_map(|call| call.blame)), vec![blame; 3]);
+    }
+}
+
+#[test]
+fn rtcp_tells_of_loss_on_the_way_out_and_of_the_round_trip() {
+    let mut wire = Wire::default();
+    let (own, far) = (end(SYSTEM, 4_005), end(PHONE, 4_005));
+    wire.0.push((5_000, own, far, [0x80c8_0006_u32, 0x102, 7, 0, 0, 0, 0].map(u32::to_be_bytes).concat()));
+    wire.0.push((
+        7_080,
+        far,
+        own,
+        [0x81c9_0007_u32, 0x201, 0x102, 32 << 24, 0, 0, 7 << 16, 2 << 16].map(u32::to_be_bytes).concat(),
+    ));
+    let call = wire.leg(PHONE, "sendrecv", [CLEAN; 2]).calls().remove(0);
+    assert_eq!(
+        (call.blame, call.legs[0].reported_loss_percent, call.legs[0].round_trip_ms),
+        (Some(Blame::Phone), Some(12.5), Some(80.0))
+    );
+}
+
+/// Requests with their responses, a second apart, each seen by two sensors. Every second one has
+/// credentials.
+fn ledger_after(method: &str, statuses: &[&str]) -> Ledger {
+    let mut ledger = Ledger::default();
+    for (cseq, status) in (0..).zip(statuses) {
+        for (start, is_sent) in [(method, false), (method, false), (status, true), (status, true)] {
+            let hop = Hop {
+                at: at(cseq * 1_000),
+                system: end(SYSTEM, 5060),
+                peer: end(PHONE, 5060),
+                is_sent,
+                transport: Transport::Udp,
+            };
+            let bytes =
+                message(start, &format!("{cseq} {method}"), 1, if cseq % 2 == 1 { PROOF } else { "" });
+            ledger.take(Signal::read(&bytes, hop).unwrap(), true);
+        }
+    }
+    ledger
+}
+
+#[test]
+fn an_account_fails_until_it_registers() {
+    for (statuses, failure) in [
+        (&["401", "401", "401", "403"][..], Some((2, AccountFailure::PasswordOrAccount))),
+        (&["401", "200", "401", "401"], Some((1, AccountFailure::WrongPassword))),
+        (&["404"], Some((1, AccountFailure::UnknownAccount))),
+        (&["100", "100", "100"], Some((3, AccountFailure::NoResponse))),
+        (&["401", "403", "401", "200"], None),
+        (&["401"], None),
+    ] {
+        let failing = ledger_after("REGISTER", statuses).accounts.failing(at(60_000)).pop();
+        assert_eq!(failing.map(|own| (own.count, own.cause)), failure, "{statuses:?}");
+    }
+}
+
+#[test]
+fn a_challenged_and_refused_call_is_one_call() {
+    let harvest = ledger_after("INVITE", &["401", "404"]).harvest(at(60_000));
+    let [call] = &harvest.ended[..] else { panic!("{harvest:?}") };
+    assert_eq!((call.status, &call.state, harvest.of_calls.len()), (Some(404), &CallState::Failed, 4));
+    assert_eq!(call.detail, "Refused by the telephone system with 404: no such number, or no route to it.");
+}
+
+#[test]
+fn a_fault_lasts_until_three_calls_in_a_row_are_good() {
+    let mut streak = Streak::default();
+    let fails = b"bgbbggbggg".map(|call| {
+        streak.add(call == b'b', at(0));
+        u8::from(streak.outcome.failure().is_some())
+    });
+    assert_eq!(fails, [0, 0, 0, 1, 1, 1, 1, 1, 1, 0]);
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "a test is a shell: it reads the inputs")]
+fn the_inputs_of_the_fuzzer_reach_a_call() {
+    let inputs =
+        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fuzz/corpus/calls")).unwrap();
+    let calls =
+        inputs.flat_map(|input| crate::fuzzing::packets(&std::fs::read(input.unwrap().path()).unwrap()));
+    assert!(0 < calls.filter(|call| call.mos.is_some()).count());
+}

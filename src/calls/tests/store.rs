@@ -1,0 +1,119 @@
+//! The files: what is found, what is dropped, and what damage costs.
+
+#![expect(clippy::disallowed_methods, reason = "a test is a shell: it has files")]
+
+use std::fs;
+use std::path::PathBuf;
+
+use api_types::compute::CallFilter;
+use log_format::event::CallRetention;
+
+use super::*;
+use crate::{Folder, Harvest, Search, Store, index};
+
+const DAY: u64 = 86_400_000;
+
+struct Scratch(PathBuf);
+
+impl Scratch {
+    fn new(name: &str) -> (Self, Store) {
+        let path = std::env::temp_dir().join(format!("palisade-calls-{name}-{}", std::process::id()));
+        (Self(path.clone()), Store::open(path))
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        drop(fs::remove_dir_all(&self.0));
+    }
+}
+
+fn folder(partition: &str) -> Folder {
+    Folder { partition: partition.to_owned(), system: "pbx".to_owned() }
+}
+
+fn search(store: &Store, partition: &str, millis: u64) -> Search {
+    Search::new(store, &folder(partition), CallRetention::USUAL, at(millis))
+}
+
+fn all() -> CallFilter {
+    CallFilter { limit: 1_000, ..CallFilter::default() }
+}
+
+fn refused() -> Harvest {
+    ledger_after("INVITE", &["401", "404"]).harvest(at(60_000))
+}
+
+#[test]
+fn a_call_is_found_in_its_last_form_after_a_restart() {
+    let ((scratch, mut store), call) = (Scratch::new("found"), bridged("sendrecv", [LOSSY; 2], [CLEAN; 2]));
+    let announced = vec![CallRecord { seconds: 10, ..call.clone() }];
+    store.add(&folder("acme"), &Harvest { announced, ..refused() }, at(10_000)).unwrap();
+    let mut store = Store::open(scratch.0.clone());
+    store
+        .add(&folder("acme"), &Harvest { ended: vec![call.clone()], ..Harvest::default() }, at(30_000))
+        .unwrap();
+    let (search, some) = (search(&store, "acme", DAY), |text: &str| Some(text.to_owned()));
+    let both = [vec![call.clone()], refused().ended].concat();
+    for (filter, found) in [
+        (CallFilter { number: some("+49 (0)30 123-4567"), ..all() }, &both[..]),
+        (CallFilter { account: some("101"), limit: 1, ..all() }, &both[..1]),
+        (CallFilter { account: some("01"), ..all() }, &[]),
+        (CallFilter { bad: true, ..all() }, &both[..1]),
+        (CallFilter { failed: true, ..all() }, &both[1..]),
+        (CallFilter { before: some(&call.id), ..all() }, &both[1..]),
+        (CallFilter { call: some(&call.id), ..all() }, &both[..1]),
+        (CallFilter { call: some("1"), ..all() }, &both[1..]),
+    ] {
+        assert_eq!(search.calls(&filter, Vec::new()), found, "{filter:?}");
+    }
+    assert_eq!(search.messages_of_call(&both[1], 0), (refused().of_calls, false));
+    let totals =
+        search.quality(0, 1_000_000).into_iter().map(|series| (series.total().calls, series.total().bad));
+    assert_eq!(Vec::from_iter(totals), [(2, 1), (2, 1), (1, 0)]);
+}
+
+#[test]
+fn messages_go_after_7_days_and_summaries_after_30() {
+    let (scratch, mut store) = Scratch::new("days");
+    store.add(&folder("acme"), &refused(), at(60_000)).unwrap();
+    let mut kept_after = |days| {
+        store.expire(&folder("acme"), CallRetention::USUAL, at(days * DAY)).unwrap();
+        let search = search(&Store::open(scratch.0.clone()), "acme", 0);
+        (search.messages_of_account("101", 0).0.len(), search.calls(&all(), Vec::new()).len())
+    };
+    assert_eq!([6, 8, 31].map(&mut kept_after), [(4, 1), (0, 1), (0, 0)]);
+    store.expire(&folder("acme"), CallRetention::default(), at(0)).unwrap();
+    assert_eq!(fs::read_dir(&scratch.0).unwrap().count(), 0);
+}
+
+#[test]
+fn a_full_store_drops_only_what_the_largest_customer_has_and_says_so() {
+    let ((scratch, mut store), mut harvest) = (Scratch::new("full"), refused());
+    store.limit = 64 << 10;
+    store.add(&folder("modest"), &harvest, at(0)).unwrap();
+    for millis in 1..500 {
+        harvest.ended[0].id = index::call_id(at(millis), "");
+        store.add(&folder("greedy"), &harvest, at(millis)).unwrap();
+        store.shrink(at(millis)).unwrap();
+    }
+    let store = Store::open(scratch.0.clone());
+    let [modest, greedy] = ["modest", "greedy"].map(|name| search(&store, name, DAY));
+    assert!(store.bytes() <= 64 << 10 && 0 < greedy.losses(0).calls_until);
+    assert_eq!(greedy.calls(&all(), Vec::new())[0], harvest.ended[0]);
+    assert_eq!((modest.calls(&all(), Vec::new()).len(), modest.losses(0)), (1, Default::default()));
+}
+
+#[test]
+fn a_damaged_block_costs_only_its_calls_and_is_told() {
+    let ((scratch, mut store), mut harvest) = (Scratch::new("damage"), refused());
+    store.add(&folder("acme"), &harvest, at(0)).unwrap();
+    harvest.ended[0].id = index::call_id(at(5), "");
+    store.add(&folder("acme"), &harvest, at(5)).unwrap();
+    let path = scratch.0.join(format!("pbx@acme/{}.calls", crate::micros(at(0))));
+    let mut bytes = fs::read(&path).unwrap();
+    bytes[100] ^= 1;
+    fs::write(&path, bytes).unwrap();
+    let search = search(&store, "acme", DAY);
+    assert_eq!((search.calls(&all(), Vec::new()), search.has_met_damage.get()), (harvest.ended, true));
+}

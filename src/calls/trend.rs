@@ -1,0 +1,122 @@
+//! The recent calls of one telephone system: figures for its page, and faults that last.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use api_types::compute::{Blame, CallRecord, PeerSide, QualityPoint, QualitySeries};
+use log_format::outcomes::{AudioOutcomes, Outcome};
+use log_format::time::Timestamp;
+
+use crate::index;
+
+/// So many bad calls among the last six begin a fault, and so many good ones in a row end it.
+const CALLS: u32 = 3;
+const LAST_SIX: u8 = 0b11_1111;
+/// A peer without a call for so long is forgotten.
+const PEER_LASTS: Duration = Duration::from_secs(3 * 24 * 3_600);
+/// The most offices and trunks.
+const MAX_PEERS: usize = 1_024;
+/// The last hour is kept in parts of five minutes.
+const HOUR: Duration = Duration::from_secs(3_600);
+const PART: Duration = Duration::from_secs(300);
+
+/// Whether one side keeps spoiling calls.
+#[derive(Debug, Clone, Default)]
+pub struct Streak {
+    /// A bit for each of the last calls that was bad.
+    bad: u8,
+    good_in_a_row: u32,
+    last_bad: Timestamp,
+    /// `Fails` keeps its first count, so that an alert keeps its words.
+    pub outcome: Outcome<u32>,
+}
+
+impl Streak {
+    /// Counts a call whose audio was measured.
+    pub fn add(&mut self, is_bad: bool, now: Timestamp) {
+        self.bad = (self.bad << 1 | u8::from(is_bad)) & LAST_SIX;
+        (self.good_in_a_row, self.last_bad) =
+            if is_bad { (0, now) } else { (self.good_in_a_row.saturating_add(1), self.last_bad) };
+        if CALLS <= self.good_in_a_row {
+            (self.bad, self.outcome) = (0, Outcome::Works);
+        } else if CALLS <= self.bad.count_ones() {
+            self.outcome = Outcome::Fails(CALLS);
+        }
+    }
+
+    /// Forgets the bad calls that a person has dismissed at this time.
+    pub fn dismiss(&mut self, at: Timestamp) {
+        if self.bad != 0 && self.last_bad <= at {
+            *self = Self::default();
+        }
+    }
+}
+
+#[derive(Default)]
+struct Recent {
+    parts: VecDeque<(Timestamp, QualityPoint)>,
+    streak: Streak,
+}
+
+/// The recent calls of one telephone system, and of its offices and trunks.
+#[derive(Default)]
+pub struct Trend(BTreeMap<(Option<PeerSide>, String), Recent>);
+
+impl Trend {
+    /// Counts a call that has ended.
+    pub fn add(&mut self, call: &CallRecord, now: Timestamp) {
+        for (side, address, point) in index::shares(call) {
+            let is_to_blame = if side.is_some() { 0 < point.bad } else { call.blame == Some(Blame::Server) };
+            let key = (side, address.to_owned());
+            if MAX_PEERS <= self.0.len() && !self.0.contains_key(&key) {
+                continue;
+            }
+            let recent = self.0.entry(key).or_default();
+            if point.mos.is_some() {
+                recent.streak.add(is_to_blame, now);
+            }
+            recent.parts.retain(|(at, _)| now.since(*at) < HOUR);
+            match recent.parts.back_mut().filter(|(at, _)| now.since(*at) < PART) {
+                Some((_, sum)) => sum.add(&point),
+                None => recent.parts.push_back((now, point)),
+            }
+        }
+    }
+
+    /// The last hour of the system, and of its worst peers, with one point each.
+    pub fn last_hour(&mut self, now: Timestamp) -> Vec<QualitySeries> {
+        self.0.retain(|_, recent| recent.parts.back().is_some_and(|(at, _)| now.since(*at) < PEER_LASTS));
+        let mut all = Vec::from_iter(self.0.iter().filter_map(|((side, address), recent)| {
+            let mut sum = QualityPoint::default();
+            recent.parts.iter().filter(|(at, _)| now.since(*at) < HOUR).for_each(|(_, part)| sum.add(part));
+            sum.mos = sum.mos.map(|mos| crate::rounded(mos, 2));
+            (0 < sum.calls).then(|| QualitySeries {
+                side: side.clone(),
+                address: address.clone(),
+                points: vec![sum],
+            })
+        }));
+        QualitySeries::keep_worst(&mut all);
+        all
+    }
+
+    /// The streaks of all offices, of all trunks, or for `None` that of the server.
+    pub fn streaks(&mut self, side: Option<PeerSide>) -> impl Iterator<Item = &mut Streak> {
+        self.0.iter_mut().filter(move |(key, _)| key.0 == side).map(|(_, recent)| &mut recent.streak)
+    }
+
+    /// One peer that fails outweighs those that work.
+    pub fn outcomes(&mut self) -> AudioOutcomes {
+        let mut of = |side| {
+            let outcomes = self.streaks(side).map(|streak| streak.outcome.clone());
+            outcomes
+                .max_by_key(|outcome| (outcome.failure().is_some(), *outcome == Outcome::Works))
+                .unwrap_or_default()
+        };
+        AudioOutcomes {
+            offices: of(Some(PeerSide::Phone)),
+            carriers: of(Some(PeerSide::Carrier)),
+            server: of(None),
+        }
+    }
+}

@@ -1,0 +1,252 @@
+//! `palisade calls`, and `vps calls`, `vps trace` and `vps quality`.
+
+mod trace;
+
+use api_types::compute::{
+    CallGap, CallList, CallQuality, CallRecord, CallSettings, PatchCallSettings, PeerSide, QualitySeries,
+};
+use clap::{Args, Subcommand};
+use log_format::time::Timestamp;
+
+pub(super) use self::trace::{TraceOptions, trace};
+use super::{NameArguments, WithItems, format_bytes, format_time, parse_size, query_string, resource_path};
+use crate::ask::{Received, get, send};
+use crate::client::named;
+use crate::print::{counted, or_dash, plain};
+use crate::table::Table;
+use crate::{Failure, Format, Host, output, when};
+
+/// The longest page of the API.
+const PER_PAGE: usize = 200;
+
+/// How calls look as text.
+pub const CALL_TABLE: Table<CallRecord, 10> = Table {
+    headings: ["ID", "TIME", "FROM", "TO", "TRUNK", "RESULT", "SECONDS", "ENDED BY", "MOS", "WHY"],
+    row: |call| {
+        let status = call.status.filter(|status| 300 <= *status).map(|status| format!(" {status}"));
+        [
+            plain(&call.id),
+            format_time(&call.at),
+            plain(&call.from),
+            plain(&call.to),
+            plain(&or_dash(call.trunk.as_ref())),
+            plain(call.state.as_str()) + &status.unwrap_or_default(),
+            call.seconds.to_string(),
+            plain(&or_dash(call.ended_by.as_ref())),
+            mos_cell(call.mos),
+            plain(&call.detail),
+        ]
+    },
+    empty: "no call was found",
+};
+
+const QUALITY_TABLE: Table<QualitySeries, 6> = Table {
+    headings: ["WHO", "CALLS", "FAILED", "BAD", "MOS", "WORST"],
+    row: |series| {
+        let side = series.side.as_ref().map(|side| if *side == PeerSide::Phone { "office" } else { "trunk" });
+        let measured = series.points.iter().filter_map(|point| Some((point.mos?, &point.at)));
+        let (total, worst) = (series.total(), measured.min_by(|one, other| one.0.total_cmp(&other.0)));
+        [
+            side.map_or("all".to_owned(), |side| format!("{side} {}", plain(&series.address))),
+            total.calls.to_string(),
+            total.failed.to_string(),
+            total.bad.to_string(),
+            mos_cell(total.mos),
+            or_dash(worst.map(|(mos, at)| format!("{mos:.1} from {}", format_time(at)))),
+        ]
+    },
+    empty: "no call was found",
+};
+
+#[derive(Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// List the calls of all telephone systems, the newest first
+    List {
+        /// Only those of the system with this address
+        #[arg(long, value_name = "ADDRESS")]
+        system: Option<String>,
+        #[command(flatten)]
+        options: ListOptions,
+        #[command(flatten)]
+        host: Host,
+    },
+    /// Show the SIP messages of a call or an account of a named system
+    Trace {
+        /// The system's address
+        #[arg(long, value_name = "ADDRESS")]
+        system: String,
+        #[command(flatten)]
+        options: TraceOptions,
+        #[command(flatten)]
+        host: Host,
+    },
+    /// Show or change how long calls are kept; fewer days erase older ones
+    Keep(Keep),
+}
+
+#[derive(Args)]
+struct Keep {
+    /// For this customer, who can choose less than the cluster
+    #[arg(long, value_name = "NAME", value_parser = named)]
+    partition: Option<String>,
+    /// The days for SIP messages; 0 keeps none
+    #[arg(long, value_name = "DAYS")]
+    message_days: Option<u16>,
+    /// The days for the summaries of calls; 0 records nothing
+    #[arg(long, value_name = "DAYS")]
+    summary_days: Option<u16>,
+    /// What each host keeps at most, such as 2G
+    #[arg(long, value_parser = parse_size, conflicts_with = "partition")]
+    size: Option<u64>,
+    /// Output format
+    #[arg(long, default_value = "text")]
+    format: Format,
+    #[command(flatten)]
+    host: Host,
+}
+
+#[derive(Args)]
+#[group(skip)]
+pub struct ListOptions {
+    /// Only the calls of this account
+    #[arg(long)]
+    account: Option<String>,
+    /// Only calls from or to this number, or a part of one
+    #[arg(long)]
+    number: Option<String>,
+    /// Only calls that were refused, or got no response
+    #[arg(long)]
+    failed: bool,
+    /// Only calls that sounded bad
+    #[arg(long)]
+    bad: bool,
+    /// Only calls since this time, such as 2h, today or 2026-03-01
+    #[arg(long, value_name = "TIME", value_parser = when::beginning)]
+    since: Option<Timestamp>,
+    /// The most calls; without it, 50 as text and 10,000 as JSON
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    limit: Option<u32>,
+    /// Output format
+    #[arg(long, default_value = "text")]
+    format: Format,
+}
+
+#[derive(Args)]
+#[group(skip)]
+pub struct QualityOptions {
+    /// The last 48 hours by the hour, or the last 30 days by the day
+    #[arg(long, default_value = "hour", value_parser = ["hour", "day"])]
+    step: String,
+    /// Output format
+    #[arg(long, default_value = "text")]
+    format: Format,
+}
+
+/// The host to ask, and the parameter that names the system.
+pub(super) type Scope<'a> = (&'a Host, (&'a str, Option<&'a str>));
+
+pub(super) fn of_server(vps: &NameArguments) -> Scope<'_> {
+    (&vps.host, ("vps", Some(&vps.name)))
+}
+
+pub fn run(arguments: &Arguments) -> Result<(), Failure> {
+    match &arguments.command {
+        Command::List { system, options, host } => list((host, ("system", system.as_deref())), options),
+        Command::Trace { system, options, host } => trace((host, ("system", Some(system))), options),
+        Command::Keep(arguments) => keep(arguments),
+    }
+}
+
+pub(super) fn list((host, system): Scope<'_>, options: &ListOptions) -> Result<(), Failure> {
+    let limit = options.limit.unwrap_or(if options.format == Format::Json { 10_000 } else { 50 }) as usize;
+    let (since, mut calls) = (options.since.map(when::exact), Vec::<Received<CallRecord>>::new());
+    let last = loop {
+        let query = query_string(&[
+            system,
+            ("account", options.account.as_deref()),
+            ("number", options.number.as_deref()),
+            ("failed", options.failed.then_some("true")),
+            ("bad", options.bad.then_some("true")),
+            ("since", since.as_deref()),
+            ("before", calls.last().map(|last| last.id.as_str())),
+            ("limit", Some(&PER_PAGE.min(limit - calls.len()).to_string())),
+        ]);
+        let WithItems::<CallRecord, CallList> { items, rest } = get(host, &format!("/calls?{query}"))?;
+        let is_last = items.is_empty() || !rest.more;
+        calls.extend(items);
+        if is_last || limit <= calls.len() {
+            break rest;
+        }
+    };
+    if system.1.is_none() && options.format == Format::Text {
+        print_with_systems(&calls);
+    } else {
+        CALL_TABLE.print(&calls, options.format);
+    }
+    if last.more {
+        eprintln!("there are older calls; --limit shows more");
+    }
+    print_gaps(&last.gaps);
+    Ok(())
+}
+
+fn print_with_systems(calls: &[Received<CallRecord>]) {
+    fn before<T: Default>(first: T, rest: [T; 10]) -> [T; 11] {
+        let mut cells = [first].into_iter().chain(rest);
+        std::array::from_fn(|_| cells.next().unwrap_or_default())
+    }
+    let row = |call: &CallRecord| {
+        before(plain(call.server.as_ref().map_or(&call.system, |own| &own.name)), (CALL_TABLE.row)(call))
+    };
+    Table { headings: before("SYSTEM", CALL_TABLE.headings), row, empty: CALL_TABLE.empty }
+        .print(calls, Format::Text);
+}
+
+pub(super) fn quality(
+    (host, system): Scope<'_>,
+    QualityOptions { step, format }: &QualityOptions,
+) -> Result<(), Failure> {
+    let CallQuality { series, gaps } =
+        get(host, &format!("/calls/quality?{}", query_string(&[system, ("step", Some(step))])))?;
+    QUALITY_TABLE.print(&Vec::from_iter(series.into_iter().map(Received::from)), *format);
+    print_gaps(&gaps);
+    Ok(())
+}
+
+fn keep(Keep { partition, message_days, summary_days, size, format, host }: &Keep) -> Result<(), Failure> {
+    let path = partition
+        .as_ref()
+        .map_or("/calls/settings".to_owned(), |name| resource_path("partitions", name) + "/calls");
+    let form =
+        PatchCallSettings { message_days: *message_days, summary_days: *summary_days, size_bytes: *size };
+    let kept: Received<CallSettings> = if form == PatchCallSettings::default() {
+        get(host, &path)
+    } else {
+        send(host, "PATCH", &path, &form)
+    }?;
+    if *format == Format::Json {
+        output::document(&kept);
+        return Ok(());
+    }
+    let days =
+        |days: u16| if days == 0 { "not kept".to_owned() } else { counted(days.into(), "day", "days") };
+    println!("summaries  {}\nmessages   {}", days(kept.summary_days), days(kept.message_days));
+    if kept.size_bytes.is_some() {
+        println!("size       {} on each host", format_bytes(kept.size_bytes));
+    }
+    Ok(())
+}
+
+fn mos_cell(mos: Option<f64>) -> String {
+    or_dash(mos.map(|mos| format!("{mos:.1}")))
+}
+
+fn print_gaps(gaps: &[CallGap]) {
+    gaps.iter().for_each(|gap| eprintln!("{}", plain(&gap.detail)));
+}

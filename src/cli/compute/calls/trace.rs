@@ -1,0 +1,196 @@
+//! The SIP messages of a call or an account: as a ladder, as they come, or as a capture file.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it writes a file, and waits")]
+
+use std::fs::OpenOptions;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context;
+use api_types::compute::{AudioStream, CallRecord, CallState, CallTrace, TracedMessage};
+use clap::Args;
+
+use super::{Scope, mos_cell, print_gaps};
+use crate::ask::{block_on, checked, get};
+use crate::compute::{format_time, query_string};
+use crate::print::{counted, or_dash, plain};
+use crate::table::Table;
+use crate::{Failure, Format, Host, output};
+
+const ASK_EVERY: Duration = Duration::from_secs(1);
+/// A message may reach the store so much later than a newer one.
+const OVERLAP_MICROS: u64 = 10_000_000;
+/// The characters between two rails of the ladder.
+const RUNG: usize = 34;
+
+const STREAM_TABLE: Table<AudioStream, 9> = Table {
+    headings: ["AUDIO FROM", "TO", "CODEC", "PACKETS", "LOST", "LATE", "JITTER", "MOS", "WORST 5 S"],
+    row: |stream| {
+        [
+            plain(&stream.source),
+            plain(&stream.destination),
+            plain(&stream.codec),
+            stream.packets.to_string(),
+            format!("{} ({:.1} %)", stream.lost, stream.loss_percent),
+            stream.late.to_string(),
+            or_dash(stream.jitter_ms.map(|jitter| format!("{jitter:.1} ms"))),
+            mos_cell(Some(stream.mos)),
+            mos_cell(Some(stream.worst_mos)),
+        ]
+    },
+    empty: "",
+};
+
+#[derive(Args)]
+#[group(skip)]
+pub struct TraceOptions {
+    /// The call's id, or the Call-ID of one of its legs
+    #[arg(long, value_name = "ID", required_unless_present = "account", conflicts_with = "account")]
+    call: Option<String>,
+    /// The account whose registrations and calls are shown
+    #[arg(long)]
+    account: Option<String>,
+    /// Go on with new messages, until the call ends or Ctrl-C
+    #[arg(long)]
+    follow: bool,
+    /// Show each message whole
+    #[arg(long)]
+    full: bool,
+    /// Also write the messages to a capture file for Wireshark
+    #[arg(long, value_name = "FILE")]
+    pcap: Option<PathBuf>,
+    /// Output format
+    #[arg(long, default_value = "text")]
+    format: Format,
+}
+
+pub(in crate::compute) fn trace((host, system): Scope<'_>, options: &TraceOptions) -> Result<(), Failure> {
+    let query =
+        query_string(&[system, ("call", options.call.as_deref()), ("account", options.account.as_deref())]);
+    let (is_text, mut last) = (options.format == Format::Text, None::<CallTrace>);
+    let (mut ladder, mut after) = (Ladder::default(), 0);
+    let call = loop {
+        let trace: CallTrace = get(host, &format!("/calls/trace?{query}&after={after}"))?;
+        let new = Vec::from_iter(
+            trace.messages.iter().filter(|own| last.as_ref().is_none_or(|last| !last.messages.contains(own))),
+        );
+        if let Some(path) = options.pcap.as_ref().filter(|_| last.is_none() || !new.is_empty()) {
+            save(host, &query, path)?;
+        }
+        if last.as_ref().is_none_or(|last| last.gaps != trace.gaps) {
+            print_gaps(&trace.gaps);
+        }
+        if trace.more {
+            eprintln!("earlier messages are left out");
+        }
+        if is_text {
+            new.iter().for_each(|message| ladder.print(message, &trace, options.full));
+        } else {
+            output::list(&new);
+        }
+        let has_ended = trace
+            .call
+            .as_ref()
+            .is_some_and(|call| !matches!(call.state, CallState::Ringing | CallState::Talking));
+        if !options.follow || (has_ended && new.is_empty()) {
+            break trace.call;
+        }
+        after = trace.messages.last().map_or(after, |newest| newest.micros.saturating_sub(OVERLAP_MICROS));
+        last = Some(trace);
+        std::thread::sleep(ASK_EVERY);
+    };
+    if is_text && ladder.day.is_empty() {
+        println!("no message was found");
+    }
+    call.iter().filter(|_| is_text).for_each(print_call);
+    Ok(())
+}
+
+fn save(host: &Host, query: &str, path: &Path) -> Result<(), Failure> {
+    let (client, mut bytes) = (host.client()?, Vec::new());
+    checked(block_on(client.fetch_file(&format!("/calls/capture?{query}"), &mut bytes))?)?;
+    let file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path);
+    Ok(file
+        .and_then(|mut file| file.write_all(&bytes))
+        .with_context(|| format!("write {}", path.display()))?)
+}
+
+/// The system in the middle, the caller or the account on its left, and callees on its right.
+#[derive(Default)]
+struct Ladder {
+    /// The day of the last message, and the peers that its heading names.
+    day: String,
+    peers: [String; 2],
+}
+
+impl Ladder {
+    fn print(&mut self, message: &TracedMessage, trace: &CallTrace, is_full: bool) {
+        let side = |own: &TracedMessage| {
+            let legs = trace.call.iter().flat_map(|call| &call.legs);
+            let nearest = legs.rev().max_by_key(|leg| {
+                (
+                    leg.call_id == own.call_id,
+                    peer(own).contains(&leg.address),
+                    peer(own).ends_with(&format!(":{}", leg.port)),
+                )
+            });
+            nearest.is_some_and(|leg| !leg.inbound)
+        };
+        let first_of =
+            |is_right| [message].into_iter().chain(&trace.messages).find(|own| side(own) == is_right);
+        let (is_right, day) = (side(message), message.at.0.get(..10).unwrap_or_default());
+        if self.day != day || self.peers.get(usize::from(is_right)) != Some(peer(message)) {
+            self.peers =
+                [false, true].map(|is_right| first_of(is_right).map(peer).cloned().unwrap_or_default());
+            day.clone_into(&mut self.day);
+            let ([left, right], system) =
+                (&self.peers, if message.inbound { &message.destination } else { &message.source });
+            println!("{}", plain(format!("{day:<14}{left:<RUNG$} {system:<RUNG$} {right}").trim_end()));
+        }
+        let label = format!(" {:.1$} ", plain(&message.label), RUNG - 5);
+        let arrow = if message.inbound == is_right {
+            format!("<{label:-^0$}", RUNG - 1)
+        } else {
+            format!("{label:-^0$}>", RUNG - 1)
+        };
+        let time = plain(message.at.0.get(11..23).unwrap_or_default());
+        match (is_right, self.peers[1].is_empty()) {
+            (true, _) => println!("{time:<14}|{:RUNG$}|{arrow}|", ""),
+            (false, true) => println!("{time:<14}|{arrow}|"),
+            (false, false) => println!("{time:<14}|{arrow}|{:RUNG$}|", ""),
+        }
+        message.text.lines().filter(|_| is_full).for_each(|line| println!("    {}", plain(line)));
+    }
+}
+
+const fn peer(message: &TracedMessage) -> &String {
+    if message.inbound { &message.source } else { &message.destination }
+}
+
+fn print_call(call: &CallRecord) {
+    let streams = Vec::from_iter(call.legs.iter().flat_map(|leg| leg.streams.clone()));
+    if !streams.is_empty() {
+        println!("");
+        STREAM_TABLE.print_text(&streams);
+    }
+    let seconds = counted(call.seconds.into(), "second", "seconds");
+    println!(
+        "\n{}",
+        plain(&format!(
+            "{} to {} at {}: {}, {seconds}.",
+            call.from,
+            call.to,
+            format_time(&call.at),
+            call.state
+        ))
+    );
+    let lacks_delay = !streams.is_empty() && call.legs.iter().all(|leg| leg.round_trip_ms.is_none());
+    let notes = [
+        (!call.detail.is_empty(), call.detail.as_str()),
+        (call.joined_by_guess, "The legs are joined by a guess, from their times and numbers."),
+        (lacks_delay, "The MOS is the listening quality, since no round trip is known."),
+    ];
+    notes.iter().filter(|(applies, _)| *applies).for_each(|(_, note)| println!("{}", plain(note)));
+}

@@ -1,0 +1,45 @@
+//! `palisade capture --calls`: the calls of a capture, with the figures that a host would give.
+
+use std::path::Path;
+
+use api_types::compute::CallRecord;
+use calls::CapturedCalls;
+use cli::compute::calls::CALL_TABLE;
+use cli::{Failure, Format, output};
+use sensors::signalling::Tap;
+
+use super::Unjudged;
+use super::recording::Recording;
+
+pub(super) fn list(path: &Path, format: Format) -> Result<(), Failure> {
+    let unreadable = |error| Failure::Usage(format!("{error:#}; give a pcap or pcapng file"));
+    let mut file = Recording::open(path).map_err(unreadable)?;
+    let (mut tap, mut found, mut unjudged) = (Tap::default(), CapturedCalls::default(), Unjudged::default());
+    let mut rows = Vec::new();
+    let mut report = |calls: Vec<CallRecord>| match format {
+        Format::Json => calls.iter().for_each(output::item),
+        Format::Text => rows.extend(calls.into_iter().map(|call| CallRecord { legs: Vec::new(), ..call })),
+    };
+    let mut play = || -> anyhow::Result<()> {
+        while let Some(frame) = file.next().transpose()? {
+            unjudged.count(&frame);
+            tap.frame(&frame, &mut |packet| report(found.take(packet)));
+        }
+        Ok(())
+    };
+    let played = play();
+    report(found.end());
+    if format == Format::Text {
+        rows.sort_by(|one, other| one.id.cmp(&other.id));
+        CALL_TABLE.print_text(&rows);
+    }
+    let gaps = [
+        (unjudged.cut, "were cut when they were recorded"),
+        (unjudged.of_unknown_link, "have a link type that is not supported"),
+        (found.skipped, "are beyond the limits of systems and streams"),
+    ];
+    for (packets, why) in gaps.into_iter().filter(|(packets, _)| 0 < *packets) {
+        eprintln!("{}: {packets} packets {why}, so calls or audio may be missing", path.display());
+    }
+    Ok(played?)
+}

@@ -1,0 +1,157 @@
+//! The classifier that counts RTP streams at the ports of servers, and the reading of its maps.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{Ipv6Addr, SocketAddr};
+
+use aya::maps::{HashMap, MapData};
+use aya::programs::ProgramFd;
+use aya::{EbpfLoader, include_bytes_aligned};
+use engine_protocol::audio::{ReportHead, ServerAudio, StreamCounts, StreamId, Timing};
+use log_format::event::Problem;
+use rustix::time::{ClockId, clock_gettime};
+
+use super::classifier::{self, Existing, Slot};
+use crate::problem::{failed, missing};
+
+/// `palisade_audio.c`, compiled; empty if the build had no clang.
+const OBJECT: &[u8] = include_bytes_aligned!(concat!(env!("OUT_DIR"), "/palisade_audio.o"));
+/// It comes after the lease, and after the filters that take the host's own packets aside.
+const SLOT: Slot = Slot { name: "palisade_audio", priority: 4 };
+/// The most entries of the map `streams`. A bridged call has eight: four of RTP, and four of RTCP.
+const MAX_ENTRIES: u32 = 131_072;
+/// The most entries of one port. Once half of the map is used, ports share the rest equally.
+const MAX_OF_A_PORT: u32 = 32_768;
+/// A stream is reported for so long after its last packet, and then forgotten.
+const IDLE_MICROS: u64 = 20_000_000;
+
+/// The structs `key` and `stream`.
+type Streams = HashMap<MapData, [u8; 48], [u8; 160]>;
+
+/// The loaded classifier with its maps.
+pub(crate) struct AudioCounters {
+    programs: [ProgramFd; 2],
+    /// `streams` and `strays`.
+    maps: [Streams; 2],
+    /// The struct `budget`.
+    budgets: HashMap<MapData, u32, [u32; 2]>,
+    clock_offset: i128,
+}
+
+impl AudioCounters {
+    pub(crate) fn load() -> Result<Self, Problem> {
+        if OBJECT.is_empty() {
+            return Err(missing("this binary was built without clang, and so counts no audio"));
+        }
+        let loaded = classifier::with_locked_memory(|| {
+            let mut object = EbpfLoader::new().map_max_entries("streams", MAX_ENTRIES).load(OBJECT)?;
+            let mut program = |name| classifier::load_program(&mut object, name);
+            let programs = [program("palisade_sent")?, program("palisade_received")?];
+            let mut map = |name: &'static str| object.take_map(name).ok_or(name);
+            Ok(Self {
+                programs,
+                maps: [map("streams")?.try_into()?, map("strays")?.try_into()?],
+                budgets: map("budgets")?.try_into()?,
+                clock_offset: classifier::clock_offset("monotonic"),
+            })
+        });
+        // The further lines are the verifier's log.
+        loaded.map_err(|error| {
+            failed(format!(
+                "cannot load the classifier for audio: {}",
+                error.to_string().lines().next().unwrap_or_default()
+            ))
+        })
+    }
+
+    /// The port counts once [`Self::read`] has given it a budget.
+    pub(crate) fn attach(&self, port: u32) -> io::Result<()> {
+        SLOT.attach(port, self.programs.each_ref(), Existing::Replace)
+    }
+
+    pub(crate) fn detach(&mut self, port: u32) {
+        let _counts_nothing_without_a_budget = (self.budgets.remove(&port), SLOT.detach(port));
+    }
+
+    /// Gives each server the streams of its ports, forgets idle streams, and renews the budgets.
+    /// `ports` has the position of each port's server.
+    pub(crate) fn read(&mut self, ports: &BTreeMap<u32, usize>, servers: &mut [ServerAudio]) {
+        let (now, mut held) = (self.now(), BTreeMap::<u32, u32>::new());
+        for (map, is_budgeted) in self.maps.iter_mut().zip([true, false]) {
+            let mut idle = Vec::new();
+            // The walk begins again whenever a flood evicts the entry at which it stands.
+            let steps = if is_budgeted { MAX_ENTRIES } else { MAX_OF_A_PORT };
+            for (key, value) in BTreeMap::from_iter(map.iter().take(steps as usize).map_while(Result::ok)) {
+                let (port, last) = (word(&key, 0), long(&value, 8));
+                match ports.get(&port).and_then(|position| servers.get_mut(*position)) {
+                    // The kernel is just counting its first packet.
+                    Some(_) if last == 0 => {}
+                    Some(server) if now < last + IDLE_MICROS => {
+                        *held.entry(port).or_default() += u32::from(is_budgeted);
+                        add(server, &key, &value);
+                    }
+                    _ => idle.push(key),
+                }
+            }
+            idle.iter().for_each(|key| drop(map.remove(key)));
+        }
+        let is_crowded = MAX_ENTRIES / 2 <= held.values().sum();
+        let share = MAX_ENTRIES / 2 / u32::try_from(ports.len().max(1)).unwrap_or(u32::MAX);
+        let limit = if is_crowded { share.min(MAX_OF_A_PORT) } else { MAX_OF_A_PORT };
+        for (port, position) in ports {
+            let Some(server) = servers.get_mut(*position) else { continue };
+            let is_whole = matches!(self.budgets.get(port, 0), Ok([_, 0]));
+            // Half a port's entries at a time, so that a few ports cannot fill the map unseen.
+            let room = limit.saturating_sub(held.get(port).copied().unwrap_or(0)).min(MAX_OF_A_PORT / 2);
+            server.is_partial |= self.budgets.insert(port, [room, 0], 0).is_err() || !is_whole;
+            server.now = now;
+        }
+    }
+
+    /// The kernel's monotonic clock, in microseconds.
+    fn now(&self) -> u64 {
+        let time = clock_gettime(ClockId::Monotonic);
+        let nanos = i128::from(time.tv_sec) * 1_000_000_000 + i128::from(time.tv_nsec) - self.clock_offset;
+        u64::try_from(nanos / 1_000).unwrap_or_default()
+    }
+}
+
+fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
+    let half = |offset| u16::from_ne_bytes(bytes(key, offset));
+    let end =
+        |address, port| SocketAddr::new(Ipv6Addr::from(bytes::<16>(key, address)).to_canonical(), half(port));
+    let id = StreamId { source: end(4, 40), destination: end(20, 42), ssrc: word(key, 36) };
+    if half(46) != 0 {
+        let words = std::array::from_fn(|place| u32::from_be_bytes(bytes(value, 16 + 4 * place)));
+        return server.reports.push((id, ReportHead { at: long(value, 8), words }));
+    }
+    let timing = |at| Timing {
+        variation: long(value, at),
+        most_jitter: word(value, at + 8),
+        late: word(value, at + 12),
+    };
+    let counts = StreamCounts {
+        first: long(value, 0),
+        last: long(value, 8),
+        timings: [16, 40, 64, 88].map(timing),
+        packets: word(value, 112),
+        expected: word(value, 116),
+        duplicates: word(value, 120),
+        bursts: word(value, 124),
+        payload_type: word(value, 128) as u8,
+        is_in_silence: word(value, 140) != 0,
+    };
+    server.streams.push((id, counts));
+}
+
+fn bytes<const N: usize>(entry: &[u8], offset: usize) -> [u8; N] {
+    entry.get(offset..).and_then(<[u8]>::first_chunk).copied().unwrap_or([0; N])
+}
+
+fn word(entry: &[u8], offset: usize) -> u32 {
+    u32::from_ne_bytes(bytes(entry, offset))
+}
+
+fn long(entry: &[u8], offset: usize) -> u64 {
+    u64::from_ne_bytes(bytes(entry, offset))
+}

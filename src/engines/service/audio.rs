@@ -1,0 +1,68 @@
+//! The request `Audio`: keeps the classifier for audio on the ports of servers, and reads it.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+use engine_protocol::audio::ServerAudio;
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use super::{Service, guest};
+use crate::network::audio::AudioCounters;
+use crate::network::classifier::has_gone;
+use crate::network::{netlink, ports};
+use crate::problem::IoContext;
+use crate::records::held;
+
+#[derive(Default)]
+pub(super) struct Audio(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// Loaded for the first server that runs.
+    counters: Option<Result<AudioCounters, Problem>>,
+    /// The ports that count, each with the position of its server.
+    attached: BTreeMap<u32, usize>,
+    /// The servers and all ports of servers, when those were last matched.
+    matched: (Vec<VpsId>, Vec<u32>),
+}
+
+impl Service {
+    pub(super) fn audio(&self, wanted: &[VpsId]) -> Result<Vec<ServerAudio>, Problem> {
+        let runs = self.runs.live();
+        let running = Vec::from_iter(wanted.iter().copied().filter(|vps| runs.contains_key(vps)));
+        let State { counters, attached, matched } = &mut *held(&self.audio.0);
+        if running.is_empty() && attached.is_empty() {
+            return Ok(Vec::new());
+        }
+        let counters =
+            counters.get_or_insert_with(AudioCounters::load).as_mut().map_err(|problem| problem.clone())?;
+        let links = netlink::links().doing("list the host's interfaces")?;
+        let plugged = links.iter().filter(|link| ports::is_server_port(link) && link.is_up);
+        let present = (running, Vec::from_iter(plugged.map(|link| link.number)));
+        let mut servers =
+            Vec::from_iter(present.0.iter().map(|&vps| ServerAudio { vps, ..ServerAudio::default() }));
+        if present != *matched {
+            let (mut found, mut is_whole) = (BTreeMap::new(), true);
+            for (position, vps) in present.0.iter().enumerate() {
+                let own = guest(&self.places.of(*vps)).and_then(|guest| guest.ports(&links).ok());
+                is_whole &= own.is_some();
+                found.extend(own.into_iter().flatten().map(|port| (port.number, position)));
+            }
+            for port in found.keys().filter(|port| !attached.contains_key(port)) {
+                let outcome = counters
+                    .attach(*port)
+                    .or_else(|error| if has_gone(&error) { Ok(()) } else { Err(error) });
+                outcome.doing("attach the classifier for audio")?;
+            }
+            attached.keys().filter(|port| !found.contains_key(port)).for_each(|port| counters.detach(*port));
+            (*attached, *matched) = (found, if is_whole { present } else { Default::default() });
+        }
+        counters.read(attached, &mut servers);
+        servers.retain(|server| server.now != 0);
+        for server in servers.iter_mut().filter(|server| !server.streams.is_empty()) {
+            server.strain = guest(&self.places.of(server.vps)).and_then(|guest| guest.strain());
+        }
+        Ok(servers)
+    }
+}

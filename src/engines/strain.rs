@@ -1,0 +1,59 @@
+//! Reads the kernel's counters of what holds a server up.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use engine_protocol::audio::Strain;
+
+use crate::process::TICK_MILLIS;
+
+/// `folder` finds a container's cgroup of a controller, and `snmp` is its file `net/snmp`.
+pub(crate) fn of_container(folder: impl Fn(&str) -> Option<PathBuf>, snmp: &Path) -> Strain {
+    let read = |controller, file, name| number_after(&folder(controller)?.join(file), name);
+    let v1 = read("cpu", "cpu.stat", "throttled_time ").map(|nanos| nanos / 1_000);
+    Strain {
+        throttled: v1.or_else(|| read("", "cpu.stat", "throttled_usec ")).unwrap_or(0),
+        cpu_pressure: read("", "cpu.pressure", "total=").unwrap_or(0),
+        memory_pressure: read("", "memory.pressure", "total=").unwrap_or(0),
+        steal: steal().unwrap_or(0),
+        buffer_drops: buffer_drops(&fs::read_to_string(snmp).unwrap_or_default()).unwrap_or(0)
+            + number_after(&snmp.with_file_name("snmp6"), "Udp6RcvbufErrors").unwrap_or(0),
+    }
+}
+
+/// A virtual machine has no cgroup of its own, so it gets the figures of the whole host.
+pub(crate) fn of_host() -> Strain {
+    let pressure = |file| number_after(&Path::new("/proc/pressure").join(file), "total=").unwrap_or(0);
+    Strain {
+        cpu_pressure: pressure("cpu"),
+        memory_pressure: pressure("memory"),
+        steal: steal().unwrap_or(0),
+        ..Strain::default()
+    }
+}
+
+fn number_after(file: &Path, name: &str) -> Option<u64> {
+    fs::read_to_string(file).ok()?.split_once(name)?.1.split_whitespace().next()?.parse().ok()
+}
+
+/// The mean of the processors.
+fn steal() -> Option<u64> {
+    let stat = fs::read_to_string("/proc/stat").ok()?;
+    let ticks: u64 = stat.split_whitespace().nth(8)?.parse().ok()?;
+    (ticks * TICK_MILLIS * 1_000).checked_div(stat.matches("\ncpu").count() as u64)
+}
+
+fn buffer_drops(snmp: &str) -> Option<u64> {
+    let mut lines = snmp.lines().filter(|line| line.starts_with("Udp: ")).map(str::split_whitespace);
+    let counters = lines.next()?.zip(lines.next()?).filter(|(name, _)| name.ends_with("bufErrors"));
+    counters.map(|(_, count)| count.parse::<u64>().ok()).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn full_buffers_are_those_of_udp_in_both_directions() {
+        let snmp = "Udp: NoPorts RcvbufErrors SndbufErrors\nUdp: 9 40 2\nUdpLite: RcvbufErrors\nUdpLite: 7\n";
+        assert_eq!(super::buffer_drops(snmp), Some(42));
+    }
+}

@@ -1,0 +1,87 @@
+//! Answers questions about the calls that this host has recorded. It reads files, and so it blocks.
+
+use api::ports::{CallAnswer, CallQuery, CallQuestion};
+use api_types::compute::{CallFilter, CallGap, CallGapCode};
+use calls::Search;
+use log_format::time::Timestamp;
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::sensing::calls::Terms;
+use crate::runtime::sensing::sensor::SensorState;
+
+pub(super) fn answer(
+    host: &HostHandle,
+    sensors: &SensorState,
+    CallQuery { systems, question }: &CallQuery,
+) -> CallAnswer {
+    let (now, mut answer) = (host.clocks.system(), CallAnswer::default());
+    for (system, partition) in systems {
+        // The two hosts may differ for a moment on whose server it is.
+        let terms = Terms::of(&host.views(), *system).filter(|terms| terms.folder.partition == *partition);
+        let Some((search, open)) = terms.and_then(|terms| sensors.calls.search(*system, &terms, now)) else {
+            continue;
+        };
+        let since = match question {
+            CallQuestion::List(filter) => {
+                answer.calls.extend(search.calls(filter, open).into_iter().map(|call| (*system, call)));
+                answer.calls.sort_by(|(_, one), (_, other)| other.id.cmp(&one.id));
+                answer.calls.truncate(filter.limit);
+                filter.since_micros
+            }
+            CallQuestion::Call(id, after) => {
+                let filter = CallFilter { call: Some(id.clone()), limit: 1, ..CallFilter::default() };
+                let Some(call) = search.calls(&filter, open).pop() else { continue };
+                (answer.messages, answer.more) = search.messages_of_call(&call, *after);
+                let began = Timestamp::parse(&call.at.0).map_or(0, |at| at.nanos() / 1_000);
+                answer.calls.push((*system, call));
+                began
+            }
+            CallQuestion::Account(account, after) => {
+                (answer.messages, answer.more) = search.messages_of_account(account, *after);
+                *after
+            }
+            CallQuestion::Quality { since, step } => {
+                answer.series = search.quality(*since, *step);
+                *since
+            }
+        };
+        for gap in gaps(&search, question, since) {
+            match answer.gaps.iter_mut().find(|known| known.code == gap.code) {
+                Some(known) => {
+                    (known.count, known.until) = (
+                        known.count + gap.count,
+                        known
+                            .until
+                            .take()
+                            .into_iter()
+                            .chain(gap.until)
+                            .max_by(|one, other| one.0.cmp(&other.0)),
+                    )
+                }
+                None => answer.gaps.push(gap),
+            }
+        }
+    }
+    answer
+}
+
+fn gaps(search: &Search, question: &CallQuestion, since: u64) -> impl Iterator<Item = CallGap> + use<> {
+    let losses = search.losses(since);
+    let dropped = match question {
+        CallQuestion::List(_) | CallQuestion::Quality { .. } => {
+            (CallGapCode::CallsDropped, losses.calls_until, 0)
+        }
+        CallQuestion::Call(..) => (CallGapCode::MessagesDropped, losses.messages_until, 0),
+        CallQuestion::Account(..) => {
+            (CallGapCode::MessagesDropped, losses.messages_until.max(losses.registrations_until), 0)
+        }
+    };
+    let lost = [dropped, (CallGapCode::Overload, losses.skipped_at, losses.skipped)]
+        .into_iter()
+        .filter(|(_, until, _)| *until != 0);
+    let time = |micros: u64| Some(Timestamp::from_nanos(micros.saturating_mul(1_000)).into());
+    let damage =
+        search.has_met_damage.get().then(|| CallGap { code: CallGapCode::Damaged, ..CallGap::default() });
+    lost.map(move |(code, until, count)| CallGap { code, until: time(until), count, ..CallGap::default() })
+        .chain(damage)
+}

@@ -1,0 +1,63 @@
+//! What a look at the servers takes from the records of calls: figures, and faults that last.
+
+use api_types::compute::{PeerSide, QualitySeries, RecentCalls, Service};
+use calls::Streak;
+use log_format::outcomes::{AudioOutcomes, Outcome};
+use projections::alerts::{About, AlertKind};
+use projections::decide::RecordedSystem;
+
+use super::phones::Blocks;
+use crate::runtime::sensing::calls::{CallRecords, Terms};
+
+/// Adds a system's failing accounts and recent calls to its service. Returns how its calls sound,
+/// and the last hour of its offices and trunks.
+pub(super) fn of_system(
+    blocks: Blocks<'_>,
+    records: &CallRecords,
+    system: RecordedSystem, about: &About,
+    service: &mut Service,
+) -> (AudioOutcomes, Vec<QualitySeries>) {
+    let (mut recordings, now) = (records.recordings(), blocks.host.clocks.system());
+    let Some(own) = recordings.systems.get_mut(&system) else { return Default::default() };
+    service.failing_accounts =
+        own.ledger.accounts.failing(now).iter().map(|own| u32::from(!own.stranger)).sum();
+    if !Terms::of(blocks.views, system).is_some_and(|terms| terms.keeps_calls()) {
+        return Default::default();
+    }
+    for (kind, side) in [
+        (AlertKind::AudioServer, None),
+        (AlertKind::AudioOffice, Some(PeerSide::Phone)),
+        (AlertKind::AudioCarrier, Some(PeerSide::Carrier)),
+    ] {
+        dismiss(blocks, about, kind, own.trend.streaks(side));
+    }
+    let (whole, peers): (Vec<_>, _) =
+        own.trend.last_hour(now).into_iter().partition(|series| series.side.is_none());
+    let total = whole.into_iter().flat_map(|series| series.points).next().unwrap_or_default();
+    service.recent_calls =
+        Some(RecentCalls { calls: total.calls, failed: total.failed, bad: total.bad, mos: total.mos });
+    (own.trend.outcomes(), peers)
+}
+
+pub(super) fn of_uplink(blocks: Blocks<'_>, records: &CallRecords) -> Outcome<u32> {
+    let uplink = &mut records.recordings().uplink;
+    dismiss(
+        blocks,
+        &About::host(blocks.host.identity.host, ""), AlertKind::AudioUplink,
+        [&mut *uplink].into_iter(),
+    );
+    uplink.outcome.clone()
+}
+
+fn dismiss<'a>(
+    blocks: Blocks<'_>,
+    about: &About, kind: AlertKind,
+    streaks: impl Iterator<Item = &'a mut Streak>,
+) {
+    let log = &blocks.views.mail.alerts;
+    if log.has_dismissals()
+        && let Some(at) = log.dismissed_at(&about.id(kind), blocks.now)
+    {
+        streaks.for_each(|streak| streak.dismiss(at));
+    }
+}

@@ -1,0 +1,207 @@
+//! The background task `calls`: brings messages and counted audio to the ledgers, and keeps the
+//! store within its times and its size.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use calls::Folder;
+use config::Config;
+use engine_protocol::audio::ServerAudio;
+use engine_protocol::{EngineRequest, EngineResponse};
+use engines::Client;
+use log_format::event::CallRetention;
+use log_format::ids::VpsId;
+use projections::decide::RecordedSystem;
+use projections::read::ReadModels;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::sensing::calls::{Step, Terms};
+use crate::runtime::sensing::sensor::SensorState;
+
+const STEP: Duration = Duration::from_secs(1);
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
+/// So many streams put the next reading of audio off by a second, up to the longest pause.
+const STREAMS_OF_A_SECOND: u32 = 1_000;
+const LONGEST_PAUSE: Duration = Duration::from_secs(4);
+/// How often old records are removed, and a ledger learns the phones that the host knows.
+const UPKEEP: Duration = Duration::from_secs(60);
+/// How long a host must have had a leader before it takes a server that it lacks for deleted.
+const CATCHING_UP: Duration = Duration::from_secs(5);
+/// The store takes at most one part in so many of the room on its disk, which the log needs too.
+const PARTS_OF_THE_DISK: u64 = 4;
+
+pub(crate) struct CallTask {
+    host: Arc<HostHandle>,
+    sensors: Arc<SensorState>,
+    engines: Client,
+    next_reading: Duration,
+    /// Whether the engine service may count audio.
+    is_counting: bool,
+    next_upkeep: Duration,
+    led_since: Option<Duration>,
+    /// The revision of the servers' state for which the store was last tidied.
+    tidied: Option<u64>,
+    /// The addresses whose ledgers have learnt their phones since the last upkeep.
+    informed: BTreeSet<IpAddr>,
+    audio_problem: Option<String>,
+    store_problem: Option<String>,
+}
+
+impl BackgroundTask for CallTask {
+    const NAME: &'static str = "calls";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let now = self.host.clocks.now().monotonic;
+        if self.next_upkeep <= now {
+            (self.next_upkeep, self.tidied, self.informed) = (now + UPKEEP, None, BTreeSet::new());
+        }
+        // Audio is read after the messages are taken, so a call that has ended has all its packets.
+        let mut step = self.gather();
+        if self.next_reading <= now {
+            step.audio = self.audio(&step).await;
+            let streams = u32::try_from(step.audio.iter().map(|own| own.streams.len()).sum::<usize>())
+                .unwrap_or(u32::MAX);
+            self.next_reading = now + (STEP * streams / STREAMS_OF_A_SECOND).min(LONGEST_PAUSE);
+        }
+        // Packets have the times of the system's clock, also just after it was set.
+        step.now = self.host.clocks.system();
+        // A host that is still fetching the log does not know all servers and choices yet.
+        let cluster = self.host.cluster();
+        self.led_since = cluster.leader.map(|_| self.led_since.unwrap_or(now));
+let knows_all = self.led_since.is_some_and(|since| since + CATCHING_UP <= now) && cluster.applied == cluster.commit;
+        let revision = Some(self.host.views().compute.revision());
+        let expires = knows_all && std::mem::replace(&mut self.tidied, revision) != revision;
+        let (host, sensors) = (Arc::clone(&self.host), Arc::clone(&self.sensors));
+        let writing = spawn_blocking(move || {
+            let written = sensors.calls.step(step);
+            if expires || !matches!(written, Ok(false)) {
+                tidy(&host, &sensors, expires).and(written)
+            } else {
+                written
+            }
+        });
+        match writing.await.unwrap_or(Ok(false)) {
+            Ok(false) => {}
+            Ok(true) => self.store_problem = None,
+            Err(error) => {
+                self.store_problem = Some(format!("write into the data directory's `calls`: {error}"))
+            }
+        }
+        let (next, problem) = (Next::After(STEP), self.store_problem.clone().or(self.audio_problem.clone()));
+        problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+    }
+}
+
+impl CallTask {
+    pub(crate) fn new(config: &Config, host: Arc<HostHandle>, sensors: Arc<SensorState>) -> Self {
+        let (next_reading, next_upkeep, tidied, informed, audio_problem, store_problem) = Default::default();
+        let engines = Client::at(config.engines.clone());
+        Self {
+            host,
+            sensors,
+            engines,
+            next_reading,
+            is_counting: true, led_since: None,
+            next_upkeep,
+            tidied,
+            informed,
+            audio_problem,
+            store_problem,
+        }
+    }
+
+    /// Gives the waiting messages their systems. Those of another host's server are that host's.
+    fn gather(&mut self) -> Step {
+        let (waiting, mut step) = (self.sensors.calls.take_waiting(), Step::default());
+        let known = BTreeSet::from_iter(self.sensors.calls.recordings().systems.keys().copied());
+        let (views, now) = (self.host.views(), self.host.clocks.now().wall);
+        let own = views.compute.servers().filter(|vps| vps.place.host == self.host.identity.host);
+        let named = views.endpoints.iter().map(|(network, _)| RecordedSystem::Named(network));
+        let followed =
+            own.map(|vps| RecordedSystem::Server(vps.id)).chain(named.filter(|named| known.contains(named)));
+        step.systems = followed.filter_map(|system| Some((system, Terms::of(&views, system)?))).collect();
+        let servers = step
+            .systems
+            .iter()
+            .flat_map(|(system, terms)| terms.addresses.iter().map(|address| (*address, *system)));
+        let servers = BTreeMap::from_iter(servers);
+        for (address, messages) in waiting {
+            let Some(system) = servers.get(&address).copied().or_else(|| named_system(&views, address))
+            else {
+                continue;
+            };
+            step.systems.extend(Terms::of(&views, system).map(|terms| (system, terms)));
+            step.phones.extend(
+                self.informed.insert(address).then(|| (system, self.sensors.phones(&[address], now))),
+            );
+            step.messages.push((system, messages));
+        }
+        step
+    }
+
+    /// Nothing if the engine service does not answer, or is too old to know the request.
+    async fn audio(&mut self, step: &Step) -> Vec<ServerAudio> {
+        let servers = Vec::from_iter(step.systems.iter().filter_map(|(system, terms)| match system {
+            RecordedSystem::Server(id) => terms.keeps_calls().then_some(*id),
+            RecordedSystem::Named(_) => None,
+        }));
+        if !std::mem::replace(&mut self.is_counting, !servers.is_empty()) && servers.is_empty() {
+            return Vec::new();
+        }
+        let answer = timeout(ENGINE_TIMEOUT, self.engines.order(EngineRequest::Audio(servers))).await;
+        let Ok(Ok(EngineResponse::Audio(audio))) = answer else { return Vec::new() };
+        self.audio_problem =
+            audio.as_ref().err().map(|problem| format!("the quality of calls is unknown: {problem}"));
+        audio.unwrap_or_default()
+    }
+}
+
+fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {
+    let around =
+        views.endpoints.iter().map(|(network, _)| network).filter(|network| network.contains(&address));
+    let narrowest = around.max_by_key(ipnet::IpNet::prefix_len)?;
+    views
+        .compute
+        .servers_with_address()
+        .all(|(own, _)| own != address)
+        .then_some(RecordedSystem::Named(narrowest))
+}
+
+/// Nothing for a system that is gone, or is another customer's now.
+fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
+    let named = || {
+        let network = folder.system.replace('_', "/").parse().ok()?;
+        views.endpoints.iter().any(|(own, _)| own == network).then_some(RecordedSystem::Named(network))
+    };
+    let terms = VpsId::parse(&folder.system)
+        .map(RecordedSystem::Server)
+        .or_else(named)
+        .and_then(|system| Terms::of(views, system));
+    terms.filter(|terms| terms.folder == *folder).map(|terms| terms.retention).unwrap_or_default()
+}
+
+fn tidy(host: &HostHandle, sensors: &SensorState, expires: bool) -> io::Result<()> {
+    let (mut store, now) = (sensors.calls.store(), host.clocks.now().wall);
+    let Some(store) = store.as_mut() else { return Ok(()) };
+    let (size, folders) = {
+        let (views, due) = (host.views(), store.folders().filter(|_| expires));
+        (
+            views.compute.call_store_bytes(),
+            Vec::from_iter(due.map(|folder| (folder.clone(), retention_of(&views, folder)))),
+        )
+    };
+    let failed = folders
+        .iter()
+        .filter_map(|(folder, retention)| store.expire(folder, *retention, now).err())
+        .reduce(|first, _| first);
+    let free =
+        rustix::fs::statvfs(&host.data).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+    store.limit = size.min(store.bytes().saturating_add(free) / PARTS_OF_THE_DISK);
+    store.shrink(now).and(failed.map_or(Ok(()), Err))
+}

@@ -1,0 +1,262 @@
+//! The host's records of calls: the messages that sensors hand over, the ledger of each telephone
+//! system, and the store. Who takes both locks takes that of the store first.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::IpAddr;
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard};
+
+use api_types::compute::{Blame, CallRecord, FailingAccount};
+use calls::{Folder, Harvest, Ledger, Search, Store, Streak, Trend};
+use engine_protocol::audio::ServerAudio;
+use log_format::event::CallRetention;
+use log_format::time::Timestamp;
+use projections::decide::{RecordedSystem, SYSTEM};
+use projections::read::ReadModels;
+use sensors::signalling::{Signal, Signals};
+
+use crate::runtime::locks::lock;
+
+/// The folder in the data directory.
+const FOLDER: &str = "calls";
+/// The most addresses with waiting messages, and the bytes that wait: for one, and for all.
+const MAX_ADDRESSES: usize = 16_384;
+const MAX_BYTES_OF_ONE: usize = 16 << 20;
+const MAX_BYTES: usize = 128 << 20;
+
+/// Where and for how long the calls of a system are kept.
+#[derive(Clone)]
+pub(crate) struct Terms {
+    pub(crate) folder: Folder,
+    pub(crate) retention: CallRetention,
+    /// Those of a server.
+    pub(crate) addresses: Vec<IpAddr>,
+}
+
+impl Terms {
+    /// `None` for a server that the log does not have.
+    pub(crate) fn of(views: &ReadModels, system: RecordedSystem) -> Option<Self> {
+        let (system, partition, addresses) = match system {
+            RecordedSystem::Server(id) => {
+                let profile = &views.compute.vps(id)?.profile;
+                (
+                    id.to_string(),
+                    profile.partition.clone(),
+                    profile.addresses().map(|own| own.address).collect(),
+                )
+            }
+            RecordedSystem::Named(network) => {
+                (network.to_string().replace('/', "_"), SYSTEM.to_owned(), Vec::new())
+            }
+        };
+        let retention = views.compute.call_retention(Some(&partition));
+        Some(Self { folder: Folder { partition, system }, retention, addresses })
+    }
+
+    pub(crate) const fn keeps_calls(&self) -> bool {
+        self.retention.summary_days != 0
+    }
+}
+
+/// The messages of one address that wait for the next step.
+#[derive(Default)]
+pub(crate) struct Waiting {
+    signals: Vec<Signal>,
+    bytes: usize,
+    skipped: u64,
+}
+
+/// What is in memory of one system.
+pub(crate) struct Recording {
+    terms: Terms,
+    pub(crate) ledger: Ledger,
+    pub(crate) trend: Trend,
+    skipped: u64,
+}
+
+#[derive(Default)]
+pub(crate) struct Recordings {
+    pub(crate) systems: BTreeMap<RecordedSystem, Recording>,
+    pub(crate) uplink: Streak,
+    now: Timestamp,
+}
+
+/// What has happened since the last step.
+#[derive(Default)]
+pub(crate) struct Step {
+    pub(crate) now: Timestamp,
+    /// The systems that this host follows.
+    pub(crate) systems: BTreeMap<RecordedSystem, Terms>,
+    pub(crate) messages: Vec<(RecordedSystem, Waiting)>,
+    /// Phones that may have registered unseen, such as at a former host.
+    pub(crate) phones: Vec<(RecordedSystem, Vec<sensors::service::Phone>)>,
+    pub(crate) audio: Vec<ServerAudio>,
+}
+
+#[derive(Default)]
+pub(crate) struct CallRecords {
+    /// With the bytes of all.
+    waiting: Mutex<(BTreeMap<IpAddr, Waiting>, usize)>,
+    store: Mutex<Option<Store>>,
+    recordings: Mutex<Recordings>,
+}
+
+impl CallRecords {
+    pub(super) fn start(&self, data: &Path) {
+        *self.store() = Some(Store::open(data.join(FOLDER)));
+    }
+
+    /// Records the open calls as they stand.
+    pub(super) fn stop(&self) {
+        let now = self.recordings().now;
+        if let Err(error) = self.step(Step { now, ..Step::default() }) {
+            tracing::warn!(%error, "cannot record the calls in progress");
+        }
+    }
+
+    /// Never waits for a disk, since verdicts come the same way.
+    pub(super) fn offer(&self, Signals { signals, skipped }: Signals) {
+        let (waiting, bytes) = &mut *lock(&self.waiting);
+        for signal in signals {
+            let Some(own) = entry(waiting, signal.hop.system.ip()) else { continue };
+            if own.bytes < MAX_BYTES_OF_ONE && *bytes < MAX_BYTES {
+                let size = size_of::<Signal>() + signal.text.len();
+                (own.bytes, *bytes) = (own.bytes + size, *bytes + size);
+                own.signals.push(signal);
+            } else {
+                own.skipped = own.skipped.saturating_add(1);
+            }
+        }
+        for (address, count) in skipped {
+            entry(waiting, address)
+                .into_iter()
+                .for_each(|own| own.skipped = own.skipped.saturating_add(count));
+        }
+    }
+
+    pub(crate) fn take_waiting(&self) -> BTreeMap<IpAddr, Waiting> {
+        std::mem::take(&mut *lock(&self.waiting)).0
+    }
+
+    /// Its holder may wait for a disk.
+    pub(crate) fn store(&self) -> MutexGuard<'_, Option<Store>> {
+        lock(&self.store)
+    }
+
+    pub(crate) fn recordings(&self) -> MutexGuard<'_, Recordings> {
+        lock(&self.recordings)
+    }
+
+    pub(crate) fn failing(&self, system: RecordedSystem, now: Timestamp) -> Vec<FailingAccount> {
+        self.recordings().systems.get(&system).map(|own| own.ledger.accounts.failing(now)).unwrap_or_default()
+    }
+
+    /// The stored and the open calls of a system at one time.
+    pub(crate) fn search(
+        &self,
+        system: RecordedSystem,
+        terms: &Terms,
+        now: Timestamp,
+    ) -> Option<(Search, Vec<CallRecord>)> {
+        let (store, recordings) = (self.store(), self.recordings());
+        let own = recordings.systems.get(&system).filter(|own| own.terms.folder == terms.folder);
+        let open = own.into_iter().flat_map(|own| own.ledger.open_calls(now)).collect();
+        Some((Search::new(store.as_ref()?, &terms.folder, terms.retention, now), open))
+    }
+
+    /// Follows what has happened, and writes what is complete. Returns whether there was any.
+    pub(crate) fn step(&self, step: Step) -> io::Result<bool> {
+        let (mut store, now) = (self.store(), step.now);
+        let harvests = self.recordings().follow(step);
+        let (Some(store), mut outcome) = (store.as_mut(), Ok(false)) else { return Ok(false) };
+        for (folder, harvest, mut skipped) in harvests {
+            let records = harvest.of_calls.len() + harvest.of_accounts.len() + harvest.ended.len();
+            let written = store
+                .add(&folder, &harvest, now)
+                .inspect_err(|_| skipped = skipped.saturating_add(records as u64));
+            let noted = if skipped == 0 { Ok(()) } else { store.note_skipped(&folder, skipped, now) };
+            outcome = written.and(noted).and(outcome).map(|has_written| has_written || 0 < records);
+        }
+        outcome
+    }
+}
+
+fn entry(waiting: &mut BTreeMap<IpAddr, Waiting>, address: IpAddr) -> Option<&mut Waiting> {
+    if waiting.len() < MAX_ADDRESSES {
+        Some(waiting.entry(address).or_default())
+    } else {
+        waiting.get_mut(&address)
+    }
+}
+
+impl Recordings {
+    fn follow(
+        &mut self,
+        Step { now, systems, messages, phones, audio }: Step,
+    ) -> Vec<(Folder, Harvest, u64)> {
+        self.now = now;
+        let has_left = |system: &RecordedSystem, own: &mut Recording| {
+            let same = systems.get(system).filter(|terms| terms.folder == own.terms.folder);
+            same.map(|terms| own.terms.clone_from(terms)).is_none()
+        };
+        let mut gone = Vec::from_iter(self.systems.extract_if(.., has_left).map(|(_, own)| own));
+        gone.iter_mut().for_each(|own| own.ledger.interrupt(Timestamp::MAX));
+        for (system, terms) in systems {
+            self.systems.entry(system).or_insert_with(|| Recording {
+                terms,
+                ledger: Ledger::default(),
+                trend: Trend::default(),
+                skipped: 0,
+            });
+        }
+        for (system, phones) in phones {
+            let Some(own) = self.systems.get_mut(&system) else { continue };
+            own.ledger
+                .accounts
+                .know(phones.into_iter().map(|phone| (phone.address, phone.account.visible())));
+        }
+        let mut signals = Vec::new();
+        for (system, waiting) in messages {
+            self.systems
+                .entry(system)
+                .and_modify(|own| own.skipped = own.skipped.saturating_add(waiting.skipped));
+            signals.extend(waiting.signals.into_iter().map(|signal| (system, signal)));
+        }
+        signals.sort_by_key(|(_, signal)| signal.hop.at);
+        for (system, signal) in signals {
+            self.systems.entry(system).and_modify(|own| own.ledger.take(signal, own.terms.keeps_calls()));
+        }
+        let audio = BTreeMap::from_iter(audio.into_iter().map(|own| (RecordedSystem::Server(own.vps), own)));
+        calls::mark_bad_uplink(self.systems.iter_mut().filter_map(|(system, own)| {
+            own.ledger.hear(audio.get(system)?, &own.terms.addresses, now);
+            Some(&mut own.ledger)
+        }));
+        self.systems
+            .values_mut()
+            .chain(&mut gone)
+            .filter_map(|own| own.harvest(&mut self.uplink, now))
+            .collect()
+    }
+}
+
+impl Recording {
+    fn harvest(&mut self, uplink: &mut Streak, now: Timestamp) -> Option<(Folder, Harvest, u64)> {
+        let (mut harvest, skipped) = (self.ledger.harvest(now), std::mem::take(&mut self.skipped));
+        if !self.terms.keeps_calls() {
+            self.ledger.interrupt(Timestamp::MAX);
+            self.trend = Trend::default();
+            return None;
+        }
+        if self.terms.retention.message_days == 0 {
+            (harvest.of_calls, harvest.of_accounts) = Default::default();
+        }
+        for call in &harvest.ended {
+            self.trend.add(call, now);
+            if call.mos.is_some() {
+                uplink.add(call.blame == Some(Blame::Uplink), now);
+            }
+        }
+        Some((self.terms.folder.clone(), harvest, skipped))
+    }
+}
