@@ -286,6 +286,13 @@ test-networks: setup-test $(BUILD)
 	scripts/setup.sh routing
 	tests/faults/networks.py --palisade $(PROGRAM) $(LABS)
 
+# SCENARIOS='figures faults' chooses among those of tests/calls/README.md.
+## real calls: their figures equal those of tshark, and the right side is blamed for 100 faults (SEED=2: other faults)
+test-calls: setup-test $(BUILD)
+	scripts/packages.sh tshark
+	tests/guest/machine.sh
+	tests/calls/run.py --palisade $(PROGRAM) --seed $(or $(SEED),1) $(SCENARIOS)
+
 ## follows each chapter of docs/disaster-recovery.md until the phones ring
 test-recovery: setup-test $(BUILD)
 	tests/faults/recovery.py --palisade $(PROGRAM)

@@ -9,15 +9,16 @@ import itertools
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import sip
 import templates
-from checks import Checks
+from checks import Checks, expect
 from peers import Call, Peer
 from rack import (
     GATEWAY,
@@ -55,17 +56,17 @@ type = identify
 endpoint = carrier
 match = 198.19.0.0/16
 END
-sed -i '/^.phones.$/a exten => _{prefix}XXX,1,Dial(PJSIP/carrier/sip:${{EXTEN}}@198.19.{place}.${{EXTEN:-3}})' extensions.conf
+sed -i '/^.phones.$/a exten => _{prefix}X.,1,Dial(PJSIP/carrier/sip:${{EXTEN}}@198.19.{place}.${{EXTEN:-3}})' extensions.conf
 systemctl restart asterisk
 """
 # Shell scripts that give each kind of server a trunk, and the template of Asterisk T.38.
 SET_UP = {
     "asterisk": """cd /etc/asterisk
-echo 'load = res_pjsip_t38.so' >>modules.conf
+printf 'load = %s.so\\n' res_pjsip_t38 res_pjsip_messaging >>modules.conf
 printf '[general]\\nudptlstart = 4000\\nudptlend = 4999\\n' >udptl.conf
 sed -i '/^rtp_symmetric/a t38_udptl = yes\\nt38_udptl_ec = redundancy' pjsip.conf""" + ASTERISK_TRUNK,
     "reference": """cd /etc/asterisk
-printf 'load = %s.so\\n' app_dial bridge_simple res_pjsip_endpoint_identifier_ip res_pjsip_dtmf_info >>modules.conf
+printf 'load = %s.so\\n' app_dial bridge_simple res_pjsip_endpoint_identifier_ip res_pjsip_dtmf_info res_pjsip_messaging >>modules.conf
 echo '[startup_commands]' >cli.conf
 sed -i '/^rtp_symmetric/a direct_media = no' pjsip.conf
 sed -i '/^.phones.$/a exten => _10X,1,Dial(PJSIP/${{EXTEN}})' extensions.conf""" + ASTERISK_TRUNK,
@@ -87,6 +88,13 @@ def require(is_true: object, otherwise: str) -> None:
         raise Failure(otherwise)
 
 
+def eventually(what: str, seen: Callable[[], object], wanted: object) -> None:
+    try:
+        wait(what, lambda: seen() == wanted, PATIENCE / 2, pause=1)
+    except Failure:
+        expect(what, seen(), wanted)
+
+
 class Server:
     """A customer's server: a template, the reference guest, or that as a `machine`."""
 
@@ -103,6 +111,7 @@ class Server:
         [self.port] = lab.ports() - before
         self.ipv6 = f"fd77::{self.address.rpartition('.')[2]}"
         if kind in SYSTEMS:
+            self.follow_priority()
             host.palisade(f"vps address add {self.name} --network LAN6 --address {self.ipv6}")
             wait("the IPv6 address is usable", lambda: self.ipv6 in host.inside(self.name, "ip", "address", "show", "-tentative"))
             host.inside(self.name, "tee", f"/etc/{kind}/accounts", given="".join(
@@ -111,6 +120,14 @@ class Server:
             self.await_sip()
             host.inside(self.name, "sh", "-e", given=SET_UP[kind].format(prefix=CARRIER_PREFIX, place=self.place))
             self.await_sip()
+
+    def follow_priority(self) -> None:
+        """A nice value does not reach a container's control group, so a favoured lab would starve its own servers."""
+        groups = Path(f"/proc/{self.lab.host.first_process(self.name)}/cgroup").read_text()
+        for group in set(re.findall(r":(/.*lxc\.payload[^/\n]*)", groups)):
+            for file, usual in ((Path(f"/sys/fs/cgroup/cpu{group}/cpu.shares"), 1024), (Path(f"/sys/fs/cgroup{group}/cpu.weight"), 100)):
+                if file.exists():
+                    file.write_text(str(round(usual * 1.25 ** -os.nice(0))))
 
     def await_sip(self) -> None:
         wait(f"{self.name} answers", lambda: answering([self.address], 1), 3 * PATIENCE, pause=0.5)
@@ -144,6 +161,9 @@ class Server:
     def trace(self, options: str) -> list[Row]:
         return self.lab.rows(f"vps trace {self.name} {options}")
 
+    def gaps(self) -> list[Row]:
+        return self.lab.host.read(f"/calls?vps={self.name}")["gaps"]
+
     def ended(self) -> dict[str, Row]:
         """The calls that are over, by the Call-ID of the caller."""
         return {row["legs"][0]["call_id"]: row for row in self.calls() if row["state"] not in ("ringing", "talking")}
@@ -159,14 +179,14 @@ class Server:
         return [rows[call.call_id] for call in calls]
 
     @contextlib.contextmanager
-    def captured(self, file: Path, *options: str) -> Iterator[None]:
-        """Captures at the server's port, where the classifier counts."""
+    def captured(self, file: Path, *options: str) -> Iterator[int]:
+        """Captures at the server's port, where the classifier counts. Gives the process id of tcpdump."""
         command = ["nsenter", f"--target={self.lab.host.init}", "--net", "tcpdump", "-i", self.port, "-Z", "root", "-B", "65536",
                    "--time-stamp-precision=nano", "-w", file, *options]
         with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as tcpdump:
             try:
                 said = tcpdump.stderr.readline()
-                yield
+                yield tcpdump.pid
                 # The kernel hands over a buffer that is not full after a second.
                 time.sleep(1.5)
             finally:
@@ -209,6 +229,13 @@ class Hoster(Rack):
             self.servers[customer] = Server(self, kind, customer)
             self.servers[customer].await_classifier()
         return self.servers[customer]
+
+    def remove_customer(self, server: Server) -> None:
+        self.host.palisade(f"partition remove {server.customer} --yes")
+        wait(f"{server.name} is gone", lambda: server.port not in self.ports())
+
+    def command(self, line: str, seconds: int = PATIENCE) -> list[str]:
+        return self.host.enter("timeout", seconds, self.program, *line.split(), "--config", self.host.configuration)
 
     def rows(self, line: str) -> list[Row]:
         return json.loads(self.host.palisade(f"{line} --format json"))

@@ -114,7 +114,10 @@ class Peer:
 
     def follow(self, said: sip.Received) -> str:
         """Sends as the other side's SDP asks, and returns the mode that answers it."""
-        kind, port = re.findall(r"m=(audio|image) ([1-9]\d*)", said.text)[0]
+        if not (media := re.search(r"m=(audio|image) ([1-9]\d*)", said.text)):
+            self.audio.may_send = self.audio.is_fax = False
+            return "inactive"
+        kind, port = media.groups()
         mode = next((answer for offer, answer in ANSWERS.items() if f"a={offer}" in said.text), "sendrecv")
         self.audio.target, self.audio.may_send, self.audio.is_fax = (self.system, int(port)), "send" in mode, kind == "image"
         return "fax" if self.audio.is_fax else mode

@@ -14,13 +14,20 @@ from pathlib import Path
 
 sys.path[1:1] = [str(Path(__file__).resolve().parents[1] / folder) for folder in ("faults", "protection")]
 
+import blame
+import figures
+import load
+import records
 import showroom
 import templates
 from hoster import SYSTEMS, Hoster
 from rack import Failure, SetupError, exit_on_signals
 
-AT_EACH_SYSTEM = {}
-ONCE = {}
+AT_EACH_SYSTEM = {"figures": figures.scripted, "softphones": figures.softphones, "traces": records.traces,
+                  "clean": blame.clean, "faults": blame.planted}
+# They run in this order. `move` adds hosts.
+ONCE = {"share": records.share, "alerts": blame.alerts, "privacy": records.privacy, "machine": figures.machine,
+        "cost": load.cost, "floods": load.floods, "full": load.full, "move": records.move}
 WITHOUT_TEMPLATES = {"share", "machine", "cost"}
 
 

@@ -3,6 +3,7 @@
 mod attacks;
 mod audit;
 mod browser;
+mod calls;
 mod captures;
 mod chaos;
 mod chapters;
