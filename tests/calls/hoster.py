@@ -116,8 +116,9 @@ class Server:
             wait("the IPv6 address is usable", lambda: self.ipv6 in host.inside(self.name, "ip", "address", "show", "-tentative"))
             host.inside(self.name, "tee", f"/etc/{kind}/accounts", given="".join(
                 f"{account} {sip.password_of(account)}\n" for account in (*OFFICE, *SINGLE, *SINGLE_IPV6)))
-        if kind in SET_UP:
+        if kind != "busybox":
             self.await_sip()
+        if kind in SET_UP:
             host.inside(self.name, "sh", "-e", given=SET_UP[kind].format(prefix=CARRIER_PREFIX, place=self.place))
             self.await_sip()
 

@@ -4,6 +4,7 @@ import contextlib
 import multiprocessing
 import os
 import secrets
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -19,7 +20,7 @@ from rack import SetupError, inside, run, stat
 FLOOD_SECONDS = 12
 # 2,000 bridged calls, and the packets that they have in a second.
 LEGS, PACKETS = 4000, 400_000
-TURNS = 150
+TURNS = 100
 GOAL_NS, GOAL_CORES = 300, 0.1
 
 
@@ -132,14 +133,20 @@ def full(lab: Hoster) -> None:
     messages, size = modest.trace(f"--call {record['id']}"), lab.rows("calls keep")["size_bytes"]
     lab.host.palisade("calls keep --size 1M --yes")
     with Puppet(greedy) as puppet:
-        for number in paced(4000, 300):
+        puppet.hang_up(first := puppet.dial(0))
+        for number in paced(10_000, 300):
             puppet.hang_up(last := puppet.dial(number, filling=600))
-    with lab.checks.that("a full store says what it has dropped, stays within its size, and has the newest call"):
-        eventually("a gap is told", lambda: any(gap["code"].endswith("_dropped") and gap["until"] for gap in greedy.gaps()), True)
+    time.sleep(2 * FINAL_AFTER)
+    with lab.checks.that("a full store says what it has dropped, and stays within its size"):
+        eventually("the list tells of it", lambda: any(gap["code"] == "calls_dropped" and gap["until"] for gap in greedy.gaps()), True)
+        said = subprocess.run(lab.command(f"vps trace {greedy.name} --call {first.headers['Call-ID']} --format json"),
+                              capture_output=True, text=True, check=False).stderr
+        require("full" in said, f"the trace of the first call says: {said}")
         eventually("bytes too many", lambda: max(0, sum(map(int, run(
             "find", lab.host.data() / "calls", "-ignore_readdir_race", "-type", "f", "-printf", "%s ").split())) - 2**20), 0)
-        time.sleep(FINAL_AFTER)
-        require(last.headers["Call-ID"] in greedy.ended(), "the newest call is not listed")
+    with lab.checks.that("it has the newest call, with messages"):
+        require(last.headers["Call-ID"] in greedy.ended(), "it is not listed")
+        require(greedy.trace(f"--call {last.headers['Call-ID']}"), "it has no messages")
     with lab.checks.that("another customer keeps his older call and its messages"):
         expect("calls, messages and gaps", (modest.calls(), modest.trace(f"--call {record['id']}"), modest.gaps()), ([record], messages, []))
     lab.host.palisade(f"calls keep --size {size >> 20}M")
@@ -167,21 +174,31 @@ def cost(lab: Hoster) -> None:
     uncounted = [("dev", server.port, way, "priority", 4) for server in (bare, copied) for way in ("ingress", "egress")]
     for slot in uncounted:
         lab.host.run("tc", "filter", "delete", *slot)
+
+    def measure(sockets: int, peer: str) -> float:
+        with copied.captured(Path(os.devnull), "-s", "64") as tcpdump:
+            said = run("prlimit", f"--nofile={4 * sockets + 100}", sender, *map(str, (TURNS, LEGS, sockets)), peer, *paths)
+            reading_ns = processor_seconds([tcpdump]) * 1e9 / (2 * LEGS * TURNS)
+        turns = [[*map(float, line.split())] for line in said.splitlines()]
+        counting_ns, copying_ns = (median(turn[path] - turn[0] for turn in turns) for path in (1, 2))
+        note(f"sockets a side: {sockets}; a packet takes {median(turn[0] for turn in turns):.0f} ns; "
+             f"the classifier adds {counting_ns:.0f} ns, and tcpdump {copying_ns + reading_ns:.0f} ns")
+        return counting_ns
+
     with timed(lab, cores := []):
         time.sleep(5)
-    with Puppet(counted) as puppet, copied.captured(Path(os.devnull), "-s", "64") as tcpdump:
+    with Puppet(counted) as puppet:
         dialogs = [puppet.dial(leg) for leg in paced(LEGS, 500)]
         with timed(lab, cores):
-            said = run("prlimit", f"--nofile={4 * LEGS + 100}", sender, str(TURNS), str(LEGS), puppet.carrier[0], *paths)
-        reading_ns = processor_seconds([tcpdump]) * 1e9 / (2 * LEGS * TURNS)
+            own_ns = measure(LEGS, puppet.carrier[0])
         for leg in paced(LEGS, 800):
             puppet.hang_up(dialogs[leg])
+    time.sleep(FINAL_AFTER)
+    # For comparison: one socket leaves more of the processor's cache to the counters.
+    measure(1, f"198.19.{counted.place}.2")
     if any(lab.host.run("tc", "filter", "show", *slot) for slot in uncounted):
         raise SetupError("the host has attached the classifier again, so nothing was measured without it")
-    turns = [[*map(float, line.split())] for line in said.splitlines()]
-    own_ns, copy_ns = (median(turn[path] - turn[0] for turn in turns) for path in (1, 2))
     kernel, services = own_ns * PACKETS / 1e9, cores[1] - cores[0]
-    note(f"a packet takes {median(turn[0] for turn in turns):.0f} ns; the classifier adds {own_ns:.0f} ns, and tcpdump {copy_ns + reading_ns:.0f} ns")
     note(f"2,000 bridged calls take {kernel:.1%} of a core in the kernel, and {services:.1%} in the services")
     with lab.checks.that("every packet of the newest 500 legs was counted"):
         eventually("streams", lambda: sum(stream["packets"] == TURNS for row in counted.calls() for stream in row["legs"][0]["streams"]), 1000)
