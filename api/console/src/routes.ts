@@ -172,6 +172,20 @@ const PLACES: readonly Place[] = [
     needs: 'sip.read',
   },
   {
+    path: '/calls',
+    name: words.titles.calls,
+    load: withWords(['calls'], () => import('./pages/calls/Calls.svelte')),
+    key: 'q',
+    needs: 'calls.read',
+  },
+  {
+    path: '/settings/calls',
+    name: words.titles.callRetention,
+    load: withWords(['calls', 'compute'], () => import('./pages/calls/Retention.svelte')),
+    key: 'g',
+    needs: 'host.read',
+  },
+  {
     path: '/settings/feeds',
     name: words.titles.feeds,
     load: withWords(['feeds'], () => import('./pages/feeds/Feeds.svelte')),
@@ -247,7 +261,7 @@ const GROUPS: readonly Group[] = [
       entry(LayoutDashboard, at('/')),
       entry(ScrollText, at('/attacks')),
       entry(ShieldBan, at('/blocks', '/deny', '/allow', '/partners', '/settings/feeds'), words.nav.lists),
-      entry(PhoneCall, at('/settings/endpoints')),
+      entry(PhoneCall, at('/settings/endpoints', '/calls', '/settings/calls'), words.titles.endpoints),
       entry(SlidersHorizontal, at('/settings/firewall')),
     ],
   },
@@ -286,6 +300,7 @@ function groupsOfCustomer(): Group[] {
       name: words.titles.endpoints,
       entries: [
         entry(Box, at('/vps')),
+        entry(PhoneCall, at('/calls')),
         entry(ShieldBan, mayInOwn('sip.read') ? [PROTECTION] : []),
         entry(Archive, at('/backups')),
       ],

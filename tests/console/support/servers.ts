@@ -31,11 +31,12 @@ export function aServer(host: { id: string; name: string }, change: object = {})
     replication_jobs: [],
     backup_jobs: [],
     service: {
-      ...nulls('at_least_phones longest_registration_seconds phones_back'),
+      ...nulls('at_least_phones longest_registration_seconds phones_back recent_calls'),
       state: 'answering',
       phones: 0,
       calls: 0,
       failing: [],
+      failing_accounts: 0,
       trunks: [],
     },
     ...change,
@@ -48,7 +49,7 @@ export async function withServer(page: Page, server: ReturnType<typeof aServer>)
   const answers = {
     '/vps': list(server),
     [`/vps/${server.id}`]: server,
-    [`/vps/${server.id}/phones`]: { ...list(), complete: true },
+    [`/vps/${server.id}/phones`]: { ...list(), complete: true, failing: [] },
     [`/vps/${server.id}/history`]: list(),
     [`/hosts/${server.host.id}/servers`]: {
       lease: { state: 'running', long_lease_until: null },

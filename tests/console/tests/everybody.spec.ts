@@ -28,6 +28,8 @@ const PAGES = [
   { name: 'countries', path: '/settings/firewall?part=countries', heading: 'Firewall settings' },
   { name: 'preview', path: '/settings/firewall?part=preview', heading: 'Firewall settings' },
   { name: 'systems', path: '/settings/endpoints', heading: 'Telephone systems' },
+  { name: 'calls', path: '/calls', heading: 'Calls' },
+  { name: 'call-retention', path: '/settings/calls', heading: 'Call retention' },
   { name: 'feeds', path: '/settings/feeds', heading: 'Feeds' },
   { name: 'notifications', path: '/settings/notifications', heading: 'Notifications' },
   { name: 'sessions', path: '/settings/sessions', heading: 'Sessions' },
@@ -53,7 +55,7 @@ test('every page of the menu opens without an error, and fits a phone', async ({
   const page = await watch.open('/', { reducedMotion: 'reduce' });
   await loaded(page);
   const names = await openEveryPage(page, (name) => checkFitsPhone(page, name));
-  expect(names).toHaveLength(24);
+  expect(names).toHaveLength(26);
 });
 
 for (const locale of ['en', 'de']) {

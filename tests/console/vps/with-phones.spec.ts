@@ -45,6 +45,23 @@ test('an account leads to its server, whose blocked office is unblocked there', 
   expect((await read(page, '/blocks')).items).toEqual([]);
 });
 
+test('an account leads to its messages, which come live and as a capture file', async ({ watch }) => {
+  const page = await watch.open('/');
+  await loaded(page);
+  await page.keyboard.press('Control+k');
+  await page.keyboard.type('101');
+  await page.getByRole('option', { name: /^Calls of 101\s*desk/ }).click();
+  await page.getByRole('link', { name: 'SIP messages of 101' }).click();
+  const requests = page.getByRole('group').filter({ hasText: 'REGISTER sip:' });
+  await requests.first().click();
+  await expect(requests.first().getByText('REGISTER sip:')).toBeVisible();
+  await expect(requests.nth(await requests.count())).toBeVisible();
+  await checkLooks(page, 'ladder');
+  const file = page.waitForEvent('download');
+  await page.getByRole('button', { name: 'Download as pcap' }).click();
+  expect((await file).suggestedFilename()).toBe('account-101.pcap');
+});
+
 test('a frozen server leads from the dashboard to the button that restarts it', EXTRA, async ({ watch }) => {
   const page = await watch.open('/vps/desk?part=terminal');
   await expect(page.getByLabel('Terminal input')).toBeFocused();

@@ -84,6 +84,7 @@ test('the customer unblocks the office on a phone, for the own systems only', as
   const menu = page.getByRole('navigation', { name: 'Menu' }).getByRole('link');
   await expect(menu).toHaveText([
     'Servers',
+    'Calls',
     'Protection',
     'Backups',
     'Users',

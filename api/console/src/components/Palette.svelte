@@ -1,12 +1,19 @@
-<!-- Ctrl K: pages, customers, virtual servers, accounts of phones, hosts, and any address typed here. -->
+<!-- Ctrl K: pages, customers, virtual servers, accounts of phones, calls, hosts, and any address typed here. -->
 <script lang="ts">
   import Search from '@lucide/svelte/icons/search';
   import { words } from '../words';
   import { isAddress } from '../lib/address';
   import * as api from '../lib/api';
-  import type { Phone, PhoneList } from '../lib/dto';
+  import type { PhoneList } from '../lib/dto';
   import { Problem } from '../lib/problem';
-  import { customersFound, phonesFound, serversFound, type Target } from '../lib/search';
+  import {
+    callsFound,
+    customersFound,
+    failingFound,
+    phonesFound,
+    serversFound,
+    type Target,
+  } from '../lib/search';
   import type { Vps } from '../pages/compute/dto';
   import { getServers } from '../pages/vps/known';
   import { groups } from '../routes';
@@ -19,13 +26,14 @@
   const CHORD_MS = 1200;
   /** Phones are asked for when the user stops typing. */
   const TYPING_MS = 150;
+  const NO_PHONES: Pick<PhoneList, 'items' | 'failing'> = { items: [], failing: [] };
 
   let dialog: HTMLDialogElement | undefined;
   let text = $state('');
   let at = $state(0);
   let chord = 0;
   let servers = $state.raw<Vps[]>([]);
-  let phones = $state.raw<Phone[]>([]);
+  let phones = $state.raw(NO_PHONES);
 
   const wanted = $derived(text.trim().toLowerCase());
   const found = $derived.by((): Target[] => {
@@ -45,9 +53,11 @@
         : [
             ...customersFound(servers, wanted),
             ...serversFound(servers, wanted),
-            ...phonesFound(phones, wanted),
+            ...failingFound(phones.failing, wanted),
+            ...phonesFound(phones.items, wanted),
           ].slice(0, MOST);
-    if (!may('sip.read')) return [...pages.filter(matches), ...own];
+    const calls = may('calls.read') ? callsFound(phones, wanted) : [];
+    if (!may('sip.read')) return [...pages.filter(matches), ...own, ...calls];
     const isOne = isAddress(wanted);
     const address = isOne ? [{ name: wanted, about: words.addressMenu.why, href: `/ip/${wanted}` }] : [];
     const all = (hosts.cluster?.hosts ?? []).map((host): Target => ({
@@ -66,7 +76,7 @@
               href: `/attacks?q=${encodeURIComponent(text.trim())}`,
             },
           ];
-    return [...address, ...matching.slice(0, MOST), ...log];
+    return [...address, ...matching.slice(0, MOST), ...calls, ...log];
   });
 
   $effect(() => {
@@ -82,7 +92,7 @@
   export function open(): void {
     text = '';
     at = 0;
-    phones = [];
+    phones = NO_PHONES;
     dialog?.showModal();
     if (may('vps.read')) void loadServers();
   }
@@ -98,7 +108,7 @@
 
   async function loadPhones(signal: AbortSignal): Promise<void> {
     try {
-      phones = (await api.get<PhoneList>('/phones', { q: text.trim(), per: 200 }, signal)).items;
+      phones = await api.get<PhoneList>('/phones', { q: text.trim(), per: 200 }, signal);
     } catch (problem) {
       if (!(problem instanceof Problem) && !signal.aborted) throw problem;
     }

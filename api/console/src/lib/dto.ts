@@ -41,6 +41,7 @@ export type Fate = NonNullable<Affected['fate']>;
 export type Service = Schemas['Service'];
 export type Trunk = Schemas['Trunk'];
 export type Phone = Schemas['Phone'];
+export type FailingAccount = Schemas['FailingAccount'];
 export type PhoneList = Schemas['PhoneList'];
 
 export type AttackType = Attack['type'];

@@ -123,6 +123,8 @@ export function sampleService(change: Partial<Service> = {}): Service {
     unreachable_phones: 0,
     longest_registration_seconds: 120,
     phones_back: null,
+    failing_accounts: 0,
+    recent_calls: null,
     trunks: [],
     ...change,
   };

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import type { FailingAccount, Phone } from './dto';
 import { samplePhone as phone, sampleServer as server } from './samples';
-import { customersFound, phonesFound, serversFound } from './search';
+import { callsFound, customersFound, failingFound, phonesFound, serversFound } from './search';
 
 test('a customer is found once, and so is each of the servers', () => {
   const servers = [server(), server({ id: 'v2' }), server({ id: 'v3', partition: 'bank' })];
@@ -16,5 +17,25 @@ test('an account leads to its phone, and an address to the system that its phone
   expect(phonesFound(phones, '203.0.113.7').map(({ about }) => about)).toEqual([
     '2 phones of pbx1',
     '1 phone of 192.0.2.9',
+  ]);
+});
+
+test('an account that fails is found, but a stranger’s only by its whole name', () => {
+  const failing = [false, true].map(
+    (stranger, place) => ({ ...phone({ account: `10${place}` }), stranger }) as Phone & FailingAccount,
+  );
+  expect(['10', '101'].map((wanted) => failingFound(failing, wanted).map(({ name }) => name))).toEqual([
+    ['100 cannot register'],
+    ['101 cannot register'],
+  ]);
+});
+
+test('an extension and a number lead to their calls, but an address does not', () => {
+  const found = (wanted: string) =>
+    callsFound({ items: [phone({ account: '104' })], failing: [] }, wanted).map(({ href }) => href);
+  expect(['104', '+49 30', '192.0.2.1'].map(found)).toEqual([
+    ['/vps/v1?part=calls&account=104', '/calls?number=104'],
+    ['/calls?number=%2B49+30'],
+    [],
   ]);
 });

@@ -1,9 +1,13 @@
-/** The customers, servers and phones that a search finds. Pure. */
+/** The customers, servers, phones and calls that a search finds. Pure. */
 
 import { words } from '../words';
+import { callsPage, scopeOf } from '../pages/calls/links';
 import type { Vps } from '../pages/compute/dto';
-import type { Phone } from './dto';
+import type { FailingAccount, Phone, PhoneList } from './dto';
 import { visible } from './text';
+
+/** Most telephone systems have an extension 100. The calls of so many are offered one by one. */
+const MAX_SYSTEMS = 3;
 
 export interface Target {
   name: string;
@@ -51,5 +55,35 @@ export function phonesFound(phones: readonly Phone[], wanted: string): Target[] 
       found.set(href, { name: address, about: words.palette.phones(n, where), href });
     }
   }
+  return [...found.values()];
+}
+
+/** Those of strangers only if the whole account is typed, since a guesser tries many. */
+export function failingFound(failing: readonly FailingAccount[], wanted: string): Target[] {
+  const found = new Map<string, Target>();
+  for (const { account, address, server, system, stranger } of failing) {
+    if (stranger ? account.toLowerCase() !== wanted : !`${account} ${address}`.toLowerCase().includes(wanted))
+      continue;
+    const href = `${server === null ? `/ip/${system}` : `/vps/${server.id}`}?phone=${encodeURIComponent(account)}`;
+    found.set(href, { name: words.palette.failing(visible(account)), about: server?.name ?? system, href });
+  }
+  return [...found.values()];
+}
+
+/** Whether it is a telephone number as people write it. */
+export const isNumber = (text: string): boolean => /^[+(*#]*\d[\d\s()/*#-]+$/.test(text);
+
+/** Links to the calls of an account or a number. The search reads no calls itself, since reading is audited. */
+export function callsFound(
+  { items, failing }: Pick<PhoneList, 'items' | 'failing'>,
+  wanted: string,
+): Target[] {
+  const found = new Map<string, Target>();
+  const add = (whose: string, about: string, href: string) =>
+    found.set(href, { name: words.palette.calls(visible(whose)), about, href });
+  for (const one of [...failing, ...items])
+    if (one.account.toLowerCase() === wanted && found.size < MAX_SYSTEMS)
+      add(one.account, one.server?.name ?? one.system, callsPage(scopeOf(one), { account: one.account }));
+  if (isNumber(wanted)) add(wanted, words.palette.allSystems, callsPage({}, { number: wanted }));
   return [...found.values()];
 }

@@ -5,6 +5,7 @@ import { loadWords, type Part } from './index';
 const PARTS: readonly Part[] = [
   'alerts',
   'attack-log',
+  'calls',
   'compute',
   'endpoints',
   'events',

@@ -41,6 +41,7 @@ export type Part =
   | 'tasks'
   | 'alerts'
   | 'backups'
+  | 'calls'
   | 'compute'
   | 'failover'
   | 'guest'

@@ -36,6 +36,7 @@ const PARTS = {
   users: 'users',
   alerts: 'alerts',
   backups: 'backups',
+  calls: 'calls',
   compute: 'compute',
   failover: 'failover',
   guest: 'guest',

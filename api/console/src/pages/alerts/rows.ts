@@ -5,6 +5,7 @@ import type { Worded } from '../../words/en/alerts';
 import { isAddress } from '../../lib/address';
 import type { Affected, Alert } from '../../lib/dto';
 import { escapeInvisible, visible } from '../../lib/text';
+import { callsPage } from '../calls/links';
 import { jobPage } from '../compute/job-page';
 import { affectedBy, hasFates, tally } from './affected';
 
@@ -34,7 +35,7 @@ const ALONE =
   /^(?:host-inactive|failover-held|drain-stuck|pool-.*|site-.*|run-failed|slow-link|job-empty|cycle-too-short)$/;
 /** Kinds of which the console's own words say all. */
 const COMPLETE =
-  /^(?:host-(?:inactive|stalled)|engines-down|failover-held|pool-(?:gone|read-only)|server-(?:silent|paused)|job-empty|watch-only|no-leader)$/;
+  /^(?:host-(?:inactive|stalled)|engines-down|failover-held|pool-(?:gone|read-only)|server-(?:silent|paused)|job-empty|watch-only|no-leader|calls-off)$/;
 /** Kinds whose details and buttons are in the dashboard's answer to "would we survive?". */
 const GAPS =
   /^(?:would-not-survive|alerts-reach-nobody|no-defaults|safety-off|backups-lacking|proof-late|misplaced)$/;
@@ -51,6 +52,7 @@ const PLACES: Record<string, Place> = {
   'repository-failing': ['datasets', '/backups'],
   'route-missing': ['networks', '/storage'],
   'network-split': ['networks', '/storage'],
+  'calls-off': ['settings', '/settings/calls'],
   license: ['license', '/hosts'],
   'alerts-reach-nobody': ['notifications', '/settings/notifications'],
 };
@@ -159,6 +161,10 @@ function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place
   const id = encodeURIComponent(subject.id);
   if (Object.hasOwn(PLACES, kind)) return PLACES[kind] ?? null;
   if (GAPS.test(kind)) return ['gaps', '#survival'];
+  if (kind.startsWith('audio-')) {
+    const scope = subject.type === 'server' ? { vps: id } : { system: subject.id };
+    return ['badCalls', callsPage(isOne && subject.type !== 'host' ? scope : {}, { show: 'bad' })];
+  }
   switch (subject.type) {
     case 'host':
       if (kind === 'engines-down') return ['pools', isOne ? `/storage?host=${id}` : '/storage'];

@@ -6,6 +6,7 @@
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
   import When from '../../components/When.svelte';
+  import { callsPage } from '../calls/links';
   import Brief from '../service/Brief.svelte';
   import type { Names } from './names';
 
@@ -59,6 +60,9 @@
         <td data-label={text.by}>{visible(system.by)}</td>
         <td class="since" data-label={text.since}><When at={system.since} stacked /></td>
         <td class="act">
+          {#if may('calls.read')}<a class="button small" href={callsPage({ system: system.network })}>
+              {words.titles.calls}
+            </a>{/if}
           {#if may('settings.edit')}
             <button
               type="button"

@@ -40,6 +40,7 @@ export const KINDS = {
     'EndpointNamed',
     'EndpointUnnamed',
     'PartitionCountriesSet',
+    'CallRecordsSet',
   ],
   hosts: [
     'HostEnrolled',
@@ -92,6 +93,7 @@ export const KINDS = {
     'PointChecked',
     'SlotsReset',
     'VpsEntered',
+    'CallsRead',
     'GuestSetupSealed',
     'NetworkServicesSet',
     'ImageDefined',

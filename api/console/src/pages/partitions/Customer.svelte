@@ -53,6 +53,8 @@
   );
   const protection = laterWithTexts(() => import('../protection/Parts.svelte'), 'own-protection');
   $effect(() => void (part === 'overview' ? overview.load() : part === 'protection' && protection.load()));
+  const retention = laterWithTexts(() => import('../calls/Retention.svelte'), 'calls');
+  $effect(() => void retention.load());
   let editing = $state(false);
 </script>
 
@@ -80,6 +82,9 @@
           </Act>{/if}{/snippet}
       <Usage quotas={shown} />
     </Section>
+    {#if isCustomer && !showsPast() && retention.Component !== null}<retention.Component
+        partition={name}
+      />{/if}
   {/snippet}
   {#key name}
     {#if part === 'overview'}

@@ -2,8 +2,11 @@
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
+  import { may } from '../../state/session.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
+  import { callsPage } from '../calls/links';
+  import Failing from './Failing.svelte';
   import { polledPhones } from './phones';
   import Phones from './Phones.svelte';
   import Served from './Served.svelte';
@@ -24,9 +27,11 @@
 
   /** The search also finds accounts that contain the address. */
   const here = $derived(from.value?.items.filter((phone) => phone.address === own) ?? []);
-  $effect(() => void (hasPhones = here.length > 0));
+  const failingHere = $derived(from.value?.failing.filter((one) => one.address === own) ?? []);
+  $effect(() => void (hasPhones = here.length + failingHere.length > 0));
 </script>
 
+<Failing accounts={[...failingHere, ...(served.value?.failing ?? [])]} namesSystem={failingHere.length > 0} />
 {#if here.length > 0 || from.problem !== null}
   <Section title={say.phonesHere}>
     <Loading of={from} />
@@ -35,6 +40,11 @@
 {/if}
 {#if isSystem}
   <Section title={say.phonesOfSystem}>
+    {#snippet actions()}
+      {#if may('calls.read')}<a class="button small" href={callsPage({ system: own })}>
+          {words.titles.calls}
+        </a>{/if}
+    {/snippet}
     <Loading of={served} />
     <Served list={served.value} label={say.phonesOfSystem} />
   </Section>

@@ -3,14 +3,19 @@
   import { words } from '../../words';
   import { isAddress } from '../../lib/address';
   import type { Service } from '../../lib/dto';
+  import Recent from './Recent.svelte';
   import { counts, flaws, trunkTroubles } from './verdict';
 
   const { service, network }: { service: Service; network: string } = $props();
 
   const say = words.service;
   const trunks = $derived(trunkTroubles(service.trunks).map(({ what }) => what));
+  const recent = $derived(service.recent_calls);
   const isImpaired = $derived(
-    service.state === 'answering' && (trunks.length > 0 || Boolean(service.blocked_addresses)),
+    service.state === 'answering' &&
+      [trunks.length, service.blocked_addresses, service.failing_accounts, recent?.bad, recent?.failed].some(
+        Boolean,
+      ),
   );
   const wrong = $derived([flaws(service), ...trunks].join(' ').trim());
 </script>
@@ -24,6 +29,7 @@
     {counts(service)}
   </span>{/if}
 {#if wrong !== ''}<p class="small">{wrong}</p>{/if}
+<div class="small"><Recent {recent} scope={{ system: network }} /></div>
 
 <style>
   [data-state='answering'] {

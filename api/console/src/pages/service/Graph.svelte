@@ -2,14 +2,16 @@
 <script lang="ts">
   import { words } from '../../words';
   import { minuteOfDay } from '../../lib/format';
-  import { line, ticks, top, type Point } from './graph';
+  import { line, ticks, top, type Line } from './graph';
 
   interface Props {
     title: string;
-    lines: readonly { name?: string; points: readonly Point[] }[];
+    lines: readonly Line[];
     shown: (value: number) => string;
     /** 2 for bytes. */
     base: 2 | 10;
+    /** The top of the axis, for a figure with a fixed scale. Each of its values gets a dot. */
+    ceiling?: number | undefined;
     from: number;
     to: number;
     stepMs: number;
@@ -17,7 +19,7 @@
     pointed: number | null;
   }
 
-  let { title, lines, shown, base, from, to, stepMs, pointed = $bindable() }: Props = $props();
+  let { title, lines, shown, base, ceiling, from, to, stepMs, pointed = $bindable() }: Props = $props();
 
   const LEFT = 68;
   const RIGHT = 4;
@@ -33,14 +35,15 @@
 
   const values = $derived(lines.flatMap(({ points }) => points.flatMap(({ value }) => value ?? [])));
   const most = $derived(Math.max(0, ...values));
-  const highest = $derived(top(most, base));
+  const highest = $derived(ceiling ?? top(most, base));
   const axis = $derived(ticks(from, to, -new Date(to).getTimezoneOffset() * 60_000));
   const x = (at: number) => LEFT + ((at - from) / (to - from)) * (width - LEFT - RIGHT);
   const y = (value: number) => BOTTOM - (value / highest) * (BOTTOM - TOP);
 
   /** The value under the pointer, or else the present one. */
-  function reading(points: readonly Point[]): string {
+  function reading({ points, overall }: Line): string {
     const time = pointed;
+    if (time === null && typeof overall === 'number') return shown(overall);
     const value =
       (time === null
         ? points.findLast(({ at }) => to - at < RECENT_STEPS * stepMs)
@@ -57,9 +60,9 @@
 <figure bind:clientWidth={width}>
   <figcaption>
     <strong>{title}</strong>
-    {#each lines as { name, points }, place (place)}<span class="figures nowrap" class:second={place > 0}>
-        {name}
-        {reading(points)}
+    {#each lines as one, place (place)}<span class="figures nowrap" class:second={place > 0}>
+        {one.name}
+        {reading(one)}
       </span>{/each}
   </figcaption>
   <svg
@@ -84,6 +87,7 @@
         class:second={place > 0}
         d={line(points, stepMs, x, y)}
       />{/each}
+    {#if ceiling !== undefined}<path class="dots" d={line(lines[0]?.points ?? [], 0, x, y)} />{/if}
     {#if pointed !== null}<line class="pointer" x1={x(pointed)} x2={x(pointed)} y1={TOP} y2={BOTTOM} />{/if}
   </svg>
 </figure>
@@ -98,6 +102,11 @@
   span,
   path {
     color: var(--accent);
+  }
+
+  /* A value between two gaps would be a speck. */
+  .dots {
+    stroke-width: 5;
   }
 
   .second {

@@ -22,7 +22,7 @@
   import { isHeld } from '../vps/servers';
   import { shownCheck } from './check';
   import { polledPhones } from './phones';
-  import Troubles from './Troubles.svelte';
+  import Recent from './Recent.svelte';
   import { blockedAddresses, copies, counts, flaws, timeAway, whyUnknown } from './verdict';
 
   /** `load` is undefined while only the list's row is known. `children` end the verdict. */
@@ -37,11 +37,13 @@
   const shared = words.compute;
   const open = openAlerts();
   const phones = polledPhones(() => (showsPast() ? null : `/vps/${reported.id}/phones`));
+  const troubles = new Later(() => import('./Troubles.svelte'));
   const figures = new Later(() => import('./Figures.svelte'));
   const form = new Later(() => import('./CheckForm.svelte'));
   let isAsked = $state(false);
   $effect(() => open.follow());
   $effect(() => phones.follow());
+  $effect(() => void troubles.load());
   $effect(() => (showsPast() ? undefined : void figures.load()));
   $effect(() => (isAsked ? void form.load() : undefined));
 
@@ -70,6 +72,7 @@
   {#if showsPast()}<p class="dim">{say.noPast}</p>{:else if whyUnknown(vps) !== ''}<p class="dim">
       {whyUnknown(vps)}
     </p>{/if}
+  {#if !showsPast()}<Recent recent={vps.service.recent_calls} scope={{ vps: vps.id }} />{/if}
   {#if back !== null && !showsPast()}<p class={missingOf(back) > 0 ? 'warn' : 'dim'}>
       {say.sinceStart}
       {phonesBack(back)}
@@ -77,7 +80,7 @@
   <p class={copied.isBad ? 'warn' : 'dim'}>{copied.text}</p>
   {@render children()}
 </section>
-<Troubles {vps} {alerts} phones={phones.value?.items ?? []} />
+{#if troubles.Component !== null}<troubles.Component {vps} {alerts} phones={phones.value?.items ?? []} />{/if}
 {#if open.problem !== null}<Loading of={open} />{/if}
 
 {#if figures.Component !== null && !showsPast()}<figures.Component {vps} {phones} {load} />{/if}

@@ -6,9 +6,11 @@
   import { visible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
   import Address from '../../components/Address.svelte';
   import Search from '../../components/Search.svelte';
   import UserAgent from '../../components/UserAgent.svelte';
+  import { callsPage, scopeOf } from '../calls/links';
   import Turn, { pageIn } from '../compute/Turn.svelte';
   import { keyOf } from './phones';
 
@@ -49,7 +51,14 @@
     <tbody>
       {#each found.slice((pageIn(turns) - 1) * PER, pageIn(turns) * PER) as phone (keyOf(phone))}
         <tr>
-          <th scope="row" class="mono account"><bdi>{visible(phone.account)}</bdi></th>
+          <th scope="row" class="mono account">
+            {#if may('calls.read')}<a
+                href={callsPage(scopeOf(phone), { account: phone.account })}
+                title={words.palette.calls(visible(phone.account))}
+              >
+                <bdi>{visible(phone.account)}</bdi>
+              </a>{:else}<bdi>{visible(phone.account)}</bdi>{/if}
+          </th>
           {#if !isOfAddress}
             <td>
               <Address address={phone.address} />

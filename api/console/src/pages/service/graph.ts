@@ -5,6 +5,13 @@ export interface Point {
   value: number | null;
 }
 
+export interface Line {
+  name?: string;
+  points: readonly Point[];
+  /** A sum or mean, which the caption shows in place of the present value. */
+  overall?: number | null;
+}
+
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;

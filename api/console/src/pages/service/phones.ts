@@ -18,11 +18,14 @@ export function polledPhones(path: () => string | null, params: api.Params = {})
 /** A phone that moves to the next page meanwhile counts once. */
 async function getPhones(path: string, params: api.Params, signal: AbortSignal): Promise<PhoneList> {
   const phones = new Map<string, Phone>();
+  const failing: PhoneList['failing'] = [];
   for (let page = 1; ; page += 1) {
-    const { items, total, complete } = await api.get<PhoneList>(path, { ...params, page, per: PER }, signal);
+    const list = await api.get<PhoneList>(path, { ...params, page, per: PER }, signal);
+    const { items, total, complete } = list;
+    failing.push(...list.failing);
     for (const phone of items) phones.set(keyOf(phone), phone);
     const isLast = page * PER >= total;
     if (isLast || page === MAX_PAGES)
-      return { items: [...phones.values()], total, complete: complete && isLast };
+      return { items: [...phones.values()], total, complete: complete && isLast, failing };
   }
 }

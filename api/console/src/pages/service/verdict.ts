@@ -29,12 +29,14 @@ export function flaws({
   blocked_addresses: blocked,
   failed_percent: failed,
   unreachable_phones: unreachable,
+  failing_accounts: accounts,
 }: Service): string {
   const say = words.service;
   return [
     ...failing.map((side) => !(side === 'block' && blocked) && say.sides[side]),
     blocked && say.blocked(blocked),
     unreachable && say.unreachable(unreachable),
+    accounts && say.failingAccounts(accounts),
     failed && say.failing(failed),
   ]
     .filter(Boolean)

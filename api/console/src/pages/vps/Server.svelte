@@ -37,9 +37,12 @@
   const site = $derived(shown?.taken_over_by ?? shown?.from_site);
   const mayEnter = $derived(mayAct('vps.enter'));
   const parts = $derived(
-    partsOf({ mayEnter, seesAttacks: mayInOwn('sip.read'), isMachine: shown?.engine === 'qemu' }).filter(
-      (name) => name !== 'storage' || !showsPast(),
-    ),
+    partsOf({
+      mayEnter,
+      seesAttacks: mayInOwn('sip.read'),
+      seesCalls: may('calls.read') && !showsPast(),
+      isMachine: shown?.engine === 'qemu',
+    }).filter((name) => name !== 'storage' || !showsPast()),
   );
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
   const tabs = $derived(
@@ -53,6 +56,7 @@
     async () =>
       (await Promise.all([import('../service/Overview.svelte'), loadWords(['alerts', 'service'])]))[0],
   );
+  const calls = laterWithTexts(() => import('../calls/Views.svelte'), 'calls');
   const screen = laterWithTexts(() => import('../guest/Screen.svelte'));
   const terminal = laterWithTexts(() => import('../guest/Terminal.svelte'));
   const output = laterWithTexts(() => import('../guest/Output.svelte'));
@@ -67,6 +71,7 @@
   const tasks = laterWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
   const fetchedLater: Record<string, { load: () => Promise<void> }> = {
     overview,
+    calls,
     screen,
     terminal,
     output,
@@ -127,6 +132,9 @@
       </Remark>{/if}
   {/if}
   {#if part === 'output'}{#if output.Component !== null && vps.id === typed}<output.Component {vps} />{/if}
+  {:else if part === 'calls'}{#if calls.Component !== null && vps.id === typed}<calls.Component
+        scope={{ vps: vps.id }}
+      />{/if}
   {:else if part === 'screen'}{#if screen.Component !== null && vps.id === typed}<screen.Component
         {vps}
       />{/if}

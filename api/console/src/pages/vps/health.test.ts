@@ -126,3 +126,19 @@ test('a server that fails or is off the network is red, and the side is named', 
   expect(marksOf(failing, [])).toEqual(['blocked', 'carrier']);
   expect(lampOf(server({ state: 'off_network' }), [])).toEqual({ state: 'off_network', tone: 'bad' });
 });
+
+test('a server is not green while accounts fail, or recent calls were bad or failed', () => {
+  const fine = { calls: 9, failed: 0, bad: 0, mos: 4.4 };
+  const changes = [
+    { recent_calls: fine },
+    { failing_accounts: 1 },
+    { recent_calls: { ...fine, bad: 1 } },
+    { recent_calls: { ...fine, failed: 1 } },
+  ];
+  expect(changes.map((change) => lampOf(server({ service: service(change) }), []).tone)).toEqual([
+    undefined,
+    'warn',
+    'warn',
+    'warn',
+  ]);
+});

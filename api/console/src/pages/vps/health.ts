@@ -7,7 +7,19 @@ import type { Vps } from '../compute/dto';
 import { isHeld } from './servers';
 
 export type Mark =
-  'blocked' | 'trunk' | 'gone' | 'pool' | 'system' | 'carrier' | 'office' | 'disk' | 'processes' | 'split';
+  | 'blocked'
+  | 'trunk'
+  | 'gone'
+  | 'pool'
+  | 'system'
+  | 'carrier'
+  | 'office'
+  | 'disk'
+  | 'processes'
+  | 'split'
+  | 'accounts'
+  | 'sound'
+  | 'calls';
 export type Verb = 'start' | 'stop' | 'restart' | 'takeOver';
 
 const DOWN: readonly Vps['state'][] = ['not_answering', 'off_network', 'paused', 'keeps_ending', 'failed'];
@@ -16,13 +28,16 @@ const DOWN: readonly Vps['state'][] = ['not_answering', 'off_network', 'paused',
 export function marksOf(vps: Vps, alerts: readonly Alert[]): Mark[] {
   const own = alerts.filter((alert) => concerns(alert, vps));
   const has = (kind: string) => own.some((alert) => alert.kind === kind);
-  const { failing, blocked_addresses: blocked, trunks } = vps.service;
+  const { failing, blocked_addresses: blocked, trunks, recent_calls: recent } = vps.service;
   const isTrunkDown = trunks.some(({ state }) => state !== 'registered');
   const marks: (Mark | false)[] = [
     failing.includes('system') && 'system',
     ((blocked ?? 0) > 0 || failing.includes('block')) && 'blocked',
     isTrunkDown ? 'trunk' : failing.includes('carrier') && 'carrier',
     has('phones-gone') || has('phones-not-back') ? 'gone' : failing.includes('office') && 'office',
+    vps.service.failing_accounts > 0 && 'accounts',
+    Boolean(recent?.bad) && 'sound',
+    Boolean(recent?.failed) && 'calls',
     has('network-split') && 'split',
     has('server-disk-full') && 'disk',
     has('processes-at-limit') && 'processes',

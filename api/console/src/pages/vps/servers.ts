@@ -63,6 +63,7 @@ export function addressesInRow(vps: Vps, search: string): { shown: string[]; mor
 
 const PARTS = [
   'overview',
+  'calls',
   'screen',
   'terminal',
   'output',
@@ -79,10 +80,12 @@ const PARTS = [
 export function partsOf({
   mayEnter,
   seesAttacks,
+  seesCalls,
   isMachine,
 }: {
   mayEnter: boolean;
   seesAttacks: boolean;
+  seesCalls: boolean;
   isMachine: boolean;
 }): (typeof PARTS)[number][] {
   const isOffered: Record<string, boolean> = {
@@ -90,6 +93,7 @@ export function partsOf({
     terminal: mayEnter,
     output: mayEnter,
     attacks: seesAttacks,
+    calls: seesCalls,
   };
   return PARTS.filter((name) => isOffered[name] ?? true);
 }

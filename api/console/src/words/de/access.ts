@@ -63,6 +63,7 @@ export const access: Words['access'] = {
     'host.edit': 'Einen Host vom Schutz ausnehmen',
     'host.members': 'Hosts aufnehmen und entfernen, die Lizenz ändern (gibt alle Rechte)',
     'vps.read': 'Virtuelle Server, ihre Aufgaben und Sicherungen sehen',
+    'calls.read': 'Anrufe, ihre Qualität und ihre SIP-Nachrichten sehen',
     'vps.operate': 'Virtuelle Server starten und stoppen',
     'vps.enter':
       'In virtuellen Servern Befehle ausführen, ihre Ausgabe lesen, Dateien hinein- und herauskopieren',

@@ -172,6 +172,26 @@ export const alerts: Words['alerts'] = {
       (names) => `Alle Telefone eines Büros von ${names} sind weg.`,
       'Sie registrieren sich nicht mehr. Fragen Sie den Kunden nach Strom und Internetanschluss des Büros.',
     ],
+    'audio-office': [
+      (names) => `Anrufe eines Büros von ${names} klingen schlecht.`,
+      'Fragen Sie den Kunden nach Netz und Internetanschluss des Büros.',
+    ],
+    'audio-carrier': [
+      (names) => `Anrufe über einen Netzbetreiber von ${names} klingen schlecht.`,
+      'Senden Sie ihm die Messwerte eines gestörten Anrufs.',
+    ],
+    'audio-server': [
+      (names) => `Anrufe klingen wegen ${names} schlecht.`,
+      'Prüfen Sie die Grenzen des Servers und die Last seines Hosts.',
+    ],
+    'audio-uplink': [
+      (hosts) => `Anrufe klingen wegen des Uplinks von ${hosts} schlecht.`,
+      'Prüfen Sie ihn auf Verluste und Überlast.',
+    ],
+    'calls-off': [
+      () => 'Anrufe werden nicht aufbewahrt.',
+      'Die Einträge würden zeigen, warum ein Anruf fehlschlug oder schlecht klang.',
+    ],
     'phones-not-back': [
       (names) => `Telefone von ${names} sind seit dem Start nicht zurück.`,
       'Bis zur nächsten Registrierung sind sie nicht erreichbar. Die Seite des Servers nennt ihre Büros; ein Neustart der Telefone hilft.',
@@ -328,6 +348,7 @@ export const alerts: Words['alerts'] = {
     limits: 'Zu seinen Grenzen',
     storage: 'Zu seinem Speicher',
     servers: 'Zu den Servern',
+    badCalls: 'Zu den gestörten Anrufen',
     itsServers: 'Zu seinen Servern',
     phones: 'Zu den Telefonen',
     systems: 'Zu den Anlagen',

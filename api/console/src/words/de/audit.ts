@@ -167,6 +167,8 @@ export const audit: Words['audit'] = {
     'vps.restart': 'Server neu starten',
     'vps.delete': 'Server löschen',
     'vps.remove': 'Server entfernt',
+    'calls.set': 'Aufbewahrung der Anrufe geändert',
+    'calls.read': 'Anrufe eingesehen',
     'vps.enter': 'Zugriff in einen Server',
     'vps.copy': 'Server kopieren',
     'vps.move': 'Server umziehen',

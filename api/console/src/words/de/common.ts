@@ -267,9 +267,12 @@ export const common: typeof english = {
 
   palette: {
     open: 'Suchen oder springen…',
-    hint: 'Kunde, Server, Konto, Adresse oder Seite',
+    hint: 'Kunde, Server, Konto, Rufnummer, Adresse oder Seite',
     customer: (n) => `Kunde mit ${many(n, 'Server', 'Servern')}`,
     account: (system, address) => `Konto auf ${system}, von ${address}`,
+    failing: (account) => `${account} kann sich nicht registrieren`,
+    calls: (number) => `Anrufe von und an ${number}`,
+    allSystems: 'Alle Telefonanlagen',
     phones: (n, system) => `${many(n, 'Telefon', 'Telefone')} von ${system}`,
     found: 'Gefunden',
     search: (text) => `„${text}“ im Angriffsprotokoll suchen`,

@@ -14,6 +14,7 @@ const until = ({ of }: Told) =>
 /** Networks of one address are shown as addresses. */
 const network = ({ of }: Told) => of('network').replace(/^([\d.]+)\/32$|^([\da-f:]+)\/128$/, '$1$2');
 const alerts = ({ of }: Told) => `${of('kinds')} (${of('subjects')})`;
+const kept = (days: string) => (days === '0' ? 'nicht' : many(Number(days), 'Tag', 'Tage'));
 const seconds = (n: string) => duration(Number(n) * 1000);
 
 const FAILOVERS: Record<string, string> = {
@@ -421,6 +422,10 @@ export const events: Words['events'] = {
       `Server dürfen ${of('memory_percent')} % des Arbeitsspeichers eines Hosts belegen.`,
     LimitsImposed: ({ of }) => `Der Anbieter hat Grenzen für Server von ${of('partition')} gesetzt.`,
     JobCharged: ({ of }) => `Die Aufgabe ${of('job').slice(0, 8)} zählt für die Kontingente ihrer Partition.`,
+    CallRecordsSet: ({ of }) =>
+      `Anrufe${of('partition') === '' ? '' : ` von ${of('partition')}`} werden ${kept(of('summary_days'))} aufbewahrt, ihre SIP-Nachrichten ${kept(of('message_days'))}${of('size_bytes') === '' ? '' : `; jeder Host hat dafür ${gibibytes(of('size_bytes'))}`}.`,
+    CallsRead: ({ of }) =>
+      `Die ${of('access') === 'messages' ? 'SIP-Nachrichten' : 'Anrufe'} von ${of('system')} wurden eingesehen.`,
     PhonesCounted: ({ of }) => `Bei ${of('vps')} sind ${of('back')} von ${of('phones')} Telefonen zurück.`,
     VolumeMeasured: ({ of }) => `Das Volume von ${of('vps')} wurde gemessen.`,
     ServerRemembered: ({ of }) => `Der wiederhergestellte Zustand kannte den Server ${of('vps')}.`,

@@ -167,6 +167,7 @@ export const health: Words['health'] = {
     point_sizes: 'Größen der Kopien',
     schedules: 'Start der Aufträge',
     service: 'Prüfung der Telefonanlagen',
+    calls: 'Erfassung der Anrufe',
     sip_reports: 'SIP-Berichte der Server',
     sites: 'Kontakt zu den Standorten',
     state_backup: 'Sicherung des Cluster-Zustands',

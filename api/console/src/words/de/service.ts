@@ -180,6 +180,30 @@ export const service: Words['service'] = {
   phonesHere: 'Telefone, die von dieser Adresse aus arbeiten',
   phonesOfSystem: 'Telefone dieser Anlage',
 
+  failingTitle: 'Konten, die sich nicht registrieren können',
+  failingAccounts: (n) => `${many(n, 'Konto kann', 'Konten können')} sich nicht registrieren.`,
+  likelyCause: 'Wahrscheinliche Ursache',
+  failures: {
+    wrong_password: 'Das Passwort ist falsch. Das Konto hat schon funktioniert.',
+    password_or_account: 'Das Passwort ist falsch, oder das Konto existiert nicht.',
+    unknown_account: 'Die Anlage kennt dieses Konto nicht.',
+    forbidden: 'Die Anlage lehnt es ab, ohne nach dem Passwort zu fragen.',
+    no_password: 'Das Telefon hat kein Passwort oder erhält die Antworten der Anlage nicht.',
+    too_brief: 'Das Telefon verlangt eine zu kurze Registrierung.',
+    server_error: 'Die Anlage meldet einen eigenen Fehler.',
+    no_response: 'Die Anlage antwortet nicht.',
+    refused: 'Die Anlage lehnt es ab.',
+  },
+  attempts: (n, since, last) => `${many(n, 'Versuch', 'Versuche')} seit ${since}, zuletzt ${last}.`,
+  stranger: 'An dieser Adresse arbeitet kein Telefon; es kann ein Angreifer sein.',
+  messages: 'SIP-Nachrichten',
+  recent: {
+    bad: (n, all) =>
+      `Schlechter Ton bei ${count.format(n)} von ${many(all, 'Anruf', 'Anrufen')} der letzten Stunde.`,
+    failed: (n, all) =>
+      `${count.format(n)} von ${many(all, 'Anruf', 'Anrufen')} der letzten Stunde ${n === 1 ? 'schlug' : 'schlugen'} fehl.`,
+  },
+
   trunks: 'Trunks',
   registrar: 'Netzbetreiber',
   trunkStates: {

@@ -14,6 +14,8 @@ export const titles = {
   events: 'Ereignisse',
   firewall: 'Firewall-Einstellungen',
   endpoints: 'Telefonanlagen',
+  calls: 'Anrufe',
+  callRetention: 'Aufbewahrung der Anrufe',
   feeds: 'Feeds',
   notifications: 'Mitteilungen',
   sessions: 'Sitzungen',

@@ -18,6 +18,9 @@ export const vps: Words['vps'] = {
     system: 'Fehler in der Anlage',
     carrier: 'Fehler beim Netzbetreiber',
     office: 'Fehler in einem Büro',
+    accounts: 'Konten nicht registriert',
+    sound: 'schlechter Ton',
+    calls: 'Anrufe fehlgeschlagen',
     disk: 'Platte voll',
     processes: 'zu viele Prozesse',
   },
@@ -66,6 +69,7 @@ export const vps: Words['vps'] = {
     `Host ${host} oder sein Engine-Dienst antwortet nicht; der Zustand dieses Servers ist unbekannt.`,
   parts: {
     overview: 'Übersicht',
+    calls: 'Anrufe',
     screen: 'Bildschirm',
     terminal: 'Terminal',
     output: 'Ausgabe',

@@ -62,6 +62,7 @@ export const access = {
     'host.edit': 'Exclude a host from protection',
     'host.members': 'Add and remove hosts and the licence (gives every right)',
     'vps.read': 'See virtual servers, their tasks and backups',
+    'calls.read': 'See calls, their quality and their SIP messages',
     'vps.operate': 'Start and stop virtual servers',
     'vps.enter': 'Run commands in virtual servers, read their output, copy files in and out',
     'vps.edit': 'Create, clone, change, restore and delete virtual servers',

@@ -157,6 +157,23 @@ const kinds = {
     (names) => `All phones of an office of ${names} are gone.`,
     'They have stopped registering. Ask the customer about the office’s power and its internet line.',
   ],
+  'audio-office': [
+    (names) => `Calls of an office of ${names} sound bad.`,
+    'Ask the customer about the office’s network and its internet line.',
+  ],
+  'audio-carrier': [
+    (names) => `Calls through a carrier of ${names} sound bad.`,
+    'Send the carrier the figures of a bad call.',
+  ],
+  'audio-server': [
+    (names, n) => `${names} ${verb(n, 'makes', 'make')} calls sound bad.`,
+    'Check the server’s limits and the load of its host.',
+  ],
+  'audio-uplink': [
+    (hosts) => `The uplink of ${hosts} makes calls sound bad.`,
+    'Check it for loss and overload.',
+  ],
+  'calls-off': [() => 'Calls are not kept.', 'Keep them to see why a call failed or sounded bad.'],
   'phones-not-back': [
     (names) => `Phones of ${names} are not back since its start.`,
     'They cannot be called until they register again. The server’s page names their offices; a restart of the phones helps.',
@@ -310,6 +327,7 @@ export const alerts = {
     limits: 'See its limits',
     storage: 'See its storage',
     servers: 'See the servers',
+    badCalls: 'See the bad calls',
     itsServers: 'See its servers',
     phones: 'See the phones',
     systems: 'See the systems',

@@ -267,9 +267,12 @@ export const common = {
 
   palette: {
     open: 'Search or jump to…',
-    hint: 'A customer, a server, an account, an address, a page',
+    hint: 'Customer, server, account, number, address or page',
     customer: (n: number) => `Customer with ${many(n, 'server', 'servers')}`,
     account: (system: string, address: string) => `Account at ${system}, from ${address}`,
+    failing: (account: string) => `${account} cannot register`,
+    calls: (number: string) => `Calls of ${number}`,
+    allSystems: 'All telephone systems',
     phones: (n: number, system: string) => `${many(n, 'phone', 'phones')} of ${system}`,
     found: 'Found',
     search: (text: string) => `Search the attack log for “${text}”`,

@@ -166,6 +166,7 @@ export const health = {
     point_sizes: 'Sizes of copies',
     schedules: 'Start of jobs',
     service: 'Checks of telephone systems',
+    calls: 'Records of calls',
     sip_reports: 'SIP reports of the servers',
     sites: 'Contact with sites',
     state_backup: 'Backup of the cluster’s state',

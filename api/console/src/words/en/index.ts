@@ -7,6 +7,7 @@ import type { archives } from './archives';
 import type { attackLog } from './attack-log';
 import type { audit } from './audit';
 import type { backups } from './backups';
+import type { calls } from './calls';
 import type { common } from './common';
 import type { compute } from './compute';
 import type { dashboard } from './dashboard';
@@ -77,6 +78,7 @@ export type Words = typeof common & {
   limits: typeof limits;
   alerts: typeof alerts;
   service: typeof service;
+  calls: typeof calls;
   storage: typeof storage;
   jobs: typeof jobs;
   backups: typeof backups;

@@ -179,6 +179,31 @@ export const service = {
   phonesHere: 'Phones that work from this address',
   phonesOfSystem: 'Phones of this system',
 
+  failingTitle: 'Accounts that cannot register',
+  failingAccounts: (n: number) => `${many(n, 'account', 'accounts')} cannot register.`,
+  likelyCause: 'Likely cause',
+  failures: {
+    wrong_password: 'The password is wrong. The account has worked before.',
+    password_or_account: 'The password is wrong, or the account does not exist.',
+    unknown_account: 'The system does not know this account.',
+    forbidden: 'The system refuses it without asking for a password.',
+    no_password: 'The phone has no password, or does not get the system’s responses.',
+    too_brief: 'The phone asks for too short a registration.',
+    server_error: 'The system responds with an error of its own.',
+    no_response: 'The system does not respond.',
+    refused: 'The system refuses it.',
+  },
+  attempts: (n: number, since: string, last: string) =>
+    `${many(n, 'attempt', 'attempts')} since ${since}, last at ${last}.`,
+  stranger: 'No phone works at this address, so it may be an attacker.',
+  messages: 'SIP messages',
+  recent: {
+    bad: (n: number, all: number) =>
+      `${count.format(n)} of ${many(all, 'call', 'calls')} in the last hour sounded bad.`,
+    failed: (n: number, all: number) =>
+      `${count.format(n)} of ${many(all, 'call', 'calls')} in the last hour failed.`,
+  },
+
   trunks: 'Trunks',
   registrar: 'Carrier',
   trunkStates: { registered: 'Registered', refused: 'Refused', unanswered: 'No answer', expired: 'Expired' },

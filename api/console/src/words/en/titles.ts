@@ -14,6 +14,8 @@ export const titles = {
   events: 'Events',
   firewall: 'Firewall settings',
   endpoints: 'Telephone systems',
+  calls: 'Calls',
+  callRetention: 'Call retention',
   feeds: 'Feeds',
   notifications: 'Notifications',
   sessions: 'Sessions',

@@ -17,6 +17,9 @@ export const vps = {
     system: 'fault in the system',
     carrier: 'fault at a carrier',
     office: 'fault at an office',
+    accounts: 'accounts cannot register',
+    sound: 'bad sound',
+    calls: 'failed calls',
     disk: 'disk full',
     processes: 'too many processes',
   },
@@ -63,6 +66,7 @@ export const vps = {
     `Host ${host} or its engine service does not answer, so the state of this server is unknown.`,
   parts: {
     overview: 'Overview',
+    calls: 'Calls',
     screen: 'Screen',
     terminal: 'Terminal',
     output: 'Output',

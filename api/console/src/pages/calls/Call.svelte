@@ -1,0 +1,74 @@
+<!-- One call: its verdict, its legs with their audio, and its messages. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { query } from '../../lib/api';
+  import { shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Nothing from '../compute/Nothing.svelte';
+  import { decimal } from '../compute/units';
+  import type { Trace } from './dto';
+  import Legs from './Legs.svelte';
+  import type { Scope } from './links';
+  import Messages from './Messages.svelte';
+  import { isFaulty, lasts, lengthOf, verdictOf } from './verdict';
+
+  const { scope, id }: { scope: Scope; id: string } = $props();
+
+  const say = words.calls;
+  const params = $derived({ ...scope, call: id });
+  const trace = new Polled<Trace>(() => `/calls/trace${query(params)}`, {
+    isBusy: ({ call }) => call !== null && lasts(call),
+  });
+  $effect(() => trace.follow());
+
+  const call = $derived(trace.value?.call ?? null);
+</script>
+
+{#if trace.problem?.status === 404}<Nothing text={say.unknownCall} />{:else}<Loading of={trace} />{/if}
+{#if call !== null}
+  {@const { what, why } = verdictOf(call)}
+  <section aria-label={say.result}>
+    <h2 class:faulty={isFaulty(call)}>{what}</h2>
+    <p>{why}</p>
+  </section>
+  <Facts
+    facts={[
+      [say.from, call.from],
+      [say.to, call.to],
+      [say.began, shortTime(call.at, clock.now)],
+      [say.length, lengthOf(call)],
+      [say.endedBy, call.ended_by && say.enders[call.ended_by]],
+      [say.trunk, call.trunk],
+      [say.estimatedMos, call.mos === null ? null : decimal(call.mos)],
+    ]}
+  />
+  <Legs {scope} {call} />
+{/if}
+{#if trace.value !== null}
+  <Messages
+    title={say.messages}
+    trace={trace.value}
+    {params}
+    file="call-{id}"
+    isLive={call !== null && lasts(call)}
+  />
+{/if}
+
+<style>
+  section {
+    margin-top: 16px;
+    overflow-wrap: anywhere;
+  }
+
+  h2 {
+    font-size: 18px;
+    line-height: 28px;
+  }
+
+  .faulty {
+    color: var(--warn-text);
+  }
+</style>

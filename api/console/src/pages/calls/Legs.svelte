@@ -1,0 +1,107 @@
+<!-- The legs of a call, and the streams of their audio. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { formatNumber } from '../../lib/format';
+  import { visible } from '../../lib/text';
+  import Address from '../../components/Address.svelte';
+  import Section from '../../components/Section.svelte';
+  import UserAgent from '../../components/UserAgent.svelte';
+  import { decimal } from '../compute/units';
+  import type { Call, Leg } from './dto';
+  import { callsPage, type Scope } from './links';
+  import { millis, percent } from './verdict';
+
+  const { scope, call }: { scope: Scope; call: Call } = $props();
+
+  const say = words.calls;
+  const streams = $derived(call.legs.flatMap((leg) => leg.streams.map((stream) => ({ leg, stream }))));
+  const FIGURES: [name: string, of: (stream: Leg['streams'][number]) => string][] = [
+    [say.packets, ({ packets }) => formatNumber(packets)],
+    [
+      say.lost,
+      ({ lost, loss_percent: share }) => (lost === 0 ? '0' : `${formatNumber(lost)} (${percent(share)})`),
+    ],
+    [say.bursts, ({ bursts }) => formatNumber(bursts)],
+    [say.late, ({ late }) => formatNumber(late)],
+    [
+      say.jitter,
+      ({ mean_jitter_ms: mean, jitter_ms: most }) =>
+        mean === null || most === null ? '–' : `${decimal(mean)} / ${millis(most)}`,
+    ],
+    ['MOS', ({ mos }) => decimal(mos)],
+    [say.worstMos, ({ worst_mos: mos }) => decimal(mos)],
+  ];
+
+  function notesOf({ status, encrypted, round_trip_ms: trip, reported_loss_percent: loss }: Leg): string {
+    return [
+      status !== null && `SIP ${status}`,
+      encrypted && say.encrypted,
+      trip !== null && say.roundTrip(millis(trip)),
+      loss !== null && say.reportedLoss(percent(loss)),
+    ]
+      .filter(Boolean)
+      .join(' · ');
+  }
+</script>
+
+<Section title={say.legs} about={call.joined_by_guess ? `${say.guessed} ${say.guessedMore}` : ''}>
+  <table class="rows" aria-label={say.legs}>
+    <thead>
+      <tr><th>{say.peer}</th><th>{say.address}</th><th>{words.blocks.userAgent}</th><th>{say.result}</th></tr>
+    </thead>
+    <tbody>
+      {#each call.legs as leg, place (place)}
+        <tr>
+          <th scope="row" class="wide">
+            <span class="dim">{leg.inbound ? say.enders.caller : say.enders.callee}:</span>
+            {say.sides[leg.side]}
+            {#if leg.account !== ''}<a class="mono" href={callsPage(scope, { account: leg.account })}>
+                <bdi>{visible(leg.account)}</bdi>
+              </a>{/if}
+          </th>
+          <td><Address address={leg.address} /></td>
+          <td class="cut"><UserAgent text={leg.user_agent} known={false} /></td>
+          <td>{notesOf(leg)}</td>
+        </tr>
+      {/each}
+    </tbody>
+  </table>
+</Section>
+
+{#if streams.length > 0}
+  <Section title={say.audio}>
+    <table class="rows" aria-label={say.audio}>
+      <thead>
+        <tr>
+          <th>{say.stream}</th>{#each FIGURES as [name] (name)}<th class="number">{name}</th>{/each}
+        </tr>
+      </thead>
+      <tbody>
+        {#each streams as { leg, stream }, place (place)}
+          <tr>
+            <th scope="row" class="wide">
+              {stream.inbound ? say.from : say.to}
+              <bdi>{visible(leg.account) || leg.address}</bdi>
+              <div class="dim small">
+                {stream.source} → {stream.destination} · <bdi>{visible(stream.codec)}</bdi>
+              </div>
+            </th>
+            {#each FIGURES as [name, of] (name)}<td class="number" data-label={name}>{of(stream)}</td>{/each}
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    <p class="dim small">
+      {say.mosScale}
+      {streams.some(({ leg }) => leg.round_trip_ms === null) ? say.listeningOnly : ''}
+    </p>
+  </Section>
+{:else if call.state === 'completed'}
+  <Section title={say.audio}><p class="dim">{say.noAudio}</p></Section>
+{/if}
+
+<style>
+  .wide {
+    overflow-wrap: anywhere;
+  }
+</style>

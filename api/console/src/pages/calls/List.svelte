@@ -1,0 +1,129 @@
+<!-- One page of calls, each with its verdict. It is made again when a filter changes. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { between } from '../../lib/range';
+  import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import When from '../../components/When.svelte';
+  import Nothing from '../compute/Nothing.svelte';
+  import { decimal } from '../compute/units';
+  import type { Call, CallList } from './dto';
+  import Gaps from './Gaps.svelte';
+  import { callsPage, scopeOf } from './links';
+  import { steady } from './list';
+  import { isFaulty, lengthOf, verdictOf } from './verdict';
+
+  const { path, isOfAll }: { path: string; isOfAll: boolean } = $props();
+
+  const say = words.calls;
+  const { since } = between(route.params, clock.read());
+  const page = route.params.get('page');
+  const isFiltered = ['number', 'account', 'show', 'range', 'page'].some((name) => route.params.has(name));
+  const latest = new Polled<CallList>(() => path, {
+    fetch: (path, signal) => api.get(path, { since }, signal),
+  });
+  let shown = $state.raw<CallList | null>(null);
+  $effect(() => latest.follow());
+  $effect(() => {
+    const before = untrack(() => shown);
+    shown = latest.value && steady(before, latest.value);
+  });
+
+  const hasNew = $derived(latest.value?.items.some(({ id }) => !shown?.items.some((call) => call.id === id)));
+  const linkTo = (call: Call) =>
+    isOfAll
+      ? callsPage(scopeOf(call), { call: call.id, number: route.params.get('number') })
+      : route.with({ call: call.id });
+</script>
+
+<Loading of={latest} />
+{#if shown !== null}
+  <Gaps gaps={shown.gaps.filter(({ code }) => !code.startsWith('messages_'))} />
+  {#if shown.items.length > 0}
+    <p class="new">
+      {#if hasNew}<button type="button" class="link" onclick={() => (shown = latest.value)}>
+          {say.showNew}
+        </button>{/if}
+    </p>
+    <table class="rows" aria-label={words.titles.calls}>
+      <thead>
+        <tr>
+          <th>{say.call}</th><th>{say.began}</th>
+          {#if isOfAll}<th>{say.system}</th>{/if}
+          <th class="number">{say.length}</th><th class="number">MOS</th><th class="result">{say.result}</th>
+        </tr>
+      </thead>
+      <tbody>
+        {#each shown.items as call (call.id)}
+          {@const { what, why } = verdictOf(call)}
+          <tr>
+            <th scope="row" class="first">
+              <a class="mono" href={linkTo(call)}>
+                <bdi>{visible(call.from)}</bdi> → <bdi>{visible(call.to)}</bdi>
+              </a>
+              {#if call.trunk !== null}<div class="dim small">
+                  {say.trunk} <bdi>{visible(call.trunk)}</bdi>
+                </div>{/if}
+            </th>
+            <td><When at={call.at} stacked /></td>
+            {#if isOfAll}<td>
+                <a href={callsPage(scopeOf(call))}>{call.server?.name ?? call.system}</a>
+              </td>{/if}
+            <td class="number nowrap" class:none={lengthOf(call) === ''}>{lengthOf(call)}</td>
+            <td class="number" class:none={call.mos === null} data-label="MOS">
+              {call.mos === null ? '' : decimal(call.mos)}
+            </td>
+            <td class="wide result">
+              <div class:faulty={isFaulty(call)}>{what}</div>
+              <div class="dim small">{why} {call.joined_by_guess ? say.guessed : ''}</div>
+            </td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+  {:else if !shown.gaps.some(({ code }) => code === 'off')}
+    <Nothing text={isFiltered ? say.noneFound : say.none} more={isFiltered ? say.noneFoundMore : ''} />
+  {/if}
+  {#snippet turn(text: string, to: string | null)}
+    <a class="button" href={route.with({ page: to })} onclick={() => scrollTo(0, 0)}>{text}</a>
+  {/snippet}
+  <p class="filters">
+    {#if page !== null}{@render turn(say.newest, null)}{/if}
+    {#if shown.more}{@render turn(say.older, shown.items.at(-1)?.id ?? null)}{/if}
+  </p>
+{/if}
+
+<style>
+  .new {
+    height: 24px;
+    margin-top: -8px;
+  }
+
+  .first,
+  .wide {
+    overflow-wrap: anywhere;
+  }
+
+  .faulty {
+    color: var(--warn-text);
+    font-weight: 600;
+  }
+
+  @media (min-width: 721px) {
+    .rows .result {
+      width: 48%;
+      padding-inline: 16px 0;
+    }
+  }
+
+  @media (max-width: 720px) {
+    .rows .none {
+      display: none;
+    }
+  }
+</style>

@@ -1,0 +1,99 @@
+<!-- The quality of a telephone system, its offices and its trunks over time. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { query } from '../../lib/api';
+  import { shortTime } from '../../lib/format';
+  import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import Choice from '../../components/Choice.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import Nothing from '../compute/Nothing.svelte';
+  import { decimal } from '../compute/units';
+  import Graph from '../service/Graph.svelte';
+  import type { Quality } from './dto';
+  import Gaps from './Gaps.svelte';
+  import type { Scope } from './links';
+  import { countLine, mosLine } from './quality';
+
+  const { scope }: { scope: Scope } = $props();
+
+  const SPANS = { hour: { stepMs: 3_600_000, steps: 48 }, day: { stepMs: 86_400_000, steps: 30 } };
+  const say = words.calls;
+  const step = $derived(route.params.get('step') === 'day' ? 'day' : 'hour');
+  const quality = new Polled<Quality>(() => `/calls/quality${query({ ...scope, step })}`, { idleMs: 60_000 });
+  $effect(() => quality.follow());
+  let pointed = $state<number | null>(null);
+
+  const { stepMs, steps } = $derived(SPANS[step]);
+  const to = $derived(Math.floor(clock.now / stepMs) * stepMs);
+  const from = $derived(to - steps * stepMs);
+  const times = $derived(Array.from({ length: steps + 1 }, (_, place) => from + place * stepMs));
+  const series = $derived(quality.value?.series.filter(({ points }) => points.length > 0) ?? []);
+
+  const graphsOf = ({ side, points }: Quality['series'][number]) => [
+    { title: say.meanMos, lines: [mosLine(points)], ceiling: 5 },
+    { title: side === null ? say.badSound : say.badFromHere, lines: [countLine(points, 'bad', times)] },
+    {
+      title: words.titles.calls,
+      lines: [
+        countLine(points, 'calls', times),
+        { name: say.failedCalls, ...countLine(points, 'failed', times) },
+      ],
+    },
+  ];
+</script>
+
+<Section
+  title={say.quality}
+  about={pointed === null
+    ? ''
+    : shortTime(new Date(Math.round(pointed / stepMs) * stepMs).toISOString(), clock.now)}
+>
+  {#snippet actions()}<Choice
+      name="step"
+      label={say.range}
+      choices={Object.entries(say.steps).map(([value, text]) => ({ value, text }))}
+    />{/snippet}
+  <Loading of={quality} />
+  <Gaps gaps={quality.value?.gaps.filter(({ code }) => !code.startsWith('messages_')) ?? []} />
+  {#each series as one (`${one.side} ${one.address}`)}
+    <h3>
+      {one.side === null
+        ? say.wholeSystem
+        : `${one.side === 'phone' ? say.office : say.trunk} ${visible(one.address)}`}
+    </h3>
+    <div>
+      {#each graphsOf(one) as graph (graph.title)}<Graph
+          {...graph}
+          shown={decimal}
+          base={10}
+          {from}
+          {to}
+          {stepMs}
+          bind:pointed
+        />{/each}
+    </div>
+  {:else}
+    {#if quality.value !== null}<Nothing text={say.none} />{/if}
+  {/each}
+</Section>
+
+<style>
+  h3 {
+    margin-block: 12px 8px;
+    padding-top: 12px;
+    border-top: 1px solid var(--line);
+    color: var(--dim);
+    font: inherit;
+    overflow-wrap: anywhere;
+  }
+
+  div {
+    display: grid;
+    grid-template-columns: repeat(auto-fit, minmax(min(280px, 100%), 1fr));
+    gap: 12px 32px;
+  }
+</style>

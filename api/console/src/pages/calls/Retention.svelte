@@ -1,0 +1,119 @@
+<!-- How long calls are kept, in the cluster or for one customer. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Polled } from '../../state/polled.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import Act from '../../components/Act.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Field from '../../components/Field.svelte';
+  import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import { size, writeSize } from '../compute/units';
+  import { done, mayAct } from '../compute/writes';
+  import type { Settings } from './dto';
+  import { changeOf, erases, type Typed } from './retention';
+
+  /** Without a customer it is the cluster's page. */
+  const { partition }: { partition?: string } = $props();
+
+  /** The days of a new cluster, which the form proposes while nothing is kept. */
+  const USUAL = { summary_days: 30, message_days: 7 };
+  const say = words.calls.retention;
+  const title = words.titles.callRetention;
+  const path = $derived(partition === undefined ? '/calls/settings' : `/partitions/${partition}/calls`);
+  const settings = new Polled<Settings>(() => path, { idleMs: 60_000 });
+  const sending = new Sending();
+  let form = $state<{ before: Settings; typed: Typed } | null>(null);
+  $effect(() => settings.follow());
+
+  const kept = $derived(settings.value);
+
+  function edit(before: Settings): void {
+    const days = before.summary_days === 0 ? USUAL : before;
+    const typed = {
+      summary_days: String(Math.min(days.summary_days, before.max_summary_days)),
+      message_days: String(Math.min(days.message_days, before.max_message_days)),
+      size_bytes: writeSize(before.size_bytes ?? 0),
+    };
+    sending.problem = null;
+    form = { before, typed };
+  }
+
+  async function save(before: Settings, typed: Typed): Promise<void> {
+    const change = changeOf(before, typed);
+    if (erases(before, change) && !(await questions.ask(say.erase))) return;
+    if (Object.keys(change).length > 0) await api.write('PATCH', path, change);
+    form = null;
+    done(title, say.saved);
+  }
+</script>
+
+{#snippet actions()}
+  {#if kept !== null && mayAct(partition === undefined ? 'settings.edit' : 'vps.edit')}
+    <Act
+      kind={partition === undefined ? 'main' : 'small'}
+      refused={kept.max_summary_days === 0 ? say.offInCluster : null}
+      onclick={() => edit(kept)}
+    >
+      {kept.summary_days === 0 ? say.turnOn : say.change}
+    </Act>
+  {/if}
+{/snippet}
+{#snippet facts()}
+  <Loading of={settings} />
+  {#if kept !== null}<Facts
+      facts={[
+        [words.titles.calls, say.days(kept.summary_days)],
+        [words.calls.messages, say.days(kept.message_days)],
+        [say.size, kept.size_bytes === null ? null : size(kept.size_bytes)],
+      ]}
+    />{/if}
+{/snippet}
+
+{#if partition === undefined}
+  <Head {title}>{@render actions()}</Head>
+  <p class="intro">{say.intro} {words.calls.blanked}</p>
+  {@render facts()}
+{:else}
+  <Section {title} {actions}>{@render facts()}</Section>
+{/if}
+
+{#if form !== null}
+  {@const { before, typed } = form}
+  <DialogForm
+    {title}
+    submit={say.save}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={() => sending.run(() => save(before, typed))}
+    onclose={() => (form = null)}
+  >
+    <Field
+      name="summary_days"
+      inputmode="numeric"
+      label={say.summaryDays}
+      hint={say.summaryHint(before.max_summary_days)}
+      {sending}
+      bind:value={typed.summary_days}
+    />
+    <Field
+      name="message_days"
+      inputmode="numeric"
+      label={say.messageDays}
+      hint={say.messageHint(before.max_message_days)}
+      {sending}
+      bind:value={typed.message_days}
+    />
+    {#if before.size_bytes !== null}<Field
+        name="size_bytes"
+        label={say.size}
+        hint={say.sizeHint}
+        {sending}
+        bind:value={typed.size_bytes}
+      />{/if}
+  </DialogForm>
+{/if}

@@ -1,0 +1,16 @@
+/** Where the calls of a telephone system are shown. Pure. */
+
+import { query, type Params } from '../../lib/api';
+import type { Phone } from '../../lib/dto';
+
+/** A server's id, or the address or network of another system. With neither: all that the user may see. */
+export type Scope = { vps?: string; system?: string };
+
+export const scopeOf = ({ server, system }: Pick<Phone, 'server' | 'system'>): Scope =>
+  server === null ? { system } : { vps: server.id };
+
+export function callsPage({ vps, system }: Scope, view: Params = {}): string {
+  return vps === undefined
+    ? `/calls${query({ system, ...view })}`
+    : `/vps/${vps}${query({ part: 'calls', ...view })}`;
+}

@@ -1,0 +1,89 @@
+<!-- The accounts that cannot register, each with its likely cause. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { FailingAccount } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Address from '../../components/Address.svelte';
+  import Section from '../../components/Section.svelte';
+  import { callsPage, scopeOf } from '../calls/links';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
+
+  interface Props {
+    accounts: readonly FailingAccount[];
+    /** Whether they stand above their own messages. */
+    isOfAccount?: boolean;
+    /** Whether they differ in their telephone system. */
+    namesSystem?: boolean;
+  }
+
+  const { accounts, isOfAccount = false, namesSystem = false }: Props = $props();
+
+  const PER = 5;
+  const say = words.service;
+  const wanted = $derived(route.params.get('phone')?.trim().toLowerCase() ?? '');
+  const rank = ({ account, stranger }: FailingAccount) =>
+    account.toLowerCase() === wanted ? 0 : stranger ? 2 : 1;
+  /** The order does not depend on the last attempt, so that the rows stand still. */
+  const sorted = $derived(
+    accounts.toSorted((a, b) => rank(a) - rank(b) || a.account.localeCompare(b.account)),
+  );
+</script>
+
+{#if accounts.length > 0}
+  <Section title={say.failingTitle}>
+    <table class="rows" aria-label={say.failingTitle}>
+      <thead>
+        <tr>
+          <th>{say.account}</th><th>{say.likelyCause}</th><th>{say.address}</th>
+          <th><span class="unseen">{words.blocks.actions}</span></th>
+        </tr>
+      </thead>
+      <tbody>
+        {#each sorted.slice((pageIn('failing') - 1) * PER, pageIn('failing') * PER) as one, place (place)}
+          <tr>
+            <th scope="row" class="text">
+              <bdi class="mono">{visible(one.account)}</bdi>
+              {#if namesSystem}<div class="dim small">{one.server?.name ?? one.system}</div>{/if}
+            </th>
+            <td class="wide">
+              <div class:own={!one.stranger}>{say.failures[one.cause]}</div>
+              <div class="dim small">
+                {one.status === null ? '' : `SIP ${one.status}.`}
+                {say.attempts(one.count, shortTime(one.since, clock.now), shortTime(one.last, clock.now))}
+                {one.stranger ? say.stranger : ''}
+              </div>
+            </td>
+            <td class="cut">
+              <Address address={one.address} /><br />
+              <bdi class="dim small">{visible(one.user_agent)}</bdi>
+            </td>
+            <td class="act">
+              {#if may('calls.read') && !isOfAccount}<a
+                  class="button small"
+                  href={callsPage(scopeOf(one), { trace: one.account })}
+                >
+                  {say.messages}<span class="unseen">: {visible(one.account)}</span>
+                </a>{/if}
+            </td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    <Turn name="failing" total={accounts.length} per={PER} />
+  </Section>
+{/if}
+
+<style>
+  .text {
+    overflow-wrap: anywhere;
+  }
+
+  .own {
+    color: var(--warn-text);
+    font-weight: 600;
+  }
+</style>
