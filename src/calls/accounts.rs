@@ -157,6 +157,7 @@ impl Accounts {
                 detail: sentences::of_account(&cause).to_owned(),
                 cause,
                 stranger,
+                blocked: false,
                 server: None,
                 system: own.hop.system.ip().to_string(),
             })
@@ -168,7 +169,8 @@ impl Accounts {
 
 impl Attempts {
     fn failure(&self, has_worked: bool) -> Option<(Option<u16>, u32, AccountFailure)> {
-        if WITHOUT_SEQUEL <= self.unanswered {
+        // After refusals, silence is mostly the protection's, and the cause is still the password.
+        if WITHOUT_SEQUEL <= self.unanswered && self.refusals == 0 {
             return Some((None, self.unanswered, AccountFailure::NoResponse));
         }
         if WITHOUT_SEQUEL <= self.challenges {

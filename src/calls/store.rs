@@ -20,6 +20,8 @@ use crate::{index, micros};
 pub(crate) const DAY_MICROS: u64 = 24 * 3_600_000_000;
 /// The longest time that one segment is written to.
 const SEGMENT_MICROS: u64 = DAY_MICROS / 4;
+/// The time between two writes.
+const STEP_MICROS: u64 = 1_000_000;
 /// The most bytes of a segment: in all, and as a part of the store.
 const SEGMENT_BYTES: u64 = 4 << 20;
 const SEGMENTS_OF_A_STORE: u64 = 32;
@@ -137,9 +139,11 @@ impl Files {
         let block = compressor.compress(&serde_json::to_vec(records)?)?;
         let is_usable =
             |start, own: &Segment| own.is_open && own.bytes < most && now < start + SEGMENT_MICROS;
-        let last = self.segments.range((kind, 0)..=(kind, now)).next_back();
-        let start =
-            last.filter(|((_, start), own)| is_usable(*start, own)).map_or(now, |((_, start), _)| *start);
+        // Segments that begin in one step are a microsecond apart.
+        let start = match self.segments.range((kind, 0)..=(kind, now + STEP_MICROS)).next_back() {
+            Some(((_, start), own)) if is_usable(*start, own) => *start,
+            last => last.map_or(now, |((_, start), _)| now.max(start + 1)),
+        };
         let [index, blocks] = self.paths(kind, start);
         let segment = self.segments.entry((kind, start)).or_default();
         segment.is_open = false;

@@ -121,7 +121,7 @@ pub struct AudioStream {
 #[serde(default)]
 pub struct CallGap {
     pub code: CallGapCode,
-    /// The host's name; empty for `off` and `messages_off`.
+    /// The host's name; empty for `off` and `messages_off`, and for a customer.
     pub host: String,
     /// Until when records are missing.
     pub until: Option<Time>,
@@ -294,6 +294,8 @@ pub struct FailingAccount {
     pub detail: String,
     /// Whether no phone works at its address, so that it may be a guesser.
     pub stranger: bool,
+    /// Whether the protection drops it by now.
+    pub blocked: bool,
     /// Null for a telephone system that is no virtual server.
     pub server: Option<VpsName>,
     /// The address of the telephone system.

@@ -105,6 +105,16 @@ fn a_full_store_drops_only_what_the_largest_customer_has_and_says_so() {
 }
 
 #[test]
+fn a_write_that_is_larger_than_the_store_keeps_its_newest_part() {
+    let (_scratch, mut store) = Scratch::new("large");
+    store.limit = 8 << 10;
+    let of_calls = refused().of_calls.into_iter().cycle().take(5_000).collect();
+    store.add(&folder("acme"), &Harvest { of_calls, ..Harvest::default() }, at(5_000)).unwrap();
+    store.shrink(at(5_000)).unwrap();
+    assert!((4 << 10..=8 << 10).contains(&store.bytes()), "{}", store.bytes());
+}
+
+#[test]
 fn a_damaged_block_costs_only_its_calls_and_is_told() {
     let ((scratch, mut store), mut harvest) = (Scratch::new("damage"), refused());
     store.add(&folder("acme"), &harvest, at(0)).unwrap();

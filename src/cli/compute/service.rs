@@ -47,7 +47,9 @@ const PHONE_TABLE: Table<Phone, 5> = Table {
 const FAILING_TABLE: Table<FailingAccount, 6> = Table {
     headings: ["FAILING ACCOUNT", "ADDRESS", "STATUS", "TIMES", "SINCE", "LIKELY CAUSE"],
     row: |own| {
-        let cause = plain(&own.detail) + if own.stranger { " (no phone works at this address)" } else { "" };
+        let cause = plain(&own.detail)
+            + if own.blocked { "; it is blocked by now" } else { "" }
+            + if own.stranger { " (no phone works at this address)" } else { "" };
         [
             plain(&own.account),
             plain(&own.address),

@@ -30,7 +30,10 @@ pub(super) fn answer(
             }
             CallQuestion::Call(id, after) => {
                 let filter = CallFilter { call: Some(id.clone()), limit: 1, ..CallFilter::default() };
-                let Some(call) = search.calls(&filter, open).pop() else { continue };
+                let Some(call) = search.calls(&filter, open).pop() else {
+                    answer.gaps.extend(gaps(&search, &CallQuestion::List(filter), 0));
+                    continue;
+                };
                 (answer.messages, answer.more) = search.messages_of_call(&call, *after);
                 let began = Timestamp::parse(&call.at.0).map_or(0, |at| at.nanos() / 1_000);
                 answer.calls.push((*system, call));

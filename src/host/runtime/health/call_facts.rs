@@ -14,7 +14,8 @@ use crate::runtime::sensing::calls::{CallRecords, Terms};
 pub(super) fn of_system(
     blocks: Blocks<'_>,
     records: &CallRecords,
-    system: RecordedSystem, about: &About,
+    system: RecordedSystem,
+    about: &About,
     service: &mut Service,
 ) -> (AudioOutcomes, Vec<QualitySeries>) {
     let (mut recordings, now) = (records.recordings(), blocks.host.clocks.system());
@@ -43,7 +44,8 @@ pub(super) fn of_uplink(blocks: Blocks<'_>, records: &CallRecords) -> Outcome<u3
     let uplink = &mut records.recordings().uplink;
     dismiss(
         blocks,
-        &About::host(blocks.host.identity.host, ""), AlertKind::AudioUplink,
+        &About::host(blocks.host.identity.host, ""),
+        AlertKind::AudioUplink,
         [&mut *uplink].into_iter(),
     );
     uplink.outcome.clone()
@@ -51,7 +53,8 @@ pub(super) fn of_uplink(blocks: Blocks<'_>, records: &CallRecords) -> Outcome<u3
 
 fn dismiss<'a>(
     blocks: Blocks<'_>,
-    about: &About, kind: AlertKind,
+    about: &About,
+    kind: AlertKind,
     streaks: impl Iterator<Item = &'a mut Streak>,
 ) {
     let log = &blocks.views.mail.alerts;

@@ -74,7 +74,8 @@ impl BackgroundTask for CallTask {
         // A host that is still fetching the log does not know all servers and choices yet.
         let cluster = self.host.cluster();
         self.led_since = cluster.leader.map(|_| self.led_since.unwrap_or(now));
-let knows_all = self.led_since.is_some_and(|since| since + CATCHING_UP <= now) && cluster.applied == cluster.commit;
+        let knows_all = self.led_since.is_some_and(|since| since + CATCHING_UP <= now)
+            && cluster.applied == cluster.commit;
         let revision = Some(self.host.views().compute.revision());
         let expires = knows_all && std::mem::replace(&mut self.tidied, revision) != revision;
         let (host, sensors) = (Arc::clone(&self.host), Arc::clone(&self.sensors));
@@ -107,7 +108,8 @@ impl CallTask {
             sensors,
             engines,
             next_reading,
-            is_counting: true, led_since: None,
+            is_counting: true,
+            led_since: None,
             next_upkeep,
             tidied,
             informed,

@@ -282,7 +282,8 @@ impl ServiceMonitor {
         let (audio, peers) = call_facts::of_system(
             blocks,
             &self.sensors.calls,
-            RecordedSystem::Server(vps.id), &about,
+            RecordedSystem::Server(vps.id),
+            &about,
             &mut service,
         );
         phones.back = PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.handover.awaits(vps.id)));
@@ -381,7 +382,8 @@ impl ServiceMonitor {
             call_facts::of_system(
                 blocks,
                 &self.sensors.calls,
-                RecordedSystem::Named(network), &about,
+                RecordedSystem::Named(network),
+                &about,
                 &mut service,
             );
             look.facts.systems.push(SystemFacts { about, phones });

@@ -197,6 +197,12 @@ pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &
     let mut failing = if query.skip == 0 { failing(host, sensors, query) } else { Vec::new() };
     failing.retain(|own| own.address.parse().ok() == address || own.account.to_lowercase().contains(&text));
     failing.truncate(MAX_PHONES_IN_AN_ANSWER);
+    let blocks = Blocks { host, geo, views: &host.views(), now };
+    for own in &mut failing {
+        let (Ok(system), Ok(source)) = (own.system.parse(), own.address.parse()) else { continue };
+        own.blocked =
+            blocks.drops(&blocks.protection(&[system]), &[system], SocketAddr::new(source, own.port));
+    }
     PhoneList { items, total, complete, failing }
 }
 

@@ -5,6 +5,7 @@
   import type { Service } from '../../lib/dto';
   import Recent from './Recent.svelte';
   import { counts, flaws, trunkTroubles } from './verdict';
+  import { hasManyFailed } from '../vps/health';
 
   const { service, network }: { service: Service; network: string } = $props();
 
@@ -13,9 +14,13 @@
   const recent = $derived(service.recent_calls);
   const isImpaired = $derived(
     service.state === 'answering' &&
-      [trunks.length, service.blocked_addresses, service.failing_accounts, recent?.bad, recent?.failed].some(
-        Boolean,
-      ),
+      [
+        trunks.length,
+        service.blocked_addresses,
+        service.failing_accounts,
+        recent?.bad,
+        hasManyFailed(recent),
+      ].some(Boolean),
   );
   const wrong = $derived([flaws(service), ...trunks].join(' ').trim());
 </script>

@@ -130,10 +130,10 @@ test('a server that fails or is off the network is red, and the side is named', 
 test('a server is not green while accounts fail, or recent calls were bad or failed', () => {
   const fine = { calls: 9, failed: 0, bad: 0, mos: 4.4 };
   const changes = [
-    { recent_calls: fine },
+    { recent_calls: { ...fine, failed: 2 } },
     { failing_accounts: 1 },
     { recent_calls: { ...fine, bad: 1 } },
-    { recent_calls: { ...fine, failed: 1 } },
+    { recent_calls: { ...fine, failed: 3 } },
   ];
   expect(changes.map((change) => lampOf(server({ service: service(change) }), []).tone)).toEqual([
     undefined,

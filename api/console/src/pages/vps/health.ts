@@ -37,7 +37,7 @@ export function marksOf(vps: Vps, alerts: readonly Alert[]): Mark[] {
     has('phones-gone') || has('phones-not-back') ? 'gone' : failing.includes('office') && 'office',
     vps.service.failing_accounts > 0 && 'accounts',
     Boolean(recent?.bad) && 'sound',
-    Boolean(recent?.failed) && 'calls',
+    hasManyFailed(recent) && 'calls',
     has('network-split') && 'split',
     has('server-disk-full') && 'disk',
     has('processes-at-limit') && 'processes',
@@ -105,3 +105,7 @@ export function stranded(servers: readonly Vps[]): { host: Vps['host']; servers:
     servers: lost.filter((vps) => vps.host.id === host.id),
   }));
 }
+
+/** People misdial, so it takes three failed calls, and a tenth of all. */
+export const hasManyFailed = (recent: Vps['service']['recent_calls']): boolean =>
+  recent !== null && recent.failed >= Math.max(3, recent.calls / 10);

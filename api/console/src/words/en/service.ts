@@ -196,6 +196,7 @@ export const service = {
   attempts: (n: number, since: string, last: string) =>
     `${many(n, 'attempt', 'attempts')} since ${since}, last at ${last}.`,
   stranger: 'No phone works at this address, so it may be an attacker.',
+  blockedByNow: 'It is blocked by now. Mend the phone, and then unblock its address.',
   messages: 'SIP messages',
   recent: {
     bad: (n: number, all: number) =>
