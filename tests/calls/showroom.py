@@ -10,6 +10,7 @@ import time
 from audio import Voice, losses
 from hoster import PASSWORD, Hoster
 from peers import Call, place, register
+from rack import Failure
 
 USERS = {"olga@example.net": "administrator", "vera@example.net": "viewer", "carl@example.net": "partition-admin --partition acme"}
 # Seconds between registrations: slow enough for a forgotten line, which is not blocked.
@@ -51,5 +52,7 @@ def show(lab: Hoster, door: socket.socket) -> None:
           "ready", flush=True)
     while True:
         for desk in desks.values():
-            register(desk)
+            # In the end the protection drops the account that does not exist.
+            with contextlib.suppress(Failure):
+                register(desk)
         time.sleep(PACE)
