@@ -128,6 +128,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         || path == "/usage/time-zone"
         || (route.method == Method::PUT && path == "/readiness/defaults")
         || (route.method == Method::PATCH && path == "/datasets/{dataset}")
+        || (route.method == Method::PATCH && path == "/calls/settings")
         || path == "/datasets/{dataset}/check"
         || ([Method::PATCH, Method::DELETE].contains(&route.method) && path.starts_with("/sites/"));
     let is_too_narrow = via != Via::Session && is_about_all;
