@@ -234,13 +234,3 @@ fn a_fault_lasts_until_three_calls_in_a_row_are_good() {
     });
     assert_eq!(fails, [0, 0, 0, 1, 1, 1, 1, 1, 1, 0]);
 }
-
-#[test]
-#[expect(clippy::disallowed_methods, reason = "a test is a shell: it reads the inputs")]
-fn the_inputs_of_the_fuzzer_reach_a_call() {
-    let inputs =
-        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fuzz/corpus/calls")).unwrap();
-    let calls =
-        inputs.flat_map(|input| crate::fuzzing::packets(&std::fs::read(input.unwrap().path()).unwrap()));
-    assert!(0 < calls.filter(|call| call.mos.is_some()).count());
-}

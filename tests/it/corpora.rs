@@ -17,8 +17,9 @@ fn without_count(run: fn(&[u8]), bytes: &[u8]) -> Option<usize> {
     None
 }
 
-const TARGETS: [Target; 6] = [
+const TARGETS: [Target; 7] = [
     ("agent", |bytes| without_count(engines::fuzzing::agent, bytes)),
+    ("calls", |bytes| Some(calls::fuzzing::packets(bytes).iter().filter_map(|call| call.mos).count())),
     ("download", |bytes| without_count(download::run, bytes)),
     ("export", |bytes| without_count(engines::fuzzing::export, bytes)),
     ("manifest", |bytes| Some(projections::plan::fuzzing::manifest(bytes))),

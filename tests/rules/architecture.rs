@@ -48,7 +48,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("simulation", "node log-format consensus projections engine-protocol"),
     (
         "cluster-tests",
-        "actuators api api-types bench cli config console engines host log-format projections sensors sip traffic",
+        "actuators api api-types bench calls cli config console engines host log-format projections sensors sip traffic",
     ),
 ];
 
