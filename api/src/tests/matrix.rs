@@ -116,7 +116,8 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
     let makes_credentials = path.contains("totp")
         || (path.contains("password") && !enters_a_server(route))
         || (route.method == Method::POST && path.ends_with("/tokens"));
-    let needs_writing = route.method != Method::GET || !roles.contains('U');
+    // A read-only token keeps what an auditor reads, and calls.
+    let needs_writing = route.method != Method::GET || !(roles.contains('U') || path.starts_with("/calls"));
     let is_barred =
         (via != Via::Session && makes_credentials) || (via == Via::ReadOnlyToken && needs_writing);
     // An administrator is in every partition; only a token can be narrowed to one.
@@ -143,7 +144,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         let of_hosts = ["load", "servers", "drain", "undrain", "takeover", "failback"];
         let removed = ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence"];
         (is_foreign_token
-            || (is_outside && path == "/partitions/{partition}")
+            || (is_outside && ["/partitions/{partition}", "/partitions/{partition}/calls"].contains(&path))
             || is_of_protection(route)
             || of_servers.iter().any(|name| path.contains(name))
             || (path.contains("{site}") && route.method != Method::PUT)
