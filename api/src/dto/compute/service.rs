@@ -1,7 +1,5 @@
 //! API responses about whether a telephone system answers, and about its phones and trunks.
 
-use std::time::Duration;
-
 use api_types::compute::ServerState;
 use projections::alerts::{AlertKind, OffNetwork, off_network};
 use projections::decide::{self, VpsState};
@@ -35,7 +33,7 @@ impl<'a> ComputeView<'a> {
 
     /// Whether this host has heard no leader for so long that a server's lease may have ended.
     fn may_be_unplugged(self, vps: &decide::Vps) -> bool {
-        let lease = Duration::from_secs(self.compute.leases_of(vps.place.host).terms.seconds.into());
+        let lease = self.compute.lease_length(vps.place.host);
         vps.is_on && lease < self.staleness && self.compute.is_leased(vps) && self.compute.has_lease(vps)
     }
 

@@ -93,9 +93,13 @@ impl Compute {
 
     /// How long after its host's last renewal a server is certainly off the network.
     pub fn wait_after_renewal(&self, vps: &Vps) -> Duration {
-        let host = vps.place.host;
-        let seconds = self.host(host).map_or(0, |known| known.lease_seconds);
-        self.wait_for(vps, Duration::from_secs(seconds.max(self.leases_of(host).terms.seconds).into()))
+        self.wait_for(vps, self.lease_length(vps.place.host))
+    }
+
+    /// The length of a host's leases. A new host has them a moment before the log has their terms.
+    pub fn lease_length(&self, host: HostId) -> Duration {
+        let declared = self.host(host).map_or(0, |known| known.lease_seconds);
+        Duration::from_secs(declared.max(self.leases_of(host).terms.seconds).into())
     }
 
     /// How long after its host has taken a long lease a server is certainly off the network; zero
