@@ -25,9 +25,10 @@ pub const OF_OWN_SYSTEMS: [Privilege; 3] = [SipRead, SipBlock, SipLists];
 /// Maximum custom roles.
 const MAX_ROLES: usize = 4_096;
 
+const VIEW: [Privilege; 4] = [SipRead, HostRead, LogRead, VpsRead];
+const OPERATE: [Privilege; 4] = [SipBlock, SipLists, HostOperate, VpsOperate];
+
 pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
-    let (view, operate) =
-        ([SipRead, HostRead, LogRead, VpsRead], [SipBlock, SipLists, HostOperate, VpsOperate, CallsRead]);
     let (audit, manage) =
         ([UserRead, AuditRead, AuditExport], [UserEdit, RoleEdit, TokenAdmin, VpsEdit, VpsEnter]);
     let role = |name: &str, groups: &[&[Privilege]]| Role {
@@ -38,11 +39,11 @@ pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
     };
     [
         role(ADMINISTRATOR, &[&Privilege::ALL]),
-        role("operator", &[&view, &operate]),
-        role("partition-admin", &[&view, &operate, &manage, &audit]),
-        role("partition-operator", &[&view, &operate]),
-        role("auditor", &[&view, &audit]),
-        role("viewer", &[&view]),
+        role("operator", &[&VIEW, &OPERATE, &[CallsRead]]),
+        role("partition-admin", &[&VIEW, &OPERATE, &[CallsRead], &manage, &audit]),
+        role("partition-operator", &[&VIEW, &OPERATE, &[CallsRead]]),
+        role("auditor", &[&VIEW, &audit]),
+        role("viewer", &[&VIEW]),
     ]
 });
 
@@ -53,7 +54,11 @@ pub fn is_built_in(name: &str) -> bool {
 
 /// A role's privileges that this version knows.
 pub(super) fn privileges_of(role: &Role) -> impl Iterator<Item = Privilege> {
-    role.privileges.iter().filter_map(|name| Privilege::from_name(name))
+    let named = || role.privileges.iter().filter_map(|name| Privilege::from_name(name));
+    let has = |wanted: &Privilege| named().any(|own| own == *wanted);
+    // Roles from before `calls.read` must go on managing operators, and can so make one who reads.
+    let manages_operators = [UserEdit, TokenAdmin].iter().any(has) && VIEW.iter().chain(&OPERATE).all(has);
+    named().chain((manages_operators && !has(&CallsRead)).then_some(CallsRead))
 }
 
 /// Whether a read-only token keeps a privilege.
@@ -132,5 +137,23 @@ impl Rules<'_> {
         self.rights.need_partitions(std::slice::from_ref(&role.partition))?;
         self.rights.need_privileges_of(role)?;
         Ok(role)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_role_that_managed_operators_still_has_all_their_privileges() {
+        let older = |name: &str| {
+            let mut role = BUILT_IN.iter().find(|role| role.name == name).unwrap().clone();
+            role.privileges.retain(|privilege| privilege != CallsRead.name());
+            privileges_of(&role).any(|privilege| privilege == CallsRead)
+        };
+        assert_eq!(
+            [ADMINISTRATOR, "partition-admin", "operator", "auditor"].map(older),
+            [true, true, false, false]
+        );
     }
 }
