@@ -128,6 +128,14 @@ fn a_clean_call_has_two_legs_and_no_blame() {
 }
 
 #[test]
+fn a_stream_that_outlasts_the_bye_is_counted_whole() {
+    let mut wire = Wire::default();
+    wire.leg(PHONE, "sendrecv", [CLEAN; 2]);
+    wire.0.iter_mut().find(|packet| packet.3.starts_with(b"BYE")).unwrap().0 = 15_500;
+    assert!(wire.calls()[0].legs[0].streams.iter().map(|own| own.packets).eq([1_000; 2]));
+}
+
+#[test]
 fn the_side_at_which_audio_gets_bad_is_blamed() {
     for (of_phone, of_carrier, blame, words) in [
         ([LOSSY, CLEAN], [CLEAN, LOSSY], Blame::Phone, "10 % lost"),

@@ -112,11 +112,18 @@ impl Ledger {
         let (own, far) = if is_inbound { (id.destination, id.source) } else { (id.source, id.destination) };
         let fitting = ports.get(&own.port())?.iter().take(MAX_LEGS_OF_A_PORT).filter_map(|place| {
             let leg = self.calls.get(&place.0)?.legs.get(place.1)?;
+            let is_in_time = leg.ended.is_none_or(|(end, _)| from <= end.after(SLACK));
+            // A phone that has missed or refused the BYE goes on with its stream.
             let fits = (addresses.contains(&own.ip()) || leg.own.addresses.contains(&own))
                 && leg.hop.at <= until.after(SLACK)
-                && leg.ended.is_none_or(|(end, _)| from <= end.after(SLACK));
+                && (is_in_time || leg.streams.iter().any(|known| known.id == *id));
             fits.then(|| {
-                (leg.hop.at <= until, leg.far.addresses.contains(&far), leg.answered.is_some(), *place)
+                (
+                    (is_in_time, leg.hop.at <= until),
+                    leg.far.addresses.contains(&far),
+                    leg.answered.is_some(),
+                    *place,
+                )
             })
         });
         Some(fitting.max()?.3)
