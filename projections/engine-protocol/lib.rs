@@ -6,6 +6,7 @@
 
 mod archives;
 pub mod audio;
+mod ceph_files;
 mod figures;
 mod isolation;
 mod lease;
@@ -16,6 +17,7 @@ mod routing;
 mod sentences;
 pub mod session;
 mod setup;
+mod shared;
 mod vitals;
 mod wake;
 
@@ -30,6 +32,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub use self::archives::{ArchiveRequest, ArchiveSession, HeldCopy, Holding};
+pub use self::ceph_files::{CephFlaw, check_ceph_pool, read_ceph_files};
 pub use self::figures::{BusiestProcesses, Counters};
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::lease::LeaseGrant;
@@ -45,6 +48,7 @@ pub use self::routing::{
 };
 pub use self::sentences::{FailureSentence, FallbackSentence, LackSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
+pub use self::shared::{Attachment, SharedRequest, image_pool};
 pub use self::vitals::{
     Ask, Connection, Ending, EndingCause, Fill, Gauges, Pause, PoolFault, PoolVitals, Question, Reply,
     ServerVitals, SnapshotTrouble, Vitals,
@@ -392,6 +396,11 @@ pub enum EngineRequest {
     Repository(RepositoryAccess, RepositoryRequest),
     /// Prepares or concludes a live move to this host.
     Migration(MigrationRequest),
+    /// Works in a shared pool.
+    Shared(SharedRequest),
+    /// Removes the volume in this pool that a move within the host has left. The epoch is that of
+    /// the move, and the server runs on. A repetition does nothing.
+    DropVolume(Fence, String),
 }
 
 impl EngineRequest {
@@ -542,6 +551,10 @@ pub enum EngineResponse {
     Arrived(Option<u32>),
     /// Whether a volume is known to have the data of a snapshot.
     Unchanged(bool),
+    /// The clients of other hosts that Ceph refuses.
+    Fenced(Vec<String>),
+    /// What should be changed, each with its command.
+    Advice(Vec<log_format::event::MissingPrerequisite>),
 }
 
 /// A snapshot to be copied into another pool, mostly of another host.

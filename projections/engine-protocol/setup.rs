@@ -37,6 +37,9 @@ pub struct GuestSetup {
     pub accounts: Vec<SipAccount>,
     /// Whether the volume is a copy of another server, whose identity the new one must not keep.
     pub is_clone: bool,
+    /// Whether the server moves within its host, and so has a volume in another pool there.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_second_volume: bool,
     /// The id that a machine has in the cluster from which its snapshot has come.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id_at_source: Option<log_format::ids::VpsId>,

@@ -153,6 +153,10 @@ pub enum PoolFault {
     ReadOnly,
     /// The pool is not mounted, or its file or dataset is missing.
     Gone,
+    /// Ceph does not complete the host's writes.
+    CephStalled,
+    /// Ceph takes no writes, since it is full or the pool has reached its quota.
+    CephFull,
 }
 
 /// A check of one server.

@@ -55,6 +55,7 @@ kinds! {
     ServerStranded = "server-stranded", Critical, Some(0), "Server Without a Host";
     PoolGone = "pool-gone", Critical, Some(2), "Pool Gone";
     PoolReadOnly = "pool-read-only", Critical, Some(2), "Pool Read-Only";
+    CephDown = "ceph-down", Critical, Some(2), "Ceph Takes No Writes";
     HostDiskFull = "host-disk-full", Critical, Some(2), "Disk of a Host Full";
     ServerOffNetwork = "server-off-network", Critical, Some(10), "Server Off the Network";
     AddressUnreachable = "address-unreachable", Critical, Some(10), "Address Unreachable";

@@ -20,6 +20,8 @@ const VOTERS_FOR_FAILOVER: usize = 3;
 pub enum GapKind {
     /// No other host has a pool for a server's copies.
     NoOtherHost,
+    /// No other host can use a server's shared pool.
+    PoolNotShared,
     /// No job copies a server to another host.
     NotCopied,
     /// A job copies it, and no other host could start it yet.
@@ -69,6 +71,7 @@ impl GapKind {
     pub const fn name(self) -> &'static str {
         match self {
             Self::NoOtherHost => "no_other_host",
+            Self::PoolNotShared => "pool_not_shared",
             Self::NotCopied => "not_copied",
             Self::NoCopy => "no_copy",
             Self::TooFewHosts => "too_few_hosts",
@@ -251,6 +254,11 @@ pub fn gap_of_fate(
     Some(match fate {
         Survival::FailsOver(_) => return gap_of_address(shown, vps),
         Survival::SwitchedOff(_) => return None,
+        Survival::NoCopy | Survival::NeedsPerson(_, Need::Held(FailoverHold::NoTarget))
+            if compute.is_shared(&vps.place) =>
+        {
+            GapKind::PoolNotShared
+        }
         Survival::NoCopy if is_copied() => GapKind::NoCopy,
         // That is how a person says that a server needs no copy of any kind.
         Survival::NoCopy

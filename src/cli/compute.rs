@@ -6,6 +6,7 @@ mod archives;
 pub mod backup;
 pub mod balance;
 pub mod calls;
+pub mod ceph;
 mod copy;
 pub mod customers;
 mod datasets;

@@ -75,6 +75,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         findings.extend(hosts.iter().filter_map(|host| alert(host, kind)));
     }
     findings.extend(config.iter().flat_map(faults_of_hosts));
+    findings.extend(config.iter().flat_map(cli::compute::ceph::findings));
     findings.extend(config.as_ref().and_then(webhook_finding));
     findings.extend(config.as_ref().and_then(mail_finding));
     let listen = config.as_ref().and_then(|config| Some(config.hep.as_ref()?.listen));

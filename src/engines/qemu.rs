@@ -59,7 +59,7 @@ use crate::network::{self, dhcp, ports};
 use crate::problem::{IoContext, failed, invalid, missing};
 use crate::process::{Process, TICK_MILLIS, wait_for};
 use crate::program::{self, first_missing_program};
-use crate::stores::{DISK, DiskOrder, VolumeStore};
+use crate::stores::{CephDisk, DISK, DiskOrder, VolumeStore};
 use crate::volume::{INITRD, KERNEL};
 
 pub(crate) const PROGRAM: &str = "qemu-system-x86_64";
@@ -180,13 +180,23 @@ pub(crate) fn launch(
     // Attach the taps before QEMU starts, so that a killed service leaves no machine
     // unattached.
     let made = bridges().try_for_each(|((number, bridge), tap)| make_port(place, number, &tap, bridge));
-    made.and_then(|()| program::run(&mut command, &CallContext::default()))
+    made.and_then(|()| run(&mut command, place, volume, arriving.is_some()))
         .inspect_err(|_| Qemu.clean_up(place))?;
     // Attach the taps again, since udev may have changed their MAC addresses meanwhile.
     let _shown_as_impaired = bridges().try_for_each(|((_, bridge), tap)| {
         with_port(&tap, |links, port| ports::join(links, port, bridge, "up"))
     });
     Qemu.find(place).ok_or_else(|| failed("QEMU ended at once"))
+}
+
+/// Runs QEMU. On Ceph the guest begins only once another host could fence it.
+fn run(command: &mut Command, place: &InstanceDir, volume: &Path, is_arriving: bool) -> Result<(), Problem> {
+    let start = |command| program::run(command, &CallContext::default()).map(drop);
+    let Some(disk) = CephDisk::of(volume)? else { return start(command) };
+    let opened = disk.open(image::disk_bytes(&volume.join(DISK))?, || start(command.arg("-S")));
+    let Some(machine) = Machine::find(place) else { return opened };
+    let go_on = || Qmp::connect(&place.folder, jobs::TIMEOUT)?.ask("cont", json!({})).map(drop);
+    opened.and_then(|()| if is_arriving { Ok(()) } else { go_on() }).inspect_err(|_| drop(machine.kill()))
 }
 
 /// The names of the tap interfaces for all network cards that a machine can have.
@@ -278,6 +288,9 @@ fn qmp_arguments(socket: &str) -> [String; 2] {
 }
 
 fn disk_arguments(disk: &Path) -> Result<[String; 2], Problem> {
+    if let Some(shared) = CephDisk::of(disk.parent().unwrap_or(disk))? {
+        return Ok(["-blockdev".to_owned(), shared.block_options(copy::DISK_NODE).to_string()]);
+    }
     let path = disk.to_str().ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
     let mut options = qcow2_options(copy::DISK_NODE, path);
     if let Some(members) = options.as_object_mut() {
@@ -484,6 +497,10 @@ impl Guest for Machine {
     }
 
     fn recover(&self) {
+        // Ceph may not know this client, so its host has to start the machine again.
+        if self.connect().and_then(|mut qmp| status(&mut qmp)).is_ok_and(|now| now == "prelaunch") {
+            return drop(self.kill());
+        }
         let _left_for_the_next_snapshot = self.connect().and_then(|mut qmp| qmp.close_passed_files());
         serial::recover(self);
         if let Err(problem) = migration::recover(self).and(agent::thaw(self)) {

@@ -44,6 +44,7 @@ mod screen;
 mod serial;
 pub(crate) mod session;
 mod session_limits;
+mod shared;
 mod shares;
 mod shutdown;
 mod sip_reports;
@@ -52,6 +53,7 @@ mod test_boot;
 mod undoing;
 mod usage;
 mod vitals;
+mod volumes;
 mod wake;
 mod watchdog;
 
@@ -147,6 +149,7 @@ pub(crate) struct Service {
     floods: Floods,
     sessions: OpenSessions,
     imports: Imports,
+    manifests: shared::WaitingManifests,
     activity: Mutex<Activity>,
 }
 
@@ -200,6 +203,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         shares: Shares::default(),
         sessions: OpenSessions::default(),
         imports: Imports::default(),
+        manifests: shared::WaitingManifests::default(),
         activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
     });
     service.wipe_temporary_drafts();
@@ -216,7 +220,9 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     spawn_background(&service, Service::watch_gauges)?;
     spawn_background(&service, Service::keep_undoing)?;
     spawn_background(&service, Service::watch_output)?;
-    spawn_background(&service, Service::watch_pools)?;
+    spawn_background(&service, |service| service.watch_pools(false))?;
+    spawn_background(&service, |service| service.watch_pools(true))?;
+    spawn_background(&service, Service::watch_images)?;
     spawn_background(&service, Service::watch_networks)?;
     spawn_background(&service, Service::watch_routing)?;
     spawn_background(&service, Service::watch_claims)?;
@@ -251,6 +257,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
         let stops: Vec<_> = all.iter().map(|place| scope.spawn(|| stop(place))).collect();
         stops.into_iter().filter_map(|stop| stop.join().ok()).collect()
     });
+    let stopped = stopped.and(Pools::disconnect_images(&directory));
     // Remove NAT last, since a telephone system signs off from its carrier while it stops.
     let nat_removed = Nat::new(&directory, &places.tag).remove().and(Router::open(&places).remove());
     // A server that could not be stopped keeps its filter.

@@ -10,11 +10,13 @@
 
 mod btrfs;
 mod contents;
+mod copy;
 mod inbox;
 mod locks;
 pub(crate) mod manifests;
 mod pools;
 mod qcow2;
+mod rbd;
 mod room;
 pub mod shares;
 mod tree;
@@ -34,12 +36,16 @@ use crate::problem::invalid;
 
 pub(crate) use btrfs::{has_subvolumes, is_on_btrfs};
 pub use contents::Content;
+pub(crate) use copy::copy_snapshot;
 pub use inbox::Inbox;
 pub use pools::Pools;
 pub(crate) use pools::folder_flaw;
+pub(crate) use pools::shared::parts_of;
 pub use qcow2::extents::Extent;
 pub(crate) use qcow2::stream::copy as copy_with_holes;
 pub(crate) use qcow2::{bitmap_name, data_bytes, extents, flatten, layers};
+pub(crate) use rbd::disk::CephDisk;
+pub use rbd::{EndGuest, SharedPool};
 pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
 
 /// The name of the disk image in a volume of the store `qcow2`. Other files beside it are plain,

@@ -12,6 +12,8 @@ use tokio::sync::mpsc;
 pub const ROOT_PASSWORD: &str = "root password of a virtual server";
 /// The purpose for which the SSH keys, variables and SIP accounts of a new server are sealed.
 pub const GUEST_SETUP: &str = "set-up of a virtual server";
+/// The purpose for which the key of a new shared pool is sealed.
+pub const CEPH_KEY: &str = "key of a pool of Ceph";
 
 /// A session that an engine service has accepted. Dropping it cuts the session.
 #[derive(Debug)]

@@ -24,8 +24,12 @@ pub struct VpsFailover {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PostVpsMove {
-    /// The target host, by name or id.
+    /// The target host, by name or id. With a pool, it defaults to the server's own.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub to: String,
+    /// The target pool. Defaults to one like the server's present pool.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pool: Option<String>,
     /// Whether a virtual machine runs on while it moves, so that its calls go on.
     #[serde(default, skip_serializing_if = "is_false")]
     pub live: bool,

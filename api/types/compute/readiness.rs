@@ -261,6 +261,7 @@ words! {
     /// Why a cluster would not survive a failure, or nobody would hear of it.
     GapKind {
         NoOtherHost = "no_other_host",
+        PoolNotShared = "pool_not_shared",
         NotCopied = "not_copied",
         NoCopy = "no_copy",
         TooFewHosts = "too_few_hosts",

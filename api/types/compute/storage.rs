@@ -105,9 +105,18 @@ pub struct PostPool {
     /// Create the pool in a new loop file of this size, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub loop_bytes: Option<u64>,
-    /// Create the pool in this empty folder, or below this ZFS dataset.
+    /// Create the pool in this empty folder, below this ZFS dataset, or in this pool of Ceph.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
+    /// For rbd: the text of ceph.conf. Only mon_host is used.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ceph_config: Option<String>,
+    /// For rbd: the text of a keyring. It is never shown again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ceph_keyring: Option<String>,
+    /// For rbd: the user of Ceph. Defaults to the only one in the keyring.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ceph_user: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -123,7 +132,7 @@ pub struct PatchPool {
 
 words! {
     /// How a pool stores its volumes.
-    PoolKind { Btrfs = "btrfs", Zfs = "zfs", Qcow2 = "qcow2" }
+    PoolKind { Btrfs = "btrfs", Zfs = "zfs", Qcow2 = "qcow2", Rbd = "rbd" }
 }
 
 words! {

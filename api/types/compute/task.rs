@@ -67,6 +67,10 @@ pub struct VpsTask {
     pub stop: Option<VpsStop>,
     /// Whether the task moves a virtual machine while it runs.
     pub live: bool,
+    /// Whether it is a move or a takeover within a shared pool, which copies and loses nothing.
+    pub keeps_volume: bool,
+    /// The clients that Ceph refuses since this takeover, each as address and nonce.
+    pub fenced: Vec<String>,
     /// How long a live move has paused its machine, as the hosts have measured it.
     pub pause_ms: Option<u32>,
     /// For a test boot (drill): whether the booted copy answered SIP.
@@ -236,6 +240,9 @@ words! {
         CheckHardware = "check_hardware",
         Migrate = "migrate",
         CheckArrival = "check_arrival",
+        Fence = "fence",
+        Attach = "attach",
+        Detach = "detach",
     }
 }
 

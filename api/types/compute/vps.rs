@@ -105,6 +105,8 @@ pub struct Vps {
     pub replication_jobs: Vec<String>,
     pub backup_jobs: Vec<String>,
     pub recovery: Option<VpsRecovery>,
+    /// If its pool is shared: the other hosts that have the pool. A takeover there loses no write.
+    pub shared_with: Option<Vec<HostName>>,
     pub backup: Option<VpsBackup>,
     /// Set if the server is not fully covered by replication or backups.
     pub exposure: Option<VpsExposure>,

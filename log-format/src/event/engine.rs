@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::Fields;
 use super::named::named;
+use super::{Fields, Sealed};
 
 named! {
     /// The technology that runs a virtual server.
@@ -28,15 +28,27 @@ named! {
         Zfs = "zfs",
         /// Disk images in a folder.
         Qcow2 = "qcow2",
+        /// Images in a pool of Ceph, which several hosts share.
+        Rbd = "rbd",
     }
 }
 
 impl StoreKind {
-    /// The engine that runs the volumes of this kind of store.
+    /// The engine that runs the volumes of this kind of store. For a pool, which may be a shared
+    /// one, ask [`Self::inner`] first.
     pub const fn engine(self) -> EngineKind {
         match self {
-            Self::Btrfs | Self::Zfs => EngineKind::Lxc,
+            Self::Btrfs | Self::Zfs | Self::Rbd => EngineKind::Lxc,
             Self::Qcow2 => EngineKind::Qemu,
+        }
+    }
+
+    /// The store that keeps a server in a pool of this kind, and so the format of its snapshots.
+    pub const fn inner(self, engine: EngineKind) -> Self {
+        match (self, engine) {
+            (Self::Rbd, EngineKind::Lxc) => Self::Btrfs,
+            (Self::Rbd, EngineKind::Qemu) => Self::Qcow2,
+            (Self::Btrfs | Self::Zfs | Self::Qcow2, _) => self,
         }
     }
 }
@@ -106,7 +118,8 @@ pub struct Pool {
     pub name: String,
     /// The pool's storage technology.
     pub kind: StoreKind,
-    /// The pool's folder, loop file or ZFS dataset.
+    /// The pool's folder, loop file or ZFS dataset. For `rbd` it is `FSID/POOL`, which is the same
+    /// on all hosts that share the pool.
     pub location: String,
     /// The missing prerequisite that makes the pool unusable; `None`: the pool works.
     pub lack: Option<MissingPrerequisite>,
@@ -121,6 +134,19 @@ pub enum PoolSite {
     Loop(u64),
     /// In an empty folder, or below a dataset of ZFS.
     Existing(String),
+    /// In a pool of Ceph, with its user's key. The key that decrypts it is deleted with the job.
+    Ceph(Box<(CephPool, Sealed)>),
+}
+
+/// How a pool of Ceph is reached.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CephPool {
+    /// The addresses of the monitors, as `mon_host` has them.
+    pub monitors: String,
+    /// The pool's name in Ceph.
+    pub pool: String,
+    /// The user, without `client.`.
+    pub user: String,
 }
 
 /// The capabilities of a host's engine service. Values that change all the time, such as free

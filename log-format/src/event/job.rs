@@ -74,7 +74,7 @@ pub enum JobKind {
     Takeover {
         /// The host and pool in which the server continues.
         to: PoolRef,
-        /// The recovery point or backup.
+        /// The recovery point or backup; all zeros: the server's own volume, in a shared pool.
         point: PointId,
         /// Whether the job proceeds without waiting for the former host to stop the server.
         is_forced: bool,
@@ -300,6 +300,12 @@ named! {
         Migrate = "migrate",
         /// After a failed live move, find out whether the machine has arrived all the same.
         CheckArrival = "check_arrival",
+        /// Make Ceph refuse the clients through which other hosts could write the server's data.
+        Fence = "fence",
+        /// Connect the server's image in a shared pool to the host. A new server gets an image.
+        Attach = "attach",
+        /// Disconnect that image from the host that the server leaves.
+        Detach = "detach",
     }
 }
 
@@ -350,6 +356,8 @@ pub enum Output {
     Cancelled(Actor),
     /// The step has made a volume or a snapshot of so many bytes.
     Measured(u64),
+    /// Ceph refuses these clients, each given as address and nonce.
+    Fenced(Vec<String>),
 }
 
 /// A step is done.
@@ -382,6 +390,7 @@ impl JobStepDone {
             Output::Arrived(millis) => out.word("pause_millis", millis),
             Output::Measured(bytes) => out.word("bytes", bytes),
             Output::Cancelled(by) => out.actor(by),
+            Output::Fenced(clients) => clients.iter().for_each(|client| out.string("fenced", client)),
         }
     }
 }
@@ -479,6 +488,10 @@ pub enum LeftoverKind {
     Diverged(Epoch, PointId),
     /// A snapshot.
     Snapshot(PointId),
+    /// The host's connection to the server's image in a shared pool. The data stays.
+    Attachment(Epoch),
+    /// The volume that a move of this epoch has left in another pool of the server's own host.
+    SecondVolume(Epoch),
 }
 
 /// A volume or snapshot that a host has to remove if it exists. Hosts remove nothing else.
@@ -497,7 +510,10 @@ impl Leftover {
         self.place.list_fields(out);
         out.word("id", self.vps);
         match self.remains {
-            LeftoverKind::Volume(epoch) | LeftoverKind::Diverged(epoch, _) => out.word("epoch", epoch),
+            LeftoverKind::Volume(epoch)
+            | LeftoverKind::Diverged(epoch, _)
+            | LeftoverKind::Attachment(epoch)
+            | LeftoverKind::SecondVolume(epoch) => out.word("epoch", epoch),
             LeftoverKind::Snapshot(point) => out.word("point", point),
         }
     }

@@ -4,7 +4,8 @@
 use super::spec_v1::SchemaOne;
 use super::{
     Abuse, AttackEvent, ComputeEvent, DenylistEvent, Destination, Event, GuestAccess, JobKind, Kind,
-    MailEvent, NoteKind, Output, SnapshotPurpose, Source, Step, Topic, VpsSpec,
+    LeftoverKind, MailEvent, NoteKind, Output, PoolSite, SnapshotPurpose, Source, Step, StoreKind, Topic,
+    VpsSpec,
 };
 use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
@@ -56,6 +57,8 @@ pub enum Feature {
     Defaults,
     /// The log records what is known of a repository: its damage, and that it refuses removals.
     RepositoryChecks,
+    /// A server moves to a pool that a person names, also on its own host.
+    MovesToPools,
 }
 
 impl Feature {
@@ -75,6 +78,7 @@ impl Feature {
             | Self::BlocksAtSystems
             | Self::MailsAboutPhones
             | Self::PhonesBack
+            | Self::MovesToPools
             | Self::Defaults => 16,
         };
         Level::new(first) <= level
@@ -128,7 +132,7 @@ impl Event {
                 ComputeEvent::JobPlanned(planned) => planned.steps.iter().map(|step| step.level()).max(),
                 ComputeEvent::JobStepDone(done) => Some(done.step.level()).max(match done.output {
                     Output::Arrived(_) | Output::Cancelled(_) => Some(Level::new(14)),
-                    Output::Measured(_) => Some(Level::new(16)),
+                    Output::Measured(_) | Output::Fenced(_) => Some(Level::new(16)),
                     _ => None,
                 }),
                 ComputeEvent::JobStepFailed(failed) => Some(failed.step.level()),
@@ -138,6 +142,14 @@ impl Event {
                     Destination::Host(..) | Destination::Dataset(_) => None,
                 },
                 ComputeEvent::VpsEntered(entered) => entered.access.level(),
+                ComputeEvent::HostSurveyed(surveyed) => {
+                    let mut pools = surveyed.survey.iter().flat_map(|survey| &survey.pools);
+                    pools.any(|pool| pool.kind == StoreKind::Rbd).then_some(Level::new(16))
+                }
+                ComputeEvent::LeftoversNoted(noted) => {
+                    noted.leftovers.iter().filter_map(|own| own.remains.level()).max()
+                }
+                ComputeEvent::LeftoverRemoved(removed) => removed.leftover.remains.level(),
                 _ => None,
             },
             Self::Attack(AttackEvent::Observed(attack)) => {
@@ -227,7 +239,17 @@ impl Step {
             | Self::Fetch
             | Self::LastFetch => 12,
             Self::CheckHardware | Self::Migrate | Self::CheckArrival => 14,
+            Self::Fence | Self::Attach | Self::Detach => 16,
         })
+    }
+}
+
+impl LeftoverKind {
+    const fn level(self) -> Option<Level> {
+        match self {
+            Self::Volume(_) | Self::Diverged(..) | Self::Snapshot(_) => None,
+            Self::Attachment(_) | Self::SecondVolume(_) => Some(Level::new(16)),
+        }
     }
 }
 
@@ -246,6 +268,9 @@ impl JobKind {
     /// The level of a kind of job that is younger than `JobStarted`.
     const fn level(&self) -> Option<Level> {
         match self {
+            Self::MakePool { kind: StoreKind::Rbd, .. } | Self::MakePool { site: PoolSite::Ceph(_), .. } => {
+                Some(Level::new(16))
+            }
             Self::MakePool { .. }
             | Self::Create { source: Source::Template(_) | Source::Image(_), .. }
             | Self::Clone { .. }

@@ -140,12 +140,12 @@ pub(super) fn fate_of<'a>(shown: Hosting<'a>, vps: &'a Vps, host: HostId) -> (Fa
     }
     let (outage, is_leased) =
         (compute.outage_of(vps).map(|(outage, _)| outage), compute.is_leased(vps) && compute.has_lease(vps));
-    match (compute.failover_of(vps, shown.now), outage, compute.takeover_point(vps)) {
-        (Some(Ok(point)), Some(Outage::Uplink), _) => (Fate::FailsOver(point.place.host), None),
-        (Some(Ok(point)), ..) => (Fate::FailsOver(point.place.host), Some(point)),
+    match (compute.failover_of(vps, shown.now), outage, compute.best_recovery(vps)) {
+        (Some(Ok(at)), Some(Outage::Uplink), _) => (Fate::FailsOver(at.host), None),
+        (Some(Ok(at)), ..) => (Fate::FailsOver(at.host), at.point),
         (_, Some(Outage::Uplink), _) => (Fate::NeedsPerson, None),
         (_, Some(Outage::Host), _) if shown.is_active(host) && !is_leased => (Fate::StaysPluggedIn, None),
-        (.., Some(point)) => (Fate::NeedsPerson, Some(point)),
+        (.., Some(at)) => (Fate::NeedsPerson, at.point),
         (.., None) => (Fate::NoPoint, None),
     }
 }

@@ -208,6 +208,16 @@ pub(super) fn failing_tasks(cluster: &ClusterView, tasks: &[FailingTask]) -> Vec
 fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
     let (kind, trouble, remedy) = match fault {
         PoolFault::Gone => (AlertKind::PoolGone, "is gone", "mount its disk, or import its zpool"),
+        PoolFault::CephStalled => (
+            AlertKind::CephDown,
+            "waits for Ceph, which does not complete its writes",
+            "see `ceph health detail`, and this host's network to Ceph; the servers stay, and go on with Ceph",
+        ),
+        PoolFault::CephFull => (
+            AlertKind::CephDown,
+            "takes no writes, since Ceph is full",
+            "see `ceph df`, and add disks or raise the pool's quota; the servers stay, and go on with Ceph",
+        ),
         PoolFault::ReadOnly => (
             AlertKind::PoolReadOnly,
             "is read-only",

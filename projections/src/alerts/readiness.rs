@@ -18,6 +18,7 @@ const SEE_READINESS: &str = "`palisade readiness` names the servers, and the com
 const fn kind_of(gap: GapKind) -> Option<AlertKind> {
     Some(match gap {
         GapKind::NoOtherHost
+        | GapKind::PoolNotShared
         | GapKind::NotCopied
         | GapKind::TooFewHosts
         | GapKind::Manual

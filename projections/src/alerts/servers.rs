@@ -7,7 +7,7 @@ use log_format::event::{AddressFilter, Alert, Condition, Filtered, PoolRef, Stor
 use super::{is_open, is_working};
 use crate::read::{Hosting, filtered_in_words, hosts_for_servers};
 
-const POOL_FAULTS: [AlertKind; 2] = [AlertKind::PoolGone, AlertKind::PoolReadOnly];
+const POOL_FAULTS: [AlertKind; 3] = [AlertKind::CephDown, AlertKind::PoolGone, AlertKind::PoolReadOnly];
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for vps in shown.compute.servers() {
@@ -63,7 +63,7 @@ fn failure(shown: Hosting<'_>, vps: &Vps, about: &About, findings: &mut Findings
 fn stranded(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Alert> {
     (vps.is_on && shown.compute.is_removed(vps.place.host)).then(|| {
         let (name, host) = (about.name(), shown.host_name(vps.place.host));
-        let remedy = match shown.compute.takeover_point(vps) {
+        let remedy = match shown.compute.best_recovery(vps) {
             Some(_) => format!("keep {host} switched off, and run `palisade vps takeover --all-of {host} --force --i-know-the-source-is-off`"),
             None => format!("it has no recovery point; run `palisade vps delete {name}` and `palisade backup restore {name}`, or take it over at a site"),
         };
@@ -101,7 +101,9 @@ fn filtered_packets(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Aler
 fn full_pool(shown: Hosting<'_>, place: &PoolRef) -> Alert {
     let (host, pool) = (shown.host_name(place.host), &place.pool);
     let text = format!("{host}: the pool {pool} is nearly full");
-    let remedy = if shown.compute.pool(place).is_some_and(|pool| pool.kind == StoreKind::Qcow2) {
+    let remedy = if shown.compute.is_shared(place) {
+        "Ceph has little room; see `ceph df`, and add disks or delete snapshots".to_owned()
+    } else if shown.compute.pool(place).is_some_and(|pool| pool.kind == StoreKind::Qcow2) {
         "delete snapshots, or move a machine to another pool".to_owned()
     } else {
         format!(

@@ -15,6 +15,7 @@ pub mod remote;
 pub mod resets;
 pub mod routing;
 pub mod servers;
+mod shared;
 pub mod site_request;
 pub mod stalls;
 pub mod state;

@@ -52,7 +52,7 @@ pub fn remote_step(manifests: Manifests<'_>, job: &Job) -> Option<RemoteStep> {
         return Some(RemoteStep::Send {
             transfer: transfer(compute, job, job.point(), base.map(|base| base.id))?,
             manifest: Box::new(manifests.of_copy(job)?),
-            store: compute.pool(&job.at)?.kind,
+            store: compute.pool(&job.at)?.kind.inner(job.profile.as_ref()?.engine),
             keep: *keep,
             site,
         });

@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{
-    Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, Problem, ProblemCode,
-    Sealed, Source, Step, VpsOption, VpsSpec,
+    Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite, Problem,
+    ProblemCode, Sealed, Source, Step, VpsOption, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, VpsId};
 
+use super::shared;
 use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Vps};
 use engine_protocol::{
     ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
-    NicConfig, RunConfig, Running, TransferRequest,
+    NicConfig, Password, RunConfig, Running, SharedRequest, TransferRequest,
 };
 
 /// Seconds before the second, third and fourth attempt at a step.
@@ -52,7 +53,7 @@ impl ActionKey {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     /// Send a request to the engine service. The secret is the root password for
-    /// [`EngineRequest::MakeVolume`].
+    /// [`EngineRequest::MakeVolume`], or Ceph's key.
     Request(EngineRequest, Option<Sealed>),
     /// Send [`EngineRequest::Start`], once a majority has confirmed the host's state, the lease is
     /// renewed, and that state still allows the start: see [`may_start`].
@@ -123,6 +124,8 @@ impl PlannedAction {
                     Output::Unpacked(bytes)
                 } else if let EngineResponse::Arrived(Some(millis)) = answer {
                     Output::Arrived(millis)
+                } else if let EngineResponse::Fenced(clients) = answer {
+                    Output::Fenced(clients)
                 } else {
                     Output::Done
                 }
@@ -330,7 +333,8 @@ fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAc
             ..PlannedAction::new(name, Action::Report(lapsed))
         });
     }
-    let action = (job.host() == host).then(|| action_for_step(compute, job, step))??;
+    let action = (job.host() == host)
+        .then(|| shared_step(compute, job, step).or_else(|| action_for_step(compute, job, step)))??;
     let is_scheduled =
         |(plan, run): (&ScheduleState, &Run)| run.slot.is_some() && 60 <= plan.schedule.cycle_minutes;
     let is_patient = job.run().and_then(|run| compute.run(run)).is_some_and(is_scheduled);
@@ -352,6 +356,33 @@ fn would_delay_boot(compute: &Compute, job: &Job) -> bool {
             && job.started_at.since(vps.condition.1).as_secs() < HEAD_START_SECONDS
     };
     is_unasked && job.done.is_empty() && job.vps().and_then(|id| compute.vps(id)).is_some_and(boots)
+}
+
+/// The action of a step that only a shared pool has, or that differs there.
+fn shared_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
+    let (own, vps) = (|| fence(compute, job.vps()?), || compute.vps(job.vps()?));
+    let order = match (step, &job.work) {
+        (Step::MakePool, JobKind::MakePool { site: PoolSite::Ceph(ceph), .. }) => {
+            let make = SharedRequest::MakePool(job.at.pool.clone(), ceph.0.clone(), Password(String::new()));
+            return Some(Action::Request(EngineRequest::Shared(make), Some(ceph.1.clone())));
+        }
+        // A source that answers needs no fence.
+        (Step::Stop, JobKind::Takeover { .. }) if job.keeps_volume() => {
+            let stop = EngineRequest::Stop(own()?, grace_in(compute, job, vps()?));
+            return Some(Action::Both(stop, shared::detach(own()?, &job.at)));
+        }
+        (Step::Wipe, _) if compute.is_shared(&job.at) => {
+            return Some(Action::Both(shared::attach_again(vps()?), EngineRequest::Wipe(own()?)));
+        }
+        (Step::Fence, work) => {
+            EngineRequest::Shared(SharedRequest::Fence(own()?, work.target()?.pool.clone()))
+        }
+        (Step::Attach, JobKind::Drill { .. }) => shared::attach_for(compute, job, drill_copy_fence(job))?,
+        (Step::Attach, _) => shared::attach_for(compute, job, own()?)?,
+        (Step::Detach, _) => shared::detach(own()?, &job.at),
+        _ => return None,
+    };
+    Some(Action::Request(order, None))
 }
 
 fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
@@ -416,7 +447,8 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             let point = if step == Step::ReplaceVolume { job.source_point()? } else { job.point() };
             EngineRequest::ReplaceVolume { fence: own()?, pool: job.at.pool.clone(), point }
         }
-        (Step::MakePool | Step::ChangePool | Step::Unpack | Step::AdoptPool, _) => return None,
+        (Step::MakePool | Step::ChangePool | Step::Unpack | Step::AdoptPool, _)
+        | (Step::Fence | Step::Attach | Step::Detach, _) => return None,
     };
     Some(Action::Request(order, None))
 }
@@ -502,7 +534,13 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
         .source_server(fence.vps)
         .filter(|_| machine.is_some() && matches!(job.work, JobKind::Restore { .. }));
     let id_at_source = source.and_then(|own| Some(compute.site(&own.site)?.site.other_id(fence.vps)));
-    let setup = GuestSetup { is_clone, id_at_source, options, ..GuestSetup::default() };
+    let setup = GuestSetup {
+        is_clone,
+        is_second_volume: job.stays_on_host(),
+        id_at_source,
+        options,
+        ..GuestSetup::default()
+    };
     Some(Action::Request(EngineRequest::MakeVolume { fence, pool, contents, password: None, setup }, secret))
 }
 
@@ -590,6 +628,7 @@ fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) ->
         return None;
     }
     let (fence, known) = (Fence { vps: vps.id, epoch: vps.epoch }, &vps.condition.0);
+    let is_shared = compute.is_shared(&vps.place);
     let tell = |condition| Action::Report(Report::Condition { vps: vps.id, turn: vps.generation, condition });
     let action = match (vps.is_on, running, vps.profile.nics.first()) {
         (true, Some(_), _) if vps.is_outdated => Action::Request(
@@ -604,6 +643,10 @@ fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) ->
         (true, Some(running), _) if vps.is_reconciled && *known == Condition::Running(running.mac) => {
             return None;
         }
+        // After a live move, or a takeover that was undone, the start claims the image for this host.
+        (true, Some(_), _) if is_shared && !vps.is_reconciled => {
+            Action::Request(start_request(compute, vps), None)
+        }
         (true, Some(running), _) => tell(Condition::Running(running.mac)),
         // The renewal also releases a lease from an earlier stay, which would refuse the start.
         (true, None, _) if compute.is_leased(vps) || is_arriving(vps) => {
@@ -611,6 +654,9 @@ fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) ->
         }
         (true, None, _) => Action::Request(start_request(compute, vps), None),
         (false, None, _) if vps.is_reconciled && matches!(known, Condition::Stopped(_)) => return None,
+        (false, None, _) if is_shared => {
+            Action::Both(shared::attach_again(vps), EngineRequest::Stop(fence, vps.stop_grace))
+        }
         (false, ..) => Action::Request(EngineRequest::Stop(fence, vps.stop_grace), None),
     };
     let is_restart = vps.is_on && running.is_none() && matches!(known, Condition::Running(_));
@@ -631,6 +677,13 @@ fn plan_leftover_removal(compute: &Compute, leftover: &Leftover) -> Option<Plann
     let Leftover { place, vps, remains } = leftover.clone();
     let action = match remains {
         LeftoverKind::Volume(epoch) => Action::Request(EngineRequest::Wipe(Fence { vps, epoch }), None),
+        LeftoverKind::Attachment(epoch) => {
+            Action::Request(shared::detach(Fence { vps, epoch }, &place), None)
+        }
+        LeftoverKind::SecondVolume(epoch) => {
+            Action::Request(EngineRequest::DropVolume(Fence { vps, epoch }, place.pool), None)
+        }
+        LeftoverKind::Snapshot(_) if shared::may_be_detached(compute, leftover) => return None,
         LeftoverKind::Diverged(epoch, point) => {
             // The server may already run on its new host, so this old instance is killed at once,
             // unless the kernel can keep it off the network while it stops.

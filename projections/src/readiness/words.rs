@@ -10,6 +10,7 @@ impl GapKind {
     pub const fn reason(self) -> &'static str {
         match self {
             Self::NoOtherHost => "no copy, since no other host has a pool of the same kind",
+            Self::PoolNotShared => "no other host can use the shared pool now",
             Self::NotCopied => "not copied to another host",
             Self::NoCopy => "no copy yet that another host could start",
             Self::TooFewHosts => "no failover with fewer than three hosts",
@@ -89,6 +90,7 @@ impl Gap<'_> {
             }
             GapKind::Manual => format!("vps set {name} --failover automatic"),
             GapKind::NoLease => "doctor".to_owned(),
+            GapKind::PoolNotShared => "storage list".to_owned(),
             GapKind::NoRoom | GapKind::Misplaced => "cluster balance --apply".to_owned(),
             GapKind::AddressStays => self.make_follow(compute),
             GapKind::ForwardAtHost => "network add PUBLIC ADDRESS/32 --routed --on-move HOOK".to_owned(),

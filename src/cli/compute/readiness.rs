@@ -20,8 +20,8 @@ const HOSTS: Table<HostReadiness, 5> = Table {
     row: |host| {
         let lost = match host.loss_seconds {
             _ if !host.no_copy.is_empty() => "all since the last backup".to_owned(),
+            None | Some(0) => "nothing".to_owned(),
             Some(seconds) => format!("the last {}", seconds_in_words(seconds)),
-            None => "nothing".to_owned(),
         };
         let [back, waiting, without] =
             [&host.fail_over, &host.need_a_person, &host.no_copy].map(|names| names.len().to_string());

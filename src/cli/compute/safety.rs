@@ -74,7 +74,13 @@ fn fate_in_words(own: &ServerSurvival) -> String {
     let (to, reason) =
         (text_or_empty(own.to.as_ref().map(|to| &to.name)), text_or_empty(own.reason.as_ref()));
     let age = seconds_in_words(own.loss_seconds.unwrap_or_default());
+    let is_shared = own.loss_seconds == Some(0);
     match own.fate {
+        SurvivalFate::FailsOver if is_shared => format!("it fails over to {to}, and loses no write"),
+        SurvivalFate::NeedsPerson if is_shared => {
+            format!("a person can start it on {to}, with every write ({reason})")
+        }
+        SurvivalFate::SwitchedOff if is_shared => format!("{to} has its pool"),
         SurvivalFate::FailsOver => format!("it fails over to {to}, and loses the last {age}"),
         SurvivalFate::NeedsPerson => {
             format!("a person can start it on {to}, without the last {age} ({reason})")

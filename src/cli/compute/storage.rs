@@ -126,15 +126,18 @@ pub struct Init {
     /// Create the pool in a new loop file of this size, such as 8G, on any file system
     #[arg(long = "loop", value_name = "SIZE", value_parser = parse_size, conflicts_with = "path")]
     loop_bytes: Option<u64>,
-    /// Create the pool in this empty folder, or for zfs below this dataset
-    #[arg(long, value_name = "FOLDER|DATASET")]
+    /// Create the pool in this empty folder, for zfs below this dataset, or in this pool of Ceph
+    #[arg(long, value_name = "FOLDER|DATASET", required_if_eq("kind", "rbd"))]
     path: Option<String>,
-    /// The kind of pool: btrfs or zfs for containers, qcow2 for virtual machines [default: btrfs]
-    #[arg(long, value_parser = ["btrfs", "zfs", "qcow2"])]
+    /// The kind of pool: btrfs or zfs for containers, qcow2 for virtual machines, rbd for both on
+    /// Ceph [default: btrfs]
+    #[arg(long, value_parser = ["btrfs", "zfs", "qcow2", "rbd"])]
     kind: Option<String>,
     /// The pool's name [default: its kind]
     #[arg(long)]
     name: Option<String>,
+    #[command(flatten)]
+    ceph: super::ceph::CephFiles,
     /// Create the pool on this other host. Its engine service must already be running
     #[arg(long = "host", value_name = "HOST")]
     on: Option<String>,
@@ -199,7 +202,7 @@ fn print_host_warnings(row: &HostStorage) {
     }
 }
 
-fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Failure> {
+fn init(Init { loop_bytes, path, kind, name, ceph, on, host }: &Init) -> Result<(), Failure> {
     if on.is_none() && !host.is_remote() {
         let survey = ensure_engine_service_runs(&host.load()?)?;
         let is_bare = loop_bytes.is_none() && [path, kind, name].iter().all(|given| given.is_none());
@@ -216,6 +219,7 @@ fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Fa
         kind: word(kind),
         name: name.clone(),
         host: on.clone(),
+        ..ceph.form()?
     };
     let Some(task) =
         Wait { no_wait: false }.wait_for_task(host, &send(host, "POST", "/storage/pools", &form)?)?
@@ -225,6 +229,11 @@ fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Fa
     println!("made the pool {} on {}", plain(&task.pool), plain(&task.host.name));
     let hosts: Vec<HostStorage> = get_items(host, "/storage")?;
     let row = hosts.into_iter().find(|row| row.host == task.host).unwrap_or_default();
+    if form.kind == Some(PoolKind::Rbd) {
+        println!(
+            "repeat this for each host; `palisade doctor --config FILE` checks the key and Ceph's settings"
+        );
+    }
     if form.kind == Some(PoolKind::Qcow2) {
         row.virtualization_warning.iter().for_each(|line| println!("{line}"));
     } else if let Some(lack) = &row.missing {
@@ -233,7 +242,7 @@ fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Fa
     Ok(())
 }
 
-fn query_capabilities(client: &Client) -> Option<HostCapabilities> {
+pub(super) fn query_capabilities(client: &Client) -> Option<HostCapabilities> {
     let answer = block_on(async { client.order(EngineRequest::Survey).await.map_err(anyhow::Error::from) });
     if let Ok(EngineResponse::Survey(survey)) = answer { Some(survey) } else { None }
 }

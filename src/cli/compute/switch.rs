@@ -31,14 +31,17 @@ pub enum Command {
         #[command(flatten)]
         list: List,
     },
-    /// Move a virtual server to another host with all its data. It is stopped only while the last
-    /// changes are copied
+    /// Move a virtual server to another host or pool with all its data. It is stopped only while
+    /// the last changes are copied
     Move {
         #[command(flatten)]
         target: VpsWaitArguments,
-        /// The host to move the server to
-        #[arg(long, value_name = "HOST")]
-        to: String,
+        /// The host to move the server to [default with --pool: its own]
+        #[arg(long, value_name = "HOST", required_unless_present = "pool")]
+        to: Option<String>,
+        /// The pool to move the server to [default: one like its present pool]
+        #[arg(long, conflicts_with = "live")]
+        pool: Option<String>,
         /// Move a virtual machine while it runs, so that its calls go on
         #[arg(long, conflicts_with = "when_idle")]
         live: bool,
@@ -46,7 +49,7 @@ pub enum Command {
         idle: WhenIdle,
     },
     /// Start a virtual server on another host from a recovery point, even if its current host is
-    /// down. What it has written since that point is left behind
+    /// down. What it has written since that point is left behind. In a shared pool, nothing is
     Takeover {
         /// The name of the virtual server
         #[arg(value_parser = named, required_unless_present = "all_of")]
@@ -122,9 +125,15 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             }
             Ok(())
         }
-        Command::Move { target: VpsWaitArguments { vps, wait }, to, live, idle } => {
+        Command::Move { target: VpsWaitArguments { vps, wait }, to, pool, live, idle } => {
             let PostWhenIdle { when_idle, deadline_seconds } = idle.form();
-            let form = PostVpsMove { to: to.clone(), live: *live, when_idle, deadline_seconds };
+            let form = PostVpsMove {
+                to: to.clone().unwrap_or_default(),
+                pool: pool.clone(),
+                live: *live,
+                when_idle,
+                deadline_seconds,
+            };
             move_to_other_host(&vps.host, &vps.name, "move", &form, *wait)
         }
         Command::Failback { all_of: Some(of), idle, caller: Caller { host, wait }, .. } => {
@@ -177,6 +186,7 @@ fn move_to_other_host(
     match task.pause_ms {
         Some(millis) => println!("it ran on, and stood still for {millis} ms"),
         None if task.live => println!("it ran on"),
+        None if task.keeps_volume => println!("nothing was copied, since its pool is shared"),
         None => println!("copied: {}", tasks::format_task_detail(&task)),
     }
     idle::print_outcome(&task);
@@ -194,6 +204,11 @@ fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Res
         return Ok(());
     };
     shown::wait_and_print_location(host, &task)?;
+    if task.keeps_volume {
+        println!("it has every write, since its pool is shared");
+        task.fenced.iter().for_each(|client| println!("fenced in Ceph: {}", plain(client)));
+        return Ok(());
+    }
     match text_or_empty(task.mac_held_by.as_ref()) {
         holder if !holder.is_empty() => {
             println!("its MAC address is new, since {holder} has the one of the recovery point")

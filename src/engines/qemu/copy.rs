@@ -21,7 +21,7 @@ use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir};
 use crate::problem::{IoContext, failed};
 use crate::process::wait_for;
-use crate::stores::{Copied, DiskOrder, Extent, Guid, bitmap_name, extents};
+use crate::stores::{CephDisk, Copied, DiskOrder, Extent, Guid, bitmap_name, extents};
 use crate::{program, records};
 
 pub(super) const DISK_NODE: &str = "disk";
@@ -83,7 +83,9 @@ fn copy(
     let (index, data) = (open(&folder.join(INDEX))?, open(order.target)?);
     let run = || {
         add_target(&mut connect()?, &index, &data)?;
-        let actions = actions(order.guid, base.map(|(guid, _)| guid), image::stores_bitmaps(disk)?);
+        let is_stored =
+            image::stores_bitmaps(disk)? && CephDisk::of(disk.parent().unwrap_or(disk))?.is_none();
+        let actions = actions(order.guid, base.map(|(guid, _)| guid), is_stored);
         agent::while_frozen(machine, || {
             connect()?.ask("transaction", json!({"actions": actions})).map(drop)
         })?;

@@ -66,6 +66,8 @@ pub(super) fn is_held(place: &InstanceDir) -> bool {
 pub(crate) struct Side {
     machine: Machine,
     qmp: Qmp,
+    /// A disk in a shared pool needs none.
+    has_mirror: bool,
 }
 
 /// Is called again and again while a side waits, and fails if the move is to be given up.
@@ -77,7 +79,7 @@ impl Side {
         let mut qmp = Qmp::connect_to(&place.folder.join(SOCKET), jobs::TIMEOUT)?;
         let all = Vec::from_iter(capabilities.iter().map(|name| json!({"capability": name, "state": true})));
         qmp.ask("migrate-set-capabilities", json!({"capabilities": all}))?;
-        Ok(Self { machine, qmp })
+        Ok(Self { machine, qmp, has_mirror: false })
     }
 
     pub(crate) fn source(place: &InstanceDir) -> Result<Self, Problem> {
@@ -91,21 +93,31 @@ impl Side {
         }
     }
 
-    /// The QEMU that waits for a machine, with the connection to its disk. It reads the machine's
-    /// memory from `memory`.
-    pub(crate) fn target(place: &InstanceDir, memory: &UnixStream) -> Result<(Self, UnixStream), Problem> {
-        let (mut side, what) = (Self::open(place, &["events"])?, "open the disk for the mirror");
-        let path = ShortPath::to(&place.folder.join(DISK_SOCKET)).doing(what)?;
+    /// The QEMU that waits for a machine.
+    pub(crate) fn target(place: &InstanceDir) -> Result<Self, Problem> {
+        Self::open(place, &["events"])
+    }
+
+    /// The connection through which the mirror writes the target's disk.
+    pub(crate) fn open_disk(&mut self) -> Result<UnixStream, Problem> {
+        let what = "open the disk for the mirror";
+        let path = ShortPath::to(&self.machine.place.folder.join(DISK_SOCKET)).doing(what)?;
         let listener = records::remove(path.as_ref()).and_then(|()| UnixListener::bind(&path)).doing(what)?;
-        side.qmp.name_file(JOB, &listener)?;
-        side.qmp.ask("nbd-server-start", json!({"addr": {"type": "fd", "data": {"str": JOB}}}))?;
-        side.qmp.ask(
+        self.qmp.name_file(JOB, &listener)?;
+        self.qmp.ask("nbd-server-start", json!({"addr": {"type": "fd", "data": {"str": JOB}}}))?;
+        self.qmp.ask(
             "block-export-add",
             json!({"type": "nbd", "id": JOB, "node-name": DISK_NODE, "writable": true}),
         )?;
-        side.qmp.name_file("memory", memory)?;
-        side.qmp.ask("migrate-incoming", json!({"uri": "fd:memory"}))?;
-        Ok((side, UnixStream::connect(&path).doing(what)?))
+        self.has_mirror = true;
+        UnixStream::connect(&path).doing(what)
+    }
+
+    /// Lets the target read the machine's memory from this socket.
+    pub(crate) fn expect_memory(&mut self, socket: UnixStream) -> Result<(), Problem> {
+        self.qmp.name_file("memory", &socket)?;
+        drop(socket);
+        self.qmp.ask("migrate-incoming", json!({"uri": "fd:memory"})).map(drop)
     }
 
     /// Copies the disk, and returns when the target has it. The mirror then follows the guest.
@@ -125,6 +137,7 @@ impl Side {
         let job =
             json!({"job-id": JOB, "device": DISK_NODE, "target": JOB, "sync": "full", "auto-dismiss": false});
         self.qmp.ask("blockdev-mirror", job)?;
+        self.has_mirror = true;
         self.until(check, |qmp| {
             let job = Job::sound(qmp, JOB)?;
             if MAX_DISK_COPIES * disk_bytes + (1 << 30) < job.progress().0 {
@@ -139,7 +152,7 @@ impl Side {
     pub(crate) fn send_memory(&mut self, socket: UnixStream, check: Check<'_>) -> Result<Instant, Problem> {
         self.qmp.name_file("memory", &socket)?;
         drop(socket);
-        let mut aim = PAUSE_MILLIS.0;
+        let (mut aim, has_mirror) = (PAUSE_MILLIS.0, self.has_mirror);
         self.qmp.ask("migrate-set-parameters", json!({"max-bandwidth": NO_LIMIT, "downtime-limit": aim}))?;
         self.qmp.ask("migrate", json!({"uri": "fd:memory"}))?;
         self.until(check, |qmp| {
@@ -153,13 +166,15 @@ impl Side {
             } else if std::mem::replace(&mut aim, wanted) != wanted {
                 qmp.ask("migrate-set-parameters", json!({"downtime-limit": aim}))?;
             }
-            Job::sound(qmp, JOB).map(|_| false)
+            if has_mirror { Job::sound(qmp, JOB).map(|_| false) } else { Ok(false) }
         })?;
         let paused = Instant::now();
         let check = || check().and(check_pause(paused));
-        // A mirror that is ready ends on this command with all writes at its target.
-        self.qmp.ask("block-job-cancel", json!({"device": JOB}))?;
-        self.until(&check, |qmp| Ok(Job::sound(qmp, JOB)?.is("concluded")))?;
+        if has_mirror {
+            // A mirror that is ready ends on this command with all writes at its target.
+            self.qmp.ask("block-job-cancel", json!({"device": JOB}))?;
+            self.until(&check, |qmp| Ok(Job::sound(qmp, JOB)?.is("concluded")))?;
+        }
         self.qmp.ask("migrate-continue", json!({"state": "pre-switchover"}))?;
         self.until(&check, |qmp| Ok(has_status(&progress(qmp)?, "completed"))).map(|()| paused)
     }
@@ -170,7 +185,7 @@ impl Side {
     }
 
     pub(crate) fn close_mirror(&mut self) -> Result<(), Problem> {
-        self.qmp.ask("nbd-server-stop", json!({})).map(drop)
+        if self.has_mirror { self.qmp.ask("nbd-server-stop", json!({})).map(drop) } else { Ok(()) }
     }
 
     /// Lets the machine that has arrived run.
@@ -255,6 +270,7 @@ pub(crate) fn give_up(place: &InstanceDir) -> Result<(), Problem> {
 /// Gives up the move of a killed service.
 pub(super) fn recover(machine: &Machine) -> Result<(), Problem> {
     let has_mirror = jobs::node(&mut machine.connect()?, JOB)?.is_some();
-    let is_stuck = status(&mut machine.connect()?)? == "postmigrate" && !is_held(&machine.place);
+    let is_stuck = matches!(status(&mut machine.connect()?)?.as_str(), "postmigrate" | "finish-migrate")
+        && !is_held(&machine.place);
     if has_mirror || is_stuck { give_up(&machine.place) } else { Ok(()) }
 }

@@ -63,6 +63,10 @@ impl Service {
     fn describe(&self, all: &[(String, Manifest)]) -> Result<(), Problem> {
         let mut stores = BTreeMap::new();
         let mut write = |(pool, manifest): &(String, Manifest)| {
+            if self.pools.is_shared(pool) {
+                self.manifests.add(pool, manifest);
+                return Ok(());
+            }
             let store = stores.entry(pool.clone()).or_insert_with(|| self.pools.get(pool)).clone()?;
             manifests::write(&store.home(), manifest)
         };

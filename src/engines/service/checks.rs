@@ -67,6 +67,8 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         // Pools, archives, repositories and moves check their own values; the others are numbers.
         EngineRequest::Version
         | EngineRequest::Archive(_)
+        | EngineRequest::Shared(_)
+        | EngineRequest::DropVolume(..)
         | EngineRequest::Migration(_)
         | EngineRequest::Repository(..)
         | EngineRequest::ShutDown

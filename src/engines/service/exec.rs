@@ -31,7 +31,7 @@ use crate::volume::launch::Launch;
 
 impl Service {
     pub(super) fn is_machine(&self, vps: VpsId) -> Result<bool, Problem> {
-        Ok(self.pools.find_volume(vps)?.is_some_and(|(store, _)| store.kind().engine() == EngineKind::Qemu))
+        Ok(self.find_volume(vps)?.is_some_and(|(store, _)| store.kind().engine() == EngineKind::Qemu))
     }
 
     /// The folder of a virtual machine that a user may enter.

@@ -29,6 +29,12 @@ pub(super) struct Record {
     is_wiped: bool,
     /// The pool and the epoch in which the server's latest volume was created.
     pub(super) volume: Option<(String, Epoch)>,
+    /// During a move within this host: the pool of the server's other volume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    second: Option<String>,
+    /// The epoch of the last such move whose other volume is gone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    dropped: Option<Epoch>,
 }
 
 impl Fences {
@@ -63,20 +69,67 @@ impl Fences {
     }
 
     pub(super) fn is_wiped(&self, vps: VpsId) -> bool {
-        records::read::<Record>(&self.path(vps)).ok().flatten().is_some_and(|record| record.is_wiped)
+        self.record(vps).is_wiped
     }
 
     /// The pool in which this service has made or started a server's volume.
     pub(super) fn pool_of(&self, vps: VpsId) -> Option<String> {
-        Some(records::read::<Record>(&self.path(vps)).ok()??.volume?.0)
+        Some(self.record(vps).volume?.0)
     }
 
+    pub(super) fn record(&self, vps: VpsId) -> Record {
+        records::read(&self.path(vps)).ok().flatten().unwrap_or_default()
+    }
+
+    /// Records a server's new volume, or that it has none left.
     pub(super) fn record_volume(&self, fence: Fence, pool: Option<&str>) -> Result<(), Problem> {
+        let second = pool.and(self.record(fence.vps).second);
+        self.record_volumes(fence, pool, second)
+    }
+
+    pub(super) fn record_volumes(
+        &self,
+        fence: Fence,
+        pool: Option<&str>,
+        second: Option<String>,
+    ) -> Result<(), Problem> {
         let note = |record: &mut Record| {
-            record.volume = pool.map(|pool| (pool.to_owned(), fence.epoch));
+            (record.volume, record.second) = (pool.map(|pool| (pool.to_owned(), fence.epoch)), second);
             Ok(())
         };
         self.change(fence, note).map(drop)
+    }
+
+    /// Records that a server uses its volume in this pool, if it had none or that was its second.
+    pub(super) fn record_use(&self, fence: Fence, pool: &str) -> Result<(), Problem> {
+        let note = |record: &mut Record| {
+            if record.volume.is_none() || record.second.as_deref() == Some(pool) {
+                record.second = record.volume.replace((pool.to_owned(), fence.epoch)).map(|(pool, _)| pool);
+            }
+            record.refuse_if_wiped(fence)
+        };
+        self.change(fence, note).map(drop)
+    }
+
+    /// Refuses late requests of a move within this host. `None`: its second volume is gone already.
+    pub(super) fn admit_drop(&self, fence: Fence) -> Result<Option<Record>, Problem> {
+        let record = self.change(self.after(fence)?, |_| Ok(()))?;
+        Ok((record.dropped < Some(fence.epoch)).then_some(record))
+    }
+
+    pub(super) fn record_drop(&self, fence: Fence, pool: &str) -> Result<(), Problem> {
+        let note = |record: &mut Record| {
+            let kept = record.second.take().filter(|second| second != pool);
+            (record.volume, record.dropped) =
+                (kept.map(|kept| (kept, fence.epoch)).or(record.volume.take()), Some(fence.epoch));
+            Ok(())
+        };
+        self.change(self.after(fence)?, note).map(drop)
+    }
+
+    /// The fence of a server once the job with this one has ended.
+    fn after(&self, fence: Fence) -> Result<Fence, Problem> {
+        Ok(Fence { epoch: self.epoch(fence.vps)?.max(fence.epoch.next()), ..fence })
     }
 
     fn change(
@@ -107,6 +160,11 @@ impl Fences {
 }
 
 impl Record {
+    /// The pools of the server's volumes.
+    pub(super) fn pools(&self) -> Vec<String> {
+        self.volume.iter().map(|(pool, _)| pool).chain(&self.second).cloned().collect()
+    }
+
     fn refuse_if_wiped(&self, fence: Fence) -> Result<(), Problem> {
         if self.is_wiped {
             let detail = format!("{} was removed from this host in epoch {}", fence.vps, fence.epoch);

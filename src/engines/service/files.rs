@@ -115,14 +115,11 @@ impl Service {
 
     /// The pool and the folder of a container's volume. Refuses a virtual machine.
     pub(super) fn container_volume(&self, vps: VpsId) -> Result<(String, PathBuf), Problem> {
-        for (pool, store) in self.pools.usable() {
-            match store.volume(vps)? {
-                Some(folder) if store.kind().engine() == EngineKind::Lxc => return Ok((pool, folder)),
-                Some(_) => return Err(invalid(MACHINES_NOT_SUPPORTED)),
-                None => {}
-            }
+        match self.find_pool(vps)? {
+            Some((pool, (store, folder))) if store.kind().engine() == EngineKind::Lxc => Ok((pool, folder)),
+            Some(_) => Err(invalid(MACHINES_NOT_SUPPORTED)),
+            None => Err(missing(format!("{vps} has no volume on this host"))),
         }
-        Err(missing(format!("{vps} has no volume on this host")))
     }
 
     /// Removes what an interrupted upload has staged. The caller holds the lock of the volume.

@@ -34,8 +34,10 @@ impl Service {
 
     pub(super) fn check(&self, needs: &Needs, context: &CallContext) -> Result<(), Problem> {
         let Needs { vps, definition, point, is_memory_checked } = needs;
-        self.store_for(definition)?;
-        let free = self.free_bytes(&definition.pool)?;
+        let free = match self.pools.shared(&definition.pool) {
+            Ok(pool) => check_engine(definition).and_then(|()| pool.probe()).map(|()| 0)?,
+            Err(_) => self.store_for(definition).and_then(|_| self.free_bytes(&definition.pool))?,
+        };
         bridges::check_all(definition)?;
         // A server that already runs here needs no further memory.
         if *is_memory_checked && guest(&self.places.of(*vps)).is_none() {
@@ -51,10 +53,7 @@ impl Service {
             let pool = quoted(&definition.pool);
             return Err(invalid(format!("the pool {pool} keeps volumes of the other engine")));
         }
-        if let Some(lack) = engine(definition.engine).lack() {
-            return Err(missing(lack));
-        }
-        engine(definition.engine).admit(definition).map(|()| store)
+        check_engine(definition).map(|()| store)
     }
 
     /// A pool's free bytes. Fails for a pool that has vanished since it was opened, which a listing
@@ -88,7 +87,7 @@ impl Service {
         let copied = match self.pools.get(pool)?.kind() {
             StoreKind::Qcow2 => self.full_stream_bytes(vps, pool, point, context)?,
             // The volume shares its data with the snapshot.
-            StoreKind::Btrfs | StoreKind::Zfs => 0,
+            StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Rbd => 0,
         };
         let need = copied.saturating_add(SPARE_BYTES);
         if free < need {
@@ -99,6 +98,11 @@ impl Service {
         }
         Ok(())
     }
+}
+
+fn check_engine(definition: &RunConfig) -> Result<(), Problem> {
+    let engine = engine(definition.engine);
+    engine.lack().map_or_else(|| engine.admit(definition), |lack| Err(missing(lack)))
 }
 
 fn unreadable_pool(pool: &str, problem: &Problem) -> Problem {

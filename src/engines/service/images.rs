@@ -5,8 +5,8 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use engine_protocol::Contents;
 use engine_protocol::session::MAX_BODY;
+use engine_protocol::{Contents, image_pool};
 use log_format::event::{EngineKind, Problem, ProblemCode};
 use log_format::ids::{ImageId, VpsId};
 
@@ -21,7 +21,7 @@ use crate::images::{self, Base};
 use crate::problem::{IoContext, invalid, missing, quoted};
 use crate::qemu::iso;
 use crate::records;
-use crate::stores::{ISO, VolumeStore};
+use crate::stores::{ISO, VolumeStore, copy_snapshot, parts_of};
 
 /// The draft of a new server.
 pub(super) struct Draft {
@@ -103,22 +103,41 @@ impl Service {
         context: &CallContext,
     ) -> Result<Draft, Problem> {
         let store = self.pools.get(pool)?;
+        // A server's image in a shared pool keeps nothing for other servers.
+        let shared = parts_of(pool).map(|(shared, _)| shared);
         let from_image = |folder| Draft { folder, is_from_image: true };
         if store.kind().engine() == EngineKind::Lxc {
             images::check(source)?;
         }
         if let Contents::Added(image) = source.contents {
             let folder = store.draft_from_image(vps, image.snapshot(), context);
+            if shared.is_some() {
+                store.remove_snapshot(image.snapshot().0, image.snapshot().1)?;
+            }
             return folder.map(from_image).map_err(|problem| missing_image_problem(problem, *image, pool));
         }
         if store.kind().engine() == EngineKind::Lxc
             && let Some(base) = Base::of_volume(source, context)?
         {
+            if shared.is_some() {
+                let folder = store.draft(vps, None, context)?;
+                return base.unpack(&folder, context).map(|()| Draft { folder, is_from_image: false });
+            }
             return self.draft_from_cache(vps, pool, base, context).map(from_image);
         }
         let from =
             if let Contents::Point { of, point } = source.contents { Some((*of, *point)) } else { None };
-        Ok(Draft { folder: store.draft(vps, from, context)?, is_from_image: false })
+        let foreign = shared.zip(from).filter(|(_, (of, _))| *of != vps);
+        if let Some((shared, key)) = foreign {
+            copy_snapshot(
+                [self.pools.get(&image_pool(shared, key.0))?.as_ref(), store.as_ref()],
+                key,
+                context,
+            )?;
+        }
+        let folder = store.draft(vps, from, context)?;
+        foreign.map_or(Ok(()), |(_, (of, point))| store.remove_snapshot(of, point))?;
+        Ok(Draft { folder, is_from_image: false })
     }
 
     /// Calls `fill` with an empty draft, and keeps the result as the image's snapshot. Nothing else

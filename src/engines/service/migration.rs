@@ -57,7 +57,7 @@ impl Service {
     /// A running machine, and the folder of its volume.
     fn describe_machine(&self, vps: VpsId) -> Result<(Hardware, std::path::PathBuf), Problem> {
         let (_, volume) =
-            self.pools.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
+            self.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
         Ok((hardware::describe(&self.places.of(vps), &volume)?, volume))
     }
 }

@@ -1,7 +1,6 @@
 //! The handlers of the engine service's requests.
 
 use std::fs;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,16 +23,17 @@ use crate::network::{bridges, resets};
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::process::{since_boot, wait_for};
 use crate::qemu::virtualization;
-use crate::stores::{Pools, manifests};
+use crate::stores::Pools;
 use crate::{lxc, records};
 
 impl Service {
     pub(super) fn execute_request(
         self: &Arc<Self>,
-        request: EngineRequest,
+        mut request: EngineRequest,
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         checks::request(&request)?;
+        self.name_image(&mut request);
         let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
         let (started, tried) = (EngineResponse::Started, |answers_sip| EngineResponse::Tried { answers_sip });
         match request {
@@ -86,7 +86,7 @@ impl Service {
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
             EngineRequest::IsUnchanged(fence, point, round) => self.is_unchanged(fence, point, round),
             EngineRequest::DropSnapshot { vps, pool, point } => {
-                self.pools.get(&pool)?.drop_snapshot(vps, point).map(done)
+                self.drop_snapshot(vps, &pool, point).map(done)
             }
             EngineRequest::Lease { millis, renewed, released } => {
                 self.lease(Duration::from_millis(millis), &renewed, &released).map(done)
@@ -96,6 +96,8 @@ impl Service {
             EngineRequest::Archive(request) => self.execute_archive_request(request, context),
             EngineRequest::Repository(access, request) => self.execute_in(&access, request, context),
             EngineRequest::Migration(request) => self.execute_migration_request(request, context),
+            EngineRequest::Shared(request) => self.execute_shared_request(request, context),
+            EngineRequest::DropVolume(fence, pool) => self.drop_volume(fence, &pool, context).map(done),
         }
     }
 
@@ -132,9 +134,11 @@ impl Service {
     ) -> Result<(), Problem> {
         let vps = fence.vps;
         // An unknown pool is refused before the fence records anything.
-        self.pools.get(pool)?;
+        let (store, is_second) = (self.pools.get(pool)?, source.setup.is_second_volume);
         let _lock = self.lock(fence, LockKind::Volume, context)?;
-        if let Some((_, folder)) = self.pools.find_volume(vps)? {
+        let present = self.find_pool(vps)?;
+        let elsewhere = present.as_ref().filter(|_| !is_second).map(|(_, (_, folder))| folder.clone());
+        if let Some(folder) = store.volume(vps)?.or(elsewhere) {
             if self.fences.admit(fence)?.volume == Some((pool.to_owned(), fence.epoch)) {
                 return Ok(());
             }
@@ -144,7 +148,7 @@ impl Service {
                 folder.display()
             )));
         }
-        self.fences.record_volume(fence, Some(pool))?;
+        self.fences.record_volumes(fence, Some(pool), present.map(|(pool, _)| pool))?;
         self.with_room(pool, context, || self.fill_and_finish_volume((fence, pool), draft(), source, context))
     }
 
@@ -183,6 +187,7 @@ impl Service {
         if is_test_boot(&place) {
             end_test_boot(&place)?;
         }
+        self.attach_for_start(fence, definition)?;
         let guest = match guest(&place) {
             Some(guest) => {
                 limits::warn_of(&place, self.change_limits(&place, definition));
@@ -223,19 +228,6 @@ impl Service {
     }
 
     pub(super) fn boot(&self, fence: Fence, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
-        let place = self.places.of(fence.vps);
-        self.boot_with(fence, definition, |volume| {
-            engine(definition.engine).start(&place, definition, volume)
-        })
-    }
-
-    /// Prepares the host for a server, and calls `start` with the folder of its volume.
-    pub(super) fn boot_with(
-        &self,
-        fence: Fence,
-        definition: &RunConfig,
-        start: impl FnOnce(&Path) -> Result<Box<dyn Guest>, Problem>,
-    ) -> Result<Box<dyn Guest>, Problem> {
         let (place, store) = (self.places.of(fence.vps), self.store_for(definition)?);
         // Record how the last run has ended, before the start removes its log.
         self.runs.record(&place);
@@ -246,9 +238,18 @@ impl Service {
         let volume = store.volume(place.vps)?.ok_or_else(no_volume)?;
         // Record the volume again if root deleted the fence file: a wipe removes only a recorded
         // one.
-        if self.fences.admit(fence)?.volume.is_none() {
-            self.fences.record_volume(fence, Some(&definition.pool))?;
-        }
+        self.fences.record_use(fence, &definition.pool)?;
+        self.boot_with(fence, definition, || engine(definition.engine).start(&place, definition, &volume))
+    }
+
+    /// Prepares the host for a server, and calls `start`.
+    pub(super) fn boot_with(
+        &self,
+        fence: Fence,
+        definition: &RunConfig,
+        start: impl FnOnce() -> Result<Box<dyn Guest>, Problem>,
+    ) -> Result<Box<dyn Guest>, Problem> {
+        let place = self.places.of(fence.vps);
         bridges::ensure_all(definition.addresses())?;
         let _reported_to_the_host = self.router.follow();
         self.nat.apply(definition)?;
@@ -261,7 +262,7 @@ impl Service {
         let _starting = self.filters.prepare(&place, definition)?;
         let began = since_boot();
         records::remove(&place.folder.join(lxc::log::FILE)).doing("remove the log of the last run")?;
-        let started = start(&volume);
+        let started = start();
         if !is_test_boot(&place) {
             self.runs.record_start(&place, began);
         }
@@ -296,6 +297,7 @@ impl Service {
         self.runs.forget(place);
         clean_up(place);
         self.places.update_dhcp(place);
+        self.flush_image(place.vps);
         Ok(stop)
     }
 
@@ -307,41 +309,6 @@ impl Service {
         Ok(health::running_state(&place, guest.as_ref()))
     }
 
-    fn wipe(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
-        let (vps, place) = (fence.vps, self.places.of(fence.vps));
-        let kill = || {
-            self.runs.expect_end(vps);
-            guest(&place).map_or(Ok(()), |guest| guest.kill())
-        };
-        // Kill before locking, to end a stop or a test boot that holds the locks.
-        self.fences.admit_wipe(fence).and_then(|_| kill())?;
-        let _locks = (
-            self.locks.take(vps, LockKind::Volume, context)?,
-            self.locks.take(vps, LockKind::Power, context)?,
-        );
-        let record = self.fences.admit_wipe(fence)?;
-        kill()?;
-        self.runs.forget(&place);
-        clean_up(&place);
-        self.places.update_dhcp(&place);
-        records::remove(&place.folder).doing("remove the server's definition")?;
-        // Remove only the volume that this service has made or started: a pool from another host
-        // may hold another volume of the same server.
-        if let Some((pool, _)) = record.volume {
-            // Fail if the pool is unavailable, or the volume would stay in it unnoticed.
-            self.free_bytes(&pool)?;
-            let store = self.pools.get(&pool)?;
-            store.wipe(vps).inspect(|()| manifests::remove(&store.home(), vps, None))?;
-        }
-        if let Ok(Some((_, folder))) = self.pools.find_volume(vps) {
-            tracing::warn!(%vps, folder = %folder.display(), "left a volume that this host has not made");
-        }
-        self.meters.forget(vps);
-        self.leases.forget_if_expired(vps);
-        let _removed_at_the_next_renewal = self.deadlines.follow();
-        self.fences.record_volume(fence, None).and(self.leases.save())
-    }
-
     /// A server with a hook may have data in its memory, which only the hook writes.
     fn is_unchanged(
         &self,
@@ -350,7 +317,7 @@ impl Service {
         round: Timestamp,
     ) -> Result<EngineResponse, Problem> {
         self.fences.admit(fence)?;
-        let found = self.pools.find_volume(fence.vps)?;
+        let found = self.find_volume(fence.vps)?;
         let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
         let has_hook = hooks::container_with_hook(&self.places.of(fence.vps)).is_some();
         Ok(EngineResponse::Unchanged(!has_hook && store.is_unchanged(fence.vps, point, round)?))
@@ -366,7 +333,7 @@ impl Service {
         if let Some((pool, _)) = self.fences.admit(fence)?.volume {
             self.free_bytes(&pool).map_err(unproven)?;
         }
-        let found = self.pools.find_volume(fence.vps).map_err(unproven)?;
+        let found = self.find_volume(fence.vps).map_err(unproven)?;
         let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
         let place = self.places.of(fence.vps);
         self.finish_interrupted_work(&place);

@@ -26,7 +26,7 @@ impl Service {
         let _volume = self.lock(fence, LockKind::Volume, context)?;
         let _power = self.lock(fence, LockKind::Power, context)?;
         let free = self.free_bytes(pool)?;
-        if let Some((_, folder)) = self.pools.find_volume(vps)? {
+        if let Some((_, folder)) = self.find_volume(vps)? {
             let is_in_pool = store.volume(vps)?.is_some();
             match self.fences.admit(fence)?.volume.filter(|(recorded, _)| is_in_pool && recorded == pool) {
                 Some((_, epoch)) if epoch == fence.epoch => return Ok(()),

@@ -43,7 +43,8 @@ pub(super) fn serve(service: &Arc<Service>, socket: UnixStream, request: Session
     session.end(result);
 }
 
-fn run(service: &Arc<Service>, request: SessionRequest, session: &Session) -> Result<u8, Problem> {
+fn run(service: &Arc<Service>, mut request: SessionRequest, session: &Session) -> Result<u8, Problem> {
+    service.name_image_of_session(&mut request);
     let done = |()| 0;
     match request {
         SessionRequest::Exec(vps, exec) => service.exec(vps, &exec, session),

@@ -13,8 +13,8 @@ use log_format::ids::VpsId;
 use super::Service;
 use crate::limits::Limits;
 use crate::records::held;
-use crate::stores::VolumeStore;
 use crate::stores::shares::{self, Claim, Quota};
+use crate::stores::{VolumeStore, parts_of};
 
 /// How soon a pool is measured again after a quota has changed, since a server is writing.
 const BUSY_INTERVAL: Duration = Duration::from_millis(200);
@@ -42,10 +42,12 @@ impl Shares {
 }
 
 impl Service {
-    pub(super) fn watch_pools(self: &Arc<Self>) {
+    /// Watches the local pools, or the images of shared ones, which may wait for Ceph.
+    pub(super) fn watch_pools(&self, of_images: bool) {
         loop {
-            let pools = self.pools.open_names();
-            held(&self.shares.0).retain(|pool, _| pools.contains(pool));
+            let pools = if of_images { self.pools.open_images() } else { self.pools.open_names() };
+            held(&self.shares.0)
+                .retain(|pool, _| parts_of(pool).is_some() != of_images || pools.contains(pool));
             for pool in pools {
                 let next = held(&self.shares.of(&pool)).next;
                 if next.is_none_or(|next| next <= Instant::now()) {
@@ -61,21 +63,23 @@ impl Service {
         let Ok(store) = self.pools.get(pool) else { return };
         let round = self.shares.of(pool);
         let mut round = held(&round);
-        let changed = self.set_quotas(store.as_ref());
+        let changed = self.set_quotas(pool, store.as_ref());
         if let (Err(problem), false) = (&changed, round.has_failed) {
             tracing::warn!(%pool, "the limits of the servers' disks are not up to date: {problem}");
         }
         let pause = match (&changed, store.kind()) {
             (Ok(true), _) => Duration::ZERO,
             (_, StoreKind::Zfs) => QUIET_ZFS_INTERVAL,
-            (_, StoreKind::Btrfs | StoreKind::Qcow2) => QUIET_BTRFS_INTERVAL,
+            (_, StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd) => QUIET_BTRFS_INTERVAL,
         };
         *round = Round { next: Some(Instant::now() + pause), has_failed: changed.is_err() };
     }
 
     /// Returns whether a quota has changed. Only servers that were started here have a quota.
-    fn set_quotas(&self, store: &dyn VolumeStore) -> Result<bool, Problem> {
-        let servers: Vec<_> = self.places.all().iter().map(|place| place.vps).collect();
+    fn set_quotas(&self, pool: &str, store: &dyn VolumeStore) -> Result<bool, Problem> {
+        let places = parts_of(pool).map_or_else(|| self.places.all(), |(_, vps)| vec![self.places.of(vps)]);
+        let servers =
+            Vec::from_iter(places.iter().filter(|place| place.folder.exists()).map(|place| place.vps));
         let quotas = if servers.is_empty() { Vec::new() } else { store.quotas(&servers)? };
         if quotas.is_empty() {
             return Ok(false);

@@ -114,7 +114,7 @@ impl Service {
 
     pub(super) fn measure_volume(&self, vps: VpsId, context: &CallContext) -> Result<Measured, Problem> {
         let (store, folder) =
-            self.pools.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
+            self.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
         let size = store.size(vps, context)?;
         if store.kind().engine() == EngineKind::Qemu {
             let beside =

@@ -18,8 +18,8 @@ use crate::records::held;
 
 /// How often containers are checked for a freeze, paused machines for room, and pools for faults.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// The same for a pool of ZFS, whose check starts a program.
-const ZFS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// The same for a pool of ZFS or Ceph, whose check starts a program.
+const SLOW_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How soon a server is looked at again while it changes, or while a request holds its lock.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// How often the service looks for servers that run without being in its table.
@@ -114,7 +114,8 @@ impl Service {
         for (pool, kind) in pools {
             let check = checks.entry(pool.clone()).or_default();
             if !check.is_running && check.next.is_none_or(|next| next <= now) {
-                check.next = (kind == StoreKind::Zfs).then(|| now + ZFS_CHECK_INTERVAL);
+                check.next =
+                    matches!(kind, StoreKind::Zfs | StoreKind::Rbd).then(|| now + SLOW_CHECK_INTERVAL);
                 check.is_running = spawn_background(self, move |service| service.check_pool(&pool)).is_ok();
             }
         }

@@ -4,6 +4,7 @@ mod adoption;
 mod faults;
 mod growth;
 mod removal;
+pub(super) mod shared;
 mod site;
 
 use std::collections::BTreeMap;
@@ -17,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use self::site::Site;
 pub(crate) use self::site::folder_flaw;
-use super::{VolumeStore, manifests, zfs};
+use super::{SharedPool, VolumeStore, manifests, rbd, zfs};
 use crate::context::CallContext;
 use crate::files::{self, failed};
 use crate::program::is_installed;
@@ -48,6 +49,7 @@ pub struct Pools {
     folder: PathBuf,
     records: Mutex<Vec<Record>>,
     opened: Mutex<BTreeMap<String, Arc<dyn VolumeStore>>>,
+    shared: Mutex<BTreeMap<String, Arc<SharedPool>>>,
     /// Held while a pool is made, opened, grown or removed.
     changing: Mutex<()>,
 }
@@ -67,6 +69,7 @@ impl Pools {
             folder,
             records: Mutex::new(records),
             opened: Mutex::default(),
+            shared: Mutex::default(),
             changing: Mutex::default(),
         };
         pools.finish_removals();
@@ -74,7 +77,7 @@ impl Pools {
         Ok(pools)
     }
 
-    /// Every kind of store, with what the host is missing to use it.
+    /// Every kind of local store, with what the host is missing to use it.
     pub fn stores() -> Vec<(StoreKind, Option<MissingPrerequisite>)> {
         [StoreKind::Btrfs, StoreKind::Zfs, StoreKind::Qcow2].map(|kind| (kind, lack(kind))).into()
     }
@@ -125,6 +128,9 @@ impl Pools {
 
     /// The store of the pool with this name, which is opened if necessary.
     pub fn get(&self, name: &str) -> Result<Arc<dyn VolumeStore>, Problem> {
+        if let Some((pool, vps)) = shared::parts_of(name) {
+            return self.shared(pool)?.store(vps);
+        }
         let missing = |detail: String| Problem::new(ProblemCode::Missing, detail);
         let record = self.finished_records().into_iter().find(|record| record.name == name);
         let record = record
@@ -132,7 +138,7 @@ impl Pools {
         self.store(&record).map_err(|lack| missing(lack.to_string()))
     }
 
-    /// The pools that can be used now, with their names.
+    /// The local pools that can be used now, with their names.
     pub fn usable(&self) -> Vec<(String, Arc<dyn VolumeStore>)> {
         self.finished_records()
             .into_iter()
@@ -160,7 +166,7 @@ impl Pools {
     pub fn survey(&self) -> Vec<Pool> {
         let describe = |record: Record| Pool {
             location: self.site(&record).location(),
-            lack: self.store(&record).err(),
+            lack: if record.kind == StoreKind::Rbd { lack(record.kind) } else { self.store(&record).err() },
             kind: record.kind,
             name: record.name,
         };
@@ -169,16 +175,19 @@ impl Pools {
 
     /// The size of each usable pool.
     pub fn space(&self) -> Vec<Space> {
-        let measure = |(pool, store): (String, Arc<dyn VolumeStore>)| {
-            let room = store.capacity().ok()?;
-            Some(Space { pool, total_bytes: room.total_bytes, free_bytes: room.free_bytes })
-        };
-        self.usable().into_iter().filter_map(measure).collect()
+        let local = self.usable().into_iter().map(|(pool, store)| (pool, store.capacity().ok()));
+        let all = local.chain(self.all_shared().into_iter().map(|(name, pool)| (name, pool.capacity())));
+        all.filter_map(|(pool, room)| {
+            Some(Space { pool, total_bytes: room?.total_bytes, free_bytes: room?.free_bytes })
+        })
+        .collect()
     }
 
     /// Removes what killed transfers left. Call it every hour.
     pub fn sweep(&self) {
-        for (pool, store) in self.usable() {
+        let images =
+            self.open_images().into_iter().filter_map(|name| self.get(&name).ok().map(|store| (name, store)));
+        for (pool, store) in self.usable().into_iter().chain(images) {
             if let Err(problem) = store.sweep().and_then(|()| manifests::sweep(store.as_ref())) {
                 tracing::warn!(%pool, %problem, "cannot sweep a pool");
             }
@@ -194,6 +203,13 @@ impl Pools {
     }
 
     fn store(&self, record: &Record) -> Result<Arc<dyn VolumeStore>, MissingPrerequisite> {
+        if record.kind == StoreKind::Rbd {
+            let what = format!(
+                "the pool {} is shared and holds only servers, so this needs a local pool",
+                record.name
+            );
+            return Err(MissingPrerequisite { what, remedy: "palisade storage init".to_owned() });
+        }
         let opened = || held(&self.opened).get(&record.name).cloned();
         if let Some(store) = opened() {
             return Ok(store);
@@ -213,7 +229,9 @@ impl Pools {
             remedy: match (record.kind, &record.site) {
                 (StoreKind::Zfs, PoolSite::Existing(dataset)) => zfs::remedy(dataset),
                 (_, PoolSite::Existing(_)) => "mount -a".to_owned(),
-                (_, PoolSite::Default | PoolSite::Loop(_)) => "journalctl --dmesg".to_owned(),
+                (_, PoolSite::Default | PoolSite::Loop(_) | PoolSite::Ceph(_)) => {
+                    "journalctl --dmesg".to_owned()
+                }
             },
         })?;
         held(&self.opened).insert(record.name.clone(), Arc::clone(&store));
@@ -262,6 +280,7 @@ fn lack(kind: StoreKind) -> Option<MissingPrerequisite> {
             (LackSentence::NotInstalled.with(&[&"qemu-img"]), "apt-get install qemu-utils")
         }
         StoreKind::Zfs => return zfs::lack(),
+        StoreKind::Rbd => return rbd::lack(),
         StoreKind::Btrfs | StoreKind::Qcow2 => return None,
     };
     Some(MissingPrerequisite { what, remedy: remedy.to_owned() })

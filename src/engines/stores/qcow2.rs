@@ -22,8 +22,8 @@ use self::layers::Disk;
 use super::inbox::Key;
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    Capacity, Content, Copied, CopyDisk, DISK, DiskOrder, Guid, ISO, Inbox, Incoming, RAW_DISK, ReadFolder,
-    Snapshot, StreamHeader, VolumeSize, VolumeStore,
+    Capacity, CephDisk, Content, Copied, CopyDisk, DISK, DiskOrder, Guid, ISO, Inbox, Incoming, RAW_DISK,
+    ReadFolder, Snapshot, StreamHeader, VolumeSize, VolumeStore,
 };
 use crate::context::CallContext;
 use crate::files::{self, failed};
@@ -186,11 +186,17 @@ impl VolumeStore for Qcow2 {
     }
 
     fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem> {
-        self.tree.finish(vps, sync)
+        self.tree.finish(vps, |draft| {
+            if let Some(disk) = CephDisk::of(draft)? {
+                disk.take_in(&draft.join(DISK), virtual_bytes(draft).map_err(failed("read the disk"))?)?;
+            }
+            sync(draft)
+        })
     }
 
     fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
-        self.tree.wipe(vps)
+        self.tree.wipe(vps)?;
+        CephDisk::of(&self.tree.draft(vps))?.map_or(Ok(()), |disk| disk.remove())
     }
 
     fn snapshot(
@@ -237,12 +243,10 @@ impl VolumeStore for Qcow2 {
     fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
         let used = allocated(&volume)?;
-        // Bytes 24 to 31 of a qcow2 header hold the disk's virtual size.
-        let mut header = [[0; 8]; 4];
-        let read =
-            File::open(volume.join(DISK)).and_then(|mut disk| disk.read_exact(header.as_flattened_mut()));
-        let provisioned_bytes = read.map_or(used, |()| u64::from_be_bytes(header[3]));
-        Ok(VolumeSize { provisioned_bytes, referenced_bytes: Some(used), exclusive_bytes: Some(used) })
+        let provisioned_bytes = virtual_bytes(&volume).unwrap_or(used);
+        // Ceph would have to visit each object of the disk to count it.
+        let used = CephDisk::of(&volume)?.is_none().then_some(used);
+        Ok(VolumeSize { provisioned_bytes, referenced_bytes: used, exclusive_bytes: used })
     }
 
     fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {
@@ -346,6 +350,14 @@ fn copy_small_files(from: &Path, to: &Path, context: &CallContext) -> Result<(),
         copy().map_err(failed(format_args!("copy {name}")))?;
     }
     Ok(())
+}
+
+/// The size of a volume's disk, which stands in the bytes 24 to 31 of a qcow2 header.
+fn virtual_bytes(volume: &Path) -> std::io::Result<u64> {
+    let mut header = [[0; 8]; 4];
+    File::open(volume.join(DISK))?
+        .read_exact(header.as_flattened_mut())
+        .map(|()| u64::from_be_bytes(header[3]))
 }
 
 fn sync(folder: &Path) -> Result<(), Problem> {

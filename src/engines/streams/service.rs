@@ -54,7 +54,9 @@ pub(crate) fn serve(
     check_epoch: &dyn Fn(Fence) -> Result<(), Problem>,
 ) {
     let pool = if side == Side::Source { &request.from_pool } else { &request.to_pool };
-    let store = pools.get(pool).and_then(|store| check_epoch(request.fence).map(|()| store));
+    let store = pools
+        .get(&pools.name_for(pool, request.fence.vps))
+        .and_then(|store| check_epoch(request.fence).map(|()| store));
     let verdict = store.as_ref().map(|_| EngineResponse::Done).map_err(Problem::clone);
     let (Ok(()), Ok(store)) = (send_reply(&socket, verdict), store) else { return };
     let line = Arc::new(HostConnection { socket, last_sent: Mutex::new(Instant::now()) });

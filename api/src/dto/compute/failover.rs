@@ -16,24 +16,27 @@ impl ComputeView<'_> {
     pub(super) fn failover(self, vps: &Vps) -> Option<VpsFailover> {
         let outcome = self.compute.failover_of(vps, self.now)?;
         let detail = match outcome {
-            Ok(point) if matches!(self.compute.outage_of(vps), Some((Outage::Uplink, _))) => {
-                format!("it moves to host {}, which reaches its network", self.host_name(point.place.host))
+            Ok(at) if matches!(self.compute.outage_of(vps), Some((Outage::Uplink, _))) => {
+                format!("it moves to host {}, which reaches its network", self.host_name(at.host))
             }
-            Ok(point)
+            Ok(at)
                 if let Some(end) =
                     self.compute.awaited_until(vps.place.host).filter(|end| self.now < *end) =>
             {
                 format!(
                     "the other hosts have just started, so its own may only be late; it fails over to host {} at {}",
-                    self.host_name(point.place.host),
+                    self.host_name(at.host),
                     moment(end)
                 )
             }
-            Ok(point) => format!(
-                "it fails over to host {} once its lease has ended, from a recovery point that is {} old",
-                self.host_name(point.place.host),
-                seconds_in_words(self.now.since(point.taken_at).as_secs())
-            ),
+            Ok(at) => {
+                let age = at.point.map(|point| seconds_in_words(self.now.since(point.taken_at).as_secs()));
+                let data = age.map_or_else(
+                    || "with every write".to_owned(),
+                    |age| format!("from a recovery point that is {age} old"),
+                );
+                format!("it fails over to host {} once its lease has ended, {data}", self.host_name(at.host))
+            }
             Err(hold) => escape_for_display(&self.hold_in_words(vps, hold)),
         };
         Some(VpsFailover {

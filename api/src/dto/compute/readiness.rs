@@ -115,8 +115,10 @@ impl ComputeView<'_> {
                 Survival::NoCopy => SurvivalFate::NoCopy,
                 Survival::SwitchedOff(_) => SurvivalFate::SwitchedOff,
             },
-            to: fate.point().map(|point| self.host(point.place.host)),
-            loss_seconds: fate.point().map(|point| self.now.since(point.taken_at).as_secs()),
+            to: fate.recovery().map(|at| self.host(at.host)),
+            loss_seconds: fate
+                .recovery()
+                .map(|at| at.point.map_or(0, |point| self.now.since(point.taken_at).as_secs().max(1))),
             gap: gap.map(|gap| gap.name().into()),
             reason: gap.map(|gap| gap.reason().to_owned()),
         }

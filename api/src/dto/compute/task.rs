@@ -100,6 +100,8 @@ impl<'a> ComputeView<'a> {
             resumed_from: transfer.map_or(0, |transfer| transfer.resumed_from),
             stop: job.done.iter().find_map(|done| stop_result(&done.output)),
             live: job.is_live(),
+            keeps_volume: job.keeps_volume(),
+            fenced: fenced_clients(job),
             pause_ms: job.arrival().filter(|millis| *millis != 0),
             answers_sip: job.output_of(Step::Try).map(|output| *output == Output::Tried(true)),
             check: self.point_made_by(job).and_then(|point| self.point_check(point)),
@@ -202,4 +204,9 @@ fn uploaded_bytes(job: &Job) -> Option<u64> {
 
 fn stop_result(output: &Output) -> Option<VpsStop> {
     if let Output::Stopped(stop) = output { Some(vps_stop(*stop)) } else { None }
+}
+
+fn fenced_clients(job: &Job) -> Vec<String> {
+    let Some(Output::Fenced(clients)) = job.output_of(Step::Fence) else { return Vec::new() };
+    clients.iter().map(|client| escape_for_display(client)).collect()
 }

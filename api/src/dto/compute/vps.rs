@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api_types::Time;
+use api_types::cluster::HostName;
 use api_types::compute::{
     Firmware, RuleMode, ServerState, Service, ServiceState, Vps, VpsAddress, VpsEndings, VpsLoad, VpsNic,
     VpsProcess, VpsRecovery, VpsStop, VpsStorage, VpsWithUsage, WantedState,
@@ -58,6 +59,7 @@ impl ComputeView<'_> {
             former_host: vps.former_place.as_ref().map(|place| self.host(place.host)),
             epoch: vps.epoch.get(),
             pool: vps.place.pool.clone(),
+            shared_with: self.shared_with(vps),
             engine: profile.engine.name().into(),
             template: escape_for_display(&profile.origin),
             memory_bytes: profile.memory_bytes,
@@ -159,6 +161,11 @@ impl ComputeView<'_> {
             goal_seconds: goal.map(|goal| goal.as_secs()),
             late: self.has_late_recovery_point(vps),
         })
+    }
+
+    fn shared_with(self, vps: &decide::Vps) -> Option<Vec<HostName>> {
+        let hosts = self.compute.sharing_hosts(vps).map(|at| self.host(at.host));
+        self.compute.is_shared(&vps.place).then(|| hosts.collect())
     }
 
     pub(crate) fn vps_with_usage(self, vps: &decide::Vps, usage: Option<&Usage>) -> VpsWithUsage {

@@ -336,7 +336,7 @@ fn destination_for(
 /// The host with the fewest servers among the others that have a pool of the server's kind.
 fn other_host(views: &ReadModels, vps: &Vps) -> Option<Destination> {
     let (compute, shown) = (&views.compute, ComputeView::new(views, views.last_accepted_at()));
-    let kind = compute.pool(&vps.place)?.kind;
+    let kind = compute.store_of(vps)?;
     let has_pool = |host| {
         compute.host(host).is_some_and(|known| known.survey.pools.iter().any(|pool| pool.kind == kind))
     };

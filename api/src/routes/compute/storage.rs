@@ -2,6 +2,7 @@
 //! remove a pool.
 
 use api_types::compute::{PatchPool, PostPool};
+use engine_protocol::read_ceph_files;
 use futures_util::future::join_all;
 use log_format::event::{PoolChange, PoolRef, PoolSite, Privilege, StoreKind};
 use log_format::ids::HostId;
@@ -13,6 +14,7 @@ use super::{named_or_local_host, parse_choice};
 use crate::dto::compute::{ComputeView, hosts_for_servers};
 use crate::dto::page::List;
 use crate::error::ApiError;
+use crate::ports::CEPH_KEY;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
@@ -48,11 +50,29 @@ async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
-    let PostPool { host, name, kind, loop_bytes, path } = call.json().await?;
+    let PostPool { host, name, kind, loop_bytes, path, ceph_config, ceph_keyring, ceph_user } =
+        call.json().await?;
+    let has_ceph = ceph_config.is_some() || ceph_keyring.is_some() || ceph_user.is_some();
+    if has_ceph {
+        call.hide_body()?;
+    }
     let kind = kind.map_or(Ok(StoreKind::Btrfs), |typed| {
         parse_choice("kind", typed.as_str(), &StoreKind::ALL, StoreKind::name)
     })?;
     let site = match (loop_bytes, path) {
+        (None, Some(pool))
+            if kind == StoreKind::Rbd
+                && let Some((config, keyring)) = ceph_config.as_ref().zip(ceph_keyring.as_ref()) =>
+        {
+            let read = read_ceph_files(config, keyring, &pool, ceph_user.as_deref());
+            let (pool, key) = read.map_err(|(member, why)| ApiError::invalid_field(member, why))?;
+            let secrets = call.app.ports.secrets.clone();
+            PoolSite::Ceph(Box::new((pool, secrets.seal(key.0.into_bytes(), CEPH_KEY.to_owned()).await?)))
+        }
+        _ if has_ceph || kind == StoreKind::Rbd => {
+            let advice = "a shared pool needs the kind rbd, Ceph's pool as its path, ceph.conf and a keyring";
+            return Err(ApiError::invalid_field("kind", advice));
+        }
         (None, None) => PoolSite::Default,
         (Some(bytes), None) => PoolSite::Loop(bytes),
         (None, Some(path)) => PoolSite::Existing(path),

@@ -1,7 +1,7 @@
 //! Routes that list a server's recovery points, test-boot one, and move the server to another host.
 
 use api_types::compute::{PostVpsMove, PostVpsTakeover, PostVpsTarget, PostWhenIdle};
-use log_format::event::{Point, Privilege, SnapshotPurpose};
+use log_format::event::{Point, PoolRef, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, PointId};
 use projections::decide::{Compute, ComputeCommand, IdleWork, Refused, Vps};
 use warp::reply::Response;
@@ -50,10 +50,19 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
 
 async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let PostVpsMove { to, live, when_idle, deadline_seconds } = call.json().await?;
-    let to = find_host(&call.app, "to", &to)?;
+    let PostVpsMove { to, pool, live, when_idle, deadline_seconds } = call.json().await?;
+    let own = call.app.ports.reads.views().compute.vps(vps).map(|vps| vps.place.host);
+    let to = own
+        .filter(|_| to.is_empty() && pool.is_some())
+        .map_or_else(|| find_host(&call.app, "to", &to), Ok)?;
     let deadline = idle_deadline(PostWhenIdle { when_idle, deadline_seconds })?;
     let command = match (live, deadline) {
+        (true, _) if pool.is_some() => {
+            return Err(ApiError::invalid_field("pool", "a live move chooses its pool itself; leave it out"));
+        }
+        (false, _) if let Some(pool) = pool => {
+            ComputeCommand::MoveToPool(vps, PoolRef { host: to, pool }, deadline)
+        }
         (false, _) => command_for(vps, IdleWork::Move(Some(to)), deadline),
         (true, None) => ComputeCommand::MoveLive(vps, to),
         (true, Some(_)) => {
@@ -94,13 +103,13 @@ pub(super) fn takeover_target(
     point: Option<PointId>,
 ) -> Result<HostId, ApiError> {
     let chosen = match point {
-        Some(id) => compute.replicas(vps).find(|point| point.id == id),
-        None => compute.takeover_point(vps).or_else(|| compute.replicas(vps).next_back()),
+        Some(id) => compute.replicas(vps).find(|point| point.id == id).map(Into::into),
+        None => compute.best_recovery(vps).or_else(|| compute.recoveries(vps).next()),
     };
     let (name, which) = (&vps.profile.name, if point.is_some() { "this" } else { "a" });
     let detail =
         || format!("no other host has {which} recovery point of {name}; see `palisade vps points {name}`");
-    Ok(chosen.ok_or_else(|| Refused::Conflict("no_recovery_point", detail()))?.place.host)
+    Ok(chosen.ok_or_else(|| Refused::Conflict("no_recovery_point", detail()))?.host)
 }
 
 async fn test_boot_recovery_point(mut call: Call) -> Result<Response, ApiError> {

@@ -32,6 +32,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         customers(),
         machines(),
         sequences(),
+        shared_pools(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -653,6 +654,38 @@ fn safety() -> Vec<Event> {
         CallsRead { system: "pbx1".to_owned(), partition: "acme".to_owned(), has_messages: true }.into(),
     ];
     [&changes[..], &others, &repository_checks(), &routing(), &CpuModel::ALL.map(with_model)].concat()
+}
+
+fn shared_pools() -> Vec<Event> {
+    let (kind, [monitors, pool, user]) =
+        (StoreKind::Rbd, ["192.0.2.1", "pbx", "palisade"].map(str::to_owned));
+    let site = PoolSite::Ceph(Box::new((CephPool { monitors, pool, user }, sealed())));
+    let pools = vec![Pool { name: "shared".to_owned(), kind, location: "0d53/pbx".to_owned(), lack: None }];
+    let survey = Some(HostCapabilities {
+        engines: Vec::new(),
+        stores: Vec::new(),
+        virtualization: Virtualization::Active,
+        templates: Vec::new(),
+        pools,
+    });
+    let left = |remains| Leftover { place: place(1), vps: VPS, remains };
+    vec![
+        JobStarted {
+            job: JOB,
+            subject: None,
+            at: place(1),
+            work: JobKind::MakePool { kind, site },
+            by: Actor::System,
+        }
+        .into(),
+        HostSurveyed { host: HostId::new(1), survey, lease_seconds: 20 }.into(),
+        JobPlanned { job: JOB, steps: vec![Step::Detach, Step::Attach], cause: None }.into(),
+        JobStepDone { job: JOB, step: Step::Fence, output: Output::Fenced(vec!["192.0.2.9:0/7".to_owned()]) }
+            .into(),
+        LeftoversNoted { job: Some(JOB), leftovers: vec![left(LeftoverKind::Attachment(Epoch::new(2)))] }
+            .into(),
+        LeftoverRemoved { leftover: left(LeftoverKind::SecondVolume(Epoch::new(2))) }.into(),
+    ]
 }
 
 fn routing() -> [Event; 6] {

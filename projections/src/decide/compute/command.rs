@@ -435,6 +435,8 @@ pub enum ComputeCommand {
     OfferNetwork(NetworkOffer),
     /// Move a virtual machine to this host while it runs.
     MoveLive(VpsId, HostId),
+    /// Move a server to this pool; with a deadline in seconds, at a moment without a call.
+    MoveToPool(VpsId, PoolRef, Option<u32>),
     /// Let the days and months of usage follow the time zone with this name.
     SetBillingZone(String),
     /// Like `Create`, on the host that spreads the servers best.

@@ -95,6 +95,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Delete(vps) => rules.delete(vps),
         ComputeCommand::Move(vps, to) => rules.move_vps(vps, to),
         ComputeCommand::MoveLive(vps, to) => rules.move_live(vps, to),
+        ComputeCommand::MoveToPool(vps, to, seconds) => rules.move_to_pool(vps, &to, seconds),
         ComputeCommand::Takeover { vps, to, point, is_forced, reason } => {
             rules.take_over(vps, (to, point), is_forced, reason)
         }
@@ -108,7 +109,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Undrain(host, seconds) => rules.undrain(host, seconds),
         ComputeCommand::RemoveSchedule(name) => rules.remove_schedule(&name),
         ComputeCommand::Run(name) => rules.run_now(&name),
-        ComputeCommand::AddDataset(dataset) => rules.add_dataset(dataset),
+        ComputeCommand::AddDataset(dataset) => rules.add_dataset_in_pool(dataset),
         ComputeCommand::RemoveDataset(name, with_backups) => rules.remove_dataset(&name, with_backups),
     }
 }

@@ -46,6 +46,7 @@ pub use failover::removal::HostTies;
 pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use networks::following::{Follows, MoveWarning, Unreachable};
 pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
+pub use servers::shared::Recovery;
 pub use servers::spread::{MAX_BALANCE_MOVES, MoveReason};
 pub use sites::guards::dropped_settings;
 pub use sites::pairing::INVITATION_LASTS;

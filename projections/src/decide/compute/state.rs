@@ -22,7 +22,7 @@ use log_format::codec;
 use log_format::event::{
     AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
     FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac,
-    NetworkPolicy, NetworkServices, Point, Pool, PoolRef, Resource, Schedule, Selection, Skip,
+    NetworkPolicy, NetworkServices, Point, Pool, PoolRef, PoolSite, Resource, Schedule, Selection, Skip,
     SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
@@ -515,6 +515,8 @@ impl Compute {
         let key = |job: &Job| {
             if let JobKind::Create { password: Some(sealed), .. } = &job.work {
                 Some(sealed.key)
+            } else if let JobKind::MakePool { site: PoolSite::Ceph(ceph), .. } = &job.work {
+                Some(ceph.1.key)
             } else {
                 None
             }

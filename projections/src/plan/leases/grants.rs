@@ -62,7 +62,9 @@ impl Lists {
             }
         }
         let left = || compute.leftovers().map(|(left, _)| left).filter(|left| left.place.host == host);
-        let is_taken = |left: &&Leftover| matches!(left.remains, LeftoverKind::Diverged(..));
+        let is_taken = |left: &&Leftover| {
+            matches!(left.remains, LeftoverKind::Diverged(..) | LeftoverKind::Attachment(_))
+        };
         lists.revoked.extend(left().filter(is_taken).map(|left| left.vps));
         // An ended lease would stay for ever, and block the first start if the server came back.
         let has_left = |vps: &&Vps| {

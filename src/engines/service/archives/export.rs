@@ -73,7 +73,7 @@ impl Service {
                 self.send_archive(copy.path(), manifest, session)
             }),
             // The draft shares the snapshot's data, and stays whole if the snapshot is dropped.
-            StoreKind::Btrfs | StoreKind::Zfs => {
+            StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Rbd => {
                 let copy = session.cancelling(|context| self.open_snapshot(pool, (vps, point), context))?;
                 self.send_archive(copy.path(), manifest, session)
             }

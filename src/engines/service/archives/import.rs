@@ -171,7 +171,7 @@ impl Service {
     ) -> Result<(), Problem> {
         let (vps, store) = (fence.vps, self.pools.get(pool)?);
         let _lock = self.lock(fence, LockKind::Volume, context)?;
-        if let Some((_, folder)) = self.pools.find_volume(vps)? {
+        if let Some((_, folder)) = self.find_volume(vps)? {
             return Err(invalid(format!("{vps} has a volume here already, in {}", folder.display())));
         }
         session.accept()?;

@@ -16,9 +16,10 @@ use crate::process::millis;
 use crate::qemu::migration::{self, Mark, Side};
 use crate::qemu::{agent, hardware, identity};
 use crate::records;
-use crate::service::Service;
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
+use crate::service::{Service, guest};
+use crate::stores::parts_of;
 use crate::volume::IDENTITY;
 
 impl Service {
@@ -28,6 +29,7 @@ impl Service {
             (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.places.of(fence.vps));
         // The target would not know that it has to thaw the machine.
         agent::thaw_at(&place)?;
+        self.flush_image(fence.vps);
         let ((hardware, volume), mut side) = (self.describe_machine(fence.vps)?, Side::source(&place)?);
         let pair = || UnixStream::pair().doing("make a socket");
         let ((disk, its_disk), (memory, its_memory), disk_bytes) = (pair()?, pair()?, hardware.disk_bytes);
@@ -37,7 +39,10 @@ impl Service {
             link.send(&Message::Hardware(Box::new(hardware)))?;
             send_files(link, &place, &volume)?;
             link.expect(&Message::Ready, &patiently)?;
-            side.mirror_disk(its_disk, disk_bytes, &check)?;
+            let mut its_disk = Some(its_disk);
+            if let Some(socket) = its_disk.take_if(|_| !is_in_shared_pool(&place)) {
+                side.mirror_disk(socket, disk_bytes, &check)?;
+            }
             link.send(&Message::Mirrored).and_then(|()| link.expect(&Message::Ready, &patiently))?;
             let paused = side.send_memory(its_memory, &check)?;
             link.expect(&Message::Loaded, &|| migration::check_pause(paused))?;
@@ -52,6 +57,10 @@ impl Service {
         }
         sent
     }
+}
+
+fn is_in_shared_pool(place: &InstanceDir) -> bool {
+    hardware::started_with(place).is_some_and(|definition| parts_of(&definition.pool).is_some())
 }
 
 fn send_files(link: &Link<'_>, place: &InstanceDir, volume: &Path) -> Result<(), Problem> {
@@ -82,6 +91,8 @@ pub(in crate::service) fn take_back(place: &InstanceDir, fence: Fence) -> Result
     let path = Mark::HandedOver.path(place);
     // A power cut may have left the file empty.
     if path.exists() && records::read::<Epoch>(&path).ok().flatten().is_none_or(|epoch| epoch < fence.epoch) {
+        // The target may have written to the same disk, which the memory here would not match.
+        guest(place).filter(|_| is_in_shared_pool(place)).map_or(Ok(()), |guest| guest.kill())?;
         records::remove(&path).doing("take the machine back")?;
     }
     Ok(())

@@ -12,6 +12,7 @@ use log_format::ids::Epoch;
 use super::link::{Link, Message, Pumps, out_of_turn, with_link};
 use crate::context::CallContext;
 use crate::engine::InstanceDir;
+use crate::network::bridges;
 use crate::problem::{IoContext, invalid};
 use crate::qemu::migration::{self, Mark, Side};
 use crate::qemu::{self, hardware, image};
@@ -19,7 +20,7 @@ use crate::records;
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
 use crate::service::{Service, checks, guest, limits};
-use crate::stores::DISK;
+use crate::stores::{DISK, parts_of};
 
 /// What a mark at the target holds: the move's epoch, and the milliseconds of the machine's pause.
 type Arrival = (Epoch, u32);
@@ -37,7 +38,11 @@ impl Service {
         if machine.definition.engine != EngineKind::Qemu {
             return Err(invalid("only a virtual machine can move live"));
         }
-        self.store_for(&machine.definition)?.capacity()?.admit("the machine's disk", machine.data_bytes)?;
+        if !self.pools.is_shared(pool) && parts_of(pool).is_none() {
+            self.store_for(&machine.definition)?
+                .capacity()?
+                .admit("the machine's disk", machine.data_bytes)?;
+        }
         hardware::admit(&machine, context).map(|()| machine)
     }
 
@@ -53,7 +58,7 @@ impl Service {
             (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.places.of(fence.vps));
         self.shutdown.allow_start().and(self.leases.allow_start(fence.vps))?;
         self.settle_arrival(&place)?;
-        if let Some((_, folder)) = self.pools.find_volume(fence.vps)? {
+        if let Some((_, folder)) = self.find_volume(fence.vps)? {
             let folder = folder.display();
             return Err(invalid(format!(
                 "{} has a volume here already; remove {folder} if it is not needed",
@@ -75,26 +80,35 @@ impl Service {
         let (place, context, patiently) = (self.places.of(fence.vps), CallContext::default(), || Ok(()));
         let Message::Hardware(machine) = link.receive(&patiently)? else { return Err(out_of_turn()) };
         let machine = self.admit_machine(&definition.pool, *machine, &context)?;
-        let store = self.pools.get(&definition.pool)?;
-        self.fences.record_volume(fence, Some(&definition.pool))?;
-        let draft = store.draft(fence.vps, None, &context)?;
-        receive_files(link, &draft, machine.data_bytes)?;
-        image::make_disk(&draft.join(DISK), machine.disk_bytes, &context)?;
-        let disk = store.finish(fence.vps)?.join(DISK);
-        let launch = |volume: &Path| qemu::launch(&place, &machine.definition, volume, Some(&machine));
+        let fill = |folder: &Path| {
+            receive_files(link, folder, machine.data_bytes)?;
+            image::make_disk(&folder.join(DISK), machine.disk_bytes, &context)
+        };
+        let shared = parts_of(&definition.pool).map(|(pool, _)| self.pools.shared(pool)).transpose()?;
+        let volume = if let Some(pool) = &shared {
+            pool.begin_arrival(fence).and_then(|folder| fill(&folder).map(|()| folder))?
+        } else {
+            let store = self.pools.get(&definition.pool)?;
+            self.fences.record_volume(fence, Some(&definition.pool))?;
+            fill(&store.draft(fence.vps, None, &context)?).and_then(|()| store.finish(fence.vps))?
+        };
+        let launch = || qemu::launch(&place, &machine.definition, &volume, Some(&machine));
+        bridges::check_all(&machine.definition)?;
         self.boot_with(fence, &machine.definition, launch)?;
         self.take_over_deadlines(fence.vps);
         self.filters.follow(&place, definition)?;
         limits::warn_of(&place, self.change_limits(&place, definition));
         let (memory, its_memory) = UnixStream::pair().doing("make a socket")?;
-        let (mut side, mirror) = Side::target(&place, &its_memory)?;
-        drop(its_memory);
+        let (mut side, (idle, _its_end)) =
+            (Side::target(&place)?, UnixStream::pair().doing("make a socket")?);
+        let mirror = if shared.is_some() { idle } else { side.open_disk()? };
+        side.expect_memory(its_memory)?;
         pumps.start(mirror, memory)?;
         link.send(&Message::Ready)?;
         let is_there = || guest(&place).map(drop).ok_or_else(|| invalid("QEMU has ended at the target"));
         link.expect(&Message::Mirrored, &is_there)?;
         // What is written out now does not lengthen the machine's pause.
-        File::open(disk).and_then(|file| file.sync_all()).doing("write the machine's disk")?;
+        File::open(volume.join(DISK)).and_then(|file| file.sync_all()).doing("write the machine's disk")?;
         link.send(&Message::Ready)?;
         side.await_machine(&|| link.check())?;
         // Once the source has this message, only the log can give the machine back to it.
@@ -135,7 +149,7 @@ impl Service {
             return note_arrival(place, noted.unwrap_or(arrival));
         }
         self.stop_locked(place, std::time::Duration::ZERO)?;
-        if let Some(pool) = self.fences.pool_of(place.vps) {
+        if let Some(pool) = self.fences.pool_of(place.vps).filter(|pool| parts_of(pool).is_none()) {
             self.pools.get(&pool)?.wipe(place.vps)?;
         }
         records::remove(&place.folder).doing("remove the server's definition")

@@ -110,7 +110,7 @@ impl Site<'_> {
                 zfs::move_mount_points(&self.dataset(), &self.records)
             }
             StoreKind::Btrfs | StoreKind::Qcow2 if is_home(&self.home()) => Ok(()),
-            StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Qcow2 => {
+            StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Qcow2 | StoreKind::Rbd => {
                 Err(invalid(format!("{} holds no pool of Palisade; {RIGHT_FORMS}", quoted(self.location()))))
             }
         }

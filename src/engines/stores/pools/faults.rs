@@ -30,6 +30,9 @@ impl Pools {
         // This mounts or imports a pool that is back. One that is read-only may not open.
         let unopened = self.store(&record).err().map(|_| PoolFault::Gone);
         let fault = match record.kind {
+            StoreKind::Rbd => {
+                return Ok(self.shared(name).map_or(Some(PoolFault::Gone), |pool| pool.check()));
+            }
             _ if is_file_lost => Some(PoolFault::Gone),
             StoreKind::Zfs => {
                 zfs::fault(&site.dataset()).or_else(|problem| unopened.map(Some).ok_or(problem))?

@@ -36,11 +36,13 @@ impl Pools {
                 "the pool {name} of virtual machines cannot grow; make a larger one with `palisade storage \
                  init`, and move the machines there"
             ))),
-            (PoolSite::Default | PoolSite::Existing(_), kind) => {
+            (PoolSite::Default | PoolSite::Existing(_) | PoolSite::Ceph(_), kind)
+            | (_, kind @ StoreKind::Rbd) => {
                 let way = match kind {
                     StoreKind::Btrfs => "`btrfs device add` or `btrfs filesystem resize`",
                     StoreKind::Zfs => "`zpool add`, or a higher `quota`",
                     StoreKind::Qcow2 => "a tool such as `resize2fs`",
+                    StoreKind::Rbd => "more disks in Ceph",
                 };
                 Err(invalid(format!(
                     "the pool {name} is not in a file, and grows with the file system of {}; use {way}",

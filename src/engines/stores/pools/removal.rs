@@ -26,6 +26,9 @@ impl Pools {
     /// Removes a pool, unless it holds a volume, a snapshot, or data of another program. Succeeds
     /// without a change if there is no such pool.
     pub fn remove(&self, name: &str) -> Result<(), Problem> {
+        if self.is_shared(name) {
+            return self.remove_shared(name);
+        }
         let Some(record) = self.finished_records().into_iter().find(|record| record.name == name) else {
             let _changing = held(&self.changing);
             return self.finish_removal(name);
@@ -86,12 +89,12 @@ impl Site<'_> {
                     |name: &String| name.split(['/', '@']).nth(1) == Some(HOME) && name.contains('/');
                 names.find(|name| !is_own(name)).map(Content::Foreign)
             }
-            (PoolSite::Loop(_), StoreKind::Btrfs | StoreKind::Qcow2) => {
+            (PoolSite::Loop(_), StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd) => {
                 Content::stranger_in(&self.records.join("mount"), |name| {
                     [HOME, "lost+found"].contains(&name)
                 })?
             }
-            (PoolSite::Default | PoolSite::Existing(_), _) => None,
+            (PoolSite::Default | PoolSite::Existing(_) | PoolSite::Ceph(_), _) => None,
         };
         store.first_content()?.or(beside).map_or(Ok(()), |content| Err(content.refusal()))
     }
@@ -101,7 +104,9 @@ impl Site<'_> {
         match self.record.kind {
             _ if !files::is_mounted(&mount) => Ok(()),
             StoreKind::Zfs => zfs::call("zfs", &["unmount", &self.dataset()], &context).map(drop),
-            StoreKind::Btrfs | StoreKind::Qcow2 => run(command("umount").arg(mount), &context).map(drop),
+            StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => {
+                run(command("umount").arg(mount), &context).map(drop)
+            }
         }
     }
 

@@ -45,7 +45,7 @@ impl Site<'_> {
     /// The pool's folder, file or dataset, as it is shown to users.
     pub(super) fn location(&self) -> String {
         match &self.record.site {
-            PoolSite::Default => self.home().display().to_string(),
+            PoolSite::Default | PoolSite::Ceph(_) => self.home().display().to_string(),
             PoolSite::Loop(_) => {
                 // The file of an adopted pool stays where it is, behind a link.
                 let own = self.records.join(LOOP_FILE);
@@ -59,6 +59,9 @@ impl Site<'_> {
     pub(super) fn check(&self, service: &Path, taken: &[String]) -> Result<(), Problem> {
         let kind = self.record.kind;
         let folder = match (&self.record.site, kind) {
+            (PoolSite::Ceph(_), _) | (_, StoreKind::Rbd) => {
+                return Err(invalid("a shared pool needs the key of Ceph"));
+            }
             (PoolSite::Loop(bytes), _) if (MIN_LOOP_BYTES..=MAX_LOOP_BYTES).contains(bytes) => return Ok(()),
             (PoolSite::Loop(bytes), _) => {
                 return Err(invalid(format!(
@@ -126,7 +129,7 @@ impl Site<'_> {
             made.map_err(failed(format_args!("make {}", image.display())))?;
             let zpool = self.zpool();
             let (program, arguments) = match self.record.kind {
-                StoreKind::Btrfs => ("mkfs.btrfs", vec!["-q"]),
+                StoreKind::Btrfs | StoreKind::Rbd => ("mkfs.btrfs", vec!["-q"]),
                 StoreKind::Qcow2 => ("mkfs.ext4", vec!["-q", "-m", "0"]),
                 StoreKind::Zfs => ("zpool", vec!["create", "-o", "cachefile=none", "-m", "none", &zpool]),
             };
@@ -135,7 +138,7 @@ impl Site<'_> {
         }
         match self.record.kind {
             StoreKind::Zfs => zfs::make(&self.dataset(), &self.records),
-            StoreKind::Btrfs | StoreKind::Qcow2 => files::make_folder(&self.home()),
+            StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => files::make_folder(&self.home()),
         }
     }
 
@@ -174,7 +177,7 @@ impl Site<'_> {
             _ if !home.is_dir() => {
                 return Err(Problem::new(ProblemCode::Missing, format!("{} is not there", home.display())));
             }
-            StoreKind::Btrfs => Arc::new(Btrfs::open(&home, &self.records)?),
+            StoreKind::Btrfs | StoreKind::Rbd => Arc::new(Btrfs::open(&home, &self.records)?),
             StoreKind::Qcow2 => Arc::new(Qcow2::open(&home, &self.records)?),
         })
     }
@@ -227,7 +230,7 @@ impl Site<'_> {
 
     pub(super) fn home(&self) -> PathBuf {
         match &self.record.site {
-            PoolSite::Default => self.records.join(HOME),
+            PoolSite::Default | PoolSite::Ceph(_) => self.records.join(HOME),
             PoolSite::Loop(_) => self.records.join("mount").join(HOME),
             PoolSite::Existing(folder) => Path::new(folder).join(HOME),
         }
@@ -241,7 +244,7 @@ impl Site<'_> {
     pub(super) fn dataset(&self) -> String {
         match &self.record.site {
             PoolSite::Existing(dataset) => format!("{dataset}/{HOME}"),
-            PoolSite::Default | PoolSite::Loop(_) => format!("{}/{HOME}", self.zpool()),
+            PoolSite::Default | PoolSite::Loop(_) | PoolSite::Ceph(_) => format!("{}/{HOME}", self.zpool()),
         }
     }
 

@@ -4,10 +4,12 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use api::ports::{GUEST_SETUP, ROOT_PASSWORD};
-use engine_protocol::{Contents, EngineRequest, EngineResponse, Password, Progress};
+use api::ports::{CEPH_KEY, GUEST_SETUP, ROOT_PASSWORD};
+use engine_protocol::{
+    Contents, EngineRequest, EngineResponse, Password, Progress, SharedRequest, image_pool,
+};
 use futures_util::FutureExt;
-use log_format::event::{Condition, Output, Problem, ProblemCode, Sealed};
+use log_format::event::{Condition, Output, PoolRef, Problem, ProblemCode, Sealed};
 use log_format::ids::VpsId;
 use projections::decide::{Report, Vps};
 use projections::plan::resets;
@@ -172,21 +174,26 @@ async fn sends_no_audio(engines: &EngineHost, vps: VpsId) -> bool {
 }
 
 /// Puts root's password, and the keys, variables and accounts of a new guest, into the request that
-/// makes its volume. The log has them only encrypted.
+/// makes its volume, and Ceph's key into that of a new pool. The log has them only encrypted.
 async fn add_secrets(
     engines: &EngineHost,
     planned: &PlannedAction,
     order: &mut EngineRequest,
     sealed_password: Option<Sealed>,
 ) -> Result<(), Problem> {
+    let open = |sealed, purpose: &str| {
+        let opening = engines.secrets.open(sealed, purpose.to_owned());
+        opening.map(|opened| opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error)))
+    };
+    if let (EngineRequest::Shared(SharedRequest::MakePool(.., key)), Some(sealed)) =
+        (&mut *order, &sealed_password)
+    {
+        key.0 = String::from_utf8_lossy(&open(sealed.clone(), CEPH_KEY).await?).into_owned();
+    }
     let (EngineRequest::MakeVolume { password, setup, .. }, ActionKey::Step(job, ..)) =
         (order, &planned.name)
     else {
         return Ok(());
-    };
-    let open = |sealed, purpose: &str| {
-        let opening = engines.secrets.open(sealed, purpose.to_owned());
-        opening.map(|opened| opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error)))
     };
     if let Some(sealed) = sealed_password {
         *password = Some(Password(String::from_utf8_lossy(&open(sealed, ROOT_PASSWORD).await?).into_owned()));
@@ -222,11 +229,14 @@ async fn send_engine_request(
     let report = |progress| note_progress(engines, planned, progress);
     let is_check = matches!(order, EngineRequest::Check(_));
     let mut answer = engines.client.order_with_progress(order.clone(), report).await;
-    if let (EngineRequest::MakeVolume { contents: Contents::Added(image), pool, .. }, Err(problem)) =
+    if let (EngineRequest::MakeVolume { contents: Contents::Added(image), pool, fence, .. }, Err(problem)) =
         (&order, &answer)
         && problem.code == ProblemCode::Missing
     {
-        engines.fetch_image(*image, pool, report).await?;
+        let place = PoolRef { host: engines.local_host_id(), pool: pool.clone() };
+        let is_shared = engines.host.views().compute.is_shared(&place);
+        let pool = if is_shared { image_pool(pool, fence.vps) } else { place.pool };
+        engines.fetch_image(*image, &pool, report).await?;
         answer = engines.client.order_with_progress(order, report).await;
     }
     match &answer {

@@ -137,6 +137,6 @@ fn interval(compute: &Compute, this: HostId, vps: &Vps) -> Option<Duration> {
     } else if moves.any(|job| job.work.target().is_some_and(|to| to.host == this)) {
         Some(ASK_INTERVAL_DURING_MOVE)
     } else {
-        compute.replicas(vps).any(|point| point.place.host == this).then_some(ASK_INTERVAL)
+        compute.recoveries(vps).any(|own| own.host == this).then_some(ASK_INTERVAL)
     }
 }

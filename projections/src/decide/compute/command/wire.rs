@@ -120,6 +120,7 @@ pub(super) enum WireCommand {
     Routing(RoutingCommand),
     KeepCalls(RetentionChange),
     ReadCalls(Vec<RecordedSystem>, bool),
+    MoveToPool(VpsId, PoolRef, Option<u32>),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -163,7 +164,7 @@ macro_rules! convert {
             SetQuotas(a, b), SetOverbooking(a), ChangePool(a, b), WhenIdle(a, b, c), Drain(a, b),
             Undrain(a, b), Remote(a), RemoteReport(a), Partition(a, b), OfferNetwork(a), MoveLive(a, b),
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
-            BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b),
+            BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

@@ -60,7 +60,7 @@ impl Compute {
     }
 
     fn takes_copy(&self, host: HostId, vps: &Vps) -> bool {
-        !self.is_away(host) && self.pool(&vps.place).is_some_and(|pool| self.pool_of(host, pool.kind).is_ok())
+        !self.is_away(host) && self.store_of(vps).is_some_and(|kind| self.pool_of(host, kind).is_ok())
     }
 
     /// The servers that do not wait for a job's next time: it has not tried to copy them since they

@@ -311,7 +311,7 @@ impl Rules<'_> {
         vps: &Vps,
         destination: &Destination,
     ) -> Option<(PoolRef, Option<Problem>)> {
-        let kind = self.compute.pool(&vps.place).map(|pool| pool.kind);
+        let kind = self.compute.store_of(vps);
         let missing = |detail: String| Some(Problem::new(ProblemCode::Missing, detail));
         let host = || {
             let is_chosen = matches!(plan.schedule.destination, Destination::AnyHost(_));

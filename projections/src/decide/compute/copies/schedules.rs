@@ -205,6 +205,11 @@ impl<'a> Rules<'a> {
         Ok(vec![DatasetDefined { dataset }.into()])
     }
 
+    pub(in crate::decide::compute) fn add_dataset_in_pool(&self, dataset: Dataset) -> Decided {
+        let is_local = self.need_local_pool(&dataset.place);
+        self.add_dataset(dataset).and_then(|events| is_local.map(|()| events))
+    }
+
     pub(super) fn check_dataset(&self, dataset: &Dataset) -> Result<(), Refused> {
         check_name("name", &dataset.name)?;
         let Retention { last, daily, weekly, monthly } = dataset.retention;

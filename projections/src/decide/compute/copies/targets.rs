@@ -36,7 +36,7 @@ impl Compute {
 
     /// The pool in which a host could take a copy of a server now.
     fn pool_for_copy(&self, host: HostId, vps: &Vps) -> Option<PoolRef> {
-        let pool = self.pool_of(host, self.pool(&vps.place)?.kind).ok()?;
+        let pool = self.pool_of(host, self.store_of(vps)?).ok()?;
         let place = PoolRef { host, pool: pool.name.clone() };
         (host != vps.place.host && !self.is_away(host) && self.hindrance(&place, &[]).is_none())
             .then_some(place)
@@ -44,7 +44,7 @@ impl Compute {
 
     /// Whether any other host has a pool for a server's copies, also if it is away.
     pub(crate) fn has_host_for_copies(&self, vps: &Vps) -> bool {
-        let kind = self.pool(&vps.place).map(|pool| pool.kind);
+        let kind = self.store_of(vps);
         let others =
             self.hosts.iter().filter(|(host, _)| **host != vps.place.host && !self.is_removed(**host));
         others.flat_map(|(_, known)| &known.survey.pools).any(|pool| Some(pool.kind) == kind)
@@ -89,7 +89,7 @@ impl Compute {
     /// server over and it could not, or it breaks what the server's settings ask for. The server's
     /// former host comes before it, so that a failback has little to copy.
     pub(super) fn best_target(&self, plan: &ScheduleState, vps: &Vps, loads: &Loads) -> Option<HostId> {
-        let (present, store) = (self.kept_target(plan, vps), self.pool(&vps.place).map(|pool| pool.kind));
+        let (present, store) = (self.kept_target(plan, vps), self.store_of(vps));
         let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
         let rank = |place: &PoolRef| {
             let (host, is_other) = (place.host, Some(place.host) != present);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::{
     Absence, Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, JobKind, Point, Schedule,
-    SnapshotPurpose,
+    SnapshotPurpose, VpsSpec,
 };
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
@@ -14,6 +14,7 @@ use super::faults::Outage;
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::shared::Recovery;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, ScheduleState, Vps};
 use crate::decide::compute::values::check_range;
@@ -110,14 +111,14 @@ impl Job {
 }
 
 impl Compute {
-    /// The recovery point from which a server fails over once its lease has ended, or why it waits
+    /// Where a server fails over to once its lease has ended, or why it waits
     /// for a person. `None`: it is switched off, its host is well, its failover is not automatic,
     /// a takeover is at work, or no other host reaches its network either.
     pub fn failover_of<'a>(
         &'a self,
         vps: &'a Vps,
         now: Timestamp,
-    ) -> Option<Result<&'a Point, FailoverHold>> {
+    ) -> Option<Result<Recovery<'a>, FailoverHold>> {
         let (outage, since) = self.outage_of(vps).filter(|_| vps.is_on)?;
         if outage == Outage::Uplink && !self.has_uplink_anywhere(&vps.profile.nics) {
             return None;
@@ -140,7 +141,13 @@ impl Compute {
         vps: &'a Vps,
         failure: Failure<'_>,
         now: Timestamp,
-    ) -> Option<Result<&'a Point, FailoverHold>> {
+    ) -> Option<Result<Recovery<'a>, FailoverHold>> {
+        if self.is_shared(&vps.place) {
+            let choose = || {
+                self.reason_to_hold(vps, failure, now).map_or_else(|| self.sharing_host(vps, failure), Err)
+            };
+            return (vps.shared_failover() == FailoverMode::Automatic).then(choose);
+        }
         let is_automatic = |plan: &ScheduleState| plan.failover_of(vps) == FailoverMode::Automatic;
         let points = self.replicas(vps).filter_map(|point| {
             let SnapshotPurpose::Replica(job) = &point.keeper else { return None };
@@ -152,8 +159,12 @@ impl Compute {
         let is_chosen = !points.is_empty() || self.plans().any(|plan| is_automatic(plan) && would_copy(plan));
         is_chosen.then(|| match (self.reason_to_hold(vps, failure, now), failure.outage) {
             (Some(hold), _) => Err(hold),
-            (None, Outage::Uplink) => self.point_at_host_for_move(vps, points, failure.since),
-            (None, Outage::Host | Outage::Pool) => self.failover_point(vps, points, failure),
+            (None, Outage::Uplink) => {
+                self.point_at_host_for_move(vps, points, failure.since).map(Recovery::from)
+            }
+            (None, Outage::Host | Outage::Pool) => {
+                self.failover_point(vps, points, failure).map(Recovery::from)
+            }
         })
     }
 
@@ -204,7 +215,7 @@ impl Compute {
         mut points: Vec<(&'a Point, Duration)>,
         Failure { since, booked, .. }: Failure<'_>,
     ) -> Result<&'a Point, FailoverHold> {
-        points.retain(|(point, _)| self.could_take_over(vps, point));
+        points.retain(|(point, _)| self.could_take_over(vps, (*point).into()));
         points.last().ok_or(FailoverHold::NoTarget)?;
         points.retain(|(point, _)| !self.would_be_cut_off(vps, point.place.host));
         points.last().ok_or(FailoverHold::AddressStays)?;
@@ -238,7 +249,9 @@ impl Compute {
         mut points: Vec<(&'a Point, Duration)>,
         since: Timestamp,
     ) -> Result<&'a Point, FailoverHold> {
-        points.retain(|(point, _)| self.could_take_over(vps, point) && !self.is_draining(point.place.host));
+        points.retain(|(point, _)| {
+            self.could_take_over(vps, (*point).into()) && !self.is_draining(point.place.host)
+        });
         points.last().ok_or(FailoverHold::NoTarget)?;
         points.retain(|(point, _)| !self.would_be_cut_off(vps, point.place.host));
         points.last().ok_or(FailoverHold::AddressStays)?;
@@ -249,16 +262,44 @@ impl Compute {
             .ok_or(FailoverHold::NoRoom)
     }
 
-    pub(super) fn could_take_over(&self, vps: &Vps, point: &Point) -> bool {
-        let needs = Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) };
-        self.usable_pool(point.place.host, needs).is_some()
+    /// Chooses among the hosts of a server's shared pool: one that its settings ask for, and then the
+    /// one whose servers have the least memory.
+    fn sharing_host<'a>(&'a self, vps: &'a Vps, failure: Failure<'_>) -> Result<Recovery<'a>, FailoverHold> {
+        let Failure { outage, since, booked, .. } = failure;
+        let mut all = Vec::from_iter(self.sharing_hosts(vps).filter(|own| self.could_take_over(vps, *own)));
+        all.retain(|own| outage != Outage::Uplink || !self.is_draining(own.host));
+        all.last().ok_or(FailoverHold::NoTarget)?;
+        all.retain(|own| !self.would_be_cut_off(vps, own.host));
+        all.last().ok_or(FailoverHold::AddressStays)?;
+        all.retain(|own| self.has_room_beside(&own.place(), &vps.profile, booked(own.host)));
+        let host_of = |other: &Vps| {
+            self.takeover_of(other).and_then(|job| job.work.target()).unwrap_or(&other.place).host
+        };
+        let hosts = |named: fn(&VpsSpec) -> &[VpsId]| {
+            let is_related = |other: &&Vps| {
+                named(&vps.profile).contains(&other.id) || named(&other.profile).contains(&vps.id)
+            };
+            Vec::from_iter(self.servers().filter(is_related).map(host_of))
+        };
+        let (apart, together) = (hosts(VpsSpec::apart_from), hosts(VpsSpec::together_with));
+        let rank = |&Recovery { host, .. }: &Recovery<'_>| {
+            let misfit = (self.is_draining(host), apart.contains(&host), !together.contains(&host));
+            (vps.has_failed_over_to(host, since), misfit, booked(host))
+        };
+        all.into_iter().min_by_key(rank).ok_or(FailoverHold::NoRoom)
     }
 
-    /// The newest recovery point from which a person could take a server over now. An outdated one
-    /// comes last, and then one on a host without room.
-    pub fn takeover_point<'a>(&'a self, vps: &'a Vps) -> Option<&'a Point> {
-        let usable = self.replicas(vps).rev().filter(|point| self.could_take_over(vps, point));
-        usable.min_by_key(|point| (self.is_outdated(point), !self.has_room(&point.place, &vps.profile)))
+    pub(super) fn could_take_over(&self, vps: &Vps, at: Recovery<'_>) -> bool {
+        self.usable_pool(at.host, Needs { pool: Some(at.pool), ..Needs::of(&vps.profile) }).is_some()
+    }
+
+    /// The place with the newest data at which a person could take a server over now. An outdated
+    /// recovery point comes last, and then a host without room.
+    pub fn best_recovery<'a>(&'a self, vps: &'a Vps) -> Option<Recovery<'a>> {
+        let usable = self.recoveries(vps).filter(|own| self.could_take_over(vps, *own));
+        usable.min_by_key(|own| {
+            (own.point.map(|point| self.is_outdated(point)), !self.has_room(&own.place(), &vps.profile))
+        })
     }
 
     /// The servers of a host in the order of a failover: the highest priority first.
@@ -312,10 +353,10 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn fail_over(&self, id: VpsId) -> Option<Vec<Event>> {
         let vps = self.compute.vps(id)?;
-        let point = self.compute.failover_of(vps, self.now.log)?.ok()?;
+        let Recovery { host, point, .. } = self.compute.failover_of(vps, self.now.log)?.ok()?;
         if matches!(self.compute.outage_of(vps), Some((Outage::Uplink, _))) {
-            return self.move_vps(id, Some(point.place.host)).ok();
+            return self.move_vps(id, Some(host)).ok();
         }
-        self.take_over(id, (point.place.host, Some(point.id)), false, FAILOVER_REASON.to_owned()).ok()
+        self.take_over(id, (host, point.map(|point| point.id)), false, FAILOVER_REASON.to_owned()).ok()
     }
 }

@@ -91,8 +91,7 @@ impl Compute {
     /// recovery points, or else the one with the most free memory. After the drain it is the
     /// drained host.
     fn drain_target(&self, drained: HostId, vps: &Vps, loads: &Loads) -> Option<HostId> {
-        let store = self.pool(&vps.place).map(|pool| pool.kind);
-        let needs = Needs { store, ..Needs::with_capacity(&vps.profile) };
+        let needs = self.in_like_pool(vps, Needs::with_capacity(&vps.profile));
         let is_wanted = |host: &HostId| (*host == drained) == (vps.place.host != drained);
         let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
         let hosts = self.hosts.keys().copied().filter(is_wanted).filter(|_| !self.is_away(vps.place.host));
@@ -129,7 +128,7 @@ impl Compute {
     /// Call it before the server gets its new host. One that moves on from where a drain has put it
     /// is not brought back, unless that host is drained in turn.
     pub(in crate::decide::compute) fn note_move_in_drains(&mut self, id: VpsId, to: HostId) {
-        let Some(from) = self.vps(id).map(|vps| vps.place.host) else { return };
+        let Some(from) = self.vps(id).map(|vps| vps.place.host).filter(|from| *from != to) else { return };
         let is_driven_on = self.is_draining(from);
         let is_driven_off = is_driven_on || self.is_leaving_after_drain(from, id);
         for (host, drain) in &mut self.drains {
@@ -142,7 +141,8 @@ impl Compute {
 }
 
 fn is_move_of_drain(job: &Job, host: HostId, is_draining: bool) -> bool {
-    matches!(&job.work, JobKind::Move { to } if host == if is_draining { job.at.host } else { to.host })
+    !job.stays_on_host()
+        && matches!(&job.work, JobKind::Move { to } if host == if is_draining { job.at.host } else { to.host })
 }
 
 impl Rules<'_> {

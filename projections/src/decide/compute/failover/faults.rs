@@ -121,11 +121,17 @@ impl Compute {
         self.silent.get(&host).copied().or(failed.map(|known| known.failed_at)).or_else(stalled)
     }
 
-    /// The gravest reason for which a server cannot serve on its host, and since when.
+    /// The gravest reason for which a server cannot serve on its host, and since when. A trouble of
+    /// Ceph is none, since it would follow the server.
     pub fn outage_of(&self, vps: &Vps) -> Option<(Outage, Timestamp)> {
         let host = vps.place.host;
         (self.down_since(host).map(|since| (Outage::Host, since)))
-            .or_else(|| Some((Outage::Pool, self.pool_broken_since(&vps.place)?)))
+            .or_else(|| {
+                Some((
+                    Outage::Pool,
+                    self.pool_broken_since(&vps.place).filter(|_| !self.is_shared(&vps.place))?,
+                ))
+            })
             .or_else(|| Some((Outage::Uplink, self.lost_uplink(host, &vps.profile.nics)?.1)))
     }
 

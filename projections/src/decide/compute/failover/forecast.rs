@@ -2,25 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use log_format::event::Point;
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use super::automatic::{FailoverHold, Failure};
 use super::faults::Outage;
+use crate::decide::compute::servers::shared::Recovery;
 use crate::decide::compute::state::{Compute, Vps};
 
 /// What would become of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Survival<'a> {
-    /// It would be back by itself, from this recovery point.
-    FailsOver(&'a Point),
-    /// It would wait for a person, who could start it from this recovery point.
-    NeedsPerson(&'a Point, Need),
+    /// It would be back by itself, at this place.
+    FailsOver(Recovery<'a>),
+    /// It would wait for a person, who could start it at this place.
+    NeedsPerson(Recovery<'a>, Need),
     /// No other host could start it.
     NoCopy,
-    /// It is switched off, and has this recovery point.
-    SwitchedOff(&'a Point),
+    /// It is switched off, and could start at this place.
+    SwitchedOff(Recovery<'a>),
 }
 
 /// Why a server would wait for a person.
@@ -46,10 +46,10 @@ impl Need {
 }
 
 impl<'a> Survival<'a> {
-    /// The recovery point that holds what would be left.
-    pub const fn point(self) -> Option<&'a Point> {
+    /// The place that holds what would be left.
+    pub const fn recovery(self) -> Option<Recovery<'a>> {
         match self {
-            Self::FailsOver(point) | Self::NeedsPerson(point, _) | Self::SwitchedOff(point) => Some(point),
+            Self::FailsOver(at) | Self::NeedsPerson(at, _) | Self::SwitchedOff(at) => Some(at),
             Self::NoCopy => None,
         }
     }
@@ -67,20 +67,20 @@ impl Compute {
         {
             let booked = |own| memory.get(&own).copied().unwrap_or_default();
             let failure = Failure { outage: Outage::Host, since, heard: Some(since), booked: &booked };
-            let usable = self.replicas(vps).rev().filter(|point| self.could_take_over(vps, point));
+            let usable = self.recoveries(vps).filter(|own| self.could_take_over(vps, *own));
             let fate = match (
-                usable.min_by_key(|point| self.is_outdated(point)),
+                usable.min_by_key(|own| own.point.map(|point| self.is_outdated(point))),
                 self.failover_after(vps, failure, now),
             ) {
                 (None, _) => Survival::NoCopy,
-                (Some(point), _) if !vps.is_on => Survival::SwitchedOff(point),
-                (Some(point), _) if !keeps_majority => Survival::NeedsPerson(point, Need::NoMajority),
-                (Some(point), None) => Survival::NeedsPerson(point, Need::Manual),
-                (Some(point), Some(Err(hold))) => Survival::NeedsPerson(point, Need::Held(hold)),
-                (Some(_), Some(Ok(point))) => Survival::FailsOver(point),
+                (Some(at), _) if !vps.is_on => Survival::SwitchedOff(at),
+                (Some(at), _) if !keeps_majority => Survival::NeedsPerson(at, Need::NoMajority),
+                (Some(at), None) => Survival::NeedsPerson(at, Need::Manual),
+                (Some(at), Some(Err(hold))) => Survival::NeedsPerson(at, Need::Held(hold)),
+                (Some(_), Some(Ok(at))) => Survival::FailsOver(at),
             };
-            if let Survival::FailsOver(point) = fate {
-                *memory.entry(point.place.host).or_default() += vps.profile.memory_bytes;
+            if let Survival::FailsOver(at) = fate {
+                *memory.entry(at.host).or_default() += vps.profile.memory_bytes;
             }
             fates.push((vps, fate));
         }

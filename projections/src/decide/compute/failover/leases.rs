@@ -39,7 +39,9 @@ impl Compute {
     /// Whether another host could take a server over, now or after a running job. Such a server
     /// runs only under a lease, unless that is waived.
     pub fn is_leased(&self, vps: &Vps) -> bool {
-        self.replication_targets(vps).next().is_some() || self.takeover_of(vps).is_some()
+        self.is_shared(&vps.place)
+            || self.replication_targets(vps).next().is_some()
+            || self.takeover_of(vps).is_some()
     }
 
     /// The open takeover of a server.
@@ -79,6 +81,8 @@ impl Compute {
         self.is_leased(vps)
             && self.takeover_of(vps).is_none()
             && self.replication_targets(vps).all(is_harmless)
+            && (vps.shared_failover() == FailoverMode::Forced
+                || self.sharing_hosts(vps).all(|own| self.is_away(own.host) || Some(own.host) == leaving))
     }
 
     /// Whether a server leaves the network by itself when its host is cut off. Only then can a

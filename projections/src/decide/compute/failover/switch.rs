@@ -1,6 +1,6 @@
 //! The rules for moves and takeovers of virtual servers, and for test boots of their snapshots.
 
-use log_format::event::{JobKind, Point, Privilege, SnapshotPurpose};
+use log_format::event::{Feature, JobKind, Point, PoolRef, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, PointId, VpsId};
 
 use crate::decide::Refused;
@@ -21,15 +21,46 @@ impl<'a> Rules<'a> {
         })?;
         self.need_another_host(vps, to)?;
         self.need_active_host(vps.place.host)?;
+        let needs = self.compute.in_like_pool(vps, Needs::with_capacity(&vps.profile));
         // Prefer a pool that already has snapshots of the server, since less data must be sent.
         let in_pools =
             self.compute.points_of(id).iter().filter(|point| self.compute.repository_of(point).is_none());
         let mut known = in_pools.rev().map(|point| &point.place).chain(former);
         let pool = known
-            .find(|place| place.host == to && self.compute.pool(place).is_some())
+            .find(|place| {
+                place.host == to && self.compute.pool(place).is_some() && !self.compute.is_shared(place)
+            })
+            .filter(|_| needs.location.is_none())
             .map(|place| place.pool.as_str());
-        let store = self.compute.pool(&vps.place).map(|pool| pool.kind);
-        let to = self.place_on(to, Needs { store, pool, ..Needs::with_capacity(&vps.profile) })?;
+        self.start_move(vps, self.place_on(to, Needs { pool, ..needs })?)
+    }
+
+    pub(in crate::decide::compute) fn start_move_to_pool(&self, id: VpsId, to: &PoolRef) -> Decided {
+        let vps = self.vps(id, Privilege::VpsTakeover)?;
+        let (name, refuse) =
+            (&vps.profile.name, |advice: String| Err(Refused::invalid("pool", &to.pool, advice)));
+        if !self.compute.has(Feature::MovesToPools) {
+            let detail = "a move to a named pool needs version 0.2.0; upgrade all hosts";
+            return Err(Refused::Conflict("older_host", detail.to_owned()));
+        }
+        if *to == vps.place {
+            return refuse(format!("has {name} already; choose another pool or host"));
+        }
+        self.need_active_host(vps.place.host).and_then(|()| self.need_pool(to))?;
+        let store = self.compute.pool(to).map(|pool| pool.kind.inner(vps.profile.engine));
+        if let Some(own) = self.compute.store_of(vps).filter(|own| Some(*own) != store) {
+            let own = own.name();
+            return refuse(format!(
+                "takes no snapshots of {own}; use `palisade vps export` and `import` for {name}"
+            ));
+        }
+        let must_fit = (to.host != vps.place.host).then_some(&vps.profile);
+        let to =
+            self.place_on(to.host, Needs { pool: Some(&to.pool), must_fit, ..Needs::of(&vps.profile) })?;
+        self.need_free_image(vps, &to).and_then(|()| self.start_move(vps, to))
+    }
+
+    fn start_move(&self, vps: &Vps, to: PoolRef) -> Decided {
         let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Move { to })?);
         Ok(events)
@@ -49,8 +80,14 @@ impl<'a> Rules<'a> {
             self.rights.need(Privilege::VpsTakeoverForce)?;
         }
         self.need_another_host(vps, to)?;
-        let point = self.replica(vps, to, point)?;
-        let to = self.place_on(to, Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) })?;
+        // A server in a shared pool goes back to a recovery point only if a person names that.
+        let (needs, point) = if point.is_none() && self.compute.is_shared(&vps.place) {
+            (self.compute.in_like_pool(vps, Needs::of(&vps.profile)), PointId::default())
+        } else {
+            let point = self.replica(vps, to, point)?;
+            (Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) }, point.id)
+        };
+        let to = self.place_on(to, needs)?;
         // Ignore `--force` if the source host answers: it can stop the server itself, which is
         // safer.
         let is_forced = is_forced && self.silent_since(vps.place.host).is_some();
@@ -83,7 +120,7 @@ impl<'a> Rules<'a> {
             | JobKind::Drill { .. } => false,
         };
         let mut events = self.end_jobs_or_refuse(vps, gives_way)?;
-        let work = JobKind::Takeover { to, point: point.id, is_forced, reason };
+        let work = JobKind::Takeover { to, point, is_forced, reason };
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
         Ok(events)
     }

@@ -133,7 +133,8 @@ impl Rules<'_> {
                 let is_started =
                     !vps.is_on && !job.is_switched_off && self.compute.taken_over_by(vps.id).is_none();
                 events.extend(is_started.then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
-                leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Diverged(job.epoch, job.point())));
+                let diverged = LeftoverKind::Diverged(job.epoch, job.point());
+                leftovers.push(leftover_in(&job.at, vps.id, job.remains_without_data().unwrap_or(diverged)));
             }
         }
     }
@@ -253,7 +254,7 @@ impl Rules<'_> {
                         }
                         false => LeftoverKind::Volume(job.epoch),
                     };
-                    leftovers.push(leftover_in(to, vps.id, remains));
+                    leftovers.push(leftover_in(to, vps.id, job.remains_without_data().unwrap_or(remains)));
                 }
             }
         }
@@ -344,7 +345,7 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
         JobKind::Copy { .. } if job.repository.is_some() => {
             vec![leftover_in(&job.at, vps, LeftoverKind::Snapshot(job.snapshot_point()))]
         }
-        JobKind::Move { .. } if job.is_live() => Vec::new(),
+        JobKind::Move { .. } if job.is_live() || job.keeps_volume() => Vec::new(),
         JobKind::Move { to } => {
             let second = job.planned.as_ref().map(|_| job.second_point());
             let points = [job.point(), job.last_point()].into_iter().chain(second);

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use log_format::event::{ComputeEvent, Event, JobDeadlineSet, JobKind, JobPlanned, Output, Privilege, Step};
+use log_format::event::{
+    ComputeEvent, Event, JobDeadlineSet, JobKind, JobPlanned, Output, PoolRef, Privilege, Step,
+};
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 
-use super::steps::current_steps;
 use crate::decide::compute::command::IdleWork;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::job::Job;
@@ -39,6 +40,18 @@ impl Rules<'_> {
         Ok(self.with_wait_for_idle(events, seconds))
     }
 
+    /// Moves a server to a pool, and with `seconds` at a moment without a call.
+    pub(in crate::decide::compute) fn move_to_pool(
+        &self,
+        id: VpsId,
+        to: &PoolRef,
+        seconds: Option<u32>,
+    ) -> Decided {
+        check_range("deadline_seconds", seconds.unwrap_or(0), 0, MAX_DEADLINE_SECONDS)?;
+        let events = self.start_move_to_pool(id, to)?;
+        Ok(if let Some(seconds) = seconds { self.with_wait_for_idle(events, seconds) } else { events })
+    }
+
     fn start_stop_job(&self, id: VpsId, grace: Option<u32>) -> Decided {
         let vps = self.vps(id, Privilege::VpsOperate)?;
         if self.compute.state_of(vps) != VpsState::Running {
@@ -57,7 +70,7 @@ impl Rules<'_> {
             |event: &Event| if let Event::Compute(event) = event { Some((**event).clone()) } else { None };
         let steps = events.iter().filter_map(compute).find_map(|event| {
             let ComputeEvent::JobStarted(started) = event else { return None };
-            Some(current_steps(&started.work, &started.at).to_vec())
+            Some(self.compute.current_steps(&started.work, &started.at))
         });
         let Some(mut steps) = steps else { return events };
         if let Some(stop) = steps.iter().position(|step| *step == Step::Stop) {

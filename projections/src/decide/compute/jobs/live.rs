@@ -18,13 +18,17 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, VpsId};
 
-use super::steps::current_steps;
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
 
-const STEPS: [Step; 4] = [Step::CheckTarget, Step::CheckHardware, Step::Migrate, Step::Start];
+const FIRST_STEPS: [Step; 3] = [Step::CheckTarget, Step::CheckHardware, Step::Migrate];
+
+/// The steps after the machine has arrived.
+fn last_steps(keeps_volume: bool) -> impl Iterator<Item = Step> {
+    keeps_volume.then_some(Step::Detach).into_iter().chain([Step::Start])
+}
 
 impl Job {
     /// Whether the job moves a machine while it runs.
@@ -81,7 +85,8 @@ impl Rules<'_> {
         events.retain(
             |event| !matches!(event, Event::Compute(event) if matches!(**event, ComputeEvent::JobPlanned(_))),
         );
-        events.push(JobPlanned { job: self.new_job_id(), steps: STEPS.into(), cause: None }.into());
+        let steps = FIRST_STEPS.into_iter().chain(last_steps(self.compute.is_shared(&vps.place))).collect();
+        events.push(JobPlanned { job: self.new_job_id(), steps, cause: None }.into());
         Ok(events)
     }
 
@@ -101,7 +106,7 @@ impl Rules<'_> {
         if job.deadline.is_some() {
             let with_wait =
                 |step: &Step| (*step == Step::Stop).then_some(Step::AwaitIdle).into_iter().chain([*step]);
-            let steps = current_steps(&job.work, &job.at).iter().flat_map(with_wait).collect();
+            let steps = self.compute.current_steps(&job.work, &job.at).iter().flat_map(with_wait).collect();
             return vec![JobPlanned { job: job.id, steps, cause: None }.into()];
         }
         let (name, host) =
@@ -172,7 +177,7 @@ fn check_arrival(job: &Job, also_done: &[Step], cause: Problem) -> Event {
     let done = job.done.iter().map(|done| done.step).chain(also_done.iter().copied());
     JobPlanned {
         job: job.id,
-        steps: done.chain([Step::CheckArrival, Step::Start]).collect(),
+        steps: done.chain([Step::CheckArrival]).chain(last_steps(job.keeps_volume())).collect(),
         cause: Some(cause),
     }
     .into()

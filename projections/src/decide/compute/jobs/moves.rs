@@ -23,7 +23,21 @@ pub(in crate::decide::compute) fn vps_moved_event(vps: &Vps, to: &PoolRef) -> Ev
     VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by: None }.into()
 }
 
+impl Job {
+    /// What a move or a takeover leaves where its server does not stay, if that has no data of its
+    /// own.
+    pub(super) fn remains_without_data(&self) -> Option<LeftoverKind> {
+        let second = self.stays_on_host().then_some(LeftoverKind::SecondVolume(self.epoch));
+        self.keeps_volume().then_some(LeftoverKind::Attachment(self.epoch)).or(second)
+    }
+}
+
 impl Compute {
+    /// Whether a move goes from one host's own pool to another's.
+    fn is_between_local_pools(&self, job: &Job) -> bool {
+        !job.stays_on_host() && !job.work.target().into_iter().chain([&job.at]).any(|own| self.is_shared(own))
+    }
+
     /// The purpose of the recovery point that a move leaves on the former host: that of the points
     /// on the new host, which are of no use once the server runs there.
     pub(in crate::decide::compute) fn purpose_at_former_host(&self, job: &Job) -> Option<&SnapshotPurpose> {
@@ -32,7 +46,7 @@ impl Compute {
             return None;
         }
         let JobKind::Move { to } = &job.work else { return None };
-        let vps = self.vps(job.vps()?)?;
+        let vps = self.vps(job.vps()?).filter(|_| self.is_between_local_pools(job))?;
         let there = self.points_of(vps.id).iter().filter(|point| point.place.host == to.host);
         let of_jobs = there.filter_map(|point| {
             let SnapshotPurpose::Replica(name) = &point.keeper else { return None };
@@ -57,7 +71,10 @@ impl Rules<'_> {
             return self.mark_for_removal(Some(job.id), first.into());
         }
         // The target must own the server before starting it, or it would get no lease to run it.
-        Vec::from_iter((done != Step::StopAtTarget && job.has_switched()).then(|| vps_moved_event(vps, to)))
+        Vec::from_iter(
+            (!matches!(done, Step::StopAtTarget | Step::Detach) && job.has_switched())
+                .then(|| vps_moved_event(vps, to)),
+        )
     }
 
     /// The reason to roll a move back although the step `done` succeeded, if there is one.
@@ -103,8 +120,11 @@ impl Rules<'_> {
     ) {
         events.extend((!job.has_switched()).then(|| vps_moved_event(vps, to)));
         leftovers.push(leftover_in(&job.at, vps.id, self.remains_at_source(job)));
+        if job.keeps_volume() {
+            return;
+        }
         // The former host keeps only the base snapshots that it shares with the new host.
-        let is_spent = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of != to);
+        let is_spent = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of != to || self.compute.is_shared(&job.at));
         let there = self.compute.points_of(vps.id).iter().filter(|point| point.place == job.at);
         leftovers.extend(there.filter(is_spent).map(snapshot));
         for point in self.points_left_by_move(job, vps, to) {
@@ -134,7 +154,9 @@ impl Rules<'_> {
     /// The data that a completed move leaves on its source host. Until the target has confirmed the
     /// start, the source's volume may be the only one that works, so it stays as a snapshot.
     fn remains_at_source(&self, job: &Job) -> LeftoverKind {
-        if job.has_switched() && !job.is_live() && job.output_of(Step::Start).is_none() {
+        if let Some(remains) = job.remains_without_data() {
+            remains
+        } else if job.has_switched() && !job.is_live() && job.output_of(Step::Start).is_none() {
             LeftoverKind::Diverged(job.epoch, PointId::new(self.unique_bytes(b"left behind")))
         } else {
             LeftoverKind::Volume(job.epoch)

@@ -256,6 +256,7 @@ impl Rules<'_> {
         if let (JobKind::Create { source, may_move: true, .. }, Some(profile)) = (&job.work, &job.profile)
             && let Some(to) =
                 self.place_anywhere(Needs { source: Some(source), ..Needs::with_capacity(profile) }, is_clean)
+            && !self.compute.is_shared(&to)
         {
             let volume =
                 Leftover { place: job.at.clone(), vps: job.vps()?, remains: LeftoverKind::Volume(job.epoch) };

@@ -1,16 +1,36 @@
 //! The steps of each kind of job.
 //!
-//! To change the steps of a job, edit [`current_steps`] only. The rules then write them into the
+//! To change the steps of a job, edit `current_steps` only. The rules then write them into the
 //! log as `JobPlanned`, so old logs replay as before, and hosts of two versions agree on the next
 //! step.
 
 use log_format::event::{Event, JobKind, JobPlanned, JobStarted, PoolRef, SnapshotPurpose, Step};
 
 use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::job::default_steps;
 
-/// The steps of a job that starts now. A step occurs once in a job.
-pub(super) fn current_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
+impl Compute {
+    /// The steps of a job that starts now. A step occurs once in a job.
+    pub(super) fn current_steps(&self, work: &JobKind, at: &PoolRef) -> Vec<Step> {
+        use JobKind::{Clone, Create, Drill, Import, Move, Restore, Takeover};
+        let (to, mut steps) = (work.target().unwrap_or(at), local_steps(work, at).to_vec());
+        if matches!(work, Move { .. }) && self.is_same_shared_pool(at, to) {
+            steps = vec![Step::CheckTarget, Step::Stop, Step::Detach, Step::Attach, Step::Start];
+        } else if matches!(work, Takeover { .. }) && self.is_same_shared_pool(at, to) {
+            steps = vec![Step::CheckTarget, Step::Stop, Step::Fence, Step::Attach];
+        } else if matches!(
+            work,
+            Move { .. } | Create { .. } | Clone { .. } | Restore { .. } | Import | Drill { .. }
+        ) && self.is_shared(to)
+        {
+            steps.insert(usize::from(steps.contains(&Step::CheckTarget)), Step::Attach);
+        }
+        steps
+    }
+}
+
+fn local_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
     match work {
         JobKind::Move { .. } => &[
             Step::CheckTarget,
@@ -54,8 +74,8 @@ impl Rules<'_> {
     ) -> Option<Event> {
         let is_upload =
             matches!(work, JobKind::Copy { keeper, .. } if self.compute.repository_for(keeper).is_some());
-        let steps = if is_upload { &[Step::Snapshot, Step::Upload] } else { current_steps(work, at) };
-        (steps != default_steps(work, at))
-            .then(|| JobPlanned { job: *job, steps: steps.to_vec(), cause: None }.into())
+        let steps =
+            if is_upload { vec![Step::Snapshot, Step::Upload] } else { self.compute.current_steps(work, at) };
+        (steps != default_steps(work, at)).then(|| JobPlanned { job: *job, steps, cause: None }.into())
     }
 }

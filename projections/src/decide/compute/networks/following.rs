@@ -183,7 +183,7 @@ impl Compute {
 
     /// Whether a failover to this host would leave the server's address or its neighbours behind.
     pub(in crate::decide::compute) fn would_be_cut_off(&self, vps: &Vps, to: HostId) -> bool {
-        let stays = |other: &Vps| self.replicas(other).all(|point| point.place.host != to);
+        let stays = |other: &Vps| self.recoveries(other).all(|own| own.host != to);
         let mut parted = self.networks_of(&vps.profile).filter(|network| self.ends_at_each_host(network));
         parted.any(|network| self.awaits_bridge(network) || self.neighbours(vps, network).any(stays))
     }

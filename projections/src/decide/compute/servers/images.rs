@@ -2,7 +2,7 @@
 
 use log_format::event::{
     EngineKind, Event, Image, ImageDefined, ImageOffer, ImageRemoved, ImageUnpacked, JobKind, JobOutcome,
-    Leftover, LeftoverKind, Output, PoolRef, Privilege, Source, Step, VpsOption, VpsSpec,
+    Leftover, LeftoverKind, Output, PoolRef, Privilege, Source, Step, StoreKind, VpsOption, VpsSpec,
 };
 use log_format::ids::ImageId;
 
@@ -113,7 +113,11 @@ impl<'a> Rules<'a> {
             return Err(Refused::InUse(name.to_owned(), "tasks at work"));
         }
         let pools = self.compute.hosts.iter().flat_map(|(host, known)| {
-            let suitable = known.survey.pools.iter().filter(|pool| pool.kind.engine() == engine_for(&source));
+            let suitable = known
+                .survey
+                .pools
+                .iter()
+                .filter(|pool| pool.kind != StoreKind::Rbd && pool.kind.engine() == engine_for(&source));
             suitable.map(|pool| image_leftover(&PoolRef { host: *host, pool: pool.name.clone() }, id))
         });
         let removed = ImageRemoved { name: name.to_owned() }.into();

@@ -76,6 +76,7 @@ impl<'a> Rules<'a> {
         };
         self.check_limits_in_pool(&place, &profile.options)?;
         self.need_image_on_active_host(&new.source)?;
+        let may_move = may_move && !self.compute.is_shared(&place);
         let work = JobKind::Create { source: new.source, password: new.password, may_move };
         let mut events = self.add_server(profile, place, new.is_on, work)?;
         events.extend(imposed);

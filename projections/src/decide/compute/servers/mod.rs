@@ -9,5 +9,6 @@ mod phones_back;
 pub(super) mod placement;
 mod pools;
 pub(super) mod service;
+pub(super) mod shared;
 pub(super) mod spread;
 mod trunks;

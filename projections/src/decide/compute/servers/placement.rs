@@ -21,6 +21,8 @@ pub(in crate::decide::compute) struct Needs<'a> {
     pub(in crate::decide::compute) pool: Option<&'a str>,
     /// The kind of store that holds the server's snapshots; the pool must be of the same kind.
     pub(in crate::decide::compute) store: Option<StoreKind>,
+    /// The location of the shared pool that the server is to stay in.
+    pub(in crate::decide::compute) location: Option<&'a str>,
     pub(in crate::decide::compute) source: Option<&'a Source>,
     /// The server's network cards, each of which needs a bridge on the host.
     pub(in crate::decide::compute) nics: &'a [Nic],
@@ -36,6 +38,7 @@ impl<'a> Needs<'a> {
         may_emulate: false,
         pool: None,
         store: None,
+        location: None,
         source: None,
         nics: &[],
         must_fit: None,
@@ -47,6 +50,7 @@ impl<'a> Needs<'a> {
             may_emulate: profile.may_emulate,
             pool: None,
             store: None,
+            location: None,
             source: None,
             nics: &profile.nics,
             must_fit: None,
@@ -74,6 +78,7 @@ fn missing_pool(kind: StoreKind) -> MissingPrerequisite {
         StoreKind::Btrfs => "--loop 8G",
         StoreKind::Zfs => "--loop 8G --kind zfs",
         StoreKind::Qcow2 => "--kind qcow2",
+        StoreKind::Rbd => "--kind rbd --path CEPH_POOL --ceph-config FILE --ceph-keyring FILE",
     };
     missing_prerequisite(
         &LackSentence::NoPool.with(&[&kind.name()]),
@@ -151,7 +156,8 @@ impl Compute {
                 .map_or(Ok(()), Err)?;
         }
         let suits = |pool: &&Pool| {
-            pool.kind.engine() == needs.engine
+            pool.kind.inner(needs.engine).engine() == needs.engine
+                && needs.location.is_none_or(|location| pool.location == location)
                 && needs.store.is_none_or(|store| pool.kind == store)
                 && needs.pool.is_none_or(|name| pool.name == name)
         };
@@ -167,7 +173,11 @@ impl Compute {
         let mut pools = Vec::from_iter(survey.pools.iter().filter(suits));
         pools.retain(|pool| !self.is_being_removed(&place(pool)));
         pools.sort_by_key(|pool| {
-            (self.pool_broken_since(&place(pool)).is_some(), self.is_nearly_full(&place(pool)))
+            (
+                pool.kind == StoreKind::Rbd,
+                self.pool_broken_since(&place(pool)).is_some(),
+                self.is_nearly_full(&place(pool)),
+            )
         });
         first_usable_pool(pools.into_iter(), none)
     }

@@ -47,9 +47,19 @@ impl Rules<'_> {
         match &site {
             PoolSite::Loop(bytes) => check_pool_size("loop", *bytes)?,
             PoolSite::Existing(path) => check_path("path", path)?,
-            PoolSite::Default => {}
+            PoolSite::Default | PoolSite::Ceph(_) => {}
         }
-        let survey = self.check_new_pool(&place)?;
+        if (kind == StoreKind::Rbd) != matches!(site, PoolSite::Ceph(_)) {
+            return Err(Refused::invalid(
+                "kind",
+                kind.name(),
+                "does not fit; only rbd takes Ceph's files, and needs them",
+            ));
+        }
+        // That is how a shared pool gets other monitors, or another key.
+        let is_repeated = kind == StoreKind::Rbd && self.compute.is_shared(&place);
+        let survey =
+            if is_repeated { self.survey_of_active_host(place.host)? } else { self.check_new_pool(&place)? };
         if let Some((_, Some(lack))) = survey.stores.iter().find(|(store, _)| *store == kind) {
             return Err(self.host_not_ready_error(place.host, lack));
         }

@@ -89,6 +89,10 @@ impl<'a> Rules<'a> {
         since: Timestamp,
     ) -> Option<Vec<Event>> {
         let vps = self.server_of_reporter(id).filter(|vps| vps.condition.1 == since)?;
+        // It only waits for Ceph, and its calls go on.
+        if self.compute.is_shared(&vps.place) && self.compute.pool_broken_since(&vps.place).is_some() {
+            return None;
+        }
         self.compute.may_restart_when_silent(vps, self.now.log).then(|| self.restart(id).ok())?
     }
 

@@ -155,8 +155,7 @@ impl Compute {
                 && !self.networks_of(&vps.profile).any(|network| self.ends_at_each_host(network))
         };
         let places = |vps: &Vps| {
-            let needs =
-                Needs { store: self.pool(&vps.place).map(|pool| pool.kind), ..Needs::of(&vps.profile) };
+            let needs = self.in_like_pool(vps, Needs::of(&vps.profile));
             let others =
                 self.engine_hosts().filter(|host| *host != vps.place.host && !self.is_draining(*host));
             Vec::from_iter(

@@ -164,7 +164,7 @@ impl Rules<'_> {
                 "a failback to another host than the server's needs version 0.2.0; upgrade all hosts";
             return Err(Refused::Conflict("older_host", detail.to_owned()));
         }
-        let store = self.compute.pool(&vps.place).map(|pool| pool.kind);
+        let store = self.compute.store_of(vps);
         let (with_room, any) = (
             Needs { store, ..Needs::with_capacity(&vps.profile) },
             Needs { store, ..Needs::of(&vps.profile) },

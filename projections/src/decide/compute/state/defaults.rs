@@ -129,7 +129,9 @@ impl Compute {
         };
         let minutes = match vps.profile.copy_every() {
             CopyEvery::Minutes(minutes) => Some(minutes),
-            CopyEvery::Default if to_hosts().all(leaves_out) => defaults.copy_minutes,
+            CopyEvery::Default if to_hosts().all(leaves_out) && !self.is_shared(&vps.place) => {
+                defaults.copy_minutes
+            }
             CopyEvery::Default | CopyEvery::Off => None,
         };
         let modes = [FailoverMode::Automatic, FailoverMode::Manual, FailoverMode::Forced];

@@ -411,6 +411,7 @@ impl Compute {
 
     fn apply_vps_moved(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
         self.note_move_in_drains(subject.id, to.host);
+        self.move_image(subject.id, to);
         self.set_new_host(subject.id, to, at);
         // Only a takeover sets `mac_held_by`, and its job has just ended, so it is the last ended
         // job.
@@ -452,7 +453,10 @@ impl Compute {
 
     fn set_new_host(&mut self, id: VpsId, to: &PoolRef, at: Timestamp) {
         self.change_desired_state(id, |vps| {
-            vps.former_place = Some(std::mem::replace(&mut vps.place, to.clone()));
+            let former = std::mem::replace(&mut vps.place, to.clone());
+            if former.host != to.host {
+                vps.former_place = Some(former);
+            }
             (vps.condition, vps.is_outdated) = ((Condition::Stopped(None), at), false);
             vps.waived_at = None;
             vps.former_addresses.clear();
@@ -621,6 +625,7 @@ impl Compute {
 
     fn apply_leftovers_noted(&mut self, LeftoversNoted { job, leftovers }: &LeftoversNoted, at: Timestamp) {
         for leftover in leftovers {
+            let leftover = &self.follow_image(leftover);
             if let LeftoverKind::Snapshot(id) = leftover.remains {
                 self.change_source_server(leftover.vps, |own| {
                     own.expected.take_if(|(point, place)| *point == id && *place == leftover.place);

@@ -107,7 +107,8 @@ impl Job {
     pub fn has_switched(&self) -> bool {
         matches!(self.work, JobKind::Move { .. })
             && self.planned.is_some()
-            && (self.output_of(Step::MakeVolume).is_some() || self.arrival().is_some())
+            && (self.output_of(if self.keeps_volume() { Step::Attach } else { Step::MakeVolume }).is_some()
+                || self.arrival().is_some())
     }
 
     /// The host that performs the current step.
@@ -122,8 +123,16 @@ impl Job {
             (
                 Some(to),
                 Some(
-                    CheckTarget | RecheckTarget | MakeVolume | Start | StopAtTarget | CheckHardware | Migrate
-                    | CheckArrival,
+                    CheckTarget
+                    | RecheckTarget
+                    | MakeVolume
+                    | Start
+                    | StopAtTarget
+                    | CheckHardware
+                    | Migrate
+                    | CheckArrival
+                    | Step::Fence
+                    | Step::Attach,
                 ),
             ) => to.host,
             _ => self.at.host,
@@ -145,13 +154,13 @@ impl Job {
     }
 
     /// The recovery point or backup from which the job creates a volume.
-    pub const fn source_point(&self) -> Option<PointId> {
+    pub fn source_point(&self) -> Option<PointId> {
         if let JobKind::Takeover { point, .. }
         | JobKind::Restore { point, .. }
         | JobKind::Drill { point }
         | JobKind::Rollback { point, .. } = self.work
         {
-            Some(point)
+            Some(point).filter(|_| !self.keeps_volume())
         } else {
             None
         }

@@ -1,0 +1,47 @@
+//! The requests about shared pools. See docs/internals/ceph.md.
+
+use log_format::event::{CephPool, EngineKind};
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+use crate::{Fence, Password};
+
+/// A server's image in a shared pool, as a host is to connect it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Attachment {
+    /// The server and its epoch. Ceph keeps the highest one, which holds for all hosts.
+    pub fence: Fence,
+    /// The pool's name on this host.
+    pub pool: String,
+    /// The server's engine.
+    pub engine: EngineKind,
+    /// The size of the server's disk; 0: it has no fixed one.
+    pub disk_bytes: u64,
+    /// Whether the server is new in the pool, so that a missing image is made.
+    pub is_new: bool,
+    /// Whether it is a drill's copy. Its QEMU has no network, so its disk stays a file.
+    pub is_drill: bool,
+}
+
+/// A request about a shared pool.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum SharedRequest {
+    /// Makes a pool of Ceph usable under this name, with this key. Answered by the new survey.
+    MakePool(String, CephPool, Password),
+    /// Claims a server's images in this pool, and has Ceph refuse the clients of other hosts.
+    /// Answered by [`crate::EngineResponse::Fenced`].
+    Fence(Fence, String),
+    /// The same, and then connects the image. A start does that too.
+    Attach(Attachment),
+    /// Like a wipe, but the data stays in this pool.
+    Detach(Fence, String),
+    /// Checks the key and Ceph's settings. Answered by [`crate::EngineResponse::Advice`].
+    Examine(String),
+}
+
+/// The name under which a server's image in a shared pool is a pool of its own.
+pub fn image_pool(pool: &str, vps: VpsId) -> String {
+    format!("{pool}@{vps}")
+}

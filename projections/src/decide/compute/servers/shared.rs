@@ -1,0 +1,164 @@
+//! Shared pools: which hosts have the same one, and what follows a server between them.
+
+use log_format::event::{FailoverMode, JobKind, Leftover, LeftoverKind, Point, PoolRef, Step, StoreKind};
+use log_format::ids::{HostId, VpsId};
+
+use super::placement::Needs;
+use crate::decide::Refused;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, Vps};
+
+/// Where another host could continue a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Recovery<'a> {
+    /// That host.
+    pub host: HostId,
+    /// Its pool.
+    pub pool: &'a str,
+    /// The recovery point; `None`: the pool is shared, and has every write.
+    pub point: Option<&'a Point>,
+}
+
+impl Recovery<'_> {
+    pub(in crate::decide::compute) fn place(self) -> PoolRef {
+        PoolRef { host: self.host, pool: self.pool.to_owned() }
+    }
+}
+
+impl<'a> From<&'a Point> for Recovery<'a> {
+    fn from(point: &'a Point) -> Self {
+        Self { host: point.place.host, pool: &point.place.pool, point: Some(point) }
+    }
+}
+
+impl Job {
+    /// Whether the job gives its server another host within a shared pool, and so copies nothing.
+    pub fn keeps_volume(&self) -> bool {
+        self.steps().iter().any(|step| matches!(step, Step::Detach | Step::Fence))
+    }
+
+    /// Whether the job moves its server to another pool of the same host.
+    pub fn stays_on_host(&self) -> bool {
+        matches!(&self.work, JobKind::Move { to } if to.host == self.at.host)
+    }
+}
+
+impl Vps {
+    /// Who takes the server over within a shared pool.
+    pub fn shared_failover(&self) -> FailoverMode {
+        self.profile.failover().mode().unwrap_or(self.safety.failover)
+    }
+}
+
+impl Compute {
+    /// What tells a shared pool from others on all hosts; `None`: the pool is a local one.
+    fn shared_location(&self, place: &PoolRef) -> Option<&str> {
+        self.pool(place).filter(|pool| pool.kind == StoreKind::Rbd).map(|pool| pool.location.as_str())
+    }
+
+    /// Whether a pool is a shared one.
+    pub fn is_shared(&self, place: &PoolRef) -> bool {
+        self.shared_location(place).is_some()
+    }
+
+    pub(in crate::decide::compute) fn is_same_shared_pool(&self, one: &PoolRef, other: &PoolRef) -> bool {
+        self.is_shared(one) && self.shared_location(one) == self.shared_location(other)
+    }
+
+    /// The kind of local pool that takes a server's snapshots.
+    pub fn store_of(&self, vps: &Vps) -> Option<StoreKind> {
+        self.pool(&vps.place).map(|pool| pool.kind.inner(vps.profile.engine))
+    }
+
+    /// These needs, for a pool like the server's present one.
+    pub(in crate::decide::compute) fn in_like_pool<'a>(&'a self, vps: &Vps, needs: Needs<'a>) -> Needs<'a> {
+        let store = self.pool(&vps.place).map(|pool| pool.kind);
+        Needs { store, location: self.shared_location(&vps.place), ..needs }
+    }
+
+    /// The other hosts that have a server's shared pool, also if they are away.
+    pub fn sharing_hosts<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = Recovery<'a>> {
+        self.shared_location(&vps.place).into_iter().flat_map(move |location| {
+            let others =
+                self.hosts.iter().filter(|(host, _)| **host != vps.place.host && !self.is_removed(**host));
+            others.filter_map(move |(host, known)| {
+                let pool = known
+                    .survey
+                    .pools
+                    .iter()
+                    .find(|pool| pool.kind == StoreKind::Rbd && pool.location == location)?;
+                Some(Recovery { host: *host, pool: &pool.name, point: None })
+            })
+        })
+    }
+
+    /// All places from which a server could be taken over, the newest data first.
+    pub fn recoveries<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = Recovery<'a>> {
+        self.sharing_hosts(vps).chain(self.replicas(vps).rev().map(Recovery::from))
+    }
+
+    /// A server's snapshots lie in its image, so they go to its new host with it.
+    pub(in crate::decide::compute) fn move_image(&mut self, vps: VpsId, to: &PoolRef) {
+        let Some(from) = self.vps(vps).map(|vps| vps.place.clone()) else { return };
+        if !self.is_same_shared_pool(&from, to) {
+            return;
+        }
+        let own = self.points_of(vps).iter();
+        let moves =
+            Vec::from_iter(own.map(|point| point.place == from && self.repository_of(point).is_none()));
+        let points = self.points.get_mut(&vps).into_iter().flatten().zip(moves);
+        points.filter(|(_, moves)| *moves).for_each(|(point, _)| point.place = to.clone());
+        let is_inside = |own: &Leftover| {
+            own.vps == vps && own.place == from && matches!(own.remains, LeftoverKind::Snapshot(_))
+        };
+        for (leftover, job) in Vec::from_iter(self.leftovers.extract_if(.., |own, _| is_inside(own))) {
+            self.forget_leftover(&leftover);
+            self.leftovers.insert(Leftover { place: to.clone(), ..leftover }, job);
+        }
+    }
+
+    /// The host and pool that have a leftover now. A snapshot may have moved with its image.
+    pub(in crate::decide::compute) fn follow_image(&self, leftover: &Leftover) -> Leftover {
+        let moved = self.vps(leftover.vps).map(|vps| &vps.place).filter(|now| {
+            matches!(leftover.remains, LeftoverKind::Snapshot(id)
+                if self.is_same_shared_pool(&leftover.place, now) && self.point(leftover.vps, id, &leftover.place).is_none())
+        });
+        Leftover { place: moved.unwrap_or(&leftover.place).clone(), ..*leftover }
+    }
+}
+
+impl Rules<'_> {
+    /// A shared pool has an image for each server, and no room for anything else.
+    pub(in crate::decide::compute) fn need_local_pool(&self, place: &PoolRef) -> Result<(), Refused> {
+        let advice = "is shared, and holds only servers; choose a local pool, or a repository for backups";
+        if self.compute.is_shared(place) {
+            Err(Refused::invalid("pool", &place.pool, advice))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Refuses a move into a shared pool while another host has the server's image from an earlier
+    /// stay there.
+    pub(in crate::decide::compute) fn need_free_image(&self, vps: &Vps, to: &PoolRef) -> Result<(), Refused> {
+        let compute = self.compute;
+        let points = compute.points_of(vps.id).iter().filter(|point| compute.repository_of(point).is_none());
+        let left = compute
+            .leftovers
+            .keys()
+            .filter(|own| own.vps == vps.id && !matches!(own.remains, LeftoverKind::Attachment(_)));
+        let mut places = points.map(|point| &point.place).chain(left.map(|own| &own.place));
+        match places.find(|place| place.host != to.host && compute.is_same_shared_pool(place, to)) {
+            Some(other) if !compute.is_same_shared_pool(&vps.place, to) => {
+                let (host, name) = (self.host_name(other.host), &vps.profile.name);
+                let detail = format!(
+                    "host {host} has earlier data of {name} in that pool; move it with `--to {host}`, or remove \
+                     what `palisade vps points {name}` lists there"
+                );
+                Err(Refused::Conflict("still_in_use", detail))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Ceph's files for `palisade storage init`, and what `palisade doctor` says of shared pools.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files")]
+
+use std::io::Read;
+use std::path::PathBuf;
+
+use api_types::compute::PostPool;
+use clap::Args;
+use config::Config;
+use engine_protocol::{EngineRequest, EngineResponse, SharedRequest};
+use engines::Client;
+use log_format::event::StoreKind;
+
+use crate::finding::{Finding, Health};
+use crate::print::plain;
+use crate::{Failure, block_on};
+
+/// The most bytes of one file, so that both fit into a request.
+const MAX_FILE_BYTES: usize = 24 << 10;
+
+#[derive(Args)]
+pub(super) struct CephFiles {
+    /// For rbd: Ceph's configuration, of which only the monitors are used
+    #[arg(
+        long = "ceph-config",
+        id = "ceph_config",
+        value_name = "FILE",
+        required_if_eq("kind", "rbd"),
+        requires = "kind"
+    )]
+    config: Option<PathBuf>,
+    /// For rbd: the keyring of Ceph's user
+    #[arg(
+        long = "ceph-keyring",
+        id = "ceph_keyring",
+        value_name = "FILE",
+        required_if_eq("kind", "rbd"),
+        requires = "kind"
+    )]
+    keyring: Option<PathBuf>,
+    /// For rbd: Ceph's user [default: the only one in the keyring]
+    #[arg(long = "ceph-user", id = "ceph_user", value_name = "NAME", requires = "kind")]
+    user: Option<String>,
+}
+
+impl CephFiles {
+    /// A form with the texts of the files.
+    pub(super) fn form(&self) -> Result<PostPool, Failure> {
+        let read = |path: &PathBuf| {
+            let mut bytes = Vec::new();
+            let file = std::fs::File::open(path).map(config::text_file::reader);
+            let flaw =
+                match file.and_then(|file| file.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes)) {
+                    Ok(..=MAX_FILE_BYTES) => return Ok(String::from_utf8_lossy(&bytes).into_owned()),
+                    Ok(_) => "it has more than 24 KiB; leave out what this user does not need".to_owned(),
+                    Err(error) => error.to_string(),
+                };
+            Err(Failure::Usage(format!("read {}: {flaw}", path.display())))
+        };
+        self.keyring.as_deref().into_iter().for_each(crate::secret::warn_if_readable_by_others);
+        let [config, keyring] = [&self.config, &self.keyring].map(|path| path.as_ref().map(read).transpose());
+        Ok(PostPool {
+            ceph_config: config?,
+            ceph_keyring: keyring?,
+            ceph_user: self.user.clone(),
+            ..PostPool::default()
+        })
+    }
+}
+
+/// The state of each shared pool of this host; nothing if it has none.
+pub fn findings(config: &Config) -> Vec<Finding> {
+    let client = Client::at(config.engines.clone());
+    let pools = super::storage::query_capabilities(&client).into_iter().flat_map(|survey| survey.pools);
+    let examine = |pool: String| {
+        let finding = |health, text: &str| Finding {
+            subject: "ceph",
+            health,
+            detail: plain(&format!("{pool}: {text}")),
+        };
+        let request = EngineRequest::Shared(SharedRequest::Examine(pool.clone()));
+        match block_on(async { anyhow::Ok(client.order(request).await) }) {
+            Ok(Ok(EngineResponse::Advice(all))) if all.is_empty() => {
+                vec![finding(
+                    Health::Good,
+                    "the key can write and fence, and Ceph notices a dead disk quickly",
+                )]
+            }
+            Ok(Ok(EngineResponse::Advice(all))) => {
+                all.iter().map(|own| finding(Health::Limited, &own.to_string())).collect()
+            }
+            Ok(Err(problem)) => vec![finding(Health::Limited, &problem.detail)],
+            Ok(Ok(_)) | Err(_) => vec![finding(Health::Limited, "the engine service does not answer")],
+        }
+    };
+    pools.filter(|pool| pool.kind == StoreKind::Rbd).flat_map(|pool| examine(pool.name)).collect()
+}

@@ -1,0 +1,162 @@
+//! Serves the requests about shared pools, and looks after the images that this host has.
+
+mod naming;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use engine_protocol::{Attachment, EngineResponse, Fence, Manifest, RunConfig, SharedRequest, image_pool};
+use log_format::event::{Problem, VpsOption};
+use log_format::ids::{PointId, VpsId};
+
+use super::locks::LockKind;
+use super::{Service, guest};
+use crate::context::CallContext;
+use crate::records::held;
+use crate::stores::{EndGuest, SharedPool, manifests, parts_of};
+use crate::volume::UEFI_VARIABLES;
+use crate::{files, records};
+
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
+/// Beyond so many, the waiting manifests are dropped. The host repeats those that it still has.
+const MAX_WAITING_MANIFESTS: usize = 16_384;
+
+/// The manifests for images, by the names of their pools. An image may not be attached yet.
+#[derive(Default)]
+pub(super) struct WaitingManifests(Mutex<BTreeMap<(String, Option<PointId>), Manifest>>);
+
+impl WaitingManifests {
+    pub(super) fn add(&self, pool: &str, manifest: &Manifest) {
+        let mut all = held(&self.0);
+        if MAX_WAITING_MANIFESTS <= all.len() {
+            all.clear();
+        }
+        all.insert((image_pool(pool, manifest.id), manifest.point), manifest.clone());
+    }
+}
+
+impl Service {
+    pub(super) fn execute_shared_request(
+        &self,
+        request: SharedRequest,
+        context: &CallContext,
+    ) -> Result<EngineResponse, Problem> {
+        match request {
+            SharedRequest::MakePool(name, access, key) => {
+                self.pools.make_shared(&name, &access, &key).map(|()| EngineResponse::Survey(self.survey()))
+            }
+            SharedRequest::Examine(pool) => self.pools.shared(&pool)?.examine().map(EngineResponse::Advice),
+            SharedRequest::Fence(fence, pool) => {
+                let _lock = self.lock(fence, LockKind::Power, context)?;
+                self.pools.shared(&pool)?.fence(fence).map(EngineResponse::Fenced)
+            }
+            SharedRequest::Attach(wanted) => {
+                let _lock = self.lock(wanted.fence, LockKind::Power, context)?;
+                self.attach(&wanted).map(|()| EngineResponse::Done)
+            }
+            SharedRequest::Detach(fence, pool) => {
+                let pool = self.pools.shared(&pool)?;
+                self.vacate(fence, context, |_| pool.detach(fence.vps)).map(|()| EngineResponse::Done)
+            }
+        }
+    }
+
+    /// The caller holds the lock `Power`.
+    fn attach(&self, wanted: &Attachment) -> Result<(), Problem> {
+        let (vps, pool) = (wanted.fence.vps, self.pools.shared(&wanted.pool)?);
+        if !wanted.is_new {
+            self.fences.record_use(wanted.fence, &image_pool(&wanted.pool, vps))?;
+        }
+        // A server that is new in the pool may run from another one.
+        let end = guest(&self.places.of(vps)).filter(|_| !wanted.is_new).map(|guest| move || guest.kill());
+        pool.attach(wanted, end.as_ref().map(|end| end as EndGuest<'_>))?;
+        self.keep_uefi_variables(&pool, vps)
+    }
+
+    /// Claims and connects the image of a server that is to start, if it has one.
+    pub(super) fn attach_for_start(&self, fence: Fence, definition: &RunConfig) -> Result<(), Problem> {
+        let Some((pool, _)) = parts_of(&definition.pool) else { return Ok(()) };
+        let (engine, disk_bytes) =
+            (definition.engine, VpsOption::disk_bytes(&definition.options).map_or(0, |bytes| *bytes));
+        self.attach(&Attachment {
+            fence,
+            pool: pool.to_owned(),
+            engine,
+            disk_bytes,
+            is_new: false,
+            is_drill: false,
+        })
+    }
+
+    /// Writes a server's cached data to Ceph, since another host may start it without a wait.
+    pub(super) fn flush_image(&self, vps: VpsId) {
+        for (_, pool) in self.pools.all_shared().iter().filter(|(_, pool)| pool.is_mounted(vps)) {
+            if let Err(problem) = pool
+                .store(vps)
+                .and_then(|_| self.keep_uefi_variables(pool, vps))
+                .and_then(|()| pool.flush(vps))
+            {
+                tracing::warn!(%vps, "a server's last writes may not be in Ceph: {problem}");
+            }
+        }
+    }
+
+    /// A machine that has arrived live writes its variables outside its volume until it ends.
+    fn keep_uefi_variables(&self, pool: &SharedPool, vps: VpsId) -> Result<(), Problem> {
+        let (folder, has_ended) = (pool.arrival_folder(vps), || guest(&self.places.of(vps)).is_none());
+        if !folder.exists() {
+            return Ok(());
+        }
+        let (has_ended, variables) = (has_ended(), files::read_or_empty(&folder.join(UEFI_VARIABLES))?);
+        if let Some(file) = pool.store(vps)?.volume(vps)?.map(|volume| volume.join(UEFI_VARIABLES))
+            && !variables.is_empty()
+            && files::read_or_empty(&file)? != variables
+        {
+            records::write_bytes(&file, &variables)?;
+        }
+        if has_ended { files::remove(&folder) } else { Ok(()) }
+    }
+
+    pub(super) fn drop_snapshot(&self, vps: VpsId, pool: &str, point: PointId) -> Result<(), Problem> {
+        let Ok(shared) = self.pools.shared(pool) else {
+            return self.pools.get(pool)?.drop_snapshot(vps, point);
+        };
+        shared.remove_if_empty(vps, false)?;
+        if shared.has(vps) {
+            shared.store(vps)?.drop_snapshot(vps, point)?;
+        }
+        shared.remove_if_empty(vps, false)
+    }
+
+    /// It has a thread of its own, since it may wait for Ceph without end.
+    pub(super) fn watch_images(self: &Arc<Self>) {
+        loop {
+            for (name, pool) in self.pools.all_shared() {
+                for vps in pool.servers().into_iter().filter(|vps| pool.is_mounted(*vps)) {
+                    if let Err(problem) = self.look_after_image(&image_pool(&name, vps), &pool, vps) {
+                        tracing::debug!(%vps, "cannot look after an image: {problem}");
+                    }
+                }
+            }
+            std::thread::sleep(WATCH_INTERVAL);
+        }
+    }
+
+    fn look_after_image(&self, name: &str, pool: &SharedPool, vps: VpsId) -> Result<(), Problem> {
+        let Some(lock) = self.locks.try_take(vps, LockKind::Power) else { return Ok(()) };
+        pool.drop_if_dead(vps, &|| {
+            tracing::warn!(%vps, "a server's image takes no more writes: it was fenced, or its client has failed");
+            let own = guest(&self.places.of(vps)).filter(|_| self.fences.pool_of(vps).as_deref() == Some(name));
+            own.map_or(Ok(()), |guest| guest.kill())
+        })?;
+        if !pool.is_mounted(vps) {
+            return Ok(());
+        }
+        self.keep_uefi_variables(pool, vps)?;
+        drop(lock);
+        let home = pool.store(vps)?.home();
+        let due = Vec::from_iter(held(&self.manifests.0).extract_if(.., |(own, _), _| own == name));
+        due.iter().try_for_each(|(_, manifest)| manifests::write(&home, manifest))
+    }
+}

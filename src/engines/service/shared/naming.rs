@@ -1,0 +1,56 @@
+//! Turns the name of a shared pool in a request into that of its server's image, so that the
+//! handlers meet an ordinary pool.
+
+use std::time::Duration;
+
+use engine_protocol::session::SessionRequest;
+use engine_protocol::{
+    ArchiveSession, EngineRequest, MigrationSession, RepositoryRequest, RepositorySession,
+};
+
+use crate::process::wait_for;
+use crate::service::Service;
+
+/// An archive arrives while its task still makes the image.
+const IMPORT_WAIT: Duration = Duration::from_secs(20);
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "a shared pool refuses a request that is left out")]
+impl Service {
+    pub(in crate::service) fn name_image(&self, request: &mut EngineRequest) {
+        use EngineRequest as Request;
+        let (pool, vps) = match request {
+            Request::Points { vps, pool } | Request::Measure { vps, pool, .. } => (pool, *vps),
+            Request::Check(needs) if needs.point.is_some() => (&mut needs.definition.pool, needs.vps),
+            Request::MakeVolume { fence, pool, .. }
+            | Request::ReplaceVolume { fence, pool, .. }
+            | Request::Repository(_, RepositoryRequest::Restore { fence, pool, .. }) => (pool, fence.vps),
+            Request::Start(fence, own) | Request::Reconfigure(fence, own) | Request::TestBoot(fence, own) => {
+                (&mut own.pool, fence.vps)
+            }
+            Request::Repository(_, RepositoryRequest::Upload { pool, manifest, .. }) => (pool, manifest.id),
+            _ => return,
+        };
+        *pool = self.pools.name_for(pool, vps);
+    }
+
+    pub(in crate::service) fn name_image_of_session(&self, request: &mut SessionRequest) {
+        use SessionRequest::{Archive, Download, Migration, Repository};
+        let Some(vps) = request.vps() else { return };
+        let pool = match request {
+            Archive(ArchiveSession::Import(pool, _) | ArchiveSession::ImportWithin(pool, ..)) => {
+                wait_for(IMPORT_WAIT, || self.pools.shared(pool).ok().is_none_or(|own| own.has(vps)));
+                pool
+            }
+            Download(_, Some((pool, _))) | Archive(ArchiveSession::Export(pool, _)) => pool,
+            // These need only some room for a moment.
+            Repository(_, RepositorySession::Download(pool, ..) | RepositorySession::Export(pool, _))
+                if self.pools.shared(pool).is_ok_and(|own| own.has(vps)) =>
+            {
+                pool
+            }
+            Migration(MigrationSession::Receive(_, definition)) => &mut definition.pool,
+            _ => return,
+        };
+        *pool = self.pools.name_for(pool, vps);
+    }
+}

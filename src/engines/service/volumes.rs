@@ -1,0 +1,110 @@
+//! Finds a server's volume, and removes it. During a move within the host a server has two.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use engine_protocol::Fence;
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use super::fences::Record;
+use super::locks::LockKind;
+use super::{Service, clean_up, guest};
+use crate::context::CallContext;
+use crate::problem::IoContext;
+use crate::records;
+use crate::stores::{VolumeStore, manifests, parts_of};
+
+/// A pool's store, and the folder of a volume in it.
+type Volume = (Arc<dyn VolumeStore>, PathBuf);
+
+impl Service {
+    pub(super) fn find_volume(&self, vps: VpsId) -> Result<Option<Volume>, Problem> {
+        Ok(self.find_pool(vps)?.map(|(_, volume)| volume))
+    }
+
+    /// The volume after the name of its pool. The one that the server has last used comes first.
+    pub(super) fn find_pool(&self, vps: VpsId) -> Result<Option<(String, Volume)>, Problem> {
+        let recorded = self.fences.record(vps).pools().into_iter().map(|pool| (self.pools.get(&pool), pool));
+        let recorded = recorded.filter(|(store, pool)| store.is_ok() || parts_of(pool).is_some());
+        let others =
+            std::iter::once_with(|| self.pools.usable()).flatten().map(|(pool, store)| (Ok(store), pool));
+        for (store, pool) in recorded.chain(others) {
+            let store = store?;
+            if let Some(folder) = store.volume(vps)? {
+                return Ok(Some((pool, (store, folder))));
+            }
+        }
+        Ok(None)
+    }
+
+    pub(super) fn wipe(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
+        let vps = fence.vps;
+        self.vacate(fence, context, |record| {
+            // Remove only the volume that this service has made or started: a pool from another
+            // host may hold another volume of the same server.
+            record.pools().iter().try_for_each(|pool| self.wipe_in(pool, vps))?;
+            if let Ok(Some((_, folder))) = self.pools.find_volume(vps) {
+                tracing::warn!(%vps, folder = %folder.display(), "left a volume that this host has not made");
+            }
+            self.pools.all_shared().iter().try_for_each(|(_, pool)| pool.remove_if_empty(vps, true))
+        })
+    }
+
+    fn wipe_in(&self, pool: &str, vps: VpsId) -> Result<(), Problem> {
+        if let Some((shared, _)) = parts_of(pool) {
+            let shared = self.pools.shared(shared)?;
+            if shared.remove_if_empty(vps, true).map(|()| !shared.has(vps))? {
+                return Ok(());
+            }
+        }
+        // Fail if the pool is unavailable, or the volume would stay in it unnoticed.
+        self.free_bytes(pool)?;
+        let store = self.pools.get(pool)?;
+        store.wipe(vps).inspect(|()| manifests::remove(&store.home(), vps, None))
+    }
+
+    /// Removes the volume that a move within this host has left. The server may have a later epoch.
+    pub(super) fn drop_volume(&self, fence: Fence, pool: &str, context: &CallContext) -> Result<(), Problem> {
+        let (vps, _lock) = (fence.vps, self.locks.take(fence.vps, LockKind::Volume, context)?);
+        let own = self.pools.name_for(pool, vps);
+        let Some(record) = self.fences.admit_drop(fence)? else { return Ok(()) };
+        if record.pools().len() == 2 && record.pools().contains(&own) {
+            self.wipe_in(&own, vps)?;
+        }
+        self.pools.shared(pool).map_or(Ok(()), |shared| shared.remove_if_empty(vps, true))?;
+        self.meters.forget(vps);
+        self.fences.record_drop(fence, &own)
+    }
+
+    /// Kills a server and forgets it. `give_up` deals with its data.
+    pub(super) fn vacate(
+        &self,
+        fence: Fence,
+        context: &CallContext,
+        give_up: impl FnOnce(Record) -> Result<(), Problem>,
+    ) -> Result<(), Problem> {
+        let (vps, place) = (fence.vps, self.places.of(fence.vps));
+        let kill = || {
+            self.runs.expect_end(vps);
+            guest(&place).map_or(Ok(()), |guest| guest.kill())
+        };
+        // Kill before locking, to end a stop or a test boot that holds the locks.
+        self.fences.admit_wipe(fence).and_then(|_| kill())?;
+        let _locks = (
+            self.locks.take(vps, LockKind::Volume, context)?,
+            self.locks.take(vps, LockKind::Power, context)?,
+        );
+        let record = self.fences.admit_wipe(fence)?;
+        kill()?;
+        self.runs.forget(&place);
+        clean_up(&place);
+        self.places.update_dhcp(&place);
+        records::remove(&place.folder).doing("remove the server's definition")?;
+        give_up(record)?;
+        self.meters.forget(vps);
+        self.leases.forget_if_expired(vps);
+        let _removed_at_the_next_renewal = self.deadlines.follow();
+        self.fences.record_volume(fence, None).and(self.leases.save())
+    }
+}

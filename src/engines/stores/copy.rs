@@ -1,0 +1,34 @@
+//! Copies a snapshot between two stores of this service.
+
+use std::io::{self, BufReader, PipeReader};
+use std::thread;
+
+use log_format::event::Problem;
+
+use super::inbox::Key;
+use super::{CallContext, Incoming, StreamHeader, VolumeStore, no_snapshot};
+use crate::problem::{IoContext, failed};
+
+impl Incoming for BufReader<PipeReader> {
+    fn approve(&mut self) -> Result<(), Problem> {
+        io::copy(self, &mut io::sink()).map(drop).doing("read the snapshot")
+    }
+}
+
+/// After a failure the caller must not use what `to` has of the snapshot.
+pub(crate) fn copy_snapshot(
+    [from, to]: [&dyn VolumeStore; 2],
+    (vps, point): Key,
+    context: &CallContext,
+) -> Result<(), Problem> {
+    let snapshot = from.snapshots(vps)?.into_iter().find(|own| own.point == point);
+    let header = StreamHeader { vps, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
+    to.remove_snapshot(vps, point)?;
+    let _guard = to.inbox().admit(vps, point, true, context)?;
+    let (reader, mut writer) = io::pipe().doing("make a pipe")?;
+    thread::scope(|scope| {
+        let sending = scope.spawn(move || from.send(&header, &mut writer, context));
+        let received = to.receive(&header, &mut BufReader::new(reader), context);
+        received.and(sending.join().unwrap_or_else(|_| Err(failed("the copy's thread failed"))))
+    })
+}

@@ -1,0 +1,112 @@
+//! The shared pools among a host's pools. A server's image there counts as a pool of its own, with
+//! the name `POOL@SERVER`.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use engine_protocol::{FailureSentence, Password, image_pool};
+use log_format::event::{CephPool, PoolSite, Problem, StoreKind};
+use log_format::ids::VpsId;
+
+use super::{Pools, Record};
+use crate::files;
+use crate::problem::{invalid, missing, quoted};
+use crate::records::held;
+use crate::stores::SharedPool;
+
+/// The shared pool and the server in the name of an image's pool.
+pub(crate) fn parts_of(name: &str) -> Option<(&str, VpsId)> {
+    name.split_once('@').and_then(|(pool, vps)| Some((pool, VpsId::parse(vps)?)))
+}
+
+impl Pools {
+    /// Makes a shared pool, or gives the one of this name other monitors or another key.
+    pub fn make_shared(&self, name: &str, access: &CephPool, key: &Password) -> Result<(), Problem> {
+        let _changing = held(&self.changing);
+        let (own, others): (Vec<_>, Vec<_>) =
+            held(&self.records).iter().cloned().partition(|own| own.name == name);
+        if own.iter().any(|own| own.kind != StoreKind::Rbd) {
+            return Err(invalid(FailureSentence::PoolExists.with(&[&name])));
+        }
+        let record = Record {
+            name: name.to_owned(),
+            kind: StoreKind::Rbd,
+            site: PoolSite::Default,
+            is_made: true,
+            is_removed: false,
+        };
+        Self::check_name_and_kind(&record, &others)?;
+        let site = self.site(&record);
+        if !SharedPool::is_in(&site.records) {
+            site.check_vacant()?;
+        }
+        let admit = |location: &str| match others.iter().find(|other| self.site(other).location() == location)
+        {
+            Some(other) => {
+                Err(invalid(format!("this host has that pool of Ceph already, as {}", other.name)))
+            }
+            None => Ok(()),
+        };
+        let site = PoolSite::Existing(SharedPool::make(&site.records, (access, key), admit)?);
+        self.save([others, vec![Record { site, ..record }]].concat())
+    }
+
+    pub(crate) fn is_shared(&self, name: &str) -> bool {
+        held(&self.records).iter().any(|own| own.kind == StoreKind::Rbd && own.name == name)
+    }
+
+    /// The shared pool of this name.
+    pub fn shared(&self, name: &str) -> Result<Arc<SharedPool>, Problem> {
+        if !self.is_shared(name) {
+            return Err(missing(format!(
+                "this host has no shared pool {}; run `palisade storage init`",
+                quoted(name)
+            )));
+        }
+        let mut all = held(&self.shared);
+        let open = || SharedPool::open(&self.folder.join("pools").join(name)).map(Arc::new);
+        let pool = all.get(name).cloned().map_or_else(open, Ok)?;
+        all.insert(name.to_owned(), Arc::clone(&pool));
+        Ok(pool)
+    }
+
+    pub(crate) fn all_shared(&self) -> Vec<(String, Arc<SharedPool>)> {
+        let names = self.kinds().into_iter().filter(|(_, kind)| *kind == StoreKind::Rbd);
+        names.filter_map(|(name, _)| self.shared(&name).ok().map(|pool| (name, pool))).collect()
+    }
+
+    /// The name of the pool that has a server's data, for a pool as the cluster names it.
+    pub(crate) fn name_for(&self, pool: &str, vps: VpsId) -> String {
+        if self.is_shared(pool) { image_pool(pool, vps) } else { pool.to_owned() }
+    }
+
+    /// The names of the images' pools that are open.
+    pub(crate) fn open_images(&self) -> Vec<String> {
+        let names = |(name, pool): (String, Arc<SharedPool>)| {
+            pool.open_servers().into_iter().map(move |vps| image_pool(&name, vps))
+        };
+        self.all_shared().into_iter().flat_map(names).collect()
+    }
+
+    /// Forgets a shared pool and its key. Nothing changes in Ceph.
+    pub(super) fn remove_shared(&self, name: &str) -> Result<(), Problem> {
+        let _changing = held(&self.changing);
+        if let Some(vps) = self.shared(name).ok().and_then(|pool| pool.servers().pop()) {
+            return Err(invalid(format!("this host has the image of the server {vps} in the pool {name}")));
+        }
+        files::remove(&self.folder.join("pools").join(name))?;
+        held(&self.shared).remove(name);
+        let others = held(&self.records).iter().filter(|own| own.name != name).cloned().collect();
+        self.save(others)
+    }
+
+    /// Disconnects the images of the service in this folder, whose servers have stopped.
+    pub fn disconnect_images(service: &Path) -> Result<(), Problem> {
+        let folder = service.join("pools");
+        let names = files::names(&folder).unwrap_or_default();
+        names
+            .iter()
+            .filter_map(|name| SharedPool::open(&folder.join(name)).ok())
+            .try_for_each(|pool| pool.disconnect_all())
+    }
+}

@@ -1,0 +1,330 @@
+//! A shared pool: each server has an image in Ceph, which holds a pool of `btrfs` or `qcow2` for
+//! that server alone. See docs/internals/ceph.md.
+
+mod ceph;
+mod claims;
+mod device;
+pub(super) mod disk;
+mod health;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use engine_protocol::{Attachment, Fence, Password};
+use log_format::event::{CephPool, EngineKind, Problem, ProblemCode};
+use log_format::ids::{Epoch, VpsId};
+use serde::{Deserialize, Serialize};
+
+use self::ceph::Ceph;
+use self::claims::Claims;
+use self::device::Device;
+pub(super) use self::device::lack;
+use super::btrfs::Btrfs;
+use super::locks::{Guard, Locks};
+use super::qcow2::Qcow2;
+use super::{Capacity, VolumeStore};
+use crate::context::CallContext;
+use crate::problem::{failed, invalid};
+use crate::records::held;
+use crate::{files, records};
+
+const RECORD_FILE: &str = "image.json";
+/// An image has this size, and twice that of its server's disk on top. It takes only what is
+/// written, but the time of its removal grows with its size.
+const BASE_BYTES: u64 = 64 << 30;
+const MAX_DISK_BYTES: u64 = 1 << 46;
+/// How long an unmount waits for a Ceph that has just answered.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// It exists while an image is this host's, also across a reboot.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+struct Record {
+    epoch: Epoch,
+    /// The epoch in which the present client was opened.
+    opened_in: Epoch,
+    engine: EngineKind,
+    bytes: u64,
+    is_drill: bool,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+enum Stage {
+    /// The image may have to be made.
+    New,
+    Used,
+    /// Its volume was removed, and it goes with its last snapshot.
+    Left,
+    /// It was proved empty.
+    Removed,
+}
+
+/// Ends the server that runs from an image.
+pub type EndGuest<'a> = &'a dyn Fn() -> Result<(), Problem>;
+
+/// A pool of Ceph, with the images that this host has.
+pub struct SharedPool {
+    ceph: Ceph,
+    stores: Mutex<BTreeMap<VpsId, Arc<dyn VolumeStore>>>,
+    locks: Locks<VpsId>,
+    health: Mutex<health::Health>,
+}
+
+impl SharedPool {
+    /// Proves the access in a folder beside `folder`, and keeps it if `admit` takes the pool's
+    /// location. A pool that is there gets the new monitors and key.
+    pub(super) fn make(
+        folder: &Path,
+        (access, key): (&CephPool, &Password),
+        admit: impl FnOnce(&str) -> Result<(), Problem>,
+    ) -> Result<String, Problem> {
+        let trial = folder.with_extension("trial");
+        let proved = Ceph::set_up(&trial, access, key);
+        let mut ceph = files::remove(&trial).and(proved)?;
+        admit(&ceph.location())?;
+        match Ceph::open(folder) {
+            Ok(old) if old.location() == ceph.location() && old.access.user == access.user => {
+                ceph.host = old.host
+            }
+            Ok(old) => {
+                return Err(invalid(format!(
+                    "this name is that of {}, as client.{}; choose another",
+                    old.location(),
+                    old.access.user
+                )));
+            }
+            Err(_) => {}
+        }
+        ceph.folder = folder.to_owned();
+        ceph.save(key).map(|()| ceph.location())
+    }
+
+    /// Whether a folder is that of a shared pool.
+    pub(super) fn is_in(folder: &Path) -> bool {
+        folder.join(ceph::SETTINGS_FILE).exists()
+    }
+
+    /// It does not ask Ceph.
+    pub(super) fn open(folder: &Path) -> Result<Self, Problem> {
+        Ok(Self {
+            ceph: Ceph::open(folder)?,
+            stores: Mutex::default(),
+            locks: Locks::new(),
+            health: Mutex::default(),
+        })
+    }
+
+    fn folder(&self, vps: VpsId) -> PathBuf {
+        self.ceph.folder.join(vps.to_string())
+    }
+
+    fn device(&self, vps: VpsId) -> Device<'_> {
+        Device { ceph: &self.ceph, image: format!("palisade-{vps}"), folder: self.folder(vps) }
+    }
+
+    const fn claims(&self, vps: VpsId) -> Claims<'_> {
+        Claims { ceph: &self.ceph, vps }
+    }
+
+    fn lock(&self, vps: VpsId) -> Result<Guard<'_, VpsId>, Problem> {
+        self.locks.wait(vps, &CallContext::default())
+    }
+
+    fn record(&self, vps: VpsId) -> Result<Option<Record>, Problem> {
+        records::read(&self.folder(vps).join(RECORD_FILE))
+    }
+
+    fn save(&self, vps: VpsId, record: Record) -> Result<(), Problem> {
+        files::make_folder(&self.folder(vps))?;
+        records::write(&self.folder(vps).join(RECORD_FILE), &record)
+    }
+
+    /// Whether a server's image is this host's.
+    pub fn has(&self, vps: VpsId) -> bool {
+        self.folder(vps).join(RECORD_FILE).exists()
+    }
+
+    /// The servers of which this host has anything.
+    pub(crate) fn servers(&self) -> Vec<VpsId> {
+        files::names(&self.ceph.folder)
+            .unwrap_or_default()
+            .iter()
+            .filter_map(|name| VpsId::parse(name))
+            .collect()
+    }
+
+    pub(crate) fn open_servers(&self) -> Vec<VpsId> {
+        held(&self.stores).keys().copied().collect()
+    }
+
+    pub(crate) fn is_mounted(&self, vps: VpsId) -> bool {
+        self.device(vps).mounted().is_some()
+    }
+
+    /// The store in a server's image. After a reboot this connects the image again, unless another
+    /// host has claimed it.
+    pub fn store(&self, vps: VpsId) -> Result<Arc<dyn VolumeStore>, Problem> {
+        // Each call into a stalled file system would cost a thread until Ceph is back.
+        if held(&self.health).fault.is_some() {
+            return Err(Problem::new(
+                ProblemCode::TargetUnreachable,
+                "Ceph takes no writes; see `palisade alerts`",
+            ));
+        }
+        let open = held(&self.stores).get(&vps).cloned();
+        open.map_or_else(|| self.lock(vps).and_then(|_lock| self.connect(vps)), Ok)
+    }
+
+    /// Claims a server's images, and returns the clients that are fenced.
+    pub fn fence(&self, Fence { vps, epoch }: Fence) -> Result<Vec<String>, Problem> {
+        let (_lock, claims) = (self.lock(vps)?, self.claims(vps));
+        claims.fence_others(epoch, claims.claim(epoch)?)
+    }
+
+    /// Makes an image this host's, and connects it. A guest that runs is ended if another host may
+    /// have written meanwhile. Without one, the image grows if it needs to.
+    pub fn attach(&self, wanted: &Attachment, guest: Option<EndGuest<'_>>) -> Result<(), Problem> {
+        let Attachment { fence: Fence { vps, epoch }, engine, disk_bytes, is_new, is_drill, .. } = *wanted;
+        let (_lock, claims, device) = (self.lock(vps)?, self.claims(vps), self.device(vps));
+        self.finish_removal(vps)?;
+        let (bytes, stage) = (
+            BASE_BYTES + 2 * disk_bytes.min(MAX_DISK_BYTES).next_multiple_of(1 << 30),
+            if is_new { Stage::New } else { Stage::Used },
+        );
+        let opened_in = self.record(vps)?.map_or(epoch, |old| old.opened_in);
+        let mut record = Record { epoch, opened_in, engine, bytes, is_drill, stage };
+        self.save(vps, record)?;
+        if device.mounted().is_some() {
+            let entries = claims.claim(epoch)?;
+            if claims.is_taken(&entries, opened_in) || device.is_dead() {
+                guest.map_or(Ok(()), |end| end()).and_then(|()| self.disconnect(vps, Duration::ZERO))?;
+            } else if guest.is_none() {
+                let Capacity { total_bytes, free_bytes } = Capacity::of(&device.mount_point())?;
+                record.bytes = bytes.max(if free_bytes < total_bytes / 2 { 2 * total_bytes } else { 0 });
+                if total_bytes < record.bytes {
+                    self.save(vps, record).and_then(|()| self.disconnect(vps, FLUSH_TIMEOUT))?;
+                }
+            }
+            claims.fence_others(epoch, entries)?;
+        }
+        self.connect(vps).map(drop)
+    }
+
+    /// The caller holds the lock.
+    fn connect(&self, vps: VpsId) -> Result<Arc<dyn VolumeStore>, Problem> {
+        let (device, record) =
+            (self.device(vps), self.record(vps)?.filter(|own| own.stage != Stage::Removed));
+        let mut record =
+            record.ok_or_else(|| failed(format!("the image of {vps} is not attached to this host")))?;
+        if device.mounted().is_none() {
+            record.opened_in = record.epoch;
+            self.disconnect(vps, Duration::ZERO).and_then(|()| self.save(vps, record))?;
+            self.mount(vps, record).inspect_err(|_| drop(device.close(Duration::from_secs(10))))?;
+        }
+        if record.stage == Stage::New {
+            self.save(vps, Record { stage: Stage::Used, ..record })?;
+        }
+        // The quotas in an image are Palisade's, whichever host has switched them on.
+        records::provide(&device.folder.join(super::pools::QUOTA_MARKER), &[])?;
+        let home = device.mount_point().join("palisade");
+        let store: Arc<dyn VolumeStore> = match record.engine {
+            EngineKind::Lxc => Arc::new(Btrfs::open(&home, &device.folder)?),
+            EngineKind::Qemu => Arc::new(Qcow2::open(&home, &device.folder)?),
+        };
+        Ok(Arc::clone(held(&self.stores).entry(vps).or_insert(store)))
+    }
+
+    fn mount(&self, vps: VpsId, Record { epoch, bytes, stage, .. }: Record) -> Result<(), Problem> {
+        let (claims, device) = (self.claims(vps), self.device(vps));
+        let (image, size) = (&device.image, self.ceph.size(&device.image)?);
+        if size.is_none() && stage != Stage::New {
+            return Err(failed(format!("Ceph's pool {} has no image {image}", self.ceph.access.pool)));
+        }
+        claims.fence_others(epoch, claims.claim(epoch)?).and_then(|_| claims.forget_own(image))?;
+        match size {
+            None => self.ceph.create(image, bytes)?,
+            Some(size) if size < bytes => self.ceph.grow(image, bytes)?,
+            Some(_) => {}
+        }
+        device.mount(&claims.admit(image, epoch, || device.map())?, stage == Stage::New)
+    }
+
+    fn disconnect(&self, vps: VpsId, patience: Duration) -> Result<(), Problem> {
+        held(&self.stores).remove(&vps);
+        self.device(vps).close(patience)
+    }
+
+    /// Disconnects all images, which stay this host's. Call it before the network goes down.
+    pub(super) fn disconnect_all(&self) -> Result<(), Problem> {
+        let all = self.servers();
+        let patience = if all.is_empty() || self.probe().is_ok() { FLUSH_TIMEOUT } else { Duration::ZERO };
+        Vec::from_iter(all.into_iter().map(|vps| self.disconnect(vps, patience))).into_iter().collect()
+    }
+
+    /// Ends a guest whose image can never write again. Its next start connects the image again.
+    pub(crate) fn drop_if_dead(&self, vps: VpsId, end: EndGuest<'_>) -> Result<(), Problem> {
+        let dead = self.locks.try_acquire(vps).filter(|_| self.device(vps).is_dead());
+        dead.map_or(Ok(()), |_lock| end().and_then(|()| self.disconnect(vps, Duration::ZERO)))
+    }
+
+    pub(crate) fn flush(&self, vps: VpsId) -> Result<(), Problem> {
+        self.device(vps).flush()
+    }
+
+    /// Gives up the image of a server that does not run. Its data stays.
+    pub fn detach(&self, vps: VpsId) -> Result<(), Problem> {
+        let _lock = self.lock(vps)?;
+        self.release(vps).and_then(|()| files::remove(&self.folder(vps)))
+    }
+
+    fn release(&self, vps: VpsId) -> Result<(), Problem> {
+        let (claims, opened_in) = (self.claims(vps), self.record(vps)?.map(|own| own.opened_in));
+        let is_taken = claims.is_taken(&claims.read()?, opened_in.unwrap_or_default());
+        self.disconnect(vps, if is_taken { Duration::ZERO } else { FLUSH_TIMEOUT })?;
+        [self.device(vps).image, disk::name_of(vps)].iter().try_for_each(|image| claims.forget_own(image))?;
+        claims.release()
+    }
+
+    /// Removes an image that has neither the server's volume nor a snapshot of it, if the server
+    /// has left the pool now or before.
+    pub fn remove_if_empty(&self, vps: VpsId, has_left: bool) -> Result<(), Problem> {
+        let _lock = self.lock(vps)?;
+        if let Some(record) = self
+            .record(vps)?
+            .filter(|own| own.stage == Stage::Left || (has_left && own.stage != Stage::Removed))
+        {
+            let store = self.ceph.size(&self.device(vps).image)?.map(|_| self.connect(vps)).transpose()?;
+            let has_data = store.map(|own| own.servers()).transpose()?.is_some_and(|all| all.contains(&vps));
+            let stage = if has_data { Stage::Left } else { Stage::Removed };
+            self.save(vps, Record { stage, ..self.record(vps)?.unwrap_or(record) })?;
+        }
+        self.finish_removal(vps)
+    }
+
+    fn finish_removal(&self, vps: VpsId) -> Result<(), Problem> {
+        let Some(record) = self.record(vps)?.filter(|own| own.stage == Stage::Removed) else { return Ok(()) };
+        let claims = self.claims(vps);
+        self.release(vps)?;
+        if !claims.is_taken(&claims.read()?, record.opened_in) {
+            [disk::name_of(vps), self.device(vps).image]
+                .iter()
+                .try_for_each(|image| self.ceph.remove(image))?;
+            claims.remove()?;
+        }
+        files::remove(&self.folder(vps))
+    }
+
+    /// The folder from which a machine runs that has arrived live.
+    pub(crate) fn arrival_folder(&self, vps: VpsId) -> PathBuf {
+        self.folder(vps).join(disk::ARRIVED)
+    }
+
+    /// Makes that folder empty.
+    pub(crate) fn begin_arrival(&self, fence: Fence) -> Result<PathBuf, Problem> {
+        let folder = self.arrival_folder(fence.vps);
+        files::remove(&folder).and_then(|()| files::make_folder(&folder))?;
+        records::write(&folder.with_extension("json"), &fence.epoch).map(|()| folder)
+    }
+}

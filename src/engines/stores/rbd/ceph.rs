@@ -1,0 +1,175 @@
+//! Calls Ceph's programs for one pool, with a configuration and a keyring in the pool's folder.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use data_encoding::HEXLOWER;
+use engine_protocol::{Password, check_ceph_pool};
+use log_format::event::{CephPool, Problem, ProblemCode};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::context::CallContext;
+use crate::problem::{IoContext, failed, invalid, missing};
+use crate::{files, program, records};
+
+pub(super) const SETTINGS_FILE: &str = "ceph.json";
+const CONFIG_FILE: &str = "ceph.conf";
+const KEYRING_FILE: &str = "keyring";
+/// Ten years. Ceph's own hour would let a host that was frozen for longer write again.
+pub(super) const FENCE_SECONDS: &str = "315360000";
+/// With its defaults, Ceph needs about 25 s to go on without a dead disk.
+const TIMEOUT: Duration = Duration::from_secs(40);
+/// A removal visits each object that the image could have.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(3_600);
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Ceph {
+    #[serde(skip)]
+    pub(super) folder: PathBuf,
+    pub(super) access: CephPool,
+    pub(super) fsid: String,
+    /// Tells this host's claims from those of others.
+    pub(super) host: String,
+}
+
+/// A client that holds an image's exclusive lock.
+#[derive(Deserialize)]
+pub(super) struct Lock {
+    pub(super) id: String,
+    pub(super) locker: String,
+    pub(super) address: String,
+}
+
+impl Ceph {
+    /// Writes the pool's files into a folder, and proves that the key can write to the pool.
+    pub(super) fn set_up(folder: &Path, access: &CephPool, key: &Password) -> Result<Self, Problem> {
+        check_ceph_pool(access, key).map_err(|(_, why)| invalid(why))?;
+        let host = HEXLOWER.encode(&files::random()?);
+        let mut ceph = Self { folder: folder.to_owned(), access: access.clone(), fsid: String::new(), host };
+        ceph.save(key)?;
+        let refused = |problem| {
+            let CephPool { monitors, pool, user } = access;
+            invalid(format!(
+                "client.{user} cannot use the pool {pool} at {monitors}; check name, key and network: {problem}"
+            ))
+        };
+        ceph.rados(&["setomapval", "palisade-probe-0", "written", "1"]).map_err(refused)?;
+        ceph.fsid = ceph.call("ceph", &["fsid"]).map_err(refused)?.trim().to_owned();
+        Ok(ceph)
+    }
+
+    pub(super) fn save(&self, key: &Password) -> Result<(), Problem> {
+        let (CephPool { monitors, user, .. }, keyring) = (&self.access, self.folder.join(KEYRING_FILE));
+        let config = format!(
+            "[global]\nmon_host = {monitors}\nkeyring = \"{}\"\nlog_to_file = false\nlog_to_stderr = false\n\
+             err_to_stderr = false\nadmin_socket =\nrbd_cache = false\nrbd_concurrent_management_ops = 64\n\
+             rbd_blocklist_expire_seconds = {FENCE_SECONDS}\n",
+            keyring.display()
+        );
+        files::make_folder(&self.folder)?;
+        records::write_bytes(&keyring, format!("[client.{user}]\nkey = {}\n", key.0).as_bytes())?;
+        records::write_bytes(&self.folder.join(CONFIG_FILE), config.as_bytes())?;
+        records::write(&self.folder.join(SETTINGS_FILE), self)
+    }
+
+    pub(super) fn open(folder: &Path) -> Result<Self, Problem> {
+        let path = folder.join(SETTINGS_FILE);
+        let read =
+            records::read(&path)?.ok_or_else(|| missing(format!("{} is not there", path.display())))?;
+        Ok(Self { folder: folder.to_owned(), ..read })
+    }
+
+    pub(super) fn location(&self) -> String {
+        format!("{}/{}", self.fsid, self.access.pool)
+    }
+
+    pub(super) fn call(&self, program: &str, words: &[&str]) -> Result<String, Problem> {
+        self.call_within(TIMEOUT, program, words)
+    }
+
+    /// Fails with `Missing` if Ceph lacks the object, and with `TargetUnreachable` after the limit.
+    pub(super) fn call_within(&self, limit: Duration, name: &str, words: &[&str]) -> Result<String, Problem> {
+        let (mut command, context, began) = (program::command(name), CallContext::default(), Instant::now());
+        command.env_remove("CEPH_ARGS").args(words).args(["--id", &self.access.user]);
+        command.arg("--conf").arg(self.folder.join(CONFIG_FILE));
+        if name != "ceph" && !words.contains(&"unmap") {
+            command.args(["--pool", &self.access.pool]);
+        }
+        let watch = || _ = (limit < began.elapsed()).then(|| context.cancel());
+        program::run_watched(&mut command, &context, watch).map_err(|problem| {
+            if context.check().is_err() {
+                let detail = format!("Ceph does not answer within {} s; see `ceph health`", limit.as_secs());
+                Problem::new(ProblemCode::TargetUnreachable, detail)
+            } else if problem.detail.contains("(2) No such file") && !problem.detail.contains("opening pool")
+            {
+                missing(problem)
+            } else {
+                problem
+            }
+        })
+    }
+
+    pub(super) fn rados(&self, words: &[&str]) -> Result<String, Problem> {
+        self.call("rados", words)
+    }
+
+    pub(super) fn json<T: DeserializeOwned>(&self, program: &str, words: &[&str]) -> Result<T, Problem> {
+        serde_json::from_str(&self.call(program, &[words, &["--format", "json"]].concat())?)
+            .doing("read what Ceph says")
+    }
+
+    /// The size of an image, if it exists.
+    pub(super) fn size(&self, image: &str) -> Result<Option<u64>, Problem> {
+        let size = |info: Value| {
+            info.get("size").and_then(Value::as_u64).ok_or_else(|| failed("Ceph names no size"))
+        };
+        unless_missing(self.json("rbd", &["info", image]))?.map(size).transpose()
+    }
+
+    /// Makes an image with the features that every kernel has.
+    pub(super) fn create(&self, image: &str, bytes: u64) -> Result<(), Problem> {
+        let size = format!("--size={bytes}B");
+        self.call("rbd", &["create", image, &size, "--image-feature=layering,exclusive-lock"]).map(drop)
+    }
+
+    /// Gives an image that no client has open at least this size.
+    pub(super) fn grow(&self, image: &str, bytes: u64) -> Result<(), Problem> {
+        if self.size(image)? < Some(bytes) {
+            self.call("rbd", &["resize", image, &format!("--size={bytes}B"), "--no-progress"])?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn remove(&self, image: &str) -> Result<(), Problem> {
+        unless_missing(self.call_within(REMOVAL_TIMEOUT, "rbd", &["rm", image, "--no-progress"])).map(drop)
+    }
+
+    /// The addresses of the clients that have an image open for writing.
+    pub(super) fn watchers(&self, image: &str) -> Result<BTreeSet<String>, Problem> {
+        let status: Value = unless_missing(self.json("rbd", &["status", image]))?.unwrap_or_default();
+        let all = status.get("watchers").and_then(Value::as_array).into_iter().flatten();
+        Ok(all.filter_map(|own| Some(own.get("address")?.as_str()?.to_owned())).collect())
+    }
+
+    pub(super) fn locks(&self, image: &str) -> Result<Vec<Lock>, Problem> {
+        unless_missing(self.json("rbd", &["lock", "ls", image])).map(Option::unwrap_or_default)
+    }
+
+    /// QEMU's options for an image. With `direct`, librbd keeps no write in a cache.
+    pub(super) fn block_options(&self, image: &str, node: &str) -> Value {
+        json!({
+            "driver": "rbd", "node-name": node, "pool": self.access.pool, "image": image, "user": self.access.user,
+            "conf": self.folder.join(CONFIG_FILE).to_string_lossy(), "discard": "unmap", "cache": {"direct": true},
+        })
+    }
+}
+
+pub(super) fn unless_missing<T>(result: Result<T, Problem>) -> Result<Option<T>, Problem> {
+    match result {
+        Err(problem) if problem.code == ProblemCode::Missing => Ok(None),
+        result => result.map(Some),
+    }
+}

@@ -1,0 +1,204 @@
+//! Which host may write a server's images, as keys of one object in Ceph.
+//!
+//! A host that takes the server writes its claim, and then reads the clients. A host that opens an
+//! image writes its client, and then reads the claims, before that client writes. So of two hosts,
+//! the later owner fences the earlier one, or the earlier one gives up.
+
+use std::time::Duration;
+
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{Epoch, VpsId};
+
+use super::ceph::{Ceph, FENCE_SECONDS, unless_missing};
+use crate::problem::failed;
+use crate::{files, records};
+
+/// The folder with a file for each fenced client of this host that has ended.
+const ENDED_FOLDER: &str = "ended-clients";
+/// The kernel may send a dead client's last packets again for some minutes.
+const LIFT_AFTER: Duration = Duration::from_secs(3_600);
+/// The most fenced clients that are named for the log.
+const MAX_NAMED: usize = 32;
+
+#[derive(Clone, PartialEq, Eq)]
+enum Entry {
+    Claim(Epoch),
+    /// An image, and the address and nonce of a client that may write it.
+    Client(String, String),
+    /// A client that Ceph refuses.
+    Fenced(String),
+}
+
+/// The entries at one moment, each after its host.
+pub(super) struct Entries(Vec<(String, Entry)>);
+
+pub(super) struct Claims<'a> {
+    pub(super) ceph: &'a Ceph,
+    pub(super) vps: VpsId,
+}
+
+impl Claims<'_> {
+    fn object(&self) -> String {
+        format!("palisade-{}.claims", self.vps)
+    }
+
+    fn set(&self, host: &str, entry: &Entry) -> Result<(), Problem> {
+        self.ceph.rados(&["setomapval", &self.object(), &key_of(host, entry), "1"]).map(drop)
+    }
+
+    fn unset(&self, host: &str, entry: &Entry) -> Result<(), Problem> {
+        unless_missing(self.ceph.rados(&["rmomapkey", &self.object(), &key_of(host, entry)])).map(drop)
+    }
+
+    pub(super) fn read(&self) -> Result<Entries, Problem> {
+        let keys = unless_missing(self.ceph.rados(&["listomapkeys", &self.object()]))?.unwrap_or_default();
+        let known = |key| {
+            entry_of(key).ok_or_else(|| failed(format!("{} has the unknown key {key:?}", self.object())))
+        };
+        keys.lines().map(known).collect::<Result<_, _>>().map(Entries)
+    }
+
+    /// Whether another host has claimed the server in this epoch or a later one.
+    pub(super) fn is_taken(&self, entries: &Entries, epoch: Epoch) -> bool {
+        let is_later = |entry: &Entry| matches!(entry, Entry::Claim(own) if epoch <= *own);
+        entries.0.iter().any(|(host, entry)| *host != self.ceph.host && is_later(entry))
+    }
+
+    /// Reads the entries, and fails if the server is another host's.
+    pub(super) fn check(&self, epoch: Epoch) -> Result<Entries, Problem> {
+        let detail = || format!("another host has claimed the image of {} since epoch {epoch}", self.vps);
+        let entries = Some(self.read()?).filter(|entries| !self.is_taken(entries, epoch));
+        entries.ok_or_else(|| Problem::new(ProblemCode::Fenced, detail()))
+    }
+
+    pub(super) fn claim(&self, epoch: Epoch) -> Result<Entries, Problem> {
+        self.set(&self.ceph.host, &Entry::Claim(epoch)).and_then(|()| self.check(epoch))
+    }
+
+    /// Fences the other hosts' clients among the entries that a claim has returned. Returns them,
+    /// with those that were fenced before and have not been seen to end.
+    pub(super) fn fence_others(
+        &self,
+        epoch: Epoch,
+        Entries(entries): Entries,
+    ) -> Result<Vec<String>, Problem> {
+        let mut fenced = Vec::new();
+        for (host, entry) in &entries {
+            match entry {
+                Entry::Claim(earlier) if *earlier < epoch => self.unset(host, entry)?,
+                Entry::Client(image, client) if *host != self.ceph.host => {
+                    self.fence(host, image, client)?;
+                    fenced.insert(0, client.clone());
+                }
+                Entry::Fenced(client) if *host != self.ceph.host => fenced.push(client.clone()),
+                Entry::Claim(_) | Entry::Client(..) | Entry::Fenced(_) => {}
+            }
+        }
+        fenced.truncate(MAX_NAMED);
+        Ok(fenced)
+    }
+
+    fn fence(&self, host: &str, image: &str, client: &str) -> Result<(), Problem> {
+        self.ceph.call("ceph", &["osd", "blocklist", "add", client, FENCE_SECONDS])?;
+        for lock in self.ceph.locks(image)?.iter().filter(|lock| lock.address == client) {
+            let words = ["lock", "rm", image, &lock.id, &lock.locker, "--rbd_blocklist_on_break_lock=false"];
+            unless_missing(self.ceph.call("rbd", &words))?;
+        }
+        self.set(host, &Entry::Fenced(client.to_owned()))?;
+        self.unset(host, &Entry::Client(image.to_owned(), client.to_owned()))
+    }
+
+    /// Calls `open` for a new client of an image. That client must not write before this has
+    /// succeeded, and the caller ends it after a failure.
+    pub(super) fn admit<T>(
+        &self,
+        image: &str,
+        epoch: Epoch,
+        open: impl FnOnce() -> Result<T, Problem>,
+    ) -> Result<T, Problem> {
+        let (before, opened, after) = (self.ceph.watchers(image)?, open()?, self.ceph.watchers(image)?);
+        // A later owner claims before it opens, so its client is never taken for this one.
+        self.check(epoch)?;
+        if after.is_subset(&before) {
+            return Err(failed(format!("Ceph shows no new client of {image}, so none could be fenced")));
+        }
+        for client in after.difference(&before) {
+            self.set(&self.ceph.host, &Entry::Client(image.to_owned(), client.clone()))?;
+        }
+        self.check(epoch).map(|_| opened)
+    }
+
+    /// Forgets this host's clients of an image, which have all ended. One that was killed is fenced,
+    /// since its lock would hold up the next one.
+    pub(super) fn forget_own(&self, image: &str) -> Result<(), Problem> {
+        for (host, entry) in self.read()?.0.iter().filter(|(host, _)| *host == self.ceph.host) {
+            if let Entry::Client(own, client) = entry
+                && own == image
+            {
+                let is_left = self.ceph.locks(image)?.iter().any(|lock| lock.address == *client)
+                    || self.ceph.watchers(image)?.contains(client);
+                if is_left { self.fence(host, image, client) } else { self.unset(host, entry) }?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes that this host has no client any more, so that the fences of its former ones can go.
+    pub(super) fn release(&self) -> Result<(), Problem> {
+        let folder = self.ceph.folder.join(ENDED_FOLDER);
+        for (host, entry) in self.read()?.0.iter().filter(|(host, _)| *host == self.ceph.host) {
+            if let Entry::Fenced(client) = entry {
+                files::make_folder(&folder)?;
+                records::write(&folder.join(blake3::hash(client.as_bytes()).to_hex().as_str()), client)?;
+                self.unset(host, entry)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn remove(&self) -> Result<(), Problem> {
+        unless_missing(self.ceph.rados(&["rm", &self.object()])).map(drop)
+    }
+}
+
+/// Lifts the fence of one client that has long ended. With a key that may not, the fence stays.
+pub(super) fn lift_a_fence(ceph: &Ceph) -> Option<()> {
+    let mut all = std::fs::read_dir(ceph.folder.join(ENDED_FOLDER)).ok()?.flatten();
+    let age = |file: &std::fs::DirEntry| file.metadata().ok()?.modified().ok()?.elapsed().ok();
+    let path = all.find(|file| Some(LIFT_AFTER) < age(file))?.path();
+    if let Ok(Some(client)) = records::read::<String>(&path)
+        && let Err(problem) = ceph.call("ceph", &["osd", "blocklist", "rm", &client])
+    {
+        tracing::info!(%client, "Ceph keeps the fence of a client that has ended: {problem}");
+    }
+    files::remove(&path).ok()
+}
+
+fn key_of(host: &str, entry: &Entry) -> String {
+    match entry {
+        Entry::Claim(epoch) => format!("claim {host} {}", epoch.get()),
+        Entry::Client(image, client) => format!("client {host} {image} {client}"),
+        Entry::Fenced(client) => format!("fenced {host} {client}"),
+    }
+}
+
+fn entry_of(key: &str) -> Option<(String, Entry)> {
+    // The words become arguments. Without its nonce, an address would fence a whole host.
+    let client = |text: &str| {
+        let (address, nonce) = text.split_once('/')?;
+        address
+            .parse::<std::net::SocketAddr>()
+            .ok()
+            .and(nonce.parse::<std::num::NonZeroU32>().ok())
+            .map(|_| text.to_owned())
+    };
+    let (host, entry) = match Vec::from_iter(key.split(' ')).as_slice() {
+        ["claim", host, epoch] => (*host, Entry::Claim(Epoch::new(epoch.parse().ok()?))),
+        ["client", host, image, own] if image.starts_with("palisade-") => {
+            (*host, Entry::Client((*image).to_owned(), client(own)?))
+        }
+        ["fenced", host, own] => (*host, Entry::Fenced(client(own)?)),
+        _ => return None,
+    };
+    Some((host.to_owned(), entry))
+}

@@ -1,0 +1,189 @@
+//! Maps an image to this host and mounts its btrfs: with the kernel's RBD, or else through FUSE.
+
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use log_format::event::{MissingPrerequisite, Problem};
+use serde_json::json;
+
+use super::ceph::Ceph;
+use crate::context::CallContext;
+use crate::files;
+use crate::problem::IoContext;
+use crate::process::{Process, wait_for};
+use crate::program::{self, command, first_missing_program};
+
+const DAEMON: &str = "qemu-storage-daemon";
+const KERNEL_DEVICES: &str = "/sys/bus/rbd/devices";
+/// How long the daemon gets to give the image's lock back.
+const QUIT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Where a btrfs has its magic number, which `mkfs` writes last.
+const MAGIC: (u64, [u8; 8]) = (0x1_0040, *b"_BHRfS_M");
+
+static HAS_KERNEL_RBD: LazyLock<bool> = LazyLock::new(|| {
+    let _may_be_built_in = run(command("modprobe").args(["--quiet", "rbd"]));
+    Path::new(KERNEL_DEVICES).exists()
+});
+
+fn run(command: &mut std::process::Command) -> Result<(), Problem> {
+    program::run(command, &CallContext::default()).map(drop)
+}
+
+/// What this host lacks for a shared pool.
+pub(in crate::stores) fn lack() -> Option<MissingPrerequisite> {
+    let for_fuse = || first_missing_program(&[(DAEMON, "qemu-system-common qemu-utils qemu-block-extra")]);
+    first_missing_program(&[("rbd", "ceph-common"), ("mkfs.btrfs", "btrfs-progs")])
+        .or_else(|| for_fuse().filter(|_| !*HAS_KERNEL_RBD))
+}
+
+pub(super) struct Device<'a> {
+    pub(super) ceph: &'a Ceph,
+    pub(super) image: String,
+    /// The server's folder in that of the pool.
+    pub(super) folder: PathBuf,
+}
+
+/// A line of the kernel's table of mounts.
+pub(super) struct Mounted {
+    pub(super) device: String,
+    is_read_only: bool,
+}
+
+impl Device<'_> {
+    pub(super) fn mount_point(&self) -> PathBuf {
+        self.folder.join("mount")
+    }
+
+    fn export(&self) -> PathBuf {
+        self.folder.join("image.raw")
+    }
+
+    fn daemon(&self) -> Option<Process> {
+        Process::of_file(&self.folder.join("daemon.pid"), &self.image, &[0])
+    }
+
+    /// It does not touch the file system, which may hang.
+    pub(super) fn mounted(&self) -> Option<Mounted> {
+        let place = files::mount_in(&self.mount_point()).ok()??;
+        let table = files::read_or_empty(Path::new("/proc/self/mounts")).ok()?;
+        String::from_utf8_lossy(&table).lines().find_map(|line| {
+            match Vec::from_iter(line.split(' ')).as_slice() {
+                [device, own, _, options, ..] if *own == place => {
+                    Some(Mounted { device: (*device).to_owned(), is_read_only: options.starts_with("ro") })
+                }
+                _ => None,
+            }
+        })
+    }
+
+    /// Whether the file system is mounted and can never write again, as after a fence.
+    pub(super) fn is_dead(&self) -> bool {
+        self.mounted().is_some_and(|own| {
+            own.is_read_only || (own.device.starts_with("/dev/loop") && self.daemon().is_none())
+        })
+    }
+
+    /// Opens the image with a client of its own, so that a fence hits no other server. Returns a
+    /// block device or a file.
+    pub(super) fn map(&self) -> Result<PathBuf, Problem> {
+        if *HAS_KERNEL_RBD {
+            let monitors = &self.ceph.access.monitors;
+            let is_old =
+                (monitors.contains("v1:") || monitors.contains(":6789")) && !monitors.contains("v2:");
+            let options = format!(
+                "--options=exclusive,noshare,noudev{}",
+                if is_old { "" } else { ",ms_mode=prefer-crc" }
+            );
+            return Ok(self.ceph.call("rbd", &["map", &self.image, &options])?.trim().into());
+        }
+        let file = self.export();
+        File::create(&file).doing("make the file for an image")?;
+        let export = json!({
+            "type": "fuse", "id": "export", "node-name": "disk", "mountpoint": file.to_string_lossy(),
+            "writable": true, "allow-other": "off",
+        });
+        let mut daemon = command(DAEMON);
+        daemon.args(["--daemonize", "--pidfile"]).arg(self.folder.join("daemon.pid"));
+        daemon.args(["--blockdev", &self.ceph.block_options(&self.image, "disk").to_string()]);
+        run(daemon.args(["--export", &export.to_string()])).map(|()| file).map_err(explain_missing_driver)
+    }
+
+    /// Mounts what [`Self::map`] has returned. Only a new image without a file system gets one.
+    pub(super) fn mount(&self, source: &Path, is_new: bool) -> Result<(), Problem> {
+        let (mut magic, place) = ([0; 8], self.mount_point());
+        File::open(source)
+            .and_then(|file| file.read_exact_at(&mut magic, MAGIC.0))
+            .doing("read the image")?;
+        if is_new && magic != MAGIC.1 {
+            // Ceph keeps several copies of the metadata already.
+            run(command("mkfs.btrfs").args(["-q", "-f", "--nodiscard", "-m", "single"]).arg(source))?;
+        }
+        files::make_folder(&place)?;
+        let options = format!("noatime,discard=async,_netdev{}", if *HAS_KERNEL_RBD { "" } else { ",loop" });
+        run(command("mount").args(["-t", "btrfs", "-o", &options]).arg(source).arg(&place))?;
+        if let Some(own) = self.mounted().filter(|_| !*HAS_KERNEL_RBD) {
+            let _else_read_data_is_cached_twice =
+                run(command("losetup").args(["--direct-io=on", &own.device]));
+        }
+        run(command("btrfs").args(["filesystem", "resize", "max"]).arg(place))
+    }
+
+    /// Writes what waits in the page cache.
+    pub(super) fn flush(&self) -> Result<(), Problem> {
+        let flush = |_| File::open(self.mount_point()).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
+        self.mounted().map_or(Ok(()), flush).doing("write the volume to Ceph")
+    }
+
+    /// Unmounts and unmaps. What Ceph has not taken within `patience` is given up.
+    pub(super) fn close(&self, patience: Duration) -> Result<(), Problem> {
+        std::thread::scope(|scope| {
+            let unmounting = scope.spawn(|| {
+                let _fails_after_a_fence = self.flush();
+                // Removing the folder also unmounts it in the namespaces of running containers.
+                unmount(&self.mount_point()).and_then(|()| files::remove_empty(&self.mount_point()))
+            });
+            let is_clean = wait_for(patience, || unmounting.is_finished());
+            self.unmap(if is_clean { QUIT_TIMEOUT.min(patience) } else { Duration::ZERO })?;
+            unmounting.join().unwrap_or(Ok(()))
+        })
+    }
+
+    fn unmap(&self, patience: Duration) -> Result<(), Problem> {
+        if let Some(daemon) = self.daemon() {
+            daemon.signal(rustix::process::Signal::TERM.as_raw());
+            wait_for(patience, || daemon.has_ended());
+            daemon.kill();
+            wait_for(QUIT_TIMEOUT, || daemon.has_ended());
+        }
+        for number in files::names(Path::new(KERNEL_DEVICES)).unwrap_or_default() {
+            let has = |(name, value): (&str, &String)| {
+                fs::read_to_string(format!("{KERNEL_DEVICES}/{number}/{name}"))
+                    .is_ok_and(|own| own.trim() == value)
+            };
+            if [("name", &self.image), ("pool", &self.ceph.access.pool), ("cluster_fsid", &self.ceph.fsid)]
+                .into_iter()
+                .all(has)
+            {
+                self.ceph.call("rbd", &["unmap", &format!("/dev/rbd{number}"), "--options=force,noudev"])?;
+            }
+        }
+        unmount(&self.export()).and_then(|()| files::remove(&self.export()))
+    }
+}
+
+fn unmount(place: &Path) -> Result<(), Problem> {
+    files::mount_in(place)?
+        .map_or(Ok(()), |_| run(command("umount").args(["--lazy", "--no-canonicalize"]).arg(place)))
+}
+
+pub(super) fn explain_missing_driver(problem: Problem) -> Problem {
+    if problem.detail.contains("Unknown driver") {
+        return crate::problem::failed(
+            "QEMU cannot use Ceph on this host; run `apt-get install qemu-block-extra`",
+        );
+    }
+    problem
+}

@@ -1,0 +1,159 @@
+//! Whether Ceph takes this host's writes, how much room it has, and what should be set otherwise.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use engine_protocol::PoolFault;
+use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
+use serde_json::Value;
+
+use super::{SharedPool, claims};
+use crate::records::held;
+use crate::stores::Capacity;
+
+/// A write that waits for so long counts as a stall.
+const STALL: Duration = Duration::from_secs(10);
+const ROOM_INTERVAL: Duration = Duration::from_secs(60);
+/// The probe writes so many objects in turn, which lie on different disks.
+const PROBE_OBJECTS: u8 = 16;
+/// The settings with which a dead disk holds writes for about 9 s, instead of 24 s.
+const HEARTBEATS: [(&str, &str); 4] = [
+    ("osd_heartbeat_grace", "5"),
+    ("osd_heartbeat_interval", "1"),
+    ("osd_mon_report_interval", "1"),
+    ("mon_osd_adjust_heartbeat_grace", "false"),
+];
+/// No client has this address.
+const NO_CLIENT: &str = "127.0.0.1:1/1";
+
+#[derive(Default)]
+pub(super) struct Health {
+    pub(super) fault: Option<PoolFault>,
+    room: Option<(Instant, Option<Capacity>)>,
+    probe: u8,
+    /// The busy devices, each with its count of completed writes, and since when that stands.
+    waiting: BTreeMap<String, (String, Instant)>,
+}
+
+impl SharedPool {
+    /// The room at the last check. Ceph knows none without a manager.
+    pub(crate) fn capacity(&self) -> Option<Capacity> {
+        held(&self.health).room?.1
+    }
+
+    /// Fails unless Ceph takes a write.
+    pub(crate) fn probe(&self) -> Result<(), Problem> {
+        let object = format!("palisade-probe-{}", held(&self.health).probe);
+        self.ceph.call_within(STALL, "rados", &["setomapval", &object, "written", "1"]).map(drop)
+    }
+
+    /// Looks for a fault. It touches no file system in an image.
+    pub(crate) fn check(&self) -> Option<PoolFault> {
+        let fault = (self.has_stuck_device() || self.probe().is_err())
+            .then(|| if self.is_full() { PoolFault::CephFull } else { PoolFault::CephStalled });
+        let is_room_due = {
+            let mut health = held(&self.health);
+            (health.fault, health.probe) =
+                (fault, (health.probe + u8::from(fault.is_none())) % PROBE_OBJECTS);
+            health.room.is_none_or(|(at, _)| ROOM_INTERVAL < at.elapsed())
+        };
+        if is_room_due && fault != Some(PoolFault::CephStalled) {
+            let room = self.measure();
+            held(&self.health).room = Some((Instant::now(), room));
+            claims::lift_a_fence(&self.ceph);
+        }
+        fault
+    }
+
+    fn has_stuck_device(&self) -> bool {
+        let before = std::mem::take(&mut held(&self.health).waiting);
+        let waiting = BTreeMap::from_iter(self.open_servers().into_iter().filter_map(|vps| {
+            let name = self.device(vps).mounted()?.device.strip_prefix("/dev/")?.to_owned();
+            let counts = std::fs::read_to_string(format!("/sys/block/{name}/stat")).ok()?;
+            let (written, in_flight) = (counts.split_whitespace().nth(4)?, counts.split_whitespace().nth(8)?);
+            let since =
+                before.get(&name).filter(|own| own.0 == written).map_or_else(Instant::now, |own| own.1);
+            (in_flight != "0").then(|| (name, (written.to_owned(), since)))
+        }));
+        let is_stuck = waiting.values().any(|(_, since)| STALL < since.elapsed());
+        held(&self.health).waiting = waiting;
+        is_stuck
+    }
+
+    /// This pool's row in a table of Ceph, which has its name in this column.
+    fn row(&self, words: &[&str], table: &str, column: &str) -> Option<Value> {
+        let said = self.ceph.call_within(STALL / 2, "ceph", &[words, &["--format=json"]].concat()).ok()?;
+        let all: Value = serde_json::from_str(&said).ok()?;
+        all.pointer(table)?
+            .as_array()?
+            .iter()
+            .find(|row| row.get(column).is_some_and(|name| *name == self.ceph.access.pool))
+            .cloned()
+    }
+
+    fn settings(&self) -> Option<Value> {
+        self.row(&["osd", "pool", "ls", "detail"], "", "pool_name")
+    }
+
+    fn is_full(&self) -> bool {
+        let has_flag =
+            |row: Value| Some(row.get("flags_names")?.as_str()?.split(',').any(|flag| flag == "full"));
+        self.settings().and_then(has_flag) == Some(true)
+    }
+
+    fn measure(&self) -> Option<Capacity> {
+        let row = self.row(&["df", "detail"], "/pools", "name")?;
+        let [used, free, quota] =
+            ["stored", "max_avail", "quota_bytes"].map(|name| row.get("stats")?.get(name)?.as_u64());
+        let total_bytes =
+            used?.saturating_add(free?).min(quota.filter(|bytes| 0 < *bytes).unwrap_or(u64::MAX));
+        Some(Capacity { total_bytes, free_bytes: total_bytes.saturating_sub(used?) })
+            .filter(|_| 0 < total_bytes)
+    }
+
+    /// What should be changed about the key and in Ceph.
+    pub(crate) fn examine(&self) -> Result<Vec<MissingPrerequisite>, Problem> {
+        self.probe()?;
+        let (user, pool, mut found) = (&self.ceph.access.user, &self.ceph.access.pool, Vec::new());
+        let mut add = |what: &str, remedy: &str| {
+            found.push(MissingPrerequisite { what: what.to_owned(), remedy: remedy.to_owned() })
+        };
+        let ask = |words: &[&str]| match self.ceph.call("ceph", words) {
+            Err(problem) if problem.code == ProblemCode::TargetUnreachable => Err(problem),
+            answer => Ok(answer.ok()),
+        };
+        let caps = format!(
+            r#"mon 'profile rbd, allow command "osd blocklist", allow command "config get"' osd 'profile rbd pool={pool}'"#
+        );
+        let set_caps = format!("ceph auth caps client.{user} {caps}");
+        if ask(&["osd", "blocklist", "add", NO_CLIENT, "1"])?.is_none() {
+            add("the key cannot fence, so no server would fail over", &set_caps);
+        } else if ask(&["osd", "blocklist", "rm", NO_CLIENT])?.is_none() {
+            add("the key cannot lift a fence, so Ceph's blocklist grows with each failover", &set_caps);
+        }
+        if ask(&["config-key", "ls"])?.is_some() {
+            add(
+                "the key can administer Ceph; give the pool another",
+                &format!("ceph auth get-or-create client.palisade {caps}"),
+            );
+        }
+        for (name, wanted) in HEARTBEATS {
+            let Some(value) =
+                ask(&["config", "get", if name.starts_with("mon") { "mon" } else { "osd" }, name])?
+            else {
+                add("the key cannot read how long a dead disk stalls calls", &set_caps);
+                break;
+            };
+            let value = value.trim();
+            if value.parse::<u32>().map_or(value != wanted, |own| wanted.parse().ok() < Some(own)) {
+                let what = format!("{name} is {value}, so a dead disk stalls calls for longer than needed");
+                add(&what, &format!("ceph config set global {name} {wanted}"));
+            }
+        }
+        if self.settings().and_then(|row| row.get("min_size")?.as_u64()) == Some(1) {
+            let remedy = format!("ceph osd pool set {pool} size 3 && ceph osd pool set {pool} min_size 2");
+            add("Ceph acknowledges a write that is on one disk only", &remedy);
+        }
+        Ok(found)
+    }
+}
