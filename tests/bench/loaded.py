@@ -130,8 +130,11 @@ def measure(folder, arguments):
     (serve,) = palisade(folder, None, arguments)
     try:
         # With this rule the fourth neighbour would be blocked before its tenth rejection.
-        rule = ["settings", "rule", "distributed-guessing", "off", "--config", next(folder.rglob("palisade.toml"))]
-        run(*inside("host", arguments.palisade, *rule), capture_output=True)
+        settings = [["rule", "distributed-guessing", "off"]]
+        # The messages of a named system are recorded.
+        settings += [["endpoints", "set", address, "PBX"] for address in (SYSTEM, HOST) if arguments.named]
+        for words in settings:
+            run(*inside("host", arguments.palisade, "settings", *words, "--config", next(folder.rglob("palisade.toml"))), capture_output=True)
         load, server = start("attacker", "phones", arguments.frames), start("host", "registrar")
         server.stdout.readline()
         time.sleep(SETTLE)
@@ -149,6 +152,7 @@ def main():
     parser.add_argument("--palisade", required=True, type=lambda path: pathlib.Path(path).resolve())
     for name, default in (("frames", 20_000), ("attacks", 100), ("pace", 1_000)):
         parser.add_argument(f"--{name}", type=int, default=default)
+    parser.add_argument("--named", action="store_true", help="name the telephone systems, so that their calls are recorded")
     arguments = parser.parse_args()
     create_namespaces()
     try:

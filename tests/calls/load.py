@@ -15,7 +15,7 @@ from audio import Voice, bound, losses, rtp
 from checks import expect
 from hoster import FINAL_AFTER, Hoster, Server, eventually, note, require
 from peers import Call, place, register
-from rack import SetupError, inside, run, stat
+from rack import Host, SetupError, inside, run, stat
 
 FLOOD_SECONDS = 12
 # 2,000 bridged calls, and the packets that they have in a second.
@@ -33,13 +33,14 @@ def paced(count: int, rate: int) -> Iterator[int]:
 
 
 class Puppet(contextlib.ExitStack):
-    """Speaks for an empty server and for its carrier, which makes calls faster than a real system can."""
+    """Speaks for an empty server or a host, and for its carrier, which makes calls faster than a real system can."""
 
-    def __init__(self, server: Server) -> None:
+    def __init__(self, system: Server | Host) -> None:
         super().__init__()
-        self.own, self.carrier = (server.address, 5060), (f"198.19.{server.place}.1", 5060)
+        place, process = (system.place, system.lab.host.first_process(system.name)) if isinstance(system, Server) else (250, system.init)
+        self.own, self.carrier = (system.address, 5060), (f"198.19.{place}.1", 5060)
         self.outside = self.enter_context(bound(*self.carrier))
-        with inside(server.lab.host.first_process(server.name)):
+        with inside(process):
             self.inside = self.enter_context(bound(*self.own))
 
     def exchange(self, request: sip.Message, port: int = 0) -> sip.Message:

@@ -10,6 +10,7 @@ from pathlib import Path
 from audio import Voice, losses
 from checks import expect
 from hoster import PASSWORD, POOL, Hoster, Server, eventually, require
+from load import Puppet
 from peers import ECHO, Call, place, register
 from rack import Row, run, wait
 
@@ -65,6 +66,20 @@ def share(lab: Hoster) -> None:
     with lab.checks.that("passwords, keys, texts and DTMF are blanked"):
         private.is_blanked_in(wait("the trace is whole", lambda: "BYE sip:" in (text := texts(server.trace("--account 103"))) and text))
     lab.remove_customer(server)
+
+
+def named(lab: Hoster) -> None:
+    """A telephone system that runs on the host itself."""
+    address = lab.host.address
+    lab.host.palisade(f"settings endpoints set {address} Office")
+    with Puppet(lab.host) as puppet, lab.checks.that("a named system has calls and messages, and no quality"):
+        def ended() -> list[Row]:
+            puppet.hang_up(puppet.dial(7))
+            return [row for row in lab.rows(f"calls list --system {address}") if row["state"] == "completed"]
+        call = wait("its call is listed", ended, pause=2)[0]
+        expect("the call", (call["to"], call["status"], call["mos"]), ("030000007", 200, None))
+        require("BYE sip:" in texts(lab.rows(f"calls trace --system {address} --call {call['id']}")), "the trace has no BYE")
+    lab.host.palisade(f"settings endpoints remove {address}")
 
 
 def stored(folder: Path) -> str:

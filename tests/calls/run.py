@@ -26,9 +26,9 @@ from rack import Failure, SetupError, exit_on_signals
 AT_EACH_SYSTEM = {"figures": figures.scripted, "softphones": figures.softphones, "traces": records.traces,
                   "clean": blame.clean, "faults": blame.planted}
 # They run in this order. `move` adds hosts.
-ONCE = {"share": records.share, "alerts": blame.alerts, "privacy": records.privacy, "machine": figures.machine,
+ONCE = {"share": records.share, "named": records.named, "alerts": blame.alerts, "privacy": records.privacy, "machine": figures.machine,
         "cost": load.cost, "floods": load.floods, "full": load.full, "move": records.move}
-WITHOUT_TEMPLATES = {"share", "machine", "cost"}
+WITHOUT_TEMPLATES = {"share", "named", "machine", "cost"}
 
 
 def judge(lab: Hoster, scenarios: list[str], systems: list[str]) -> None:
