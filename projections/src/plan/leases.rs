@@ -195,6 +195,7 @@ impl Leases {
         let has_leases = || {
             let lists = self.lists(at);
             !lists.revoked.is_empty()
+                || !lists.renewed.is_empty()
                 || (at.compute.servers().any(|vps| vps.place.host == self.host)
                     && !self.releases.cover(&lists))
         };
