@@ -205,6 +205,7 @@ impl<'a> Rules<'a> {
         } else if let Some(added) = job.source_image().and_then(|id| self.compute.image(id))
             && is_done
             && !added.places.contains(&place)
+            && !self.compute.is_shared(&place)
         {
             events.push(ImageUnpacked { image: added.image.id, place }.into());
         }
