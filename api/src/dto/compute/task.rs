@@ -49,12 +49,7 @@ impl<'a> ComputeView<'a> {
         let transfer = job.transfers().max_by_key(|transfer| transfer.rate.bytes);
         let live = progress.and_then(|progress| Some((progress.is_incremental, progress.rate?)));
         let sent = live.or(transfer.map(|transfer| (transfer.base.is_some(), transfer.rate)));
-        let (failure, cancelled_by) = match &job.end {
-            None => (job.problem.as_ref(), None),
-            Some((_, JobOutcome::Completed)) => (None, None),
-            Some((_, JobOutcome::Failed(problem))) => (Some(problem), None),
-            Some((_, JobOutcome::Cancelled(by))) => (None, Some(actor_name(by))),
-        };
+        let (failure, cancelled_by) = failure_and_canceller(job);
         let addresses =
             || profile.into_iter().flat_map(|spec| spec.addresses()).map(|own| own.address.to_string());
         let leaves_cluster = job.site.is_some() || job.repository.is_some();
@@ -209,4 +204,13 @@ fn stop_result(output: &Output) -> Option<VpsStop> {
 fn fenced_clients(job: &Job) -> Vec<String> {
     let Some(Output::Fenced(clients)) = job.output_of(Step::Fence) else { return Vec::new() };
     clients.iter().map(|client| escape_for_display(client)).collect()
+}
+
+fn failure_and_canceller(job: &Job) -> (Option<&event::Problem>, Option<String>) {
+    match &job.end {
+        None => (job.problem.as_ref(), None),
+        Some((_, JobOutcome::Completed)) => (None, None),
+        Some((_, JobOutcome::Failed(problem))) => (Some(problem), None),
+        Some((_, JobOutcome::Cancelled(by))) => (None, Some(actor_name(by))),
+    }
 }

@@ -19,6 +19,10 @@ const fn failure(vps: &decide::Vps) -> Option<&event::Problem> {
     if let Condition::Failed(problem) = &vps.condition.0 { Some(problem) } else { None }
 }
 
+const fn running_mac(vps: &decide::Vps) -> Option<event::Mac> {
+    if let Condition::Running(mac) = &vps.condition.0 { *mac } else { None }
+}
+
 fn firmware(options: &[VpsOption]) -> Firmware {
     VpsOption::uefi(options).map_or(Firmware::Bios, |_| Firmware::Uefi)
 }
@@ -27,7 +31,6 @@ impl ComputeView<'_> {
     pub(crate) fn vps(self, vps: &decide::Vps) -> Vps {
         let (profile, primary, state) = (&vps.profile, vps.profile.addresses().next(), self.true_state(vps));
         let off_network = self.off_network(vps).filter(|_| state == ServerState::OffNetwork);
-        let running_mac = if let Condition::Running(mac) = &vps.condition.0 { *mac } else { None };
         let (options, is_container) = (&profile.options, profile.engine == event::EngineKind::Lxc);
         Vps {
             id: vps.id.to_string(),
@@ -79,7 +82,7 @@ impl ComputeView<'_> {
             address: primary.map(|own| own.address.to_string()),
             mac: profile.nics.first().map(|card| card.mac.to_string()),
             nics: profile.nics.iter().map(|card| self.nic(card)).collect(),
-            running_mac: running_mac.map(|mac| mac.to_string()),
+            running_mac: running_mac(vps).map(|mac| mac.to_string()),
             last_stop: vps.last_stop.map(vps_stop),
             rules: own_rules(profile),
             bad_registrations_per_minute: profile.rules.bad_registrations_per_minute,

@@ -10,7 +10,7 @@ import { size, speed } from './units';
 type Step = Task['steps'][number];
 
 const STEPS: Partial<Record<keyof typeof words.tasks.doing, Step[]>> = {
-  preparing: ['snapshot', 'check_target', 'check_hardware', 'make_volume', 'unpack'],
+  preparing: ['snapshot', 'check_target', 'check_hardware', 'make_volume', 'unpack', 'fence', 'attach'],
   copying: [
     'send',
     'second_snapshot',
@@ -25,7 +25,7 @@ const STEPS: Partial<Record<keyof typeof words.tasks.doing, Step[]>> = {
     'last_fetch',
     'migrate',
   ],
-  stopping: ['stop'],
+  stopping: ['stop', 'detach'],
   starting: ['start', 'check_arrival'],
   trying: ['try'],
   removing: ['wipe'],

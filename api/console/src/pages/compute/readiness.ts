@@ -38,7 +38,9 @@ export const aboutTemplate = (template: Templates['items'][number] | undefined):
 
 /** The pools of a host that can hold a server of this engine now. */
 export const poolsFor = ({ pools }: Pick<HostStorage, 'pools'>, engine: Vps['engine']) =>
-  pools.filter(({ kind, missing }) => missing === null && (kind === 'qcow2') === (engine === 'qemu'));
+  pools.filter(
+    ({ kind, missing }) => missing === null && (kind === 'rbd' || (kind === 'qcow2') === (engine === 'qemu')),
+  );
 
 /** Whether a host answers, and has the engine and a pool for it. */
 export function canRun(
@@ -65,4 +67,16 @@ export function canReceive(
     canRun(target, vps.engine) &&
     poolsFor(target, vps.engine).some((pool) => pool.kind === (kind ?? pool.kind))
   );
+}
+
+/** Whether another host has a server's pool, or a recovery point of it. */
+export const canBeTakenOver = ({ recovery, shared_with }: Pick<Vps, 'recovery' | 'shared_with'>): boolean =>
+  Boolean(shared_with ? shared_with.length : recovery?.host);
+
+/** The other pools of a host that take a server's snapshots. A shared pool takes all but those of ZFS. */
+export function poolsToMoveTo(target: HostStorage, vps: Vps, source: HostStorage | undefined): string[] {
+  const isZfs = source?.pools.some(({ name, kind }) => name === vps.pool && kind === 'zfs');
+  return poolsFor(target, vps.engine)
+    .filter(({ name, kind }) => (kind === 'zfs') === isZfs && (target !== source || name !== vps.pool))
+    .map(({ name }) => name);
 }

@@ -7,6 +7,7 @@
   import { Sending } from '../../state/sending.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { HostTasks, Vps } from '../compute/dto';
+  import { canBeTakenOver } from '../compute/readiness';
   import { refuse } from '../compute/fields';
   import TakeoverFields, { newWish } from './TakeoverFields.svelte';
   import Targets from './Targets.svelte';
@@ -24,7 +25,7 @@
     (all.value ?? []).filter((vps) => vps.host.id === host.id).toSorted((a, b) => b.priority - a.priority),
   );
   const on = $derived(servers.filter(({ wanted }) => wanted === 'running'));
-  const able = $derived(on.filter(({ recovery }) => recovery?.host));
+  const able = $derived(on.filter(canBeTakenOver));
   let wish = $state(newWish());
 
   async function request(): Promise<HostTasks> {

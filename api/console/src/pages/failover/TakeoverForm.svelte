@@ -27,15 +27,17 @@
   let left = $state.raw(untrack(() => servers));
   let wish = $state(newWish());
 
+  /** In a shared pool, the cluster chooses the host. */
+  const pointOf = (vps: Vps | undefined) => point ?? (vps?.shared_with ? null : vps?.recovery);
   const only = $derived.by(() => {
     const [vps] = servers;
-    const { host, taken_at: at } = point ?? vps?.recovery ?? {};
+    const { host, taken_at: at } = pointOf(vps) ?? {};
     return servers.length === 1 && vps && host && at ? { vps, host, at } : undefined;
   });
   const word = $derived(only?.vps.name ?? [...new Set(servers.map(({ host }) => host.name))].join(' '));
 
   function takeOver(vps: Vps): Promise<Started> {
-    const to = (point ?? vps.recovery)?.host?.id;
+    const to = pointOf(vps)?.host?.id;
     return api.write<Started>('POST', `/vps/${vps.id}/takeover`, {
       to,
       point: point?.id,

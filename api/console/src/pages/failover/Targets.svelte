@@ -11,12 +11,13 @@
   const say = words.failover;
 </script>
 
-<p>{say.takeOverSeveralMore}</p>
+{#if servers.some((vps) => !vps.shared_with)}<p>{say.takeOverSeveralMore}</p>{/if}
 <ul>
-  {#each servers as { id, name, recovery } (id)}
+  {#each servers as { id, name, recovery, shared_with } (id)}
     <li>
       <strong>{name}</strong>
-      {#if recovery?.host && recovery.taken_at}{say.goesOn(
+      {#if shared_with?.length}{words.vps.shared
+          .goesOn}{:else if recovery?.host && recovery.taken_at}{say.goesOn(
           recovery.host.name,
           shortTime(recovery.taken_at, clock.now),
         )}{:else}<span>{say.noPoint}</span>{/if}

@@ -45,7 +45,9 @@
             </td>
           {/each}
           <td class="figures">
-            {#if host.loss_seconds === null}<span class="dim">–</span>{:else}{say.upTo(
+            {#if host.loss_seconds === null}<span class="dim">
+                –
+              </span>{:else if host.loss_seconds === 0}{say.noLoss}{:else}{say.upTo(
                 duration(host.loss_seconds * 1000),
               )}{/if}
           </td>

@@ -77,6 +77,8 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
   switch (kind) {
     case 'no_other_host':
       return command.startsWith('palisade storage ') ? link('pools', '/storage') : link('hosts', '/hosts');
+    case 'pool_not_shared':
+      return link('pools', '/storage');
     case 'too_few_hosts':
       return link('hosts', '/hosts');
     case 'no_majority':
@@ -150,5 +152,9 @@ export function alertsInWords(alerts: Readiness['alerts'], gaps: readonly Pick<G
 
 /** What would become of a server if `host` died. */
 export function fateInWords({ fate, to, loss_seconds: loss }: Survival, host: string): string {
-  return words.safety.fates[fate](visible(host), visible(to?.name ?? ''), duration((loss ?? 0) * 1000));
+  const say: typeof words.safety.fates = {
+    ...words.safety.fates,
+    ...(loss === 0 && words.safety.sharedFates),
+  };
+  return say[fate](visible(host), visible(to?.name ?? ''), duration((loss ?? 0) * 1000));
 }

@@ -14,6 +14,7 @@
   import Act from '../../components/Act.svelte';
   import Item from '../alerts/Item.svelte';
   import type { Vps } from '../compute/dto';
+  import { canBeTakenOver } from '../compute/readiness';
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
   import { mayAct } from '../compute/writes';
@@ -81,18 +82,20 @@
       <Item
         severity="critical"
         {what}
-        advice={host && at
-          ? say.canGoOn(host.name, shortTime(at, clock.now))
-          : site
-            ? say.siteCanGoOn(site)
-            : say.cannotGoOn}
+        advice={vps.shared_with?.length
+          ? words.vps.shared.canGoOn
+          : host && at
+            ? say.canGoOn(host.name, shortTime(at, clock.now))
+            : site
+              ? say.siteCanGoOn(site)
+              : say.cannotGoOn}
       >
         {#if vps.failover?.reason}<p><strong>{say.failoverHeld}</strong> {say.holds[vps.failover.reason]}</p>
         {:else if vps.failover}<p>
             {say.failsOver(vps.failover.not_before && shortTime(vps.failover.not_before, clock.now))}
           </p>{/if}
         {#snippet actions()}
-          {#if host === null}<a class="button" href="/vps/{vps.id}?part=recovery">{say.toBackups}</a>
+          {#if !canBeTakenOver(vps)}<a class="button" href="/vps/{vps.id}?part=recovery">{say.toBackups}</a>
           {:else if mayAct('vps.takeover')}<Act
               kind="main"
               {refused}
@@ -139,7 +142,7 @@
             >
               {words.vps.move}
             </Act>
-          {:else if isOfHost && vps.recovery?.host && mayAct('vps.takeover')}<Act
+          {:else if isOfHost && canBeTakenOver(vps) && mayAct('vps.takeover')}<Act
               kind="main"
               {refused}
               onclick={() => (forms.open = { form: 'takeover', servers: [vps] })}

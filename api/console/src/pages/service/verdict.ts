@@ -75,10 +75,14 @@ export function whyUnknown({ state, service, check, nics }: Vps): string {
 }
 
 /** `Copy 40 s old, backup checked at 02:41.` */
-export function copies({ recovery, backup }: Vps, now: number): { text: string; isBad: boolean } {
+export function copies(
+  { recovery, backup, shared_with }: Vps,
+  now: number,
+): { text: string; isBad: boolean } {
   const say = words.service;
   const age = recovery?.age_seconds ?? null;
-  const copy = age === null ? say.noCopy : (recovery?.late ? say.lateCopy : say.copy)(duration(age * 1000));
+  const none = shared_with ? words.vps.shared.pool : say.noCopy;
+  const copy = age === null ? none : (recovery?.late ? say.lateCopy : say.copy)(duration(age * 1000));
   return {
     text: `${copy}, ${backedUp(backup, now)}.`,
     isBad: recovery?.late === true || backup?.passed === false,

@@ -6,6 +6,7 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
+  import Lines from '../../components/Lines.svelte';
   import Select from '../../components/Select.svelte';
   import { Awaited } from '../compute/completion';
   import type { HostStorage, Started } from '../compute/dto';
@@ -21,13 +22,14 @@
   const task = new Awaited();
   $effect(() => () => task.leave());
 
-  const kinds = untrack(() => usableKinds(row));
+  const kinds = untrack(() => [...usableKinds(row), 'rbd']);
   const wish = $state({
     name: '',
     kind: kinds.includes('btrfs') ? 'btrfs' : (kinds[0] ?? ''),
     size: '8G',
     path: '',
   });
+  const ceph = $state({ ceph_config: '', ceph_keyring: '' });
   const places = $derived(placesFor(wish.kind));
   let place = $derived<Place>(places[0] ?? 'loop');
   const proposed = $derived(freeName(row, wish.kind));
@@ -52,6 +54,7 @@
         name,
         kind: wish.kind,
         ...site,
+        ...(wish.kind === 'rbd' && ceph),
       }),
     );
   }
@@ -87,26 +90,52 @@
     {sending}
     bind:value={wish.name}
   />
-  <Select
-    label={say.location}
-    hint={place === 'usual' && wish.kind === 'btrfs' ? say.usualOnBtrfs : ''}
-    bind:value={place}
-  >
-    {#each places as name (name)}<option value={name}>{say.sites[name]}</option>{/each}
-  </Select>
-  {#if place === 'loop'}<Field
-      name="loop"
-      label={say.size}
-      hint={wish.kind === 'qcow2' ? say.newSizeHint : `${say.newSizeHint} ${say.canGrow}`}
-      {sending}
-      bind:value={wish.size}
-    />{/if}
-  {#if place === 'existing'}<Field
+  {#if wish.kind === 'rbd'}
+    <Field
       name="path"
       autocapitalize="off"
-      label={wish.kind === 'zfs' ? say.zfsDataset : say.path}
-      hint={say.pathHints[wish.kind] ?? ''}
+      label={say.ceph.pool}
+      hint={say.ceph.poolHint}
       {sending}
       bind:value={wish.path}
-    />{/if}
+    />
+    <Lines
+      name="ceph_config"
+      rows={3}
+      label={say.ceph.config}
+      hint={say.ceph.configHint}
+      {sending}
+      bind:value={ceph.ceph_config}
+    />
+    <Lines
+      name="ceph_keyring"
+      label={say.ceph.keyring}
+      hint={say.ceph.keyringHint}
+      {sending}
+      bind:value={ceph.ceph_keyring}
+    />
+  {:else}
+    <Select
+      label={say.location}
+      hint={place === 'usual' && wish.kind === 'btrfs' ? say.usualOnBtrfs : ''}
+      bind:value={place}
+    >
+      {#each places as name (name)}<option value={name}>{say.sites[name]}</option>{/each}
+    </Select>
+    {#if place === 'loop'}<Field
+        name="loop"
+        label={say.size}
+        hint={wish.kind === 'qcow2' ? say.newSizeHint : `${say.newSizeHint} ${say.canGrow}`}
+        {sending}
+        bind:value={wish.size}
+      />{/if}
+    {#if place === 'existing'}<Field
+        name="path"
+        autocapitalize="off"
+        label={wish.kind === 'zfs' ? say.zfsDataset : say.path}
+        hint={say.pathHints[wish.kind] ?? ''}
+        {sending}
+        bind:value={wish.path}
+      />{/if}
+  {/if}
 </DialogForm>

@@ -26,12 +26,12 @@ export function whyNoPool(row: HostStorage): string | null {
  * The first place always works. Only qcow2 lives on any file system; btrfs needs the folder of the engine service to be
  * on btrfs, and ZFS cannot use that folder.
  */
-export const placesFor = (kind: string): Place[] =>
-  kind === 'qcow2'
-    ? ['usual', 'loop', 'existing']
-    : kind === 'zfs'
-      ? ['loop', 'existing']
-      : ['loop', 'existing', 'usual'];
+const PLACES: Record<string, Place[] | undefined> = {
+  qcow2: ['usual', 'loop', 'existing'],
+  zfs: ['loop', 'existing'],
+  rbd: ['existing'],
+};
+export const placesFor = (kind: string): Place[] => PLACES[kind] ?? ['loop', 'existing', 'usual'];
 
 /** The kind's name, with a number if the host has such a pool. */
 export function freeName({ pools }: Pick<HostStorage, 'pools'>, kind: string): string {

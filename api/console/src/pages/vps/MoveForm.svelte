@@ -1,4 +1,4 @@
-<!-- Moves a server to another host, or back to its former one. -->
+<!-- Moves a server to another host or pool, or back to its former host. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
@@ -13,7 +13,7 @@
   import Loading from '../../components/Loading.svelte';
   import Select from '../../components/Select.svelte';
   import type { HostStorage, Started, Vps } from '../compute/dto';
-  import { canReceive } from '../compute/readiness';
+  import { canReceive, poolsToMoveTo } from '../compute/readiness';
   import Remark from '../compute/Remark.svelte';
   import { whenIdle } from '../compute/spans';
   import WhenIdle from '../compute/WhenIdle.svelte';
@@ -37,14 +37,20 @@
   const others = $derived(
     (storage.value?.items ?? [])
       .filter((row) => row !== source && !isDraining(row) && canReceive(row, vps, source))
+      .concat(source && poolsToMoveTo(source, vps, source).length > 0 ? [source] : [])
       .map(({ host }) => host.name),
   );
   const refused = $derived(storage.value !== null && others.length === 0 ? words.guest.nowhereToMove : null);
   const isBack = $derived(verb === 'failback');
   let to = $state('');
+  const target = $derived(storage.value?.items.find(({ host }) => host.name === to));
+  const pools = $derived(target ? poolsToMoveTo(target, vps, source) : []);
+  const staysOnHost = $derived(to === vps.host.name);
+  let chosen = $state('');
+  const pool = $derived(pools.includes(chosen) ? chosen : staysOnHost ? (pools[0] ?? '') : '');
   let deadline = $state<string | null>(null);
   let wantsLive = $state(true);
-  const canBeLive = $derived(!isBack && vps.engine === 'qemu' && vps.booted);
+  const canBeLive = $derived(!isBack && pool === '' && vps.engine === 'qemu' && vps.booted);
   const isLive = $derived(canBeLive && wantsLive);
 
   $effect(() => {
@@ -55,6 +61,7 @@
     const started = await sending.run(() =>
       api.write<Started>('POST', `/vps/${vps.id}/${verb}`, {
         ...(!isBack && { to: to.trim() }),
+        ...(pool !== '' && { pool }),
         ...(isLive ? { live: true } : whenIdle(deadline)),
       }),
     );
@@ -74,11 +81,19 @@
   {onclose}
 >
   <p>{isLive ? words.guest.liveMore : form.moveMore}</p>
+  {#if vps.shared_with && pool === ''}<p>{say.shared.move}</p>{/if}
   <Warnings servers={[vps]} />
   {#if !isBack && others.length > 0}
     <Select label={words.compute.toHost} bind:value={to}>
       {#each others as name (name)}<option>{name}</option>{/each}
     </Select>
+    {#if staysOnHost || pools.length > 1}<Select
+        label={say.shared.toPool}
+        bind:value={() => pool, (name: string) => (chosen = name)}
+      >
+        {#if !staysOnHost}<option value="">{say.shared.samePool}</option>{/if}
+        {#each pools as name (name)}<option>{name}</option>{/each}
+      </Select>{/if}
   {:else if refused !== null}
     <Remark>{refused}</Remark>
   {:else if !isBack && may('host.read')}

@@ -83,6 +83,7 @@
         {/if}
       {/snippet}
     </Points>
+  {:else if vps.shared_with?.length}<p>{say.shared.canGoOn}</p>
   {:else if all.value !== null && sites.length === 0}
     <Nothing text={say.noPoints} more={say.noPointsMore} />
     {#if may('host.read')}<p><a href="/replication">{say.toReplication}</a></p>{/if}

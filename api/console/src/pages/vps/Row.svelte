@@ -63,7 +63,12 @@
     <span class="short" title={vps.partition}>{vps.partition}</span>
   </td>
   <td data-label={words.compute.host}><span class="short" title={vps.host.name}>{vps.host.name}</span></td>
-  <td data-label={say.point}><Age recovery={vps.recovery} hasGoal={false} /></td>
+  <td data-label={say.point}>
+    {#if vps.shared_with && !vps.recovery?.late}{say.shared.pool}{:else}<Age
+        recovery={vps.recovery}
+        hasGoal={false}
+      />{/if}
+  </td>
   <td class="act wide"><div class="buttons"><Actions {vps} inRow /></div></td>
 </tr>
 

@@ -4,6 +4,7 @@ import { words } from '../../words';
 import type { Alert } from '../../lib/dto';
 import { concerns } from '../alerts/concerns';
 import type { Vps } from '../compute/dto';
+import { canBeTakenOver } from '../compute/readiness';
 import { isHeld } from './servers';
 
 export type Mark =
@@ -78,7 +79,7 @@ export function fits(verb: Verb, vps: Vps): boolean {
     start: !isOn,
     stop: vps.wanted === 'running',
     restart: isOn && vps.state !== 'unknown',
-    takeOver: Boolean(vps.recovery?.host),
+    takeOver: canBeTakenOver(vps),
   };
   return fit[verb];
 }

@@ -229,6 +229,10 @@ export const alerts: Words['alerts'] = {
       (pools) => `Der Pool ${pools} ist nur lesbar.`,
       'Seine Server können nicht schreiben. Prüfen Sie die Platte darunter, und ob sie voll ist.',
     ],
+    'ceph-down': [
+      (pools) => `Ceph nimmt für den Pool ${pools} keine Daten an.`,
+      'Es stockt, ist voll oder nicht erreichbar. Die Server warten auf ihrem Host und laufen mit Ceph weiter.',
+    ],
     'pool-gone': [
       (pools) => `Der Pool ${pools} ist verschwunden.`,
       'Hängen Sie ihn wieder ein, oder lassen Sie einen anderen Host seine Server übernehmen.',

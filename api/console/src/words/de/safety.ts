@@ -48,6 +48,10 @@ export const safety: Words['safety'] = {
       (n) => `${have(n)} keinen Host für eine Kopie.`,
       'Kein anderer Host hat einen Pool derselben Art.',
     ],
+    pool_not_shared: [
+      (n) => `Für ${n} Server fehlt ein Host für den Failover.`,
+      'Kein anderer Host kann den geteilten Pool gerade nutzen.',
+    ],
     not_copied: [
       (n) => `${become(n)} auf keinen anderen Host kopiert.`,
       'Ohne Kopie kann kein anderer Host einen Server starten.',
@@ -223,6 +227,14 @@ export const safety: Words['safety'] = {
   },
 
   ofServer: 'Wenn sein Host ausfällt',
+  noLoss: 'nichts',
+  sharedFates: {
+    fails_over: (host, to) =>
+      `Fällt ${host} jetzt aus, startet dieser Server von selbst auf ${to} und verliert keine Änderung.`,
+    needs_person: (host, to) =>
+      `Fällt ${host} jetzt aus, steht dieser Server, bis ein Mensch ihn auf ${to} startet. Er verliert keine Änderung.`,
+    switched_off: (host, to) => `Fällt ${host} jetzt aus, bleibt dieser Server aus; ${to} hat seinen Pool.`,
+  },
   fates: {
     fails_over: (host, to, loss) =>
       `Fällt ${host} jetzt aus, startet dieser Server von selbst auf ${to} und verliert die Änderungen von bis zu ${loss}.`,

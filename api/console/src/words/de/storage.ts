@@ -11,7 +11,10 @@ export const storage: Words['storage'] = {
   contents: 'Inhalt',
   addPool: 'Pool anlegen',
   kind: 'Art',
-  kindFor: (kind) => `${kind}, für ${kind === 'qcow2' ? 'virtuelle Maschinen' : 'Container'}`,
+  kindFor: (kind) =>
+    kind === 'rbd'
+      ? 'rbd, über Ceph geteilt'
+      : `${kind}, für ${kind === 'qcow2' ? 'virtuelle Maschinen' : 'Container'}`,
   noKind: 'Der Host hat für keine Art von Pool die Werkzeuge',
   hostSilent: 'Der Host antwortet nicht',
   making: 'Legt den Pool an…',
@@ -28,6 +31,14 @@ export const storage: Words['storage'] = {
     btrfs: 'Ein leerer Ordner auf btrfs, den nur root ändern kann, etwa /srv/vps.',
     qcow2: 'Ein leerer Ordner, den nur root ändern kann, etwa /srv/vps.',
     zfs: 'Ein vorhandenes, etwa tank/vps.',
+  },
+  ceph: {
+    pool: 'Pool in Ceph',
+    poolHint: 'Ein vorhandener. Legen Sie ihn auf jedem Host an, der seine Server betreiben soll.',
+    config: 'Konfiguration von Ceph',
+    configHint: 'Der Text von ceph.conf. Nur die Monitore werden verwendet.',
+    keyring: 'Schlüsselbund',
+    keyringHint: 'Der Text eines Schlüsselbunds mit einem Benutzer. Er wird nie wieder angezeigt.',
   },
   usualOnBtrfs: 'Das geht nur, wenn dieser Ordner auf btrfs liegt.',
   canGrow: 'Sie kann später wachsen.',

@@ -158,6 +158,14 @@ export const vps: Words['vps'] = {
 
   point: 'Replikat',
   points: 'Replikate',
+  shared: {
+    pool: 'Geteilter Pool',
+    goesOn: 'auf einem anderen Host seines geteilten Pools, mit allen Änderungen',
+    canGoOn: 'Sein Pool ist geteilt, daher kann ein anderer Host ihn mit allen Änderungen starten.',
+    move: 'Sein Pool ist geteilt, daher wird nichts kopiert.',
+    samePool: 'Einer wie sein jetziger Pool',
+    toPool: 'In den Pool',
+  },
   notReplicated: 'nicht repliziert',
   noPointYet: 'noch keines',
   old: (time) => `${time} alt`,

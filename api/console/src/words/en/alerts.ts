@@ -211,6 +211,10 @@ const kinds = {
     (pools) => `The pool ${pools} is read-only.`,
     'Its servers cannot write. Check the disk beneath it, and whether that is full.',
   ],
+  'ceph-down': [
+    (pools) => `Ceph takes no writes for the pool ${pools}.`,
+    'It has stalled, is full, or cannot be reached. The servers wait where they are, and go on with Ceph.',
+  ],
   'pool-gone': [
     (pools) => `The pool ${pools} is gone.`,
     'Mount it again, or let another host take its servers over.',

@@ -48,6 +48,10 @@ export const safety = {
   gapList: 'Gaps',
   gaps: {
     no_other_host: [(n) => `${have(n)} no host for a copy.`, 'No other host has a pool of the same kind.'],
+    pool_not_shared: [
+      (n) => `${have(n)} no host to fail over to.`,
+      'No other host can use the shared pool now.',
+    ],
     not_copied: [
       (n) => `${are(n)} not copied to another host.`,
       'Without a copy, no other host can start a server.',
@@ -213,6 +217,15 @@ export const safety = {
   },
 
   ofServer: 'If its host dies',
+  noLoss: 'nothing',
+  sharedFates: {
+    fails_over: (host: string, to: string) =>
+      `If ${host} dies now, this server starts by itself on ${to}, and loses no write.`,
+    needs_person: (host: string, to: string) =>
+      `If ${host} dies now, this server is down until a person starts it on ${to}. It loses no write.`,
+    switched_off: (host: string, to: string) =>
+      `If ${host} dies now, this server stays off; ${to} has its pool.`,
+  },
   fates: {
     fails_over: (host: string, to: string, loss: string) =>
       `If ${host} dies now, this server starts by itself on ${to}, and loses up to ${loss} of writes.`,

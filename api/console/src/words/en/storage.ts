@@ -10,7 +10,10 @@ export const storage = {
   contents: 'Contents',
   addPool: 'Add a pool',
   kind: 'Kind',
-  kindFor: (kind: string) => `${kind}, for ${kind === 'qcow2' ? 'virtual machines' : 'containers'}`,
+  kindFor: (kind: string) =>
+    kind === 'rbd'
+      ? 'rbd, shared through Ceph'
+      : `${kind}, for ${kind === 'qcow2' ? 'virtual machines' : 'containers'}`,
   noKind: 'The host has the tools for no kind of pool',
   hostSilent: 'The host does not answer',
   making: 'Making the pool…',
@@ -28,6 +31,14 @@ export const storage = {
     qcow2: 'An empty folder that only root can change, such as /srv/vps.',
     zfs: 'One that exists, such as tank/vps.',
   } as Record<string, string | undefined>,
+  ceph: {
+    pool: 'Pool in Ceph',
+    poolHint: 'One that exists. Add it to each host that is to run its servers.',
+    config: 'Ceph’s configuration',
+    configHint: 'The text of ceph.conf. Only the monitors are used.',
+    keyring: 'Keyring',
+    keyringHint: 'The text of a keyring with one user. It is never shown again.',
+  },
   usualOnBtrfs: 'This works only if that folder is on btrfs.',
   canGrow: 'It can grow later.',
   refusals: {

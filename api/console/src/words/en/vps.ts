@@ -153,6 +153,14 @@ export const vps = {
 
   point: 'Recovery point',
   points: 'Recovery points',
+  shared: {
+    pool: 'Shared pool',
+    goesOn: 'on another host of its shared pool, with every write',
+    canGoOn: 'Its pool is shared, so another host can start it with every write.',
+    move: 'Its pool is shared, so nothing is copied.',
+    samePool: 'One like its present pool',
+    toPool: 'To the pool',
+  },
   notReplicated: 'not replicated',
   noPointYet: 'none yet',
   old: (time: string) => `${time} old`,
