@@ -34,6 +34,14 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         checks::request(&request)?;
         self.name_image(&mut request);
+        self.dispatch(request, context)
+    }
+
+    fn dispatch(
+        self: &Arc<Self>,
+        request: EngineRequest,
+        context: &CallContext,
+    ) -> Result<EngineResponse, Problem> {
         let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
         let (started, tried) = (EngineResponse::Started, |answers_sip| EngineResponse::Tried { answers_sip });
         match request {
@@ -85,9 +93,7 @@ impl Service {
             EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
             EngineRequest::IsUnchanged(fence, point, round) => self.is_unchanged(fence, point, round),
-            EngineRequest::DropSnapshot { vps, pool, point } => {
-                self.drop_snapshot(vps, &pool, point).map(done)
-            }
+            EngineRequest::DropSnapshot { vps, pool, point } => self.drop_point(vps, &pool, point).map(done),
             EngineRequest::Lease { millis, renewed, released } => {
                 self.lease(Duration::from_millis(millis), &renewed, &released).map(done)
             }

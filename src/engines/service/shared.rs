@@ -118,7 +118,7 @@ impl Service {
         if has_ended { files::remove(&folder) } else { Ok(()) }
     }
 
-    pub(super) fn drop_snapshot(&self, vps: VpsId, pool: &str, point: PointId) -> Result<(), Problem> {
+    pub(super) fn drop_point(&self, vps: VpsId, pool: &str, point: PointId) -> Result<(), Problem> {
         let Ok(shared) = self.pools.shared(pool) else {
             return self.pools.get(pool)?.drop_snapshot(vps, point);
         };
