@@ -32,7 +32,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let work = || {
         bugs::switch(arguments.bug); // A switch of this thread.
         for seed in std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)) {
-            if seeds.end <= seed || !(run_seed(seed, arguments.trace, &tally) || arguments.keep_going) {
+            if seeds.end <= seed || !(run_seed(seed, arguments, &tally) || arguments.keep_going) {
                 return next.store(seeds.end, Ordering::Relaxed);
             }
         }
@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 }
 
 /// Returns whether the seed passes.
-fn run_seed(seed: u64, is_traced: bool, tally: &Mutex<Tally>) -> bool {
+fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
     let lock = || tally.lock().unwrap_or_else(PoisonError::into_inner);
     let steps = draw(seed);
     let verdict = judge(&steps);
@@ -55,18 +55,21 @@ fn run_seed(seed: u64, is_traced: bool, tally: &Mutex<Tally>) -> bool {
         if MOST_SHOWN < *lock().findings.entry(check).and_modify(|seeds| *seeds += 1).or_insert(1) {
             continue;
         }
-        let steps = shrink(steps.clone(), check);
-        let short = judge(&steps);
+        let steps = if arguments.whole { steps.clone() } else { shrink(steps.clone(), check) };
+        let short = if arguments.whole { verdict.clone() } else { judge(&steps) };
         // Held while printing, so that the output of two seeds does not mix.
         let mut tally = lock();
         if tally.shown.insert((check, steps.iter().map(|step| step.name()).collect())) {
             let detail = short.findings.get(&check).map_or("", String::as_str);
             println!("seed {seed} breaks rule {}, {check:?}: {detail}", check.rule());
-            let lines = short.lines.iter().filter(|line| is_traced || !line.starts_with(' '));
+            let lines = short
+                .lines
+                .iter()
+                .filter(|line| arguments.trace || arguments.whole || !line.starts_with(' '));
             lines.for_each(|line| println!("    {line}"));
         }
     }
-    if is_traced && verdict.findings.is_empty() {
+    if arguments.trace && verdict.findings.is_empty() {
         verdict.lines.iter().for_each(|line| println!("{line}"));
     }
     let mut tally = lock();

@@ -75,6 +75,9 @@ struct Arguments {
     /// Judge a sequence of commands and faults for each seed, and shorten those that fail
     #[arg(long, conflicts_with_all = ["bugs", "servers", "planted", "nodes"])]
     sequences: bool,
+    /// Print a failed sequence whole, which is much faster than to shorten it
+    #[arg(long, requires = "sequences")]
+    whole: bool,
     /// Continue after a failure and count
     #[arg(long)]
     keep_going: bool,

@@ -27,8 +27,8 @@ use log_format::event::{Absence, Output, Problem};
 use log_format::ids::{HostId, JobId, LogIndex, VpsId};
 use projections::decide::{Compute, ComputeCommand, Model, Report};
 
-use self::checks::Checks;
-use self::engine::Engine;
+use self::checks::{Checks, Machines};
+use self::engine::{Ceph, Engine};
 pub use self::matrix::matrix;
 pub use self::plain::run_servers;
 pub use self::scenarios::scenarios;
@@ -113,6 +113,7 @@ pub(crate) struct Around<'a> {
 pub(crate) struct Site {
     prng: Prng,
     engines: BTreeMap<HostId, Engine>,
+    ceph: Ceph,
     shells: BTreeMap<HostId, Shell>,
     checks: Checks,
     /// People ask for things, orders fail, and servers and engine services end at random.
@@ -146,7 +147,8 @@ impl Site {
     pub(crate) fn new(prng: Prng, hosts: &[HostId], flaw: Option<Flaw>) -> Self {
         Self {
             prng,
-            engines: hosts.iter().map(|host| (*host, Engine::new(flaw))).collect(),
+            engines: hosts.iter().map(|host| (*host, Engine::new(*host, flaw))).collect(),
+            ceph: Ceph::default(),
             shells: hosts.iter().map(|host| (*host, Shell::default())).collect(),
             checks: Checks::default(),
             is_rough: false,
@@ -184,13 +186,13 @@ impl Site {
 
     /// Checks a committed entry, before any host has acted on it.
     pub(crate) fn fold(&mut self, index: LogIndex, envelope: &Envelope) -> Result<(), Violation> {
-        self.checks.fold(index, envelope, &self.engines)
+        self.checks.fold(index, envelope, Machines { engines: &self.engines, ceph: &self.ceph })
     }
 
     /// Lets every machine work for one step. Returns what the hosts ask of the cluster.
     pub(crate) fn step(&mut self, around: &Around<'_>) -> Result<Vec<(HostId, Request)>, Violation> {
         let requests = self.work_for_a_step(around);
-        self.checks.look(&self.engines, around.now).map(|()| requests)
+        self.checks.look(Machines { engines: &self.engines, ceph: &self.ceph }, around.now).map(|()| requests)
     }
 
     fn work_for_a_step(&mut self, around: &Around<'_>) -> Vec<(HostId, Request)> {
@@ -198,7 +200,7 @@ impl Site {
             self.make_trouble(around);
         }
         for host in self.engines.keys().copied().collect::<Vec<_>>() {
-            self.engines.entry(host).and_modify(|engine| engine.pass(around.now));
+            self.engines.entry(host).and_modify(|engine| engine.pass(&mut self.ceph, around.now));
             self.fly_late(host, around);
             if let Some(state) = around.states.get(&host) {
                 self.serve(host, state, around);
@@ -296,6 +298,6 @@ impl Site {
     /// Why the machines do not match the log yet.
     pub(crate) fn unrest(&self, now: Duration) -> Option<String> {
         let late = self.late_reports.first().map(|late| format!("{late:?} is on its way"));
-        late.or_else(|| self.checks.unrest(&self.engines, now))
+        late.or_else(|| self.checks.unrest(Machines { engines: &self.engines, ceph: &self.ceph }, now))
     }
 }

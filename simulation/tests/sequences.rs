@@ -2,17 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use simulation::sequences::{COMMANDS, draw, every_step, judge, shrink};
+use simulation::sequences::{COMMANDS, Check, draw, every_step, judge, judge_without_fence, shrink};
 
 #[test]
 fn the_eight_rules_hold_in_any_order_of_commands() {
+    // Those from 700 on have a shared pool; in 702, snapshots there outlive their host.
     // In the last one, a move ends after a power cut during which the site has taken its server over.
-    for seed in (1..=7).chain([3_101]) {
+    for seed in (1..=7).chain(700..=702).chain([3_101]) {
         let steps = draw(seed);
         if let Some((check, detail)) = judge(&steps).findings.pop_first() {
             panic!("seed {seed}, {check:?}: {detail}\n{}", judge(&shrink(steps, check)).lines.join("\n"));
         }
     }
+}
+
+#[test]
+fn without_the_fence_of_ceph_a_former_host_writes_into_its_server() {
+    assert!(
+        (700..800).any(|seed| judge_without_fence(&draw(seed)).findings.contains_key(&Check::ForeignWrite))
+    );
 }
 
 #[test]

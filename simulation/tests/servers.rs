@@ -5,7 +5,7 @@ use simulation::{Flaw, Work, matrix, run_servers, scenarios};
 #[test]
 fn every_job_ends_done_or_undone_whatever_is_killed() {
     let kinds = matrix().unwrap_or_else(|violation| panic!("{violation}"));
-    assert_eq!(kinds.len(), 21);
+    assert_eq!(kinds.len(), 29);
     assert!(kinds.values().all(|work| 0 < work.done && 0 < work.undone && 0 < work.kills), "{kinds:?}");
 }
 

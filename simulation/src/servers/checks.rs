@@ -5,18 +5,29 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, JobKind as Kind, JobOutcome, Leftover, LeftoverKind, Output, Point, SnapshotPurpose,
-    Step,
+    ComputeEvent, Event, JobKind as Kind, JobOutcome, Leftover, LeftoverKind, Output, Point, PoolRef,
+    SnapshotPurpose, Step,
 };
 use log_format::ids::{HostId, JobId, LogIndex, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{CLOCK_TOLERANCE, Compute, HOUSEKEEPING, Job, Model, Vps, VpsState};
 
 use super::Work;
-use super::engine::{Engine, Key};
+use super::engine::{Ceph, Engine, Key, SHARED, Store};
 use crate::check::{Checker, Violation, ensure};
 
-type Engines = BTreeMap<HostId, Engine>;
+/// All that holds data.
+#[derive(Clone, Copy)]
+pub(super) struct Machines<'a> {
+    pub(super) engines: &'a BTreeMap<HostId, Engine>,
+    pub(super) ceph: &'a Ceph,
+}
+
+impl<'a> Machines<'a> {
+    fn store(self, place: &PoolRef) -> Option<&'a Store> {
+        Some(self.engines.get(&place.host)?.view(self.ceph, &place.pool))
+    }
+}
 
 #[derive(Clone, Default)]
 pub(super) struct Checks {
@@ -48,7 +59,7 @@ impl Checks {
         &mut self,
         index: LogIndex,
         entry: &Envelope,
-        engines: &Engines,
+        machines: Machines<'_>,
     ) -> Result<(), Violation> {
         let events = entry.events.iter().map(|recorded| &recorded.event);
         let events: Vec<&ComputeEvent> = events
@@ -79,9 +90,9 @@ impl Checks {
                 // A later schedule of the same name is another one, and has claimed nothing.
                 self.slots.retain(|(name, _)| *name != removed.schedule);
             } else if let ComputeEvent::VpsMoved(moved) = event {
-                self.check_switch(moved.subject.id, engines)?;
+                self.check_switch(moved.subject.id, machines)?;
             } else if let ComputeEvent::LeftoverRemoved(removed) = event {
-                self.check_kept(&removed.leftover, engines)?;
+                self.check_kept(&removed.leftover, machines)?;
             } else if let ComputeEvent::JobStarted(started) = event {
                 let forced = started
                     .subject
@@ -90,7 +101,7 @@ impl Checks {
                 self.forced.extend(forced.map(|subject| (subject.id, started.at.host)));
             } else if let ComputeEvent::JobEnded(ended) = event {
                 holds(self.ended.insert(ended.job), || format!("a job ends twice: {ended:?}"))?;
-                self.check_end(ended.job, &ended.ending, engines)?;
+                self.check_end(ended.job, &ended.ending, machines)?;
             }
         }
         if events.is_empty() {
@@ -103,11 +114,16 @@ impl Checks {
         });
         check_pruned(&before, state, &events)?;
         check_owners(state)?;
-        check_data(state, engines)
+        check_data(state, machines)
     }
 
     /// Checks that a job which ends has its full effect if it completed, and none otherwise.
-    fn check_end(&mut self, id: JobId, outcome: &JobOutcome, engines: &Engines) -> Result<(), Violation> {
+    fn check_end(
+        &mut self,
+        id: JobId,
+        outcome: &JobOutcome,
+        machines: Machines<'_>,
+    ) -> Result<(), Violation> {
         let (state, is_done) = (self.model.compute(), *outcome == JobOutcome::Completed);
         let Some(job) = state.job(id) else { return holds(false, || format!("{id} ends and never began")) };
         let vps = job.vps().and_then(|id| state.vps(id));
@@ -123,7 +139,7 @@ impl Checks {
             Kind::Snapshot { label } => job.vps().and_then(|vps| state.labelled(vps, label)).is_some(),
             Kind::Rollback { .. } if is_interrupted(job) => is_done,
             Kind::Rollback { .. } => {
-                let volume = job.vps().and_then(|vps| engines.get(&job.at.host)?.volumes.get(&vps));
+                let volume = job.vps().and_then(|vps| machines.store(&job.at)?.volume(vps, &job.at.pool));
                 job.cause.is_none() && volume.is_some_and(|volume| volume.epoch == job.epoch)
             }
             Kind::Create { .. } | Kind::Clone { .. } | Kind::Restore { .. } | Kind::Import => vps.is_some(),
@@ -143,21 +159,20 @@ impl Checks {
 
     /// Checks that when a move gives a server to its target, or back to its source, the new owner
     /// has every write and the former one does not run it.
-    fn check_switch(&mut self, id: VpsId, engines: &Engines) -> Result<(), Violation> {
+    fn check_switch(&mut self, id: VpsId, machines: Machines<'_>) -> Result<(), Violation> {
         let state = self.model.compute();
         let job = state.jobs().find(|job| job.vps() == Some(id) && job.changes_host());
-        let (Some(Kind::Move { .. }), Some(vps)) = (job.map(|job| &job.work), state.vps(id)) else {
+        let (Some(Job { work: Kind::Move { to }, at, .. }), Some(vps)) = (job, state.vps(id)) else {
             return Ok(());
         };
-        let former = vps.former_place.as_ref().and_then(|place| engines.get(&place.host));
-        let writes = |engine: Option<&Engine>| Some(engine?.volumes.get(&id)?.writes);
-        let (made, brought) = (writes(former), writes(engines.get(&vps.place.host)));
-        let runs_on = former.is_some_and(|engine| engine.guests.contains_key(&id));
+        let former = if vps.place == *to { at } else { to };
+        let writes = |place: &PoolRef| Some(machines.store(place)?.volume(id, &place.pool)?.writes);
+        let (made, brought) = (writes(former), writes(&vps.place));
+        let runs_on =
+            machines.engines.get(&former.host).is_some_and(|engine| engine.guests.contains_key(&id));
         // A move that turns back keeps what the server may have written at its target.
         let left = state.leftovers().map(|(left, _)| left).find(|left| {
-            left.vps == id
-                && Some(&left.place) == vps.former_place.as_ref()
-                && matches!(left.remains, LeftoverKind::Diverged(..))
+            left.vps == id && left.place == *former && matches!(left.remains, LeftoverKind::Diverged(..))
         });
         let is_kept = left.is_some() && job.is_some_and(|job| job.cause.is_some());
         self.to_keep.extend(left.cloned().zip(made).filter(|_| is_kept));
@@ -169,20 +184,22 @@ impl Checks {
     }
 
     /// Checks that the volume of a move that has turned back is a point of the log now.
-    fn check_kept(&mut self, left: &Leftover, engines: &Engines) -> Result<(), Violation> {
+    fn check_kept(&mut self, left: &Leftover, machines: Machines<'_>) -> Result<(), Violation> {
         let (Some(made), LeftoverKind::Diverged(_, id)) = (self.to_keep.remove(left), left.remains) else {
             return Ok(());
         };
         let point = self.model.compute().point(left.vps, id, &left.place);
-        let kept = point.and_then(|point| engines.get(&left.place.host)?.snapshots.get(&key(point)));
+        let kept = point.and_then(|point| machines.store(&left.place)?.snapshots.get(&key(point)));
         holds(Some(&made) <= kept, || format!("{left:?} keeps {kept:?} of {made} writes"))
     }
 
-    /// Checks that no server is on the network from two hosts.
-    pub(super) fn look(&self, engines: &Engines, now: Duration) -> Result<(), Violation> {
+    /// Checks that no server is on the network from two hosts, or written by two.
+    pub(super) fn look(&self, machines: Machines<'_>, now: Duration) -> Result<(), Violation> {
+        let foreign = machines.ceph.foreign_write;
+        holds(foreign.is_none(), || format!("two hosts write into one image: {foreign:?}"))?;
         let mut hosts: BTreeMap<VpsId, HostId> = BTreeMap::new();
         let is_spared = |engine: &Engine| self.spares_unwatched && engine.is_older && !engine.is_up();
-        for (host, engine) in engines.iter().filter(|(_, engine)| !is_spared(engine)) {
+        for (host, engine) in machines.engines.iter().filter(|(_, engine)| !is_spared(engine)) {
             let plugged_in = engine.guests.keys().filter(|vps| engine.is_plugged_in(**vps, now));
             for vps in plugged_in.filter(|vps| !self.forced.contains(&(**vps, *host))) {
                 let other = hosts.insert(*vps, *host);
@@ -193,7 +210,7 @@ impl Checks {
     }
 
     /// The first thing that is unfinished, or that differs between the log and the engines.
-    pub(super) fn unrest(&self, engines: &Engines, now: Duration) -> Option<String> {
+    pub(super) fn unrest(&self, machines: Machines<'_>, now: Duration) -> Option<String> {
         let state = self.model.compute();
         if let Some(job) = state.open_jobs().next() {
             return Some(format!("the job {} ({}) stays at {:?}", job.id, job.work.name(), job.step()));
@@ -203,23 +220,25 @@ impl Checks {
         let astray = || {
             let vps = state
                 .servers()
-                .find(|vps| !is_as_wanted(state, vps, engines, now) && !awaits_rollback(state, vps))?;
+                .find(|vps| !is_as_wanted(state, vps, machines, now) && !awaits_rollback(state, vps))?;
             Some(format!("not as wanted: {vps:?}"))
         };
         let stray = || {
-            engines
+            machines
+                .engines
                 .iter()
                 .find_map(|(host, engine)| Some(format!("host {host} {}", stray(state, *host, engine)?)))
         };
         let absent = || {
             let is_back = |host: &&HostId| state.host(**host).is_some() && !state.is_away(**host);
-            engines.keys().find(|host| !is_back(host)).map(|host| format!("host {host} is not back"))
+            machines.engines.keys().find(|host| !is_back(host)).map(|host| format!("host {host} is not back"))
         };
         left.or_else(open)
             .or_else(absent)
             .or_else(astray)
             .or_else(stray)
-            .or_else(|| Some(check_data(state, engines).err()?.detail))
+            .or_else(|| stray_in_ceph(state, machines.ceph))
+            .or_else(|| Some(check_data(state, machines).err()?.detail))
     }
 }
 
@@ -237,8 +256,8 @@ fn awaits_rollback(state: &Compute, vps: &Vps) -> bool {
     own.any(|job| job.is_replacing_volume() || is_interrupted(job))
 }
 
-fn is_as_wanted(state: &Compute, vps: &Vps, engines: &Engines, now: Duration) -> bool {
-    let runs = engines.get(&vps.place.host).is_some_and(|engine| engine.is_plugged_in(vps.id, now));
+fn is_as_wanted(state: &Compute, vps: &Vps, machines: Machines<'_>, now: Duration) -> bool {
+    let runs = machines.engines.get(&vps.place.host).is_some_and(|engine| engine.is_plugged_in(vps.id, now));
     runs == vps.is_on && state.state_of(vps) == if vps.is_on { VpsState::Running } else { VpsState::Stopped }
 }
 
@@ -247,13 +266,34 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
     if !engine.is_up() || !engine.late.is_empty() {
         return Some("is not calm".to_owned());
     }
-    let mut volumes = engine.volumes.keys().chain(engine.guests.keys());
-    let volume =
-        volumes.find(|id| state.vps(**id).is_none_or(|vps| vps.place.host != host)).or(engine.drafts.first());
+    let is_used = |id: &VpsId, pool: &str| {
+        state.vps(*id).is_some_and(|vps| vps.place.host == host && vps.place.pool == pool)
+    };
+    let has_points = |id: &VpsId| {
+        state.points_of(*id).iter().any(|own| own.place.host == host && own.place.pool == SHARED)
+    };
+    let volume = engine
+        .disk
+        .volumes
+        .keys()
+        .find(|(id, pool)| !is_used(id, pool))
+        .map(|(id, _)| id)
+        .or(engine.guests.keys().find(|id| state.vps(**id).is_none_or(|vps| vps.place.host != host)))
+        .or(engine.images.keys().find(|id| !is_used(id, SHARED) && !has_points(id)))
+        .or(engine.disk.drafts.first());
     let is_named = |held: &Key| state.points().any(|point| point.place.host == host && key(point) == *held);
-    let snapshot = engine.snapshots.keys().find(|held| !is_named(held)).or(engine.spools.first());
+    let snapshot = engine.disk.snapshots.keys().find(|held| !is_named(held)).or(engine.disk.spools.first());
     let volume = volume.map(|vps| format!("keeps a volume of {vps}"));
     volume.or(snapshot.map(|snapshot| format!("keeps the snapshot {snapshot:?}")))
+}
+
+fn stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<String> {
+    let is_used = |id: VpsId| state.vps(id).is_some_and(|vps| vps.place.pool == SHARED);
+    let is_for_snapshots = |id| store.volume(id, SHARED).is_none() && store.holdings().any(|own| own.0 == id);
+    let image = images.keys().find(|id| !is_used(**id) && !is_for_snapshots(**id)).or(store.drafts.first());
+    let snapshot = store.snapshots.keys().find(|held| state.points().all(|point| key(point) != **held));
+    let snapshot = snapshot.or(store.spools.first()).map(|key| format!("Ceph keeps the snapshot {key:?}"));
+    image.map(|vps| format!("Ceph keeps the image of {vps}")).or(snapshot)
 }
 
 /// Checks that housekeeping removes a point only with its server, or when a newer one exists.
@@ -301,17 +341,17 @@ fn check_owners(state: &Compute) -> Result<(), Violation> {
 }
 
 /// Checks that every point and every volume that the log names exists on its host.
-fn check_data(state: &Compute, engines: &Engines) -> Result<(), Violation> {
+fn check_data(state: &Compute, machines: Machines<'_>) -> Result<(), Violation> {
     for point in state.points() {
         let is_there =
-            engines.get(&point.place.host).is_some_and(|host| host.snapshots.contains_key(&key(point)));
+            machines.store(&point.place).is_some_and(|store| store.snapshots.contains_key(&key(point)));
         holds(is_there, || format!("lost: {point:?}"))?;
     }
     for vps in state.servers() {
         let excuses =
             |job: &Job| job.vps() == Some(vps.id) && (job.creates_server() || job.work == Kind::Delete);
-        let volume = engines.get(&vps.place.host).and_then(|engine| engine.volumes.get(&vps.id));
-        let is_there = volume.is_some_and(|volume| volume.pool == vps.place.pool);
+        let is_there =
+            machines.store(&vps.place).and_then(|store| store.volume(vps.id, &vps.place.pool)).is_some();
         holds(is_there || state.open_jobs().any(excuses) || awaits_rollback(state, vps), || {
             format!("no volume: {vps:?}")
         })?;

@@ -1,18 +1,26 @@
 //! An engine service with its stores. It answers as the real one does; a volume's contents are the
 //! number of writes to it.
 
+mod ceph;
+mod images;
+mod store;
+mod volumes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use engine_protocol::{
     ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, LeaseGrant, MigrationRequest, RunConfig,
-    Running,
+    Running, SharedRequest,
 };
 use log_format::event::{
     EngineKind, HostCapabilities, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Template, Virtualization,
 };
-use log_format::ids::{Epoch, PointId, VpsId};
+use log_format::ids::{Epoch, HostId, VpsId};
 
+use self::ceph::Client;
+pub(super) use self::ceph::{Ceph, SHARED};
+pub(super) use self::store::{Key, Store};
 use super::Flaw;
 use super::flight::Flight;
 
@@ -22,18 +30,9 @@ pub(super) const POOL: &str = "main";
 const MACHINE_POOL: &str = "disks";
 pub(super) const TEMPLATE: &str = "busybox";
 
-/// A snapshot in a pool.
-pub(super) type Key = (String, VpsId, PointId);
-
-#[derive(Debug, Clone)]
-pub(super) struct Volume {
-    pub(super) pool: String,
-    pub(super) epoch: Epoch,
-    pub(super) writes: u64,
-}
-
 #[derive(Clone, Default)]
 pub(super) struct Engine {
+    host: HostId,
     flaw: Option<Flaw>,
     /// The service is down until then.
     back_at: Option<Duration>,
@@ -56,12 +55,11 @@ pub(super) struct Engine {
     /// Whether it fails to stop servers.
     pub(super) refuses_stops: bool,
     pub(super) is_shutting_down: bool,
-    pub(super) volumes: BTreeMap<VpsId, Volume>,
-    pub(super) drafts: BTreeSet<VpsId>,
-    pub(super) snapshots: BTreeMap<Key, u64>,
-    /// Snapshots of which a part has arrived.
-    pub(super) spools: BTreeSet<Key>,
-    dropped: BTreeSet<Key>,
+    pub(super) disk: Store,
+    records: BTreeMap<VpsId, volumes::Record>,
+    pub(super) images: BTreeMap<VpsId, images::Image>,
+    /// The pool from which each guest runs, and what the guest believes its volume to hold.
+    caches: BTreeMap<VpsId, (String, u64)>,
     pub(super) guests: BTreeMap<VpsId, Option<Mac>>,
     /// The settings with which each server was last started or reconfigured.
     pub(super) definitions: BTreeMap<VpsId, RunConfig>,
@@ -81,8 +79,8 @@ pub(super) fn problem(code: ProblemCode) -> Problem {
 }
 
 impl Engine {
-    pub(super) fn new(flaw: Option<Flaw>) -> Self {
-        Self { flaw, pools: [POOL.to_owned()].into(), ..Self::default() }
+    pub(super) fn new(host: HostId, flaw: Option<Flaw>) -> Self {
+        Self { host, flaw, pools: [POOL.to_owned()].into(), ..Self::default() }
     }
 
     pub(super) fn is_up(&self) -> bool {
@@ -98,6 +96,7 @@ impl Engine {
     pub(super) fn lose_power(&mut self) {
         self.kill(Duration::MAX);
         self.handed_over.clear();
+        self.images.values_mut().for_each(|image| image.mounted_in = None);
         self.guests.clear();
         (self.sequence, self.is_shutting_down) = (0, false);
         self.leases.values_mut().for_each(|(end, _)| *end = Duration::ZERO);
@@ -108,15 +107,18 @@ impl Engine {
     }
 
     /// Servers write. One without a lease uses all of its grace period.
-    pub(super) fn pass(&mut self, now: Duration) {
+    pub(super) fn pass(&mut self, ceph: &mut Ceph, now: Duration) {
         self.back_at = self.back_at.filter(|until| now < *until);
         if self.is_up() && self.flaw != Some(Flaw::NoWatchdog) {
             let is_due =
                 |(end, grace): &(Duration, Option<Duration>)| grace.is_some_and(|grace| *end + grace <= now);
             self.guests.retain(|vps, _| !self.leases.get(vps).is_some_and(is_due));
         }
-        for vps in self.guests.keys().filter(|_| !self.is_written_to) {
-            self.volumes.entry(*vps).and_modify(|volume| volume.writes += 1);
+        for vps in Vec::from_iter(self.guests.keys().copied().filter(|_| !self.is_written_to)) {
+            self.write(ceph, vps, |writes| writes + 1);
+        }
+        if self.is_up() {
+            self.drop_dead_images(ceph);
         }
     }
 
@@ -137,11 +139,16 @@ impl Engine {
 
     /// Applies a request about leases. An older service gets it in the older form, as in the
     /// product.
-    pub(super) fn grant(&mut self, request: EngineRequest, now: Duration) -> Result<EngineResponse, Problem> {
+    pub(super) fn grant(
+        &mut self,
+        ceph: &mut Ceph,
+        request: EngineRequest,
+        now: Duration,
+    ) -> Result<EngineResponse, Problem> {
         if let (EngineRequest::LeaseFrom(grant), true) = (&request, self.is_older) {
-            return self.finish(&grant.clone().into_older_request(now), now);
+            return self.finish(ceph, &grant.clone().into_older_request(now), now);
         }
-        self.finish(&request, now)
+        self.finish(ceph, &request, now)
     }
 
     fn apply_grant(&mut self, grant: &LeaseGrant) -> Result<EngineResponse, Problem> {
@@ -165,7 +172,12 @@ impl Engine {
 
     pub(super) fn survey(&self) -> Option<HostCapabilities> {
         let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
-        let pool = |name: &String| Pool { name: name.clone(), kind, location: String::new(), lack: None };
+        let pool = |name: &String| Pool {
+            name: name.clone(),
+            kind: if name == SHARED { StoreKind::Rbd } else { kind },
+            location: String::new(),
+            lack: None,
+        };
         let disks = Pool { kind: StoreKind::Qcow2, ..pool(&MACHINE_POOL.to_owned()) };
         self.is_up().then(|| HostCapabilities {
             engines: vec![(engine, None)],
@@ -190,17 +202,15 @@ impl Engine {
     }
 
     /// The part of a request that stays when it is cut off.
-    pub(super) fn begin(&mut self, order: &EngineRequest) -> Result<(), Problem> {
+    pub(super) fn begin(&mut self, ceph: &mut Ceph, order: &EngineRequest) -> Result<(), Problem> {
         match order {
-            EngineRequest::MakeVolume { fence, .. } => {
-                self.admit(*fence)?;
-                self.drafts.extend((!self.volumes.contains_key(&fence.vps)).then_some(fence.vps));
-                Ok(())
+            EngineRequest::MakeVolume { fence, pool, setup, .. } => {
+                self.draft(ceph, *fence, pool, setup.is_second_volume).map(drop)
             }
             EngineRequest::ReplaceVolume { fence, pool, point } => {
-                self.remove_replaced_volume(*fence, pool, *point)
+                self.remove_replaced_volume(ceph, *fence, pool, *point)
             }
-            EngineRequest::Wipe(fence) => {
+            EngineRequest::Wipe(fence) | EngineRequest::Shared(SharedRequest::Detach(fence, _)) => {
                 self.pass_fence(*fence, true)?;
                 self.guests.remove(&fence.vps);
                 self.handed_over.remove(&fence.vps);
@@ -216,7 +226,9 @@ impl Engine {
                     Ok(())
                 }
             }
+            EngineRequest::Shared(SharedRequest::Attach(wanted)) => self.admit(wanted.fence),
             EngineRequest::Reconfigure(fence, _)
+            | EngineRequest::Shared(SharedRequest::Fence(fence, _))
             | EngineRequest::TestBoot(fence, _)
             | EngineRequest::Migration(MigrationRequest::Conclude(fence))
             | EngineRequest::SetMac(fence, _)
@@ -246,6 +258,8 @@ impl Engine {
             | EngineRequest::Route(_)
             | EngineRequest::AddImage { .. }
             | EngineRequest::DropSnapshot { .. }
+            | EngineRequest::DropVolume(..)
+            | EngineRequest::Shared(SharedRequest::MakePool(..) | SharedRequest::Examine(_))
             | EngineRequest::LeaseFrom(_)
             | EngineRequest::ShutDown
             | EngineRequest::Archive(_)
@@ -257,8 +271,13 @@ impl Engine {
 
     /// Carries a request out. A later epoch may have come since its beginning.
     #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each request")]
-    pub(super) fn finish(&mut self, order: &EngineRequest, now: Duration) -> Result<EngineResponse, Problem> {
-        self.begin(order)?;
+    pub(super) fn finish(
+        &mut self,
+        ceph: &mut Ceph,
+        order: &EngineRequest,
+        now: Duration,
+    ) -> Result<EngineResponse, Problem> {
+        self.begin(ceph, order)?;
         let missing = || problem(ProblemCode::Missing);
         let started =
             |vps: &VpsId, mac| Ok(EngineResponse::Started(Running { vps: *vps, mac, is_impaired: false }));
@@ -267,7 +286,7 @@ impl Engine {
             EngineRequest::ChangePool(..) => {}
             EngineRequest::Archive(ArchiveRequest::AwaitImport(fence)) => {
                 let (pool, writes) = self.archives.get(&fence.vps).cloned().ok_or_else(missing)?;
-                self.fill_volume(*fence, pool, writes)?;
+                self.fill_volume(ceph, *fence, &pool, writes)?;
             }
             EngineRequest::Version
             | EngineRequest::Survey
@@ -298,27 +317,45 @@ impl Engine {
             EngineRequest::LeaseFrom(grant) => return self.apply_grant(grant),
             EngineRequest::Stop(..) if self.refuses_stops => return Err(problem(ProblemCode::EngineFailed)),
             EngineRequest::Check(needs) => {
-                let key = needs.point.map(|point| (needs.definition.pool.clone(), needs.vps, point));
-                key.is_none_or(|key| self.snapshots.contains_key(&key)).then_some(()).ok_or_else(missing)?;
+                let pool = &needs.definition.pool;
+                if let Some(point) = needs.point {
+                    self.store(ceph, pool, needs.vps)?.snapshot(pool, needs.vps, point)?;
+                } else if pool == SHARED {
+                    ceph.answer(self.host)?;
+                }
             }
+            EngineRequest::Shared(request) => {
+                let answer = self.finish_shared(ceph, request)?;
+                if let SharedRequest::Detach(fence, _) = request {
+                    self.forget_ended_lease(fence.vps, now);
+                }
+                return Ok(answer);
+            }
+            EngineRequest::DropVolume(fence, pool) => self.drop_volume(ceph, *fence, pool)?,
             EngineRequest::Probe(vps, _) => {
                 return Ok(EngineResponse::Tried { answers_sip: self.guests.contains_key(vps) });
             }
             EngineRequest::MakePool { name, .. } => _ = self.pools.insert(name.clone()),
             EngineRequest::MakeVolume { fence, pool, contents, .. } => {
-                self.make_volume(*fence, pool, contents)?;
+                self.make_volume(ceph, *fence, pool, contents)?;
             }
             EngineRequest::ReplaceVolume { fence, pool, point } => {
-                self.make_volume(*fence, pool, &Contents::Point { of: fence.vps, point: *point })?;
+                self.make_volume(ceph, *fence, pool, &Contents::Point { of: fence.vps, point: *point })?;
             }
-            EngineRequest::Start(Fence { vps, .. }, definition) => {
+            EngineRequest::Start(fence @ Fence { vps, .. }, definition) => {
                 if self.is_shutting_down || self.leases.get(vps).is_some_and(|(end, _)| *end <= now) {
                     return Err(problem(ProblemCode::Fenced));
                 }
-                self.volumes.get(vps).filter(|volume| volume.pool == definition.pool).ok_or_else(missing)?;
+                let pool = &definition.pool;
+                if pool == SHARED {
+                    self.attach(ceph, *fence, false)?;
+                }
+                let volume = self.store(ceph, pool, *vps)?.volume(*vps, pool).ok_or_else(missing)?;
                 let mac = definition.card.as_ref().map(|card| card.mac);
                 if !self.guests.contains_key(vps) {
                     self.definitions.insert(*vps, definition.clone());
+                    self.record_use(*fence, pool);
+                    self.caches.insert(*vps, (pool.clone(), volume.writes));
                 }
                 return started(vps, *self.guests.entry(*vps).or_insert(mac));
             }
@@ -331,7 +368,7 @@ impl Engine {
                 return started(vps, *self.guests.get(vps).ok_or_else(missing)?);
             }
             EngineRequest::TestBoot(fence, _) => {
-                self.volumes.get(&fence.vps).ok_or_else(missing)?;
+                self.find(ceph, fence.vps)?.ok_or_else(missing)?;
                 return Ok(EngineResponse::Tried { answers_sip: true });
             }
             EngineRequest::Stop(fence, grace_seconds) => {
@@ -343,23 +380,19 @@ impl Engine {
                 return started(vps, Some(*mac));
             }
             EngineRequest::Wipe(Fence { vps, .. }) => {
-                self.volumes.remove(vps);
-                self.drafts.remove(vps);
-                self.leases.retain(|leased, (end, _)| leased != vps || now < *end);
+                self.wipe(ceph, *vps)?;
+                self.forget_ended_lease(*vps, now);
             }
             EngineRequest::Snapshot(Fence { vps, .. }, point) => {
-                self.snapshot(*vps, *point)?;
+                self.snapshot(ceph, *vps, *point)?;
             }
             EngineRequest::IsUnchanged(Fence { vps, .. }, point, _) => {
-                let volume = self.volumes.get(vps).ok_or_else(missing)?;
-                let held = self.snapshots.get(&(volume.pool.clone(), *vps, *point));
-                return Ok(EngineResponse::Unchanged(held == Some(&volume.writes)));
+                let (pool, writes) = self.find(ceph, *vps)?.ok_or_else(missing)?;
+                let held = self.view(ceph, &pool).snapshot(&pool, *vps, *point);
+                return Ok(EngineResponse::Unchanged(held == Ok(writes)));
             }
             EngineRequest::DropSnapshot { vps, pool, point } => {
-                let key = (pool.clone(), *vps, *point);
-                self.snapshots.remove(&key);
-                self.spools.remove(&key);
-                self.dropped.insert(key);
+                self.drop_snapshot(ceph, (pool.clone(), *vps, *point))?
             }
             EngineRequest::Lease { millis, renewed, released } => {
                 self.leases.retain(|vps, _| !released.contains(vps));
@@ -372,84 +405,38 @@ impl Engine {
         Ok(EngineResponse::Done)
     }
 
+    fn forget_ended_lease(&mut self, vps: VpsId, now: Duration) {
+        self.leases.retain(|leased, (end, _)| *leased != vps || now < *end);
+    }
+
     /// Pauses a machine for its target. Returns its writes.
-    pub(super) fn hand_over(&mut self, fence: Fence) -> Result<u64, Problem> {
+    pub(super) fn hand_over(&mut self, ceph: &mut Ceph, fence: Fence) -> Result<u64, Problem> {
         self.admit(fence)?;
+        let (_, writes) = self.find(ceph, fence.vps)?.ok_or_else(|| problem(ProblemCode::Missing))?;
         self.guests.remove(&fence.vps).ok_or_else(|| problem(ProblemCode::Invalid))?;
         self.handed_over.insert(fence.vps, fence.epoch);
-        self.volumes.get(&fence.vps).map(|volume| volume.writes).ok_or_else(|| problem(ProblemCode::Missing))
+        Ok(writes)
     }
 
     /// Runs a machine that its source has handed over. Its lease may have ended on the way.
     pub(super) fn take_in(
         &mut self,
+        ceph: &mut Ceph,
         fence: Fence,
         definition: &RunConfig,
         writes: u64,
     ) -> Result<(), Problem> {
         self.admit(fence)?;
-        self.volumes.insert(fence.vps, Volume { pool: definition.pool.clone(), epoch: fence.epoch, writes });
+        if definition.pool == SHARED {
+            ceph.check(self.host, fence)?;
+            ceph.clients.insert((fence.vps, self.host, Client::Arrival));
+        } else {
+            self.fill_volume(ceph, fence, &definition.pool, writes)?;
+        }
+        self.caches.insert(fence.vps, (definition.pool.clone(), writes));
         self.guests.insert(fence.vps, definition.card.as_ref().map(|card| card.mac));
         self.arrived.insert(fence.vps, fence.epoch);
         self.definitions.insert(fence.vps, definition.clone());
         Ok(())
-    }
-
-    /// Makes a volume from data that has come from outside the cluster.
-    pub(super) fn fill_volume(&mut self, fence: Fence, pool: String, writes: u64) -> Result<(), Problem> {
-        self.admit(fence)?;
-        self.volumes.entry(fence.vps).or_insert(Volume { pool, epoch: fence.epoch, writes });
-        Ok(())
-    }
-
-    /// The first half of a replacement, after which the server has no volume.
-    fn remove_replaced_volume(&mut self, fence: Fence, pool: &str, point: PointId) -> Result<(), Problem> {
-        self.admit(fence)?;
-        if self.volumes.get(&fence.vps).is_some_and(|volume| volume.epoch == fence.epoch) {
-            return Ok(());
-        }
-        if self.guests.contains_key(&fence.vps) {
-            return Err(problem(ProblemCode::Invalid));
-        }
-        self.snapshots
-            .get(&(pool.to_owned(), fence.vps, point))
-            .ok_or_else(|| problem(ProblemCode::Missing))?;
-        self.volumes.remove(&fence.vps);
-        Ok(())
-    }
-
-    /// Lets a dropped snapshot be received again, for a rollback.
-    pub(super) fn reopen(&mut self, key: &Key) {
-        self.dropped.remove(key);
-    }
-
-    fn snapshot(&mut self, vps: VpsId, point: PointId) -> Result<(), Problem> {
-        let volume = self.volumes.get(&vps).ok_or_else(|| problem(ProblemCode::Missing))?;
-        let (key, writes) = ((volume.pool.clone(), vps, point), volume.writes);
-        if self.flaw != Some(Flaw::DroppedComesBack) {
-            self.refuse_dropped(&key)?;
-        }
-        self.snapshots.entry(key).or_insert(writes);
-        Ok(())
-    }
-
-    fn make_volume(&mut self, fence: Fence, pool: &str, contents: &Contents) -> Result<(), Problem> {
-        self.drafts.remove(&fence.vps);
-        if let Some(volume) = self.volumes.get(&fence.vps) {
-            let is_same = (volume.pool.as_str(), volume.epoch) == (pool, fence.epoch);
-            return if is_same { Ok(()) } else { Err(problem(ProblemCode::Invalid)) };
-        }
-        let writes = match contents {
-            Contents::Template(_) | Contents::Image(_) | Contents::Added(_) => Some(0),
-            Contents::Point { of, point } => self.snapshots.get(&(pool.to_owned(), *of, *point)).copied(),
-        };
-        let writes = writes.ok_or_else(|| problem(ProblemCode::Missing))?;
-
-        self.volumes.insert(fence.vps, Volume { pool: pool.to_owned(), epoch: fence.epoch, writes });
-        Ok(())
-    }
-
-    pub(super) fn refuse_dropped(&self, key: &Key) -> Result<(), Problem> {
-        if self.dropped.contains(key) { Err(problem(ProblemCode::Invalid)) } else { Ok(()) }
     }
 }

@@ -73,7 +73,7 @@ impl Site {
         if let Some(engine) = self.engines.get_mut(&host)
             && let Some((_, request)) = engine.late_grant.take_if(|(due, _)| *due <= around.now)
         {
-            let _unheard = engine.grant(request, around.now);
+            let _unheard = engine.grant(&mut self.ceph, request, around.now);
         }
         let late = self.engines.get_mut(&host).map(|engine| std::mem::take(&mut engine.late));
         for mut flight in late.unwrap_or_default() {
@@ -150,7 +150,7 @@ impl Site {
         let engine = self.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
         let request = match &flight.planned.action {
             Action::Both(first, second) | Action::Probed(first, second) => {
-                let _whatever = engine.finish(first, now);
+                let _whatever = engine.finish(&mut self.ceph, first, now);
                 second
             }
             Action::Request(request, _) | Action::StartLeased(request) => request,
@@ -165,9 +165,9 @@ impl Site {
             }
         };
         if flight.has_begun {
-            engine.finish(request, now).map(Some)
+            engine.finish(&mut self.ceph, request, now).map(Some)
         } else {
-            engine.begin(request).map(|()| None)
+            engine.begin(&mut self.ceph, request).map(|()| None)
         }
     }
 
@@ -184,14 +184,18 @@ impl Site {
         let is_connected = around.states.contains_key(from) && !around.cut.contains(&(*from, host));
         if !flight.has_begun {
             let source = self.engines.get_mut(from).filter(|source| is_connected && source.is_up());
-            flight.handed_over = source.and_then(|source| source.hand_over(*fence).ok());
+            flight.handed_over = source.and_then(|source| source.hand_over(&mut self.ceph, *fence).ok());
             return None;
         }
         let target = self.engines.get_mut(&host)?;
         if let Some(writes) = flight.handed_over.filter(|_| is_connected) {
-            let _fenced = target.take_in(*fence, definition, writes);
+            let _fenced = target.take_in(&mut self.ceph, *fence, definition, writes);
         }
-        let answer = target.finish(&EngineRequest::Migration(MigrationRequest::Conclude(*fence)), around.now);
+        let answer = target.finish(
+            &mut self.ceph,
+            &EngineRequest::Migration(MigrationRequest::Conclude(*fence)),
+            around.now,
+        );
         Some(
             answer
                 .ok()
@@ -211,7 +215,7 @@ impl Site {
         let to = sent.to_host;
         let is_open = self.engines.get(&to)?.is_up() && !around.cut.contains(&(host, to));
         let Some(state) = around.states.get(&to).filter(|_| is_open) else { return Some(false) };
-        if flight.has_begun {
+        if flight.has_begun || to == host {
             return Some(true);
         }
         if !self.shells.get_mut(&to)?.has_confirmed(flight.since) {
@@ -227,7 +231,7 @@ impl Site {
         now: Duration,
     ) -> Result<EngineResponse, Problem> {
         let engine = self.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
-        engine.finish(&EngineRequest::Snapshot(sent.fence, sent.point), now)
+        engine.finish(&mut self.ceph, &EngineRequest::Snapshot(sent.fence, sent.point), now)
     }
 
     /// Begins or finishes a transfer; `None`: it has only begun.
@@ -241,11 +245,16 @@ impl Site {
         let key = |pool: &String| (pool.clone(), sent.fence.vps, sent.point);
         let source = self.engines.get_mut(&host).ok_or_else(missing)?;
         source.admit(sent.fence)?;
-        let writes = *source.snapshots.get(&key(&sent.from_pool)).ok_or_else(missing)?;
+        let writes = *source
+            .store(&mut self.ceph, &sent.from_pool, sent.fence.vps)?
+            .snapshots
+            .get(&key(&sent.from_pool))
+            .ok_or_else(missing)?;
         let (target, key) = (self.engines.get_mut(&sent.to_host).ok_or_else(missing)?, key(&sent.to_pool));
         target.admit(sent.fence)?;
+        let target = target.store(&mut self.ceph, &sent.to_pool, sent.fence.vps)?;
         if sent.is_return && !flight.has_begun {
-            target.reopen(&key);
+            target.dropped.remove(&key);
         }
         target.refuse_dropped(&key)?;
         if !flight.has_begun {

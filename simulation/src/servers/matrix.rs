@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{
-    BackupExclusion, Destination, EngineKind, FailoverMode, JobOutcome, Output, SnapshotPurpose, Source, Step,
+    BackupExclusion, Destination, EngineKind, FailoverMode, JobOutcome, Output, PoolRef, SnapshotPurpose,
+    Source, Step,
 };
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 use projections::decide::{ComputeCommand, IdleWork, Job, NewClone, NewVps, NicRequest};
 use projections::plan::servers::ActionKey;
 
+use super::engine::{POOL, SHARED};
 use super::plain::{BLOWS, Blow, Plain};
 use super::shell::Moment;
 use super::{SETTLED_WITHIN, Work, users};
@@ -53,6 +55,8 @@ enum Kind {
     Rollback,
     /// To a recovery point on another host, which the server's pool has dropped.
     Replace,
+    /// Into the shared pool or out of it, on the same host.
+    ChangePool,
 }
 
 const KINDS: [Kind; 21] = [
@@ -79,6 +83,17 @@ const KINDS: [Kind; 21] = [
     Kind::Replace,
 ];
 
+/// The jobs that are also hit with their server in a shared pool.
+const SHARED_KINDS: [Kind; 7] = [
+    Kind::Clone,
+    Kind::Delete,
+    Kind::Move,
+    Kind::LiveMove,
+    Kind::Takeover,
+    Kind::TakeoverAfterLease,
+    Kind::ChangePool,
+];
+
 #[derive(Debug, Clone, Copy)]
 enum Hit {
     Cancel,
@@ -88,7 +103,14 @@ enum Hit {
 /// Runs every case. Returns for each kind of job how its cases ended.
 pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
     let (ready, mut cases, mut all) = (prepare()?, 0, BTreeMap::<String, Work>::new());
-    for kind in KINDS {
+    let mut beside = ready.clone();
+    [HOME, STANDBY, VAULT].into_iter().try_for_each(|host| submit(&mut beside, users::shared_pool(host)))?;
+    beside.settle()?;
+    let mut inside = beside.clone();
+    begin(&mut inside, Kind::ChangePool).and_then(|_| inside.settle())?;
+    let shared = SHARED_KINDS.map(|kind| (kind, &inside, "Shared"));
+    let local = KINDS.map(|kind| (kind, &ready, "")).into_iter().chain([(Kind::ChangePool, &beside, "")]);
+    for (kind, ready, prefix) in local.chain(shared) {
         let mut plain = ready.clone();
         let id = begin(&mut plain, kind)?;
         let steps = job(&plain, id)?.steps().to_vec();
@@ -101,16 +123,18 @@ pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
                 (copy.prng, copy.site.prng) = (Prng::new(cases), Prng::new(!cases));
                 let work = suffer(&mut copy, id, hit).map_err(|Violation { checker, detail }| {
                     let tail: Vec<_> = copy.tail().collect();
-                    let case = format!("{kind:?}, {moment:?} {step:?}, {hit:?}");
+                    let case = format!("{prefix}{kind:?}, {moment:?} {step:?}, {hit:?}");
                     Violation::new(checker, format!("{}\n{case}: {detail}", tail.join("\n")))
                 })?;
-                all.entry(format!("{kind:?}")).or_default().add(&work);
+                all.entry(format!("{prefix}{kind:?}")).or_default().add(&work);
             }
         }
         plain.settle()?;
         let end = &job(&plain, id)?.end;
         let is_done = matches!(end, Some((_, JobOutcome::Completed)));
-        ensure(is_done, Checker::Servers, || format!("{kind:?} ends with {end:?} without any fault"))?;
+        ensure(is_done, Checker::Servers, || {
+            format!("{prefix}{kind:?} ends with {end:?} without any fault")
+        })?;
     }
     Ok(all)
 }
@@ -222,10 +246,19 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
             submit(plain, ComputeCommand::Snapshot(vps, name.clone()))?;
             ComputeCommand::Rollback(until(plain, |plain| Some(plain.state().labelled(vps, &name)?.id))?)
         }
+        Kind::ChangePool => ComputeCommand::MoveToPool(vps, other_pool(plain), None),
         Kind::Replace => ComputeCommand::Rollback(replica_without_base(plain, vps)?),
     };
     submit(plain, command)?;
     until(plain, |plain| plain.state().open_jobs().next().map(|job| job.id))
+}
+
+fn is_in_shared_pool(plain: &Plain) -> bool {
+    plain.state().servers().any(|vps| vps.place.pool == SHARED)
+}
+
+fn other_pool(plain: &Plain) -> PoolRef {
+    PoolRef { host: HOME, pool: if is_in_shared_pool(plain) { POOL } else { SHARED }.to_owned() }
 }
 
 /// Gives all hosts a pool of qcow2, and the first a virtual machine.
@@ -234,11 +267,12 @@ fn machine(plain: &mut Plain) -> Result<VpsId, Violation> {
     let has_pool =
         |plain: &Plain, host| plain.state().host(host).is_some_and(|known| 1 < known.survey.pools.len());
     until(plain, |plain| [HOME, STANDBY, VAULT].iter().all(|host| has_pool(plain, *host)).then_some(()))?;
+    let pool = is_in_shared_pool(plain).then(|| SHARED.to_owned());
     let new = NewVps::named("machine", Source::Image("/disk".to_owned()));
     submit(
         plain,
         ComputeCommand::Create(
-            NewVps { engine: Some(EngineKind::Qemu), may_emulate: true, ..new },
+            NewVps { engine: Some(EngineKind::Qemu), may_emulate: true, pool, ..new },
             Vec::new(),
             None,
         ),

@@ -19,6 +19,7 @@ mod rescue;
 mod rules;
 mod safety;
 mod servers;
+mod shared;
 mod steps;
 mod world;
 mod writes;
@@ -36,6 +37,12 @@ pub enum Check {
     WriteLost,
     /// A server's newest write is left behind, and no alert says so.
     WriteUntold,
+    /// A server of a shared pool runs without its newest write.
+    WriteMissed,
+    /// A write arrives in a shared pool from a host that should be fenced.
+    ForeignWrite,
+    /// At rest, a shared pool or one of its hosts holds other data than the log names.
+    StrayData,
     /// Two servers use one IP or MAC address.
     AddressTwice,
     /// A site gives a server another address than its own, although that was free.
@@ -70,6 +77,8 @@ pub enum Check {
     DeadEnd,
     /// A server stays off the network, although it could fail over.
     NoFailover,
+    /// A server of a shared pool fails over from a host that works.
+    MovedByCeph,
     /// A server is off the network, and no critical alert says so.
     OffUntold,
     /// A host's death has other effects than `readiness` has said.
@@ -80,12 +89,16 @@ impl Check {
     /// The number of the rule that it checks.
     pub const fn rule(self) -> u8 {
         match self {
-            Self::WriteLost | Self::WriteUntold => 1,
+            Self::WriteLost
+            | Self::WriteUntold
+            | Self::WriteMissed
+            | Self::ForeignWrite
+            | Self::StrayData => 1,
             Self::AddressTwice | Self::AddressChanged | Self::TrunkTwice | Self::TrunkLost => 2,
             Self::OutdatedCopy | Self::OutdatedFailover | Self::NotCopiedAgain => 3,
             Self::FewerCopies | Self::RemovalUntold | Self::RepositoryForgotten => 4,
             Self::StartedByItself | Self::StartedBesideSite | Self::SiteStartsOff | Self::RunsOn => 5,
-            Self::StaysOff | Self::DeadEnd | Self::NoFailover => 6,
+            Self::StaysOff | Self::DeadEnd | Self::NoFailover | Self::MovedByCeph => 6,
             Self::OffUntold => 7,
             Self::ForecastWrong => 8,
         }
@@ -103,6 +116,8 @@ pub enum Excuse {
     SiteUnheard,
     /// A disk is gone with the newest writes.
     DiskGone,
+    /// A host is removed before it could remove an image that no server uses.
+    ImageOfRemovedHost,
 }
 
 impl Excuse {
@@ -114,6 +129,7 @@ impl Excuse {
             }
             Self::Alone => "a host that is alone starts its servers 30 s after its boot (takeover.md)",
             Self::SiteUnheard => "source and site act apart until they reach each other (sites.md)",
+            Self::ImageOfRemovedHost => "an unused image stays in Ceph if its host is removed (ceph.md)",
             Self::DiskGone => "what a server wrote after its last copy goes with its disk (takeover.md)",
         }
     }
@@ -143,7 +159,17 @@ impl Verdict {
 
 /// Plays a sequence, and checks the eight rules.
 pub fn judge(steps: &[Step]) -> Verdict {
+    play(World::new(), steps)
+}
+
+/// The control for shared pools: the same with a Ceph that refuses no client.
+pub fn judge_without_fence(steps: &[Step]) -> Verdict {
     let mut world = World::new();
+    world.source.site.ceph.has_no_fence = true;
+    play(world, steps)
+}
+
+fn play(mut world: World, steps: &[Step]) -> Verdict {
     steps.iter().for_each(|step| world.play(*step));
     world.judge.verdict
 }

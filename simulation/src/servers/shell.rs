@@ -166,7 +166,7 @@ impl Site {
             let unreachable = || Err(problem(ProblemCode::EnginesUnreachable));
             reconciler.leases.granted(
                 *at,
-                engine.map_or_else(unreachable, |engine| engine.grant(request, at.now)),
+                engine.map_or_else(unreachable, |engine| engine.grant(&mut self.ceph, request, at.now)),
                 effects,
             );
         }
@@ -229,7 +229,9 @@ impl Site {
                 let delay = if engine.is_up() { self.prng.up_to(SLOWEST_GRANT) } else { Duration::ZERO };
                 shell.grant = Some((at.now + delay, request));
             }
-            Effect::Lease(request) => reconciler.leases.granted(*at, engine.grant(request, at.now), effects),
+            Effect::Lease(request) => {
+                reconciler.leases.granted(*at, engine.grant(&mut self.ceph, request, at.now), effects)
+            }
             Effect::Report(report) => {
                 if self.is_rough && self.prng.chance(300) {
                     self.late_reports.push((at.now + self.prng.up_to(LATEST_REPORT), *host, report.clone()));

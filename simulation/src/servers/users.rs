@@ -2,8 +2,8 @@
 //! from so few names and addresses that they collide.
 
 use log_format::event::{
-    BackupExclusion, BackupTo, CopyEvery, Dataset, Destination, FailoverMode, FailoverPolicy, Mac,
-    OtherServers, OwnFailover, PoolRef, PoolSite, Retention, Schedule, Selection, Source, StoreKind,
+    BackupExclusion, BackupTo, CephPool, CopyEvery, Dataset, Destination, FailoverMode, FailoverPolicy, Mac,
+    OtherServers, OwnFailover, PoolRef, PoolSite, Retention, Schedule, Sealed, Selection, Source, StoreKind,
     VpsNetwork, VpsOption,
 };
 use log_format::ids::HostId;
@@ -12,7 +12,7 @@ use projections::decide::{
     ScheduleDefinition, Vps, VpsChange,
 };
 
-use super::engine::{POOL, TEMPLATE};
+use super::engine::{POOL, SHARED, TEMPLATE};
 use crate::prng::Prng;
 
 /// More would make a run slower, and collisions rarer.
@@ -102,6 +102,13 @@ pub(super) fn safety(prng: &mut Prng, state: &Compute) -> Option<VpsOption> {
 
 pub(super) fn new_vps(name: &str) -> NewVps {
     NewVps { grace_seconds: Some(2), ..NewVps::named(name, Source::Template(TEMPLATE.to_owned())) }
+}
+
+pub(super) fn shared_pool(host: HostId) -> ComputeCommand {
+    let [monitors, pool, user] = ["192.0.2.1", "pbx", "palisade"].map(str::to_owned);
+    let key = Sealed { key: Default::default(), bytes: Vec::new() };
+    let site = PoolSite::Ceph(Box::new((CephPool { monitors, pool, user }, key)));
+    ComputeCommand::MakePool { host, name: SHARED.to_owned(), kind: StoreKind::Rbd, site }
 }
 
 pub(super) fn pool(host: HostId) -> ComputeCommand {

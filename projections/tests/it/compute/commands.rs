@@ -409,6 +409,11 @@ fn commands() -> Vec<ComputeCommand> {
                 ..Default::default()
             }),
             ComputeCommand::ReadCalls(vec![projections::decide::RecordedSystem::Server(VPS)], true),
+            ComputeCommand::MoveToPool(
+                VPS,
+                PoolRef { host: HostId::new(2), pool: "shared".to_owned() },
+                Some(60),
+            ),
         ],
     ]
     .concat()

@@ -10,7 +10,7 @@ use super::*;
 impl Cluster {
     /// The host to which a server would fail over, or why it waits for a person.
     pub(super) fn failover(&self, name: &str) -> Option<Result<HostId, FailoverHold>> {
-        Some(self.state().failover_of(self.vps(name), self.world.now)?.map(|point| point.place.host))
+        Some(self.state().failover_of(self.vps(name), self.world.now)?.map(|at| at.host))
     }
 
     /// Checks that `pbx` waits for a person, whatever the leader reports.
@@ -68,7 +68,7 @@ fn the_newer_point_of_a_manual_job_is_left_to_a_person() {
     cluster.add_second_target(Manual);
     cluster.lose(ONE);
     assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
-    assert_eq!(cluster.state().takeover_point(cluster.vps("pbx")).unwrap().place.host, THREE);
+    assert_eq!(cluster.state().best_recovery(cluster.vps("pbx")).unwrap().host, THREE);
 }
 
 #[test]

@@ -133,7 +133,7 @@ fn a_paused_job_follows_only_when_it_is_run() {
     );
     cluster.run("geo");
     assert_eq!(
-        cluster.state().takeover_point(cluster.vps("pbx")).map(|point| point.id),
+        cluster.state().best_recovery(cluster.vps("pbx")).and_then(|at| at.point).map(|point| point.id),
         Some(cluster.job().point())
     );
     assert_eq!(cluster.targets(), [ONE]);

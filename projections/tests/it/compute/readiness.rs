@@ -60,7 +60,7 @@ fn new_servers_and_their_copies_are_spread() {
     cluster.settle_copies();
     assert_eq!(cluster.counts(), [2, 2, 2]);
     let state = cluster.state();
-    let ways = state.servers().map(|vps| (vps.place.host, state.takeover_point(vps).unwrap().place.host));
+    let ways = state.servers().map(|vps| (vps.place.host, state.best_recovery(vps).unwrap().host));
     assert_eq!(
         std::collections::BTreeSet::from_iter(ways).len(),
         6,

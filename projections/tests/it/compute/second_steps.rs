@@ -59,6 +59,6 @@ fn a_move_to_the_host_with_the_recovery_points_leaves_one_on_the_former_host() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     cluster.clean(ONE);
-    let point = cluster.state().takeover_point(cluster.vps("pbx"));
+    let point = cluster.state().best_recovery(cluster.vps("pbx")).and_then(|at| at.point);
     assert_eq!(point.map(|point| point.place.host), Some(ONE));
 }

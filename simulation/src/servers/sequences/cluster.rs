@@ -6,8 +6,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine_protocol::{Claim, HookResult};
-use log_format::event::{Actor, Event, HostFault, HostRemoved, LEVEL, LevelRaised, Text};
-use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
+use log_format::event::{
+    Actor, Event, HostFault, HostRemoved, LEVEL, LevelRaised, Problem, ProblemCode, Text,
+};
+use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{
     Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Model, Rejection,
@@ -20,7 +22,7 @@ use projections::read::ReadModels;
 
 use crate::host::address_of;
 use crate::prng::Prng;
-use crate::servers::engine::Engine;
+use crate::servers::engine::{Engine, SHARED, Store, problem};
 use crate::servers::plain::{INACTIVE_AFTER, MOST_DECISIONS, START};
 use crate::servers::shell::Shell;
 use crate::servers::{Around, LEASE_SECONDS, Request, Site};
@@ -38,7 +40,7 @@ pub(super) enum Power {
 
 pub(super) struct Machine {
     pub(super) power: Power,
-    /// Whether it reaches only the phones.
+    /// Whether it reaches only the phones, and Ceph.
     pub(super) is_cut: bool,
     /// Whether the disk of its log hangs. It is then cut off, except that its pings arrive.
     pub(super) is_hung: bool,
@@ -136,6 +138,11 @@ impl Cluster {
         self.site.engines.get_mut(&host)
     }
 
+    pub(super) fn store(&mut self, host: HostId, pool: &str, vps: VpsId) -> Result<&mut Store, Problem> {
+        let engine = self.site.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
+        engine.store(&mut self.site.ceph, pool, vps)
+    }
+
     /// Adds a new host.
     pub(super) fn join(&mut self) {
         let (host, now) = (HostId::new(self.machines.len() as u64 + 1), self.now);
@@ -152,7 +159,7 @@ impl Cluster {
             heard_at: now,
         };
         self.machines.insert(host, machine);
-        let mut engine = Engine::new(None);
+        let mut engine = Engine::new(host, None);
         (engine.has_machines, engine.is_written_to) = (true, true);
         self.site.engines.insert(host, engine);
         self.site.shells.insert(host, Shell::default());
@@ -237,6 +244,9 @@ impl Cluster {
                 Request::End(_) => {}
             }
         }
+        let stall = HostFault::Pool(SHARED.to_owned());
+        let stalled = self.machines.iter().filter(|(_, own)| own.faults.contains(&stall));
+        self.site.ceph.stalled = stalled.map(|(host, _)| *host).collect();
         self.report_faults();
         self.run_hooks();
         self.keep_house();

@@ -52,6 +52,7 @@ commands! {
     "Delete": Asked::Delete(_) => DRAWN;
     "Move": Asked::Move(..) => DRAWN;
     "MoveLive": Asked::MoveLive(..) => DRAWN;
+    "MoveToPool": Asked::MoveToPool(..) => DRAWN;
     "WhenIdle": Asked::WhenIdle(..) => DRAWN;
     "Takeover": Asked::Takeover { .. } => DRAWN;
     "Drill": Asked::Drill(..) => DRAWN;

@@ -14,7 +14,7 @@ use super::world::{Side, World};
 const MOST_HOSTS: usize = 5;
 
 impl World {
-    fn note_fault(&mut self, line: &str) {
+    pub(super) fn note_fault(&mut self, line: &str) {
         self.fault_at = self.now;
         self.note(line);
     }

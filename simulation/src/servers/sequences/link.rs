@@ -146,18 +146,25 @@ impl World {
 
     fn use_repository(&mut self, host: HostId, request: RepositoryRequest) -> Result<Output, Problem> {
         let missing = || problem(ProblemCode::Missing);
-        let engine = self.source.engine(host).ok_or_else(missing)?;
+
         match request {
             RepositoryRequest::Tidy { expired, care, .. } => {
                 self.repository.retain(|id, _| care.keeps_all || !expired.contains(id))
             }
             RepositoryRequest::Upload { pool, snapshot, manifest, .. } => {
-                let data = *engine.snapshots.get(&(pool, manifest.id, snapshot)).ok_or_else(missing)?;
+                let data =
+                    self.source.store(host, &pool, manifest.id)?.snapshot(&pool, manifest.id, snapshot)?;
                 self.repository.insert(manifest.point.ok_or_else(missing)?, data);
                 return Ok(Output::Uploaded(1));
             }
             RepositoryRequest::Restore { fence, pool, point } => {
-                engine.fill_volume(fence, pool, *self.repository.get(&point).ok_or_else(missing)?)?;
+                let engine = self.source.site.engines.get_mut(&host).ok_or_else(missing)?;
+                engine.fill_volume(
+                    &mut self.source.site.ceph,
+                    fence,
+                    &pool,
+                    *self.repository.get(&point).ok_or_else(missing)?,
+                )?;
             }
         }
         Ok(Output::Done)
@@ -177,8 +184,8 @@ impl World {
         if self.source.follows(host) {
             self.tell_site(Some(manifest.id));
         }
-        let key = (transfer.from_pool.clone(), transfer.fence.vps, transfer.point);
-        let data = *self.source.engine(host).and_then(|own| own.snapshots.get(&key)).ok_or_else(missing)?;
+        let (pool, vps) = (&transfer.from_pool, transfer.fence.vps);
+        let data = self.source.store(host, pool, vps)?.snapshot(pool, vps, transfer.point)?;
         let copy = found_copy(manifest, Some(1)).ok_or_else(missing)?;
         let (copy, site) = (Box::new(FoundCopy { vps: other_id(copy.vps), ..copy }), SOURCE.to_owned());
         self.site
@@ -188,7 +195,7 @@ impl World {
         if let Some((point, place)) = own.expected.filter(|(point, _)| *point == copy.point) {
             let engine = self.site.engine(place.host).ok_or_else(missing)?;
             engine.admit(Fence { vps: copy.vps, epoch: own.epoch })?;
-            engine.snapshots.insert((place.pool, copy.vps, point), data);
+            engine.disk.snapshots.insert((place.pool, copy.vps, point), data);
         }
         self.site.report(RemoteReport::Received { site, copy, answers_sip: true, keep }).map_err(refused)?;
         Ok(sent())
@@ -209,7 +216,8 @@ impl World {
         let Some(data) = taken.and_then(|taken| self.contents(Side::Site, taken)) else { return Ok(None) };
         let engine = self.source.engine(host).ok_or_else(|| problem(ProblemCode::Missing))?;
         engine.admit(transfer.fence)?;
-        engine.snapshots.insert((transfer.to_pool.clone(), transfer.fence.vps, point), data);
+        let store = self.source.store(host, &transfer.to_pool, transfer.fence.vps)?;
+        store.snapshots.insert((transfer.to_pool.clone(), transfer.fence.vps, point), data);
         self.hear_of_power_at_site();
         Ok(Some(sent()))
     }

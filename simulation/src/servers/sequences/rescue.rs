@@ -67,9 +67,11 @@ impl World {
             self.fetch_back(&vps);
         } else if self.source.follows(vps.place.host) {
             self.start_at_home(&vps)?;
-        } else if let Some(point) = state.takeover_point(&vps).cloned() {
-            if self.take_over_from(id, &point, false).is_err_and(|advice| advice.contains("--force")) {
-                drop(self.take_over_from(id, &point, true));
+        } else if let Some(target) =
+            state.best_recovery(&vps).map(|at| (at.host, at.point.map(|point| point.id)))
+        {
+            if self.take_over_from(id, target, false).is_err_and(|advice| advice.contains("--force")) {
+                drop(self.take_over_from(id, target, true));
             }
         } else if self.newest_backup(id).is_some() {
             drop(self.delete_server((Side::Source, id)));

@@ -6,6 +6,7 @@ mod data;
 mod forecasts;
 mod holders;
 mod power;
+mod shared;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -32,6 +33,14 @@ pub(super) struct Judge {
     stock: u64,
     /// What each server's own volume last held.
     newest: BTreeMap<Server, Write>,
+    /// The newest write of each server of the shared pool.
+    in_ceph: BTreeMap<VpsId, Write>,
+    /// The host on which the last job of each server in the shared pool began.
+    last_in_ceph: BTreeMap<VpsId, HostId>,
+    /// The servers whose unused images have lost their hosts.
+    orphans: BTreeSet<VpsId>,
+    /// When each host of the source last had a fault other than that of a pool.
+    troubled_at: BTreeMap<HostId, Duration>,
     /// The running servers, each with the excuse that it has for being there twice.
     guests: BTreeMap<Guest, Option<Excuse>>,
     /// What people want of each server, and since when.
@@ -110,6 +119,10 @@ impl World {
         }
         if side == Side::Source {
             self.check_age_at_start(job, id);
+            self.check_cause_of_failover(job, id);
+            self.judge
+                .last_in_ceph
+                .extend(self.source.state().is_shared(&job.at).then_some((id, job.at.host)));
         }
     }
 
@@ -125,6 +138,7 @@ impl World {
             job.at.host
         );
         self.judge.verdict.lines.push(line);
+        self.note_chosen_point(job, subject.id, outcome);
         if *outcome == JobOutcome::Completed {
             self.follow_power(side, job, subject.id);
             self.follow_data((side, subject.id), job);
@@ -139,10 +153,12 @@ impl World {
         self.watch_starts();
         self.write();
         self.watch_data();
+        self.watch_ceph();
         self.watch_wire();
     }
 
     pub(super) fn check_at_rest(&mut self) {
+        self.check_images();
         self.check_announcements();
         self.check_copies_of_new_volumes();
         self.check_power();

@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AllowedAddress, AllowedAddresses, EngineKind, GuestAccess, ImageOffer, Mac, Point, SnapshotPurpose,
-    Source, VpsOption,
+    AllowedAddress, AllowedAddresses, EngineKind, GuestAccess, ImageOffer, Mac, Point, PoolRef,
+    SnapshotPurpose, Source, VpsOption,
 };
-use log_format::ids::VpsId;
+use log_format::ids::{HostId, PointId, VpsId};
 use projections::decide::{
     ComputeCommand, IdleWork, NewImage, NewVps, Newcomer, NicRequest, PartitionCommand, SYSTEM, VpsChange,
 };
@@ -18,6 +18,7 @@ use super::messages;
 use super::rules::Wish;
 use super::steps::Choice;
 use super::world::{CUSTOMERS, Server, Side, World};
+use crate::servers::engine::SHARED;
 use crate::servers::users::new_vps;
 
 /// More would make a sequence slower, and a second step on the same server rarer.
@@ -72,14 +73,17 @@ impl World {
     fn create_from(&mut self, new: NewVps, choice: &mut Choice) -> Option<()> {
         let (host, card) = (choice.host(self, |host| self.source.follows(host))?, card(choice));
         let (name, partition) = (new.name.clone(), *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?);
+        let shared = PoolRef { host, pool: SHARED.to_owned() };
+        let pool = (self.source.state().is_shared(&shared) && choice.chance(750)).then_some(shared.pool);
         let host = Some(host).filter(|_| !choice.chance(250));
         let address = card.address.map(|address| format!(" --address {address}")).unwrap_or_default();
         let line = format!(
-            "vps create {name} --host {} --partition {partition}{address}{}",
+            "vps create {name} --host {} --partition {partition}{address}{}{}",
             host.map_or("auto".to_owned(), |host| format!("h{host}")),
-            option("engine qemu", new.engine.is_some())
+            option("engine qemu", new.engine.is_some()),
+            option("pool shared", pool.is_some())
         );
-        let new = NewVps { host, partition: Some(partition.to_owned()), card, ..new };
+        let new = NewVps { host, pool, partition: Some(partition.to_owned()), card, ..new };
         let command = if host.is_some() { ComputeCommand::Create } else { ComputeCommand::CreateAnywhere };
         let server = self.add(Side::Source, (&name, &line), command(new, Vec::new(), None))?;
         self.give_own_trunk(server);
@@ -282,26 +286,30 @@ impl World {
 
     pub(super) fn take_over(&mut self, choice: &mut Choice) -> Option<()> {
         let vps = choice.server(self, Side::Source, |vps| !self.source.follows(vps.place.host))?;
-        let mut points = self.source.state().replicas(&vps);
-        let point = if choice.chance(700) { points.next_back() } else { points.next() }?.clone();
-        drop(points);
+        let target = if vps.place.pool == SHARED && choice.chance(800) {
+            (choice.host(self, |host| host != vps.place.host)?, None)
+        } else {
+            let mut points = self.source.state().replicas(&vps);
+            let point = if choice.chance(700) { points.next_back() } else { points.next() }?;
+            (point.place.host, Some(point.id))
+        };
         let is_forced = choice.chance(300);
         if is_forced && choice.chance(800) && self.source.is(vps.place.host, |own| own.is_cut) {
             self.set_power(Side::Source, vps.place.host, Power::Off);
         }
-        self.take_over_from(vps.id, &point, is_forced).ok()
+        self.take_over_from(vps.id, target, is_forced).ok()
     }
 
     pub(super) fn take_over_from(
         &mut self,
         vps: VpsId,
-        point: &Point,
+        (to, point): (HostId, Option<PointId>),
         is_forced: bool,
     ) -> Result<(), String> {
-        let (server, to) = ((Side::Source, vps), point.place.host);
-        let line = format!("vps takeover {} --to h{to}{}", self.name(server), option("force", is_forced));
-        let command =
-            ComputeCommand::Takeover { vps, to, point: Some(point.id), is_forced, reason: String::new() };
+        let (server, options) =
+            ((Side::Source, vps), option("point", point.is_some()) + &option("force", is_forced));
+        let line = format!("vps takeover {} --to h{to}{options}", self.name(server));
+        let command = ComputeCommand::Takeover { vps, to, point, is_forced, reason: String::new() };
         self.ask(Side::Source, &line, command)?;
         if self.wish_of(server) != Wish::On || self.is_suspended(server) {
             self.wish(server, Wish::Unknown);

@@ -39,6 +39,15 @@ kinds! {
     route_network 0, span_network 0, rescue 0,
 }
 
+/// The further kinds in a cluster with a shared pool. A table of their own leaves the sequences of
+/// the other seeds as they are.
+const SHARED_KINDS: &[(&str, u64, Play)] = &[
+    ("share_pool", 1, World::share_pool),
+    ("move_to_pool", 14, World::move_to_pool),
+    ("interrupt", 14, World::interrupt),
+    ("stall_ceph", 3, World::stall_ceph),
+];
+
 /// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
 const SET_UP: [&str; 11] = [
     "create",
@@ -73,7 +82,9 @@ impl Step {
 /// The sequence of a seed. Each seed leaves some kinds out, so that the others meet more often.
 pub fn draw(seed: u64) -> Vec<Step> {
     let mut prng = Prng::new(seed);
-    let kinds = Vec::from_iter(KINDS.iter().filter(|(name, ..)| *name == "heal" || prng.chance(650)));
+    let is_shared = 700 <= seed % 1_000;
+    let all = KINDS.iter().chain(SHARED_KINDS.iter().filter(|_| is_shared));
+    let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance(650)));
     let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
     let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
     // Half of the clusters have defaults from the start, in place of a job.
@@ -88,6 +99,14 @@ pub fn draw(seed: u64) -> Vec<Step> {
         steps.insert(0, step("span_network"));
         steps.extend(["forward"; 3].map(step));
     }
+    if is_shared {
+        steps
+            .iter_mut()
+            .filter(|step| step.kind == "create")
+            .take(1)
+            .for_each(|step| step.kind = "create_machine");
+        steps.insert(0, Step { kind: "share_pool", seed: 0, pause: Some(8) });
+    }
     let hurry = prng.below(600);
     for _ in 0..=LENGTH / 2 + prng.below(LENGTH) {
         let pause = prng.chance(hurry).then(|| prng.below(24));
@@ -99,9 +118,10 @@ pub fn draw(seed: u64) -> Vec<Step> {
 
 /// For each kind of step, a sequence that plays it a few times where it has something to do.
 pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
-    KINDS.iter().map(|(kind, ..)| {
+    KINDS.iter().chain(SHARED_KINDS).map(|(kind, ..)| {
         let before: &[&str] = match *kind {
             "move_live" => &["create_machine"],
+            "move_to_pool" | "interrupt" | "stall_ceph" => &["share_pool", "create", "create"],
             "import" => &["export"],
             "resume" => &["suspend", "suspend"],
             "undrain" => &["drain"],
@@ -192,7 +212,7 @@ impl Choice {
 impl World {
     pub(super) fn play(&mut self, Step { kind, seed, pause }: Step) {
         let mut choice = Choice { prng: Prng::new(seed), salt: seed >> 1 };
-        let play = KINDS.iter().find(|(name, ..)| *name == kind).map(|(.., play)| play);
+        let play = KINDS.iter().chain(SHARED_KINDS).find(|(name, ..)| *name == kind).map(|(.., play)| play);
         let lines = self.judge.verdict.lines.len();
         play.map(|play| play(self, &mut choice));
         match pause {

@@ -13,6 +13,7 @@ use super::commands::name_of;
 use super::link::Link;
 use super::rules::Judge;
 use super::writes::Write;
+use crate::servers::engine::{SHARED, Store};
 use crate::servers::{STEP, users};
 
 pub(super) const CUSTOMERS: [&str; 2] = ["acme", "bolt"];
@@ -115,10 +116,19 @@ impl World {
             .map_or_else(|| format!("{:.8}", server.1.to_string()), |vps| vps.profile.name.clone())
     }
 
-    /// What a server's volume on a host holds, if that disk is there and belongs to the cluster.
+    /// What a pool holds, if it is Ceph's, or its disk is there and belongs to the cluster.
+    fn store(&self, side: Side, host: HostId, pool: &str) -> Option<&Store> {
+        let site = &self.cluster(side).site;
+        let engine = site.engines.get(&host).filter(|_| pool == SHARED || self.has_disk(side, host))?;
+        Some(engine.view(&site.ceph, pool))
+    }
+
+    /// What a server's volume on a host holds.
     pub(super) fn volume(&self, (side, id): Server, host: HostId) -> Option<Write> {
-        let engine = self.cluster(side).site.engines.get(&host).filter(|_| self.has_disk(side, host))?;
-        Some(engine.volumes.get(&id)?.writes)
+        let own =
+            self.vps((side, id)).filter(|vps| vps.place.host == host).map(|vps| vps.place.pool.as_str());
+        let pool = own.or_else(|| self.cluster(side).site.engines.get(&host)?.pool_of(id))?;
+        Some(self.store(side, host, pool)?.volume(id, pool)?.writes)
     }
 
     /// What a point of the log holds.
@@ -126,9 +136,9 @@ impl World {
         if self.state(side).repository_of(point).is_some() {
             return self.repository.get(&point.id).copied();
         }
-        let engine = self.cluster(side).site.engines.get(&point.place.host)?;
-        let held = engine.snapshots.get(&(point.place.pool.clone(), point.vps, point.id));
-        held.copied().filter(|_| self.has_disk(side, point.place.host))
+        self.store(side, point.place.host, &point.place.pool)?
+            .snapshot(&point.place.pool, point.vps, point.id)
+            .ok()
     }
 
     pub(super) fn has_disk(&self, side: Side, host: HostId) -> bool {

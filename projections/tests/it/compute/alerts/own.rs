@@ -16,6 +16,12 @@ pub(super) const ROWS: &[Row] = &[
         |scene| see_pool(scene, None),
     ),
     (
+        AlertKind::CephDown,
+        |scene| see_pool(scene, Some(PoolFault::CephStalled)),
+        |scene| see_pool(scene, None),
+    ),
+    (AlertKind::CephDown, |scene| see_pool(scene, Some(PoolFault::CephFull)), |scene| see_pool(scene, None)),
+    (
         AlertKind::TaskFailing,
         |scene| scene.facts.tasks.push(FailingTask { name: "chapters", problem: "no room".to_owned() }),
         |scene| scene.facts.tasks.clear(),

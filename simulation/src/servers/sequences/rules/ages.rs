@@ -16,8 +16,8 @@ use crate::servers::sequences::{Check, Excuse};
 impl World {
     fn hosts_with_points(&self, id: VpsId) -> usize {
         let state = self.source.state();
-        let points = state.vps(id).into_iter().flat_map(|vps| state.replicas(vps));
-        BTreeSet::from_iter(points.map(|point| point.place.host)).len()
+        let points = state.vps(id).into_iter().flat_map(|vps| state.recoveries(vps));
+        BTreeSet::from_iter(points.map(|at| at.host)).len()
     }
 
     /// A person has removed copies, so the open moves need not keep their number.
@@ -44,7 +44,9 @@ impl World {
             let is_copied = state.vps(id).is_some_and(|vps| {
                 state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(vps))
             });
-            self.judge.moves.extend(is_copied.then(|| (job.id, self.hosts_with_points(id))));
+            // Who takes a server out of a shared pool gives up the hosts that share it.
+            let is_leaving = state.is_shared(&job.at) && !job.keeps_volume();
+            self.judge.moves.extend((is_copied && !is_leaving).then(|| (job.id, self.hosts_with_points(id))));
         } else if let (JobKind::Takeover { to, point, .. }, true) = (&job.work, job.is_failover()) {
             let data = state.point(id, *point, to).and_then(|point| self.contents(Side::Source, point));
             if data.is_some_and(|data| !self.is_current(id, data)) {
@@ -83,7 +85,7 @@ impl World {
             self.judge.newest.insert(server, data);
             if matches!(job.work, JobKind::Rollback { .. }) {
                 self.judge.replaced.insert(id, (data, BTreeSet::new()));
-            } else if matches!(job.work, JobKind::Takeover { .. }) {
+            } else if matches!(job.work, JobKind::Takeover { .. }) && !job.keeps_volume() {
                 self.judge.replaced.remove(&id);
             }
         }

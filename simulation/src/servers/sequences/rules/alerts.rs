@@ -36,8 +36,8 @@ impl World {
                     format!("{name} is off the network on h{host}, without an alert"),
                 );
             }
-            if let Some(Ok(point)) = self.source.state().failover_of(&vps, self.source.clock()) {
-                self.find(Check::NoFailover, format!("{name} does not fail over to h{}", point.place.host));
+            if let Some(Ok(at)) = self.source.state().failover_of(&vps, self.source.clock()) {
+                self.find(Check::NoFailover, format!("{name} does not fail over to h{}", at.host));
             }
         }
     }
@@ -67,8 +67,12 @@ impl World {
         let cluster = ClusterView { this: host, leader: Some(host), ..ClusterView::from_log(views) };
         let is_broken =
             self.source.is(host, |own| own.faults.contains(&HostFault::Pool(vps.place.pool.clone())));
-        let pool =
-            PoolVitals { pool: vps.place.pool.clone(), fault: is_broken.then_some(PoolFault::ReadOnly) };
+        let fault = if self.source.state().is_shared(&vps.place) {
+            PoolFault::CephStalled
+        } else {
+            PoolFault::ReadOnly
+        };
+        let pool = PoolVitals { pool: vps.place.pool.clone(), fault: is_broken.then_some(fault) };
         let facts = OwnFacts { pools: self.source.follows(host).then(|| vec![pool]), ..OwnFacts::default() };
         [open(views, &cluster, &[], now), own_findings(Hosting::new(views, now), &cluster, &facts).found]
             .concat()

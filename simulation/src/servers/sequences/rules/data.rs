@@ -5,40 +5,43 @@ use log_format::event::{JobKind, Point, SnapshotPurpose, Step};
 use log_format::ids::HostId;
 use projections::decide::Job;
 
-use crate::servers::engine::Engine;
+use crate::servers::engine::{SHARED, Store};
 use crate::servers::sequences::messages::{Question, is_announced};
 use crate::servers::sequences::world::{Server, Side, World};
 use crate::servers::sequences::writes::Write;
 use crate::servers::sequences::{Check, Excuse};
 
-fn holdings(engine: &Engine) -> impl Iterator<Item = Write> {
-    engine.volumes.values().map(|volume| volume.writes).chain(engine.snapshots.values().copied())
+fn holdings(store: &Store) -> impl Iterator<Item = Write> {
+    store.holdings().map(|(_, write)| write)
 }
 
 impl World {
     /// Every server on the network acknowledges one write. The volumes of a removed host were named
     /// by the question before its removal, and count no more.
     pub(super) fn write(&mut self) {
-        for (side, cluster) in [(Side::Source, &mut self.source), (Side::Site, &mut self.site)] {
-            for (own, host, id) in self.judge.guests.keys().copied().filter(|(own, ..)| *own == side) {
-                let is_member = !cluster.state().is_removed(host);
-                let Some(engine) =
-                    cluster.engine(host).filter(|engine| is_member && engine.is_plugged_in(id, self.now))
-                else {
-                    continue;
-                };
-                if let (Some(volume), Some(definition)) =
-                    (engine.volumes.get_mut(&id), engine.definitions.get(&id))
-                {
-                    volume.writes = self.judge.writes.add(volume.writes, (own, id), &definition.name);
-                }
+        for (side, host, id) in Vec::from_iter(self.judge.guests.keys().copied()) {
+            let cluster = if side == Side::Source { &mut self.source } else { &mut self.site };
+            let is_member = !cluster.state().is_removed(host);
+            let Some(engine) = cluster.site.engines.get_mut(&host) else { continue };
+            let name = engine.definitions.get(&id).map(|own| own.name.clone()).unwrap_or_default();
+            // A guest off the network acknowledges nothing, and still writes to its disk.
+            let is_heard = is_member && engine.is_plugged_in(id, self.now);
+            let next = |last| if is_heard { self.judge.writes.add(last, (side, id), &name) } else { last };
+            if let Some(write) =
+                engine.write(&mut cluster.site.ceph, id, next).filter(|_| is_heard && side == Side::Source)
+            {
+                self.follow_write((host, id), write);
             }
         }
     }
 
-    fn disks(&self) -> impl Iterator<Item = (Side, HostId, &Engine)> {
+    fn stores(&self) -> impl Iterator<Item = &Store> {
+        self.disks().map(|(.., disk)| disk).chain([&self.source.site.ceph.store])
+    }
+
+    fn disks(&self) -> impl Iterator<Item = (Side, HostId, &Store)> {
         let of = move |side| {
-            self.cluster(side).site.engines.iter().map(move |(host, engine)| (side, *host, engine))
+            self.cluster(side).site.engines.iter().map(move |(host, engine)| (side, *host, &engine.disk))
         };
         Side::BOTH.into_iter().flat_map(of).filter(|(side, host, _)| self.has_disk(*side, *host))
     }
@@ -74,8 +77,8 @@ impl World {
     pub(in crate::servers::sequences) fn note_lost_disk(&mut self, side: Side, host: HostId) {
         let engine = self.cluster_mut(side).engine(host);
         let lost = Vec::from_iter(engine.into_iter().flat_map(|engine| {
-            let all = Vec::from_iter(holdings(engine));
-            engine.volumes.clear();
+            let all = Vec::from_iter(holdings(&engine.disk));
+            engine.disk.volumes.clear();
             all
         }));
         if self.give_up(&lost, None) {
@@ -131,19 +134,15 @@ impl World {
                 self.give_up(data.as_slice(), Some(server));
             }
         }
-        let stock = self.disks().fold(self.repository.len() as u64, |sum, (.., engine)| {
-            let epochs = engine.volumes.values().map(|volume| volume.epoch.get());
-            epochs
-                .chain(engine.snapshots.values().copied())
-                .fold(sum + 1, |sum, one| sum.rotate_left(5) ^ one)
+        let stock = self.stores().fold(self.repository.len() as u64, |sum, store| {
+            let epochs = store.volumes.values().map(|volume| volume.epoch.get());
+            epochs.chain(store.snapshots.values().copied()).fold(sum + 1, |sum, one| sum.rotate_left(5) ^ one)
                 >> 1
         });
         if std::mem::replace(&mut self.judge.stock, stock) == stock {
             return;
         }
-        let all = Vec::from_iter(
-            self.disks().flat_map(|(.., engine)| holdings(engine)).chain(self.repository.values().copied()),
-        );
+        let all = Vec::from_iter(self.stores().flat_map(holdings).chain(self.repository.values().copied()));
         if let Some(detail) = self.first_missing(&all) {
             self.find(Check::WriteLost, format!("{detail} is on no disk"));
         }
@@ -160,11 +159,20 @@ impl World {
 
     pub(super) fn check_announcements(&mut self) {
         let mut told = self.in_use(|_| true);
-        for (side, host, engine) in self.disks() {
+        // An image may wait for its host or for Ceph. `check_images` finds one that waits in vain.
+        let (state, ceph) = (self.source.state(), &self.source.site.ceph);
+        let is_pending = |id| {
+            state.open_jobs().next().is_some()
+                || state.leftovers().any(|(own, _)| own.vps == id && own.place.pool == SHARED)
+                || self.judge.orphans.contains(&id)
+                || ceph.images.get(&id).is_some_and(|host| !self.source.follows(*host))
+        };
+        told.extend(ceph.store.holdings().filter(|(id, _)| is_pending(*id)).map(|(_, write)| write));
+        for (side, host, disk) in self.disks() {
             let state = self.state(side);
             // The alert about a host that is away, or a task that is open, stands for its data.
             if !self.cluster(side).follows(host) || state.open_jobs().next().is_some() {
-                told.extend(holdings(engine));
+                told.extend(holdings(disk));
             }
             let is_told = |point: &&Point| {
                 let is_of_rollback = matches!(&point.keeper, SnapshotPurpose::Labelled(own) if own.starts_with("before-rollback-"));

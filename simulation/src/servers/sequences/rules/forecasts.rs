@@ -30,15 +30,18 @@ impl World {
             &ClusterView::from_log(views),
             host,
         );
-        let expected = |fate| match fate {
-            Survival::FailsOver(point) => {
-                Some((point.place.host, self.contents(Side::Source, point).unwrap_or(Write::MAX)))
+        let expected = |id, fate| match fate {
+            Survival::FailsOver(at) => {
+                let data = at.point.map_or(self.volume((Side::Source, id), host), |point| {
+                    self.contents(Side::Source, point)
+                });
+                Some((at.host, data.unwrap_or(Write::MAX)))
             }
             Survival::NeedsPerson(..) | Survival::NoCopy | Survival::SwitchedOff(_) => None,
         };
         Some(Forecast {
             host,
-            servers: answer.fates.into_iter().map(|(vps, fate)| (vps.id, expected(fate))).collect(),
+            servers: answer.fates.into_iter().map(|(vps, fate)| (vps.id, expected(vps.id, fate))).collect(),
         })
     }
 

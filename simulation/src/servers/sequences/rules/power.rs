@@ -326,6 +326,7 @@ impl World {
                     .is_some_and(|own| own.is_plugged_in(vps.id, self.now));
                 match self.wish_of(server) {
                     Wish::Unknown => self.wish_as_it_is(server, vps.is_on),
+                    Wish::On if self.waits_for_ceph(side, &vps.place) => {}
                     Wish::On if !runs && self.volume(server, vps.place.host).is_some() => {
                         self.find(
                             Check::StaysOff,

@@ -1,0 +1,179 @@
+//! Servers in a shared pool.
+
+use engine_protocol::{EngineRequest, SharedRequest};
+use projections::cluster_view::ClusterView;
+use projections::read::Hosting;
+use projections::readiness::{GapKind, Readiness};
+
+use super::*;
+
+fn shared(host: HostId) -> PoolRef {
+    PoolRef { host, pool: "shared".to_owned() }
+}
+
+fn make_pool(kind: StoreKind) -> ComputeCommand {
+    let [name, monitors, pool, user] = ["shared", "192.0.2.1", "pbx", "palisade"].map(str::to_owned);
+    let site = PoolSite::Ceph(Box::new((CephPool { monitors, pool, user }, sealed())));
+    ComputeCommand::MakePool { host: ONE, name, kind, site }
+}
+
+impl Cluster {
+    /// `pbx` is in a pool that all hosts share, has the snapshot `before`, and fails over by itself.
+    fn on_ceph() -> Self {
+        let mut cluster = Self::new();
+        for host in [ONE, TWO, THREE] {
+            cluster.share(host, "fsid/pbx");
+            cluster.promise(host, None);
+        }
+        cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, shared(ONE), None));
+        cluster.clean(ONE);
+        cluster.complete(ComputeCommand::Snapshot(cluster.pbx, "before".to_owned()));
+        cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Automatic)));
+        cluster
+    }
+
+    fn share(&mut self, host: HostId, location: &str) {
+        let (mut survey, location) = (survey(), location.to_owned());
+        survey.pools.push(Pool { name: shared(host).pool, kind: StoreKind::Rbd, location, lack: None });
+        self.report(host, Report::Survey(Some(survey), 20));
+    }
+
+    /// Checks where `pbx` and its snapshot are, and that the first host only has to detach.
+    #[track_caller]
+    fn expect_image_on(&self, host: HostId) {
+        assert_eq!(self.vps("pbx").place, shared(host));
+        assert_eq!(self.state().labelled(self.pbx, "before").unwrap().place, shared(host));
+        let left = Vec::from_iter(self.state().leftovers().map(|(own, _)| (own.place.host, own.remains)));
+        assert_eq!(left, [(ONE, LeftoverKind::Attachment(self.job().epoch))]);
+    }
+}
+
+#[test]
+fn the_fenced_clients_are_in_the_log_before_a_failover_gives_the_server_away() {
+    let (mut cluster, fenced) = (Cluster::on_ceph(), Output::Fenced(vec!["10.1.0.101:0/7".to_owned()]));
+    cluster.lose(ONE);
+    cluster.report(THREE, Report::FailOver(cluster.pbx));
+    assert_eq!(cluster.job().steps(), [Step::CheckTarget, Step::Stop, Step::Fence, Step::Attach]);
+    cluster.work_until(Some(Step::Stop));
+    cluster.report(THREE, Report::Lapsed(cluster.job().id));
+    cluster.answer(Ok(fenced.clone()));
+    assert_eq!((cluster.job().output_of(Step::Fence), cluster.vps("pbx").place.host), (Some(&fenced), ONE));
+    cluster.work_until(None);
+    cluster.expect_image_on(TWO);
+}
+
+#[test]
+fn a_move_copies_nothing_and_takes_the_snapshots_along() {
+    let mut cluster = Cluster::on_ceph();
+    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(THREE)));
+    assert_eq!(
+        cluster.job().steps(),
+        [Step::CheckTarget, Step::Stop, Step::Detach, Step::Attach, Step::Start]
+    );
+    cluster.expect_image_on(THREE);
+}
+
+#[test]
+fn a_trouble_of_ceph_moves_no_server() {
+    let mut cluster = Cluster::on_ceph();
+    cluster.report(ONE, cluster.state().fault_news(ONE, HostFault::Pool(shared(ONE).pool), true).unwrap());
+    cluster.world.pass(600);
+    assert_eq!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
+}
+
+#[test]
+fn what_a_shared_pool_cannot_do_is_refused() {
+    let mut cluster = Cluster::on_ceph();
+    let (pbx, name) = (cluster.pbx, "vault".to_owned());
+    cluster.share(THREE, "other/pbx");
+    for (command, words) in [
+        (ComputeCommand::MoveToPool(pbx, shared(ONE), None), "has pbx already"),
+        (ComputeCommand::Move(pbx, Some(THREE)), "--kind rbd"),
+        (make_pool(StoreKind::Btrfs), "only rbd"),
+        (
+            ComputeCommand::AddDataset(Dataset {
+                name,
+                place: shared(TWO),
+                retention: last(1),
+                is_checked: false,
+            }),
+            "holds only servers",
+        ),
+    ] {
+        let refusal = cluster.ask(command).unwrap_err().to_string();
+        assert!(refusal.contains(words), "{refusal}");
+    }
+    cluster.complete(ComputeCommand::MoveToPool(pbx, main_pool(ONE), None));
+    cluster.clean(ONE);
+    cluster.refuse(ComputeCommand::MoveToPool(pbx, shared(TWO), None), "still_in_use", "--to host1");
+}
+
+#[test]
+fn a_server_is_safe_from_its_host_and_still_needs_a_backup() {
+    let mut cluster = Cluster::on_ceph();
+    let (views, now) = (&cluster.world.views, cluster.world.now);
+    let gaps = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true).gaps;
+    assert_eq!(gaps.iter().map(|gap| gap.kind).min(), Some(GapKind::NotBackedUp));
+    [TWO, THREE].into_iter().for_each(|host| cluster.share(host, "other/pbx"));
+    cluster.expect_gap(GapKind::PoolNotShared, "storage list");
+}
+
+#[test]
+fn the_defaults_copy_a_server_only_while_its_pool_is_local() {
+    let mut cluster = Cluster::on_ceph();
+    cluster.choose_safe_defaults();
+    assert!(cluster.vps("pbx").safety.copies.is_none());
+    cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, main_pool(ONE), None));
+    cluster.clean(ONE);
+    cluster.settle_copies();
+    assert_eq!(cluster.gaps(), []);
+}
+
+#[test]
+fn the_key_is_kept_only_until_the_end_of_its_job() {
+    for result in [Ok(Output::Done), trouble(ProblemCode::Invalid)] {
+        let mut cluster = Cluster::new();
+        cluster.grant(make_pool(StoreKind::Rbd));
+        assert_eq!(cluster.state().secret_keys(), [sealed().key].into());
+        cluster.answer(result);
+        assert_eq!(cluster.state().secret_keys(), [].into());
+    }
+}
+
+#[test]
+fn the_second_volume_goes_before_a_snapshot_and_before_a_detach() {
+    let mut cluster = Cluster::on_ceph();
+    cluster.grant(ComputeCommand::MoveToPool(cluster.pbx, main_pool(ONE), None));
+    cluster.work_until(Some(Step::MakeVolume));
+    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    let only_drops = |cluster: &Cluster| {
+        cluster.actions(ONE).iter().all(|action| {
+            !matches!(action, Action::Request(EngineRequest::Snapshot(..) | EngineRequest::Shared(_), _))
+        })
+    };
+    cluster.grant(ComputeCommand::Snapshot(cluster.pbx, "after".to_owned()));
+    assert!(only_drops(&cluster));
+    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    cluster.fail_over();
+    assert!(only_drops(&cluster));
+    let is_second = |own: &&Leftover| matches!(own.remains, LeftoverKind::SecondVolume(_));
+    let leftover = cluster.state().leftovers().map(|(own, _)| own).find(is_second).unwrap().clone();
+    cluster.report(ONE, Report::Cleared { leftover, is_kept: true });
+    assert!(!only_drops(&cluster));
+}
+
+#[test]
+fn a_deletion_after_an_undone_move_attaches_the_image_first() {
+    let mut cluster = Cluster::on_ceph();
+    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.work_until(Some(Step::Attach));
+    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    cluster.grant(ComputeCommand::Delete(cluster.pbx));
+    let attaches = |cluster: &Cluster| {
+        matches!(cluster.actions(ONE)[..], [Action::Both(EngineRequest::Shared(SharedRequest::Attach(_)), _)])
+    };
+    assert!(attaches(&cluster));
+    cluster.lose(ONE);
+    cluster.start_due();
+    assert!(cluster.state().vps(cluster.pbx).is_none() && attaches(&cluster));
+}

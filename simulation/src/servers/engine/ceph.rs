@@ -1,0 +1,72 @@
+//! A pool of Ceph, with the claims and fences of the product's `stores/rbd/claims.rs`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use engine_protocol::Fence;
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{Epoch, HostId, VpsId};
+
+use super::{Store, problem};
+
+/// The name of the shared pool on every host.
+pub(in crate::servers) const SHARED: &str = "shared";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Client {
+    Mount,
+    /// The QEMU of a machine that has arrived live. It writes before its host has the image.
+    Arrival,
+}
+
+#[derive(Clone, Default)]
+pub(in crate::servers) struct Ceph {
+    pub(in crate::servers) store: Store,
+    /// Each image, with the host that has last mounted it.
+    pub(in crate::servers) images: BTreeMap<VpsId, HostId>,
+    /// The hosts whose requests it does not complete.
+    pub(in crate::servers) stalled: BTreeSet<HostId>,
+    /// The flaw of a control: no client is ever refused.
+    pub(in crate::servers) has_no_fence: bool,
+    /// A guest that has written into a volume which had changed behind its back.
+    pub(in crate::servers) foreign_write: Option<(VpsId, HostId)>,
+    /// The clients that may write.
+    pub(super) clients: BTreeSet<(VpsId, HostId, Client)>,
+    claims: BTreeMap<VpsId, (HostId, Epoch)>,
+}
+
+impl Ceph {
+    pub(super) fn answer(&self, host: HostId) -> Result<(), Problem> {
+        if self.stalled.contains(&host) { Err(problem(ProblemCode::TargetUnreachable)) } else { Ok(()) }
+    }
+
+    /// Whether another host has claimed the server in this epoch or a later one.
+    pub(super) fn is_taken(&self, host: HostId, Fence { vps, epoch }: Fence) -> bool {
+        self.claims.get(&vps).is_some_and(|(owner, since)| *owner != host && epoch <= *since)
+    }
+
+    pub(super) fn check(&self, host: HostId, fence: Fence) -> Result<(), Problem> {
+        self.answer(host)?;
+        if self.is_taken(host, fence) { Err(problem(ProblemCode::Fenced)) } else { Ok(()) }
+    }
+
+    /// Claims an image, and returns the clients of other hosts, which are fenced.
+    pub(super) fn claim(&mut self, host: HostId, fence: Fence) -> Result<Vec<String>, Problem> {
+        self.check(host, fence)?;
+        let claim = self.claims.entry(fence.vps).or_insert((host, fence.epoch));
+        *claim = (host, claim.1.max(fence.epoch));
+        let others =
+            self.clients.extract_if(.., |own| own.0 == fence.vps && own.1 != host && !self.has_no_fence);
+        Ok(others.map(|(_, host, client)| format!("h{host}/{client:?}")).collect())
+    }
+
+    pub(super) fn takes_writes(&self, vps: VpsId, host: HostId) -> bool {
+        !self.stalled.contains(&host) && self.clients.iter().any(|own| (own.0, own.1) == (vps, host))
+    }
+
+    pub(super) fn remove(&mut self, vps: VpsId) {
+        self.images.remove(&vps);
+        self.claims.remove(&vps);
+        self.clients.retain(|own| own.0 != vps);
+        self.store.forget(vps);
+    }
+}

@@ -1,0 +1,148 @@
+//! The images that a host has in the shared pool. It follows the product's `stores/rbd.rs`.
+
+use engine_protocol::{EngineResponse, Fence, SharedRequest};
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{Epoch, VpsId};
+
+use super::ceph::Client;
+use super::{Ceph, Engine, SHARED, Store, problem};
+
+/// It exists while an image is this host's, also across a reboot.
+#[derive(Clone, Copy)]
+pub(in crate::servers) struct Image {
+    epoch: Epoch,
+    stage: Stage,
+    /// The epoch in which the present client was opened.
+    pub(super) mounted_in: Option<Epoch>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// The image may have to be made.
+    New,
+    Used,
+    /// Its volume was removed, and it goes with its last snapshot.
+    Left,
+}
+
+impl Engine {
+    /// What a pool holds, whether or not this host could open it.
+    pub(in crate::servers) fn view<'a>(&'a self, ceph: &'a Ceph, pool: &str) -> &'a Store {
+        if pool == SHARED { &ceph.store } else { &self.disk }
+    }
+
+    /// Opens the store with a server's data in a pool.
+    pub(in crate::servers) fn store<'a>(
+        &'a mut self,
+        ceph: &'a mut Ceph,
+        pool: &str,
+        vps: VpsId,
+    ) -> Result<&'a mut Store, Problem> {
+        if pool == SHARED { self.connect(ceph, vps).map(|()| &mut ceph.store) } else { Ok(&mut self.disk) }
+    }
+
+    pub(super) fn finish_shared(
+        &mut self,
+        ceph: &mut Ceph,
+        request: &SharedRequest,
+    ) -> Result<EngineResponse, Problem> {
+        match request {
+            SharedRequest::MakePool(name, ..) => {
+                ceph.answer(self.host)?;
+                self.pools.insert(name.clone());
+            }
+            SharedRequest::Fence(fence, _) => {
+                return ceph.claim(self.host, *fence).map(EngineResponse::Fenced);
+            }
+            SharedRequest::Attach(wanted) => self.attach(ceph, wanted.fence, wanted.is_new)?,
+            SharedRequest::Detach(fence, _) => {
+                ceph.answer(self.host)?;
+                ceph.clients.retain(|own| (own.0, own.1) != (fence.vps, self.host));
+                self.images.remove(&fence.vps);
+                self.forget_volumes(fence.vps);
+            }
+            SharedRequest::Examine(_) => return Err(problem(ProblemCode::Invalid)),
+        }
+        Ok(EngineResponse::Done)
+    }
+
+    pub(super) fn attach(&mut self, ceph: &mut Ceph, fence: Fence, is_new: bool) -> Result<(), Problem> {
+        let Fence { vps, epoch } = fence;
+        if !is_new {
+            self.record_use(fence, SHARED);
+        }
+        let mounted_in = self.images.get(&vps).and_then(|old| old.mounted_in);
+        self.images
+            .insert(vps, Image { epoch, mounted_in, stage: if is_new { Stage::New } else { Stage::Used } });
+        if let Some(epoch) = mounted_in {
+            ceph.check(self.host, fence)?;
+            if ceph.is_taken(self.host, Fence { vps, epoch }) || self.is_dead(ceph, vps) {
+                self.disconnect(vps);
+            }
+            ceph.claim(self.host, fence)?;
+        }
+        self.connect(ceph, vps)
+    }
+
+    fn connect(&mut self, ceph: &mut Ceph, vps: VpsId) -> Result<(), Problem> {
+        ceph.answer(self.host)?;
+        let is_dead = self.is_dead(ceph, vps);
+        let image =
+            self.images.get_mut(&vps).filter(|own| own.stage == Stage::New || ceph.images.contains_key(&vps));
+        let image = image.filter(|_| !is_dead).ok_or_else(|| problem(ProblemCode::EngineFailed))?;
+        if image.mounted_in.is_none() {
+            ceph.claim(self.host, Fence { vps, epoch: image.epoch })?;
+            ceph.images.insert(vps, self.host);
+            ceph.clients.insert((vps, self.host, Client::Mount));
+            image.mounted_in = Some(image.epoch);
+        }
+        if image.stage == Stage::New {
+            image.stage = Stage::Used;
+        }
+        Ok(())
+    }
+
+    fn is_dead(&self, ceph: &Ceph, vps: VpsId) -> bool {
+        self.images.get(&vps).is_some_and(|own| own.mounted_in.is_some())
+            && !ceph.clients.contains(&(vps, self.host, Client::Mount))
+    }
+
+    fn disconnect(&mut self, vps: VpsId) {
+        self.images.entry(vps).and_modify(|own| own.mounted_in = None);
+        if self.pool_of(vps) == Some(SHARED) {
+            self.guests.remove(&vps);
+            self.handed_over.remove(&vps);
+        }
+    }
+
+    /// Ends the guests whose mounts are fenced. Only an answer of Ceph tells a host so.
+    pub(super) fn drop_dead_images(&mut self, ceph: &Ceph) {
+        let dead = self.images.keys().copied().filter(|vps| self.is_dead(ceph, *vps));
+        for vps in Vec::from_iter(dead.filter(|_| !ceph.stalled.contains(&self.host))) {
+            self.disconnect(vps);
+        }
+    }
+
+    /// Removes an image without volume and snapshot, if its server has left the pool now or before.
+    pub(super) fn remove_if_empty(
+        &mut self,
+        ceph: &mut Ceph,
+        vps: VpsId,
+        has_left: bool,
+    ) -> Result<(), Problem> {
+        if !self.images.get(&vps).is_some_and(|own| has_left || own.stage == Stage::Left) {
+            return Ok(());
+        }
+        ceph.answer(self.host)?;
+        if ceph.images.contains_key(&vps) {
+            self.connect(ceph, vps)?;
+        }
+        if ceph.store.holdings().any(|(own, _)| own == vps) {
+            self.images.entry(vps).and_modify(|own| own.stage = Stage::Left);
+        } else {
+            self.images.remove(&vps);
+            ceph.remove(vps);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,70 @@
+//! What the disks of one host hold, or all images in Ceph.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{Epoch, PointId, VpsId};
+
+use super::problem;
+
+/// A snapshot in a pool.
+pub(in crate::servers) type Key = (String, VpsId, PointId);
+
+#[derive(Debug, Clone, Copy)]
+pub(in crate::servers) struct Volume {
+    pub(in crate::servers) epoch: Epoch,
+    pub(in crate::servers) writes: u64,
+}
+
+#[derive(Clone, Default)]
+pub(in crate::servers) struct Store {
+    /// By server and pool.
+    pub(in crate::servers) volumes: BTreeMap<(VpsId, String), Volume>,
+    pub(in crate::servers) drafts: BTreeSet<VpsId>,
+    pub(in crate::servers) snapshots: BTreeMap<Key, u64>,
+    /// Snapshots of which a part has arrived.
+    pub(in crate::servers) spools: BTreeSet<Key>,
+    /// These are neither taken nor received again, except for a rollback.
+    pub(in crate::servers) dropped: BTreeSet<Key>,
+}
+
+impl Store {
+    pub(in crate::servers) fn volume(&self, vps: VpsId, pool: &str) -> Option<Volume> {
+        self.volumes.get(&(vps, pool.to_owned())).copied()
+    }
+
+    pub(in crate::servers) fn snapshot(
+        &self,
+        pool: &str,
+        vps: VpsId,
+        point: PointId,
+    ) -> Result<u64, Problem> {
+        self.snapshots
+            .get(&(pool.to_owned(), vps, point))
+            .copied()
+            .ok_or_else(|| problem(ProblemCode::Missing))
+    }
+
+    /// What each volume and each snapshot holds, after its server.
+    pub(in crate::servers) fn holdings(&self) -> impl Iterator<Item = (VpsId, u64)> {
+        let volumes = self.volumes.iter().map(|((vps, _), volume)| (*vps, volume.writes));
+        volumes.chain(self.snapshots.iter().map(|((_, vps, _), writes)| (*vps, *writes)))
+    }
+
+    pub(in crate::servers) fn refuse_dropped(&self, key: &Key) -> Result<(), Problem> {
+        if self.dropped.contains(key) { Err(problem(ProblemCode::Invalid)) } else { Ok(()) }
+    }
+
+    pub(super) fn wipe(&mut self, vps: VpsId, pool: &str) {
+        self.volumes.remove(&(vps, pool.to_owned()));
+        self.drafts.remove(&vps);
+    }
+
+    pub(super) fn forget(&mut self, vps: VpsId) {
+        self.volumes.retain(|key, _| key.0 != vps);
+        self.drafts.remove(&vps);
+        self.snapshots.retain(|key, _| key.1 != vps);
+        self.spools.retain(|key| key.1 != vps);
+        self.dropped.retain(|key| key.1 != vps);
+    }
+}

@@ -1,0 +1,144 @@
+//! Rule 1 in a shared pool: the running server has the newest write, no write of a fenced host
+//! arrives, and Ceph holds what the log names. A trouble of Ceph moves no server.
+
+use log_format::event::{HostFault, JobKind, JobOutcome, LeftoverKind, PoolRef};
+use log_format::ids::{HostId, VpsId};
+use projections::decide::Job;
+
+use crate::servers::engine::SHARED;
+use crate::servers::sequences::servers::describe;
+use crate::servers::sequences::world::{AFTERMATH, Side, World};
+use crate::servers::sequences::writes::Write;
+use crate::servers::sequences::{Check, Excuse};
+
+impl World {
+    pub(super) fn waits_for_ceph(&self, side: Side, place: &PoolRef) -> bool {
+        place.pool == SHARED && self.cluster(side).site.ceph.stalled.contains(&place.host)
+    }
+
+    /// Judges a write that a guest of the source has acknowledged.
+    pub(super) fn follow_write(&mut self, (host, id): (HostId, VpsId), write: Write) {
+        let Some(vps) = self.vps((Side::Source, id)).filter(|vps| vps.place.host == host) else { return };
+        let before = match vps.place.pool == SHARED {
+            true => self.judge.in_ceph.insert(id, write),
+            false => self.judge.in_ceph.remove(&id),
+        };
+        if before.is_some_and(|before| !self.judge.writes.has(write, before)) {
+            self.find(
+                Check::WriteMissed,
+                format!("{} runs on h{host} without its newest write", self.name((Side::Source, id))),
+            );
+        }
+    }
+
+    /// A person who names a point asks for its data. A rollback that fails may have brought it too.
+    pub(super) fn note_chosen_point(&mut self, job: &Job, id: VpsId, outcome: &JobOutcome) {
+        let is_taken_over = job.changes_host() && job.source_point().is_some() && !job.is_failover();
+        if matches!(job.work, JobKind::Rollback { .. })
+            || (is_taken_over && *outcome == JobOutcome::Completed)
+        {
+            self.judge.in_ceph.remove(&id);
+        }
+    }
+
+    pub(super) fn watch_ceph(&mut self) {
+        if let Some((id, host)) = self.source.site.ceph.foreign_write.take() {
+            self.find(
+                Check::ForeignWrite,
+                format!(
+                    "h{host} writes into {}, which another host has changed",
+                    self.name((Side::Source, id))
+                ),
+            );
+        }
+        for (host, own) in &self.source.machines {
+            if own.in_majority_since.is_none()
+                || own.faults.iter().any(|own| !matches!(own, HostFault::Pool(_)))
+            {
+                self.judge.troubled_at.insert(*host, self.now);
+            }
+        }
+    }
+
+    pub(super) fn check_cause_of_failover(&mut self, job: &Job, id: VpsId) {
+        let is_well = self.judge.troubled_at.get(&job.at.host).is_none_or(|at| *at + AFTERMATH < self.now);
+        if job.is_failover() && job.at.pool == SHARED && is_well {
+            self.find(
+                Check::MovedByCeph,
+                format!("{} fails over from h{}, which works", self.name((Side::Source, id)), job.at.host),
+            );
+        }
+    }
+
+    pub(super) fn check_images(&mut self) {
+        let (state, ceph) = (self.source.state(), &self.source.site.ceph);
+        if !self.source.has_leader() || !ceph.stalled.is_empty() || state.open_jobs().next().is_some() {
+            return;
+        }
+        let lost = state
+            .points_in_pools()
+            .find(|own| own.place.pool == SHARED && self.contents(Side::Source, own).is_none());
+        let lost = lost.map(|point| format!("Ceph lacks {}", describe(point)));
+        let mut found = lost.or_else(|| self.stray_on_hosts());
+        for (id, host) in ceph.images.clone() {
+            let Some(what) = self.unnamed_in_image(id) else { continue };
+            let has_left = self.vps((Side::Source, id)).is_none_or(|vps| vps.place.pool != SHARED);
+            let owner = self.judge.last_in_ceph.get(&id).copied().unwrap_or(host);
+            if has_left && !(self.source.is_member(host) && self.source.is_member(owner)) {
+                self.judge.orphans.insert(id);
+            }
+            match self.judge.orphans.contains(&id) {
+                true => self.excuse(Excuse::ImageOfRemovedHost),
+                false => found = Some(format!("Ceph keeps {what} of {}", self.name((Side::Source, id)))),
+            }
+        }
+        found.into_iter().for_each(|detail| self.find(Check::StrayData, detail));
+    }
+
+    fn unnamed_in_image(&self, id: VpsId) -> Option<&'static str> {
+        let (state, store) = (self.source.state(), &self.source.site.ceph.store);
+        let is_due = state.leftovers().any(|(own, _)| {
+            own.vps == id && own.place.pool == SHARED && !matches!(own.remains, LeftoverKind::Attachment(_))
+        });
+        let points = || state.points_of(id).iter().filter(|point| point.place.pool == SHARED);
+        let is_used = state.vps(id).is_some_and(|vps| vps.place.pool == SHARED);
+        let found = [
+            ("the volume", !is_used && store.volume(id, SHARED).is_some()),
+            (
+                "a snapshot",
+                store.snapshots.keys().any(|key| key.1 == id && points().all(|own| own.id != key.2)),
+            ),
+            ("the image", !is_used && points().next().is_none()),
+        ];
+        found.into_iter().find_map(|(what, is_so)| (is_so && !is_due).then_some(what))
+    }
+
+    /// What a host of the shared pool should have removed, or should have attached.
+    fn stray_on_hosts(&self) -> Option<String> {
+        let (state, engines) = (self.source.state(), self.source.site.engines.iter());
+        let shared = |host: &HostId| PoolRef { host: *host, pool: SHARED.to_owned() };
+        let mut sharing =
+            engines.filter(|(host, _)| self.source.follows(**host) && state.is_shared(&shared(host)));
+        sharing.find_map(|(host, engine)| {
+            let name = |id| self.name((Side::Source, id));
+            if let Some((left, _)) = state.leftovers().find(|(own, _)| own.place.host == *host) {
+                return Some(format!(
+                    "h{host} keeps {:?} of {} in {}",
+                    left.remains,
+                    name(left.vps),
+                    left.place.pool
+                ));
+            }
+            if let Some(vps) =
+                state.servers().find(|vps| vps.place == shared(host) && !engine.images.contains_key(&vps.id))
+            {
+                return Some(format!("h{host} lacks the image of {}", name(vps.id)));
+            }
+            let is_stray = |(id, pool): &&(VpsId, String)| {
+                state.vps(*id).is_none_or(|vps| vps.place.host != *host || vps.place.pool != *pool)
+            };
+            let (id, pool) = engine.disk.volumes.keys().find(is_stray)?;
+            Some(format!("h{host} keeps a volume of {} in {pool}", name(*id)))
+        })
+    }
+}

@@ -1,0 +1,65 @@
+//! The steps that need a shared pool.
+
+use log_format::event::{HostFault, PoolRef};
+use projections::decide::ComputeCommand;
+
+use super::steps::Choice;
+use super::world::{Side, World};
+use crate::servers::engine::SHARED;
+use crate::servers::users;
+
+impl World {
+    pub(super) fn share_pool(&mut self, _: &mut Choice) -> Option<()> {
+        for host in self.source.members() {
+            drop(self.ask(
+                Side::Source,
+                &format!("storage init --kind rbd --host h{host}"),
+                users::shared_pool(host),
+            ));
+        }
+        Some(())
+    }
+
+    pub(super) fn move_to_pool(&mut self, choice: &mut Choice) -> Option<()> {
+        let (state, vps) = (self.source.state(), choice.server(self, Side::Source, |_| true)?);
+        let host = if choice.chance(500) { vps.place.host } else { choice.host(self, |_| true)? };
+        let pools = state.host(host)?.survey.pools.iter().filter(|pool| {
+            pool.name != vps.place.pool && Some(pool.kind.inner(vps.profile.engine)) == state.store_of(&vps)
+        });
+        let pool = choice.among(pools.map(|pool| pool.name.clone()), String::clone)?;
+        let line = format!("vps move {} --to h{host} --pool {pool}", vps.profile.name);
+        let deadline = choice.chance(100).then_some(20);
+        self.ask(Side::Source, &line, ComputeCommand::MoveToPool(vps.id, PoolRef { host, pool }, deadline))
+            .ok()
+    }
+
+    /// Ends a move or a takeover at any of its steps, which drawn pauses seldom do.
+    pub(super) fn interrupt(&mut self, choice: &mut Choice) -> Option<()> {
+        let begin =
+            [Self::move_to_pool, Self::move_to_pool, Self::move_server, Self::move_live, Self::take_over];
+        choice.prng.pick(&begin)?(self, choice)?;
+        let job = self.source.state().open_jobs().next_back()?.clone();
+        (0..choice.prng.below(3 * job.steps().len() as u64 + 3)).for_each(|_| self.pass());
+        let step = self.source.state().job(job.id)?.step();
+        if choice.chance(500) {
+            self.ask(Side::Source, &format!("tasks cancel (at {step:?})"), ComputeCommand::Cancel(job.id))
+                .ok()?;
+        }
+        choice.prng.pick(&[
+            Self::power_off,
+            Self::cut,
+            Self::stall_ceph,
+            Self::stop,
+            Self::snapshot,
+            Self::delete,
+        ])?(self, choice)
+    }
+
+    pub(super) fn stall_ceph(&mut self, _: &mut Choice) -> Option<()> {
+        self.note_fault("Ceph stalls");
+        for machine in self.source.machines.values_mut() {
+            machine.faults.insert(HostFault::Pool(SHARED.to_owned()));
+        }
+        Some(())
+    }
+}
