@@ -184,11 +184,13 @@ pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Runnin
     let powers = own
         .filter_map(|vps| plan_power_action(compute, vps, running?.iter().find(|found| found.vps == vps.id)));
     let own = compute.leftovers().filter(|(leftover, _)| leftover.place.host == host);
-    let routines = compute.routines().filter(|(_, routine)| routine.from.host == host);
+    let routines = compute
+        .routines()
+        .filter(|(vps, routine)| routine.from.host == host && !shared::is_volume_in_doubt(compute, *vps));
     steps
         .chain(powers)
         .chain(routines.map(|(vps, routine)| plan_routine(vps, routine)))
-        .chain(own.filter_map(|(leftover, _)| plan_leftover_removal(compute, leftover)))
+        .chain(own.filter_map(|(leftover, _)| plan_leftover_removal(compute, leftover, running)))
         .collect()
 }
 
@@ -333,7 +335,7 @@ fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAc
             ..PlannedAction::new(name, Action::Report(lapsed))
         });
     }
-    let action = (job.host() == host)
+    let action = (job.host() == host && !shared::awaits_single_volume(compute, job, step))
         .then(|| shared_step(compute, job, step).or_else(|| action_for_step(compute, job, step)))??;
     let is_scheduled =
         |(plan, run): (&ScheduleState, &Run)| run.slot.is_some() && 60 <= plan.schedule.cycle_minutes;
@@ -370,6 +372,15 @@ fn shared_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::Stop, JobKind::Takeover { .. }) if job.keeps_volume() => {
             let stop = EngineRequest::Stop(own()?, grace_in(compute, job, vps()?));
             return Some(Action::Both(stop, shared::detach(own()?, &job.at)));
+        }
+        // A deletion that loses its host after this step leaves only a wipe, which attaches nothing.
+        (Step::Stop, JobKind::Delete) if compute.is_shared(&job.at) && shared::is_unconfirmed(vps()?) => {
+            let stop = EngineRequest::Stop(own()?, grace_in(compute, job, vps()?));
+            return Some(Action::Both(shared::attach_again(vps()?), stop));
+        }
+        // A machine that is switched off during its live move gets no start that would attach it.
+        (Step::Start, _) if job.is_live() && job.keeps_volume() && !vps()?.is_on => {
+            shared::attach_again(vps()?)
         }
         (Step::Wipe, _) if compute.is_shared(&job.at) => {
             return Some(Action::Both(shared::attach_again(vps()?), EngineRequest::Wipe(own()?)));
@@ -673,9 +684,25 @@ const fn is_arriving(vps: &Vps) -> bool {
     vps.former_place.is_some() && !vps.is_reconciled
 }
 
-fn plan_leftover_removal(compute: &Compute, leftover: &Leftover) -> Option<PlannedAction> {
+fn plan_leftover_removal(
+    compute: &Compute,
+    leftover: &Leftover,
+    running: Option<&[Running]>,
+) -> Option<PlannedAction> {
     let Leftover { place, vps, remains } = leftover.clone();
+    let runs = || running.map(|all| all.iter().any(|own| own.vps == vps));
+    let has_second = || shared::has_second_volume(compute, vps, place.host);
     let action = match remains {
+        LeftoverKind::Attachment(_) if has_second() => return None,
+        LeftoverKind::Diverged(..) if has_second() && !runs()? => return None,
+        // A move or a takeover that was undone may have taken the image from this host.
+        LeftoverKind::Diverged(epoch, point) if compute.is_shared(&place) && !runs()? => {
+            let fence = Fence { vps, epoch };
+            Action::Both(
+                shared::attach_abandoned(compute, fence, &place)?,
+                EngineRequest::Snapshot(fence, point),
+            )
+        }
         LeftoverKind::Volume(epoch) => Action::Request(EngineRequest::Wipe(Fence { vps, epoch }), None),
         LeftoverKind::Attachment(epoch) => {
             Action::Request(shared::detach(Fence { vps, epoch }, &place), None)

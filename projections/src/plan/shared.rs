@@ -1,7 +1,8 @@
 //! What a host asks of its engine service for servers in a shared pool.
 
 use engine_protocol::{Attachment, EngineRequest, Fence, SharedRequest};
-use log_format::event::{JobKind, Leftover, PoolRef, VpsOption, VpsSpec};
+use log_format::event::{Condition, JobKind, Leftover, LeftoverKind, PoolRef, Step, VpsOption, VpsSpec};
+use log_format::ids::{HostId, VpsId};
 
 use crate::decide::{Compute, Job, Vps};
 
@@ -30,6 +31,12 @@ pub(super) fn attach_again(vps: &Vps) -> EngineRequest {
     EngineRequest::Shared(SharedRequest::Attach(attachment(fence, &vps.place, &vps.profile)))
 }
 
+/// The same for the volume that a server has left behind.
+pub(super) fn attach_abandoned(compute: &Compute, fence: Fence, place: &PoolRef) -> Option<EngineRequest> {
+    let (_, profile) = compute.abandoned_on(place.host).find(|(vps, _)| *vps == fence.vps)?;
+    Some(EngineRequest::Shared(SharedRequest::Attach(attachment(fence, place, profile))))
+}
+
 pub(super) fn detach(fence: Fence, place: &PoolRef) -> EngineRequest {
     EngineRequest::Shared(SharedRequest::Detach(fence, place.pool.clone()))
 }
@@ -37,8 +44,35 @@ pub(super) fn detach(fence: Fence, place: &PoolRef) -> EngineRequest {
 /// Whether a host may lack the image with this leftover for a moment, and so would not find it.
 pub(super) fn may_be_detached(compute: &Compute, leftover: &Leftover) -> bool {
     let is_moving = || compute.open_jobs().any(|job| job.vps() == Some(leftover.vps) && job.keeps_volume());
+    let is_abandoned = || compute.abandoned_on(leftover.place.host).any(|(vps, _)| vps == leftover.vps);
+    let own = compute.vps(leftover.vps).filter(|vps| vps.place == leftover.place);
     compute.is_shared(&leftover.place)
-        && compute
-            .vps(leftover.vps)
-            .is_some_and(|vps| vps.place == leftover.place && (!vps.is_reconciled || is_moving()))
+        && own.map_or_else(is_abandoned, |vps| is_unconfirmed(vps) || is_moving())
+}
+
+/// Whether a server's host has yet to start or stop it as the log asks, and so to attach its image.
+pub(super) const fn is_unconfirmed(vps: &Vps) -> bool {
+    !vps.is_reconciled || matches!(vps.condition.0, Condition::Failed(_))
+}
+
+/// Whether a host has yet to remove the volume that a move between its pools has left.
+pub(super) fn has_second_volume(compute: &Compute, vps: VpsId, host: HostId) -> bool {
+    compute.leftovers().any(|(own, _)| {
+        matches!(own.remains, LeftoverKind::SecondVolume(_)) && (own.vps, own.place.host) == (vps, host)
+    })
+}
+
+/// Whether a snapshot might be taken of that volume. Only a start tells the engine which one counts.
+pub(super) fn is_volume_in_doubt(compute: &Compute, id: VpsId) -> bool {
+    compute.vps(id).is_some_and(|vps| {
+        (!vps.is_on || is_unconfirmed(vps)) && has_second_volume(compute, id, vps.place.host)
+    })
+}
+
+/// Whether a step waits until its host has one volume of the server. A detach would forget the other.
+pub(super) fn awaits_single_volume(compute: &Compute, job: &Job, step: Step) -> bool {
+    job.reads().is_some_and(|vps| match job.keeps_volume() {
+        true => has_second_volume(compute, vps, job.host()),
+        false => matches!(step, Step::Snapshot | Step::LastSnapshot) && is_volume_in_doubt(compute, vps),
+    })
 }

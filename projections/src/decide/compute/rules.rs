@@ -136,7 +136,10 @@ impl<'a> Rules<'a> {
 
     /// The events that mark volumes and snapshots for removal. Those on removed hosts are skipped.
     pub(super) fn mark_for_removal(&self, job: Option<JobId>, mut leftovers: Vec<Leftover>) -> Vec<Event> {
-        leftovers.retain(|leftover| self.model.host_is_active(leftover.place.host).is_some());
+        leftovers.retain(|leftover| {
+            self.model.host_is_active(leftover.place.host).is_some()
+                || self.compute.moves_with_image(leftover)
+        });
         leftovers.sort();
         leftovers.dedup();
         let noted = |some: &[Leftover]| LeftoversNoted { job, leftovers: some.to_vec() }.into();

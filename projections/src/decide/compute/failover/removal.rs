@@ -60,7 +60,9 @@ impl Compute {
     }
 
     fn goes_with(&self, point: &Point, host: HostId) -> bool {
-        point.place.host == host && !self.repository_of(point).is_some_and(|name| self.outlives_host(name))
+        point.place.host == host
+            && !self.is_in_used_image(point.vps, &point.place)
+            && !self.repository_of(point).is_some_and(|name| self.outlives_host(name))
     }
 
     pub(in crate::decide::compute) fn forget_host(&mut self, host: HostId) {
@@ -73,13 +75,14 @@ impl Compute {
         self.faults.remove(&host);
         self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));
         self.hosts.entry(host).and_modify(|known| known.is_answering = false);
-        for leftover in Vec::from_iter(self.leftovers.keys().filter(|own| own.place.host == host).cloned()) {
+        let gone = self.leftovers.keys().filter(|own| own.place.host == host && !self.moves_with_image(own));
+        for leftover in Vec::from_iter(gone.cloned()) {
             self.forget_leftover(&leftover);
         }
         self.bridges.values_mut().for_each(|bridges| _ = bridges.states.remove(&host));
         let gone = self.points().filter(|point| self.goes_with(point, host));
-        for (vps, id) in Vec::from_iter(gone.map(|point| (point.vps, point.id))) {
-            self.forget_points(vps, |point| point.id == id && point.place.host == host);
+        for (vps, id, place) in Vec::from_iter(gone.map(|point| (point.vps, point.id, point.place.clone()))) {
+            self.forget_points(vps, |point| point.id == id && point.place == place);
         }
         let homeless = self.datasets().filter(|own| own.place.host == host && self.outlives_host(&own.name));
         let new_places =

@@ -118,6 +118,27 @@ impl Compute {
         }
     }
 
+    /// Whether a server's snapshots at this place lie in the image that it runs from. They outlive
+    /// the removal of its host, since a takeover brings them along.
+    pub(in crate::decide::compute) fn is_in_used_image(&self, vps: VpsId, place: &PoolRef) -> bool {
+        self.is_shared(place) && self.vps(vps).is_some_and(|vps| vps.place == *place)
+    }
+
+    pub(in crate::decide::compute) fn moves_with_image(&self, leftover: &Leftover) -> bool {
+        matches!(leftover.remains, LeftoverKind::Snapshot(_))
+            && self.is_in_used_image(leftover.vps, &leftover.place)
+    }
+
+    /// Forgets the snapshots in an image that has lost both its host and its server.
+    pub(in crate::decide::compute) fn forget_orphaned_image(&mut self, vps: VpsId, place: &PoolRef) {
+        if !self.is_removed(place.host) || !self.is_shared(place) || self.is_in_used_image(vps, place) {
+            return;
+        }
+        let inside = self.leftovers.keys().filter(|own| own.vps == vps && own.place == *place);
+        Vec::from_iter(inside.cloned()).iter().for_each(|leftover| self.forget_leftover(leftover));
+        self.forget_points(vps, |point| point.place == *place);
+    }
+
     /// The host and pool that have a leftover now. A snapshot may have moved with its image.
     pub(in crate::decide::compute) fn follow_image(&self, leftover: &Leftover) -> Leftover {
         let moved = self.vps(leftover.vps).map(|vps| &vps.place).filter(|now| {

@@ -411,8 +411,10 @@ impl Compute {
 
     fn apply_vps_moved(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
         self.note_move_in_drains(subject.id, to.host);
+        let from = self.vps(subject.id).map(|vps| vps.place.clone());
         self.move_image(subject.id, to);
         self.set_new_host(subject.id, to, at);
+        from.iter().for_each(|from| self.forget_orphaned_image(subject.id, from));
         // Only a takeover sets `mac_held_by`, and its job has just ended, so it is the last ended
         // job.
         if let Some(job) =
@@ -476,6 +478,7 @@ impl Compute {
         self.service_facts.remove(&id);
         self.drains.values_mut().for_each(|drain| drain.forget_server(id));
         let gone = self.servers.remove(&id);
+        gone.iter().for_each(|vps| self.forget_orphaned_image(id, &vps.place));
         gone.iter().for_each(|vps| self.forget_server_in_sites(id, vps.epoch));
         self.retire_addresses(gone.iter().flat_map(|vps| vps.profile.addresses()).map(|own| own.address));
         for plan in self.plans.values_mut() {
@@ -640,6 +643,7 @@ impl Compute {
             }
             self.note_abandoned(leftover, *job);
             self.leftovers.insert(leftover.clone(), *job);
+            self.forget_orphaned_image(leftover.vps, &leftover.place);
         }
     }
 
