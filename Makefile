@@ -251,7 +251,7 @@ test-alerts: setup-test
 	PALISADE_MINUTES=$(or $(MINUTES),60) scripts/cargo.sh test --locked --workspace --test hosts -- servers::alerts:: --include-ignored --nocapture --test-threads=3
 
 # TEST_SYSTEMS='stores --only zfs' chooses steps; `tests/systems/run.py --help` lists them.
-## Debian 13 in an emulated machine: OpenZFS, AppArmor, the packaged units, a reboot
+## Debian 13 in an emulated machine: OpenZFS, the kernel's RBD, AppArmor, the packaged units, a reboot
 test-systems: setup-test fast
 	scripts/packages.sh mmdebstrap debian-archive-keyring e2fsprogs
 	tests/systems/run.py $(TEST_SYSTEMS)
@@ -292,6 +292,13 @@ test-calls: setup-test $(BUILD)
 	scripts/packages.sh tshark
 	tests/guest/machine.sh
 	tests/calls/run.py --palisade $(PROGRAM) --seed $(or $(SEED),1) $(SCENARIOS)
+
+# SCENARIOS='life troubles' chooses among those of tests/ceph/README.md, and leaves out the tests of the stores.
+## servers in a pool of a real Ceph: 40 failovers lose no row (COUNT=4: fewer)
+test-ceph: setup-test $(BUILD)
+	tests/guest/machine.sh
+	$(if $(SCENARIOS),,scripts/cargo.sh test --locked --workspace --test stores -- rbd --ignored --test-threads=1)
+	tests/ceph/run.py --palisade $(PROGRAM) --count $(or $(COUNT),40) $(SCENARIOS)
 
 ## follows each chapter of docs/disaster-recovery.md until the phones ring
 test-recovery: setup-test $(BUILD)

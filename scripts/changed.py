@@ -62,6 +62,8 @@ def tests_of(file: str, folders: dict[str, str]) -> list[str]:
         return ["module real_systems::"]
     if file.startswith("tests/calls/"):
         return ["module calls::"]
+    if file.startswith("tests/ceph/"):
+        return ["module ceph::"]
     if file.startswith("tests/it/"):
         return [f"module {Path(parts[2]).stem}::"]
     if file.startswith(("src/engines/tests/conformance/", "src/engines/tests/stores/")):

@@ -38,6 +38,10 @@ apt-get install -y -qq --no-install-recommends "$@" >/dev/null
 for package in "$@"; do
     service=${package/#bird2/bird}
     [ ! -e "/etc/init.d/$service" ] || update-rc.d "$service" disable
+    case $package in
+    ceph-common) systemctl --quiet disable ceph.target rbdmap.service || true ;;
+    ceph-mon | ceph-osd) systemctl --quiet disable "$package.target" || true ;;
+    esac
 done
 ROOT
 )

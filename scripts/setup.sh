@@ -204,6 +204,7 @@ test)
     need_packages lxcfs tzdata openssh-client
     need_packages lxc busybox-static btrfs-progs zfs-fuse e2fsprogs qemu-system-x86 qemu-utils ovmf xorriso cpio xz-utils
     need_packages skopeo umoci attr libcap2-bin acl restic zstd
+    need_packages ceph-mon ceph-osd ceph-common qemu-block-extra
     need_packages mmdebstrap debian-archive-keyring
     # Only root can build the reference guest, or test with it. The steps beside it mostly wait for the network.
     { [ "$(id -u)" -ne 0 ] || tests/guest/build.sh; } &

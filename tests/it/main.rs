@@ -5,6 +5,7 @@ mod audit;
 mod browser;
 mod calls;
 mod captures;
+mod ceph;
 mod chaos;
 mod chapters;
 mod clocks;

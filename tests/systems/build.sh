@@ -59,7 +59,7 @@ make_kernel() {
 make_root() {
     local packages='systemd systemd-sysv dbus udev kmod apparmor iproute2 procps netbase nftables libpcap0.8t64 curl ca-certificates'
     packages+=' lxc busybox-static btrfs-progs zfsutils-linux e2fsprogs qemu-utils acl attr xz-utils zstd openssl python3-minimal'
-    packages+=' lxcfs tzdata openssh-client skopeo umoci libcap2-bin'
+    packages+=' lxcfs tzdata openssh-client skopeo umoci libcap2-bin ceph-common ceph-mon ceph-osd'
     [ "$(cat "$folder/root.packages" 2>/dev/null)" != "$packages" ] || return 0
     say "making Debian 13 in $folder"
     rm -rf --one-file-system "$folder/root" "$folder/root.packages"

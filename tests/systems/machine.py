@@ -23,6 +23,7 @@ DISKS = {"root": 24, "parcel": 4, "tank": 4}
 # What only costs time under emulation.
 MASKED = ["timers.target", "getty.target", "lxc-net.service", "systemd-firstboot.service", "ldconfig.service"]
 MASKED += ["lxc.service", "systemd-logind.service", "systemd-journal-catalog-update.service"]
+MASKED += ["ceph.target", "ceph-crash.service", "rbdmap.service"]
 # Pools in a /tmp of tmpfs would count as memory of the guests that write to them.
 MASKED += ["tmp.mount"]
 # Without random addresses QEMU translates the code of a library once, not for each process.

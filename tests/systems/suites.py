@@ -9,6 +9,8 @@ from machine import PATIENCE, SOURCE, Failure, attempt, run, send, sh
 # Tests with these words say nothing about this system: they run QEMU or restic, download, or judge the speed of a link.
 ELSEWHERE = ("machines::", "a_machine_", "disks::", "virtualization::", "qemu", "qcow2", "bitmaps::", "cloud_images::", "migration::",
              "restic::", "templates::", "rates::")
+# Each of these would start a Ceph, which takes minutes here. The module `rbd` itself tests the kernel's RBD.
+ELSEWHERE += ("::rbd::",)
 # The kernel's zpools outlive the namespaces of a test, and their files must be visible outside them.
 ALONE = """
 trap 'for zpool in $(zpool list -Ho name); do zpool destroy -f "$zpool"; done; umount --lazy /mnt' EXIT
@@ -27,7 +29,8 @@ def build(test: str) -> dict[str, Path]:
 def engines(suite: str, only: list[str]) -> None:
     """The tests `stores` or `conformance`. They find their files by the paths that they were built with."""
     programs = build(suite)
-    files = [programs[suite], programs["engines-under-test"], SOURCE / "scripts/with-zfs.sh", SOURCE / "src/engines/Cargo.toml"]
+    files = [programs[suite], programs["engines-under-test"], SOURCE / "src/engines/Cargo.toml"]
+    files += [SOURCE / "scripts/with-zfs.sh", SOURCE / "tests/ceph/start.sh"]
     send({str(file): file for file in files})
     run_tests(str(programs[suite]), only, "")
 

@@ -50,7 +50,9 @@ fn host_with(kind: StoreKind, servers: u8) -> Host {
     let host = Host::new(kind);
     for number in 1..=servers {
         host.ok(match kind {
-            StoreKind::Qcow2 => make(fence(number), image(&empty_disk(&host.scratch.0, "disk", &[])), None),
+            StoreKind::Qcow2 | StoreKind::Rbd => {
+                make(fence(number), image(&empty_disk(&host.scratch.0, "disk", &[])), None)
+            }
             StoreKind::Btrfs | StoreKind::Zfs => make_template(fence(number), "busybox"),
         });
     }

@@ -10,7 +10,7 @@ use log_format::ids::Epoch;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::host::{Host, MIB, POOL, VPS, connection, point, ship, shipment};
+use crate::host::{Host, MIB, VPS, connection, point, ship, shipment};
 use crate::machine::{isolated, noise, sh};
 
 /// How often each fault happens to each store.
@@ -18,7 +18,7 @@ const ROUNDS: &str = "PALISADE_TRANSFER_ROUNDS";
 /// What changes between two snapshots; no stream is shorter.
 const CHANGE_BYTES: usize = 3 * MIB / 2;
 
-for_every_store!(
+for_every_store_and_ceph!(
     no_fault_corrupts_or_loses_a_snapshot,
     a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone,
     snapshots_are_dropped_while_they_travel
@@ -167,7 +167,7 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
 
 /// Cuts a transfer once the target has kept a part of it.
 async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathBuf {
-    let folder = b.client.directory().join("pools/main/mount");
+    let folder = b.folder().join("mount");
     let home = if b.store.kind() == StoreKind::Zfs { folder } else { folder.join("palisade") };
     let spool = home.join(format!("spools/{VPS}-{}", shipment.point));
     let strike = async |_: &mut [u8]| {
@@ -239,7 +239,7 @@ async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
         tokio::join!(a.drop_point(1), b.drop_point(1));
         // The service wipes only a volume that it has noted as its own.
         let fence = a.client.directory().join(format!("fences/{VPS}.json"));
-        sh(&format!(r#"sed -i 's/null/["{POOL}",1]/' {}"#, fence.display()));
+        sh(&format!(r#"sed -i 's/null/["{}",1]/' {}"#, a.pool, fence.display()));
         a.client.order(EngineRequest::Wipe(shipment(2, None).fence)).await.unwrap();
         true
     };

@@ -43,6 +43,8 @@ pub(crate) fn shipment(number: u16, expected_base: Option<u16>) -> TransferReque
 pub(crate) struct Host {
     pub(crate) client: Client,
     pub(crate) store: Arc<dyn VolumeStore>,
+    /// The name of the store's pool. In a shared pool, that is the server's image.
+    pub(crate) pool: String,
     service: Option<Child>,
 }
 
@@ -51,8 +53,18 @@ impl Host {
     pub(crate) fn new(name: &str, kind: StoreKind, site: &PoolSite) -> Self {
         let client = Client::beside(&Path::new(SCRATCH).join(name));
         let pools = Pools::open(client.directory()).unwrap();
-        pools.make(POOL, kind, site, &CallContext::default()).unwrap();
-        Self { client, store: pools.get(POOL).unwrap(), service: None }
+        let pool = if kind == StoreKind::Rbd {
+            crate::rbd::make_image(&pools, name)
+        } else {
+            pools.make(POOL, kind, site, &CallContext::default()).unwrap();
+            POOL.to_owned()
+        };
+        Self { client, store: pools.get(&pool).unwrap(), pool, service: None }
+    }
+
+    /// The folder with the pool's records and its mount.
+    pub(crate) fn folder(&self) -> PathBuf {
+        self.client.directory().join("pools").join(self.pool.replace('@', "/"))
     }
 
     pub(crate) async fn serving(name: &str, kind: StoreKind) -> Self {
@@ -76,6 +88,10 @@ impl Host {
         while self.client.order(EngineRequest::Observe).await.is_err() {
             assert_eq!(service.try_wait().unwrap(), None);
             tries.tick().await;
+        }
+        if self.pool != POOL {
+            // The service opens an image at its first use, and sweeps it then.
+            self.client.order(EngineRequest::Points { vps: VPS, pool: POOL.to_owned() }).await.unwrap();
         }
     }
 
@@ -136,8 +152,8 @@ impl Host {
 
     /// All that the pool has of virtual servers.
     pub(crate) fn contents(&self) -> String {
-        let folder = self.client.directory().join("pools").join(POOL).display().to_string();
-        let files = sh(&format!("find {folder} | grep -E '[0-9a-f]{{32}}' || true"));
+        let folder = self.folder().display().to_string();
+        let files = sh(&format!("find {folder} -printf '/%P\\n' | grep -E '[0-9a-f]{{32}}' || true"));
         match self.store.kind() {
             StoreKind::Zfs => {
                 files
@@ -145,7 +161,7 @@ impl Host {
                         "cd {folder}; zfs list -Hr -t all -o name $(findmnt -no source mount) | tail -n +2"
                     ))
             }
-            StoreKind::Btrfs | StoreKind::Qcow2 => files,
+            StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => files,
         }
     }
 
@@ -185,6 +201,18 @@ impl Host {
 
     pub(crate) async fn ship(&self, target: &Self, shipment: &TransferRequest) -> Result<Transfer, Problem> {
         ship(&self.client, &target.client, connection().await, shipment).await
+    }
+}
+
+impl Drop for Host {
+    /// A device of the kernel's RBD would outlive the test, and wait for its Ceph.
+    fn drop(&mut self) {
+        if self.pool != POOL {
+            if self.service.is_some() {
+                self.kill();
+            }
+            Pools::disconnect_images(self.client.directory()).unwrap();
+        }
     }
 }
 

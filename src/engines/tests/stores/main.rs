@@ -27,6 +27,21 @@ macro_rules! for_every_store {
     };
 }
 
+/// The same, and also in an image of a shared pool.
+macro_rules! for_every_store_and_ceph {
+    ($($test:ident),* $(,)?) => {
+        for_every_store!($($test),*);
+
+        mod rbd {
+            $(#[test]
+            #[ignore = "starts a Ceph: make test-ceph"]
+            fn $test() {
+                crate::machine::isolated(super::$test(log_format::event::StoreKind::Rbd));
+            })*
+        }
+    };
+}
+
 mod adoption;
 mod btrfs;
 mod faults;
@@ -38,6 +53,7 @@ mod pool_changes;
 mod pools;
 mod quotas;
 mod rates;
+mod rbd;
 mod retreats;
 mod shares;
 mod subvolumes;

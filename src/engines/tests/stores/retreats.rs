@@ -10,7 +10,7 @@ use log_format::event::{PoolSite, ProblemCode, StoreKind};
 use crate::host::{Host, MIB, VPS, connection, point, shipment};
 use crate::machine::{isolated, noise, sh};
 
-for_every_store!(a_full_stream_follows_one_that_a_store_fails_at);
+for_every_store_and_ceph!(a_full_stream_follows_one_that_a_store_fails_at);
 
 /// Stands before `btrfs` and `zfs`, and fails once if its arguments match the pattern in `fault`.
 /// Estimates pass, so a stream has begun by then.
@@ -38,7 +38,7 @@ fn spoil(host: &Host, base: u16, pattern: &str) {
             folder.display(),
             point(base)
         ))),
-        StoreKind::Btrfs | StoreKind::Zfs => {
+        StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Rbd => {
             fs::write(folder.with_extension("bin").join("fault"), pattern).unwrap()
         }
     }

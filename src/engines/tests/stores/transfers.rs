@@ -8,7 +8,7 @@ use log_format::ids::Epoch;
 use crate::host::{Host, MIB, VPS, connection, point, shipment};
 use crate::machine::{isolated, noise, sh};
 
-for_every_store!(copies_are_full_then_incremental, snapshots_go_back_incrementally_after_a_takeover);
+for_every_store_and_ceph!(copies_are_full_then_incremental, snapshots_go_back_incrementally_after_a_takeover);
 
 async fn copies_are_full_then_incremental(kind: StoreKind) {
     let (a, b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);

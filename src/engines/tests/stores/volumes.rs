@@ -4,12 +4,12 @@ use engines::stores::{CallContext, DISK, Pools};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 use log_format::ids::VpsId;
 
-use crate::host::{Host, MIB, POOL, VPS, point};
+use crate::host::{Host, MIB, VPS, point};
 use crate::machine::{isolated, noise, sh};
 
 const CLONE: VpsId = VpsId::new([0xc1; 16]);
 
-for_every_store!(a_volume_counts_once_it_is_finished, snapshots_and_clones_go_in_any_order);
+for_every_store_and_ceph!(a_volume_counts_once_it_is_finished, snapshots_and_clones_go_in_any_order);
 
 async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
     let (host, work) = (Host::new("a", kind, &PoolSite::Loop(256 << 20)), CallContext::default());
@@ -31,16 +31,21 @@ async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
     );
 
     // As after a restart of the machine.
-    let folder = host.client.directory().join("pools").join(POOL).display().to_string();
     match kind {
-        StoreKind::Zfs => sh("zpool export $(zpool list -Ho name)"),
-        StoreKind::Btrfs | StoreKind::Qcow2 => sh(&format!("umount {folder}/mount")),
-    };
+        StoreKind::Zfs => drop(sh("zpool export $(zpool list -Ho name)")),
+        StoreKind::Btrfs | StoreKind::Qcow2 => drop(sh(&format!("umount {}/mount", host.folder().display()))),
+        StoreKind::Rbd => Pools::disconnect_images(host.client.directory()).unwrap(),
+    }
     let pools = Pools::open(host.client.directory()).unwrap();
-    let (store, volume) = pools.find_volume(VPS).unwrap().unwrap();
-    assert!(host.read(&volume) == data);
-    let space = pools.space().remove(0);
-    assert!(0 < space.free_bytes && space.free_bytes < space.total_bytes && space.total_bytes <= 256 << 20);
+    if kind != StoreKind::Rbd {
+        assert_eq!(pools.find_volume(VPS).unwrap().unwrap().1, host.volume());
+        let space = pools.space().remove(0);
+        assert!(
+            0 < space.free_bytes && space.free_bytes < space.total_bytes && space.total_bytes <= 256 << 20
+        );
+    }
+    let store = pools.get(&host.pool).unwrap();
+    assert!(host.read(&store.volume(VPS).unwrap().unwrap()) == data);
     store.wipe(VPS).and(store.wipe(VPS)).unwrap();
     assert_eq!(host.contents(), "");
 }

@@ -1,0 +1,98 @@
+//! Shared pools on a real Ceph, with the kernel's RBD where there is one.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Once;
+
+use engine_protocol::{Attachment, Fence, image_pool, read_ceph_files};
+use engines::stores::{CallContext, Pools};
+use log_format::event::{EngineKind, ProblemCode};
+use log_format::ids::Epoch;
+
+use crate::host::{POOL, VPS};
+use crate::machine::{isolated, sh};
+
+const START: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/ceph/start.sh");
+const FOLDER: &str = "/mnt/ceph";
+
+/// Runs a script as the administrator of this test's Ceph, which the first call starts.
+fn administer(script: &str) -> String {
+    static STARTED: Once = Once::new();
+    STARTED.call_once(|| drop(sh(&format!("{START} {FOLDER} 127.0.0.1"))));
+    sh(&format!("cd {FOLDER}; export CEPH_CONF=$PWD/ceph.conf; {script}"))
+}
+
+fn join(pools: &Pools, pool: &str, user: &str) {
+    let (config, keyring) = (administer("cat ceph.conf"), administer("cat all.keyring"));
+    let (access, key) = read_ceph_files(&config, &keyring, pool, Some(user)).unwrap();
+    pools.make_shared(POOL, &access, &key).unwrap();
+}
+
+/// The server is new in the first epoch.
+fn attachment(epoch: u8) -> Attachment {
+    Attachment {
+        fence: Fence { vps: VPS, epoch: Epoch::new(epoch.into()) },
+        pool: POOL.to_owned(),
+        engine: EngineKind::Lxc,
+        disk_bytes: 0,
+        is_new: epoch == 1,
+        is_drill: false,
+    }
+}
+
+/// Gives a host a pool of Ceph for itself, with the server's image. Returns that image's pool.
+pub(crate) fn make_image(pools: &Pools, host: &str) -> String {
+    administer(&format!("ceph osd pool create {host} 1; rbd pool init {host}"));
+    join(pools, host, "admin");
+    pools.shared(POOL).unwrap().attach(&attachment(1), None).unwrap();
+    image_pool(POOL, VPS)
+}
+
+fn file_in(pools: &Pools) -> PathBuf {
+    pools.get(&image_pool(POOL, VPS)).unwrap().volume(VPS).unwrap().unwrap().join("file")
+}
+
+fn append(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = File::options().append(true).open(path)?;
+    file.write_all(text.as_bytes()).and_then(|()| file.sync_all())
+}
+
+#[test]
+#[ignore = "starts a Ceph: make test-ceph"]
+fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
+    isolated(async {
+        let hosts = ["/mnt/a", "/mnt/b"].map(|folder| Pools::open(Path::new(folder)).unwrap());
+        let [a, b] = hosts.each_ref().map(|pools| {
+            join(pools, "pbx", "palisade");
+            pools.shared(POOL).unwrap()
+        });
+        a.attach(&attachment(1), None).unwrap();
+        let device = sh(&format!("findmnt -no source /mnt/a/pools/{POOL}/{VPS}/mount"));
+        assert_eq!(device.starts_with("/dev/rbd"), Path::new("/sys/bus/rbd").exists(), "{device}");
+        let store = a.store(VPS).unwrap();
+        store.draft(VPS, None, &CallContext::default()).and_then(|_| store.finish(VPS)).unwrap();
+        let size = store.capacity().unwrap().total_bytes;
+        drop(store);
+        fs::write(file_in(&hosts[0]), "cached").unwrap();
+
+        a.detach(VPS).unwrap();
+        b.attach(&Attachment { disk_bytes: 1 << 30, ..attachment(2) }, None).unwrap();
+        assert!(size < b.store(VPS).unwrap().capacity().unwrap().total_bytes);
+        assert_eq!(administer("ceph osd blocklist ls"), "");
+        let file = file_in(&hosts[1]);
+        append(&file, ", synced").unwrap();
+
+        let fenced = a.fence(attachment(3).fence).unwrap();
+        assert!(fenced.len() == 1 && administer("ceph osd blocklist ls").contains(&fenced[0]), "{fenced:?}");
+        append(&file, ", late").unwrap_err();
+        assert_eq!(b.attach(&attachment(2), None).unwrap_err().code, ProblemCode::Fenced);
+        b.detach(VPS).unwrap();
+        a.attach(&attachment(3), None).unwrap();
+        assert_eq!(fs::read_to_string(file_in(&hosts[0])).unwrap(), "cached, synced");
+
+        a.store(VPS).unwrap().wipe(VPS).unwrap();
+        a.remove_if_empty(VPS, true).unwrap();
+        assert_eq!(administer("rbd ls pbx; rbd showmapped"), "");
+    });
+}

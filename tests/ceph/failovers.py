@@ -1,0 +1,141 @@
+"""The reference guest writes rows while its host fails."""
+
+import contextlib
+import os
+import shutil
+import signal
+import statistics
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+from checks import expect
+from dialler import Dialler, Line
+from ledger import Writer, local_socket
+from nat import Office
+from rack import PATIENCE, Host, Row, answering, family, run, wait
+from room import PASSWORD, SMALL, TOOLS, Room, image_of
+from softphones import Baresip
+from storage import POOL, running, send
+from telephony import open_to_offices
+
+FAULTS: dict[str, Callable[[Room, Host], None]] = {
+    "power": lambda _, host: host.power_off(),
+    "cable": lambda lab, host: lab.drop(f"iifname {host.name}", f"oifname {host.name}"),
+    "cluster link": Room.cut_from_cluster,
+    "frozen host": lambda _, host: send(family(host.init), signal.SIGSTOP),
+}
+# A third failover of a server within an hour would wait for a person.
+FOR_EACH_SERVER = 2
+# btrfs leaves the first 64 KiB of its device alone.
+MARK, MARK_AT = b"late" * 1024, 8192
+
+
+@dataclass
+class Outcome:
+    missing: int
+    late: int
+    seconds: float
+
+
+def await_fence(lab: Room, asked: Host, earlier: list[Row]) -> Row:
+    known = {task["id"] for task in earlier}
+    return wait("a takeover fences", lambda: next(
+        (task for task in lab.tasks("takeover", asked) if task["id"] not in known and task["fenced"]), None), pause=0.3)
+
+
+def write_late(lab: Room, host: Host, server: Row) -> str:
+    """Lets a fenced host reach Ceph again, and writes through its client. Returns what came of it.
+
+    It cannot wait until the server runs: in one kernel, a btrfs is not mounted again while its first mount is stalled."""
+    if not host.machine:
+        return "the host is off"
+    ways = (f"ip saddr {lab.ceph.host.address}", f"ip daddr {lab.ceph.host.address}", f"arp saddr ip {host.address}", f"arp daddr ip {host.address}")
+    run("nft", "; ".join(f"insert rule bridge rack forward {way} accept" for way in ways))
+    send(running(host, "qemu-storage-daemon"), signal.SIGCONT)
+    try:
+        with open(f"/proc/{host.init}/root{host.engines}/pools/shared/{server['id']}/image.raw", "r+b", buffering=0) as image:
+            os.pwrite(image.fileno(), MARK, MARK_AT)
+            os.fsync(image.fileno())
+    except OSError as error:
+        return str(error.strerror)
+    return "acknowledged"
+
+
+def late_writes(lab: Room, server: Row) -> int:
+    prefix, copy = lab.ceph.ask(f"rbd info {POOL}/{image_of(server)}")["block_name_prefix"], lab.folder / "first-object"
+    lab.ceph.run("rados", "--pool", POOL, "get", f"{prefix}.{0:016x}", copy)
+    return copy.read_bytes().count(MARK)
+
+
+@contextlib.contextmanager
+def customer(lab: Room, number: int) -> Iterator[Dialler]:
+    """The server `pbx`, a phone behind NAT, and a caller."""
+    lab.addresses.clear()
+    address = lab.create("pbx", "--image guest --pool shared --memory 512M --grace 1 --root-password-stdin", PASSWORD, f"h{1 + number % 3}")
+    wait("pbx answers", lambda: answering([address], 1))
+    open_to_offices(lab.host, "pbx")
+    lab.sh("pbx", "sync -f /")
+    with Office(f"10.77.0.{240 + number % 10}") as office, contextlib.closing(Baresip(lab.folder / f"phone-{number}", office, address)) as phone, \
+            Dialler([Line("10.77.0.210", address, phone.account)]) as dialler:
+        expect("silent phones", dialler.silent(dialler.lines, time.monotonic(), PATIENCE), [])
+        yield dialler
+    lab.do("vps delete pbx --yes")
+
+
+def fail_over(lab: Room, dialler: Dialler, fault: str) -> Outcome:
+    lab.await_safety("pbx")
+    server, dead, earlier, [line] = lab.server("pbx"), lab.host_of("pbx"), lab.tasks("takeover"), dialler.lines
+    other, clients, writer = lab.hosts[dead.number % 3], lab.ceph.clients(image_of(server)), Writer(local_socket(dead, "pbx"))
+    died = time.monotonic()
+    FAULTS[fault](lab, dead)
+    task, fenced = await_fence(lab, other, earlier), time.monotonic()
+    dialler.dial([line], fenced)
+    answer = write_late(lab, dead, server)
+    lab.await_takeover("pbx", dead, other)
+    started = time.monotonic()
+    rang = wait("the phone rings", lambda: line.first_ring(fenced))
+    if dead.machine:
+        send(family(dead.init), signal.SIGCONT)
+    lab.heal()
+    lab.await_release(dead, server)
+    lab.expect_fenced(task, clients)
+    missing = writer.missing_at(server["address"])
+    print(f"  {fault}: fenced after {fenced - died:.1f} s, running after {started - died:.1f} s, rang after {rang - died:.1f} s; "
+          f"{missing} of {writer.acknowledged} rows missing; late write: {answer}; load {os.getloadavg()[0]:.1f}", flush=True)
+    return Outcome(missing, late_writes(lab, server), rang - died)
+
+
+def failovers(lab: Room) -> None:
+    lab.do(f"image add guest {TOOLS}/reference-guest")
+    faults, outcomes = (list(FAULTS) * lab.count)[:lab.count], []
+    for number, first in enumerate(range(0, lab.count, FOR_EACH_SERVER)):
+        with customer(lab, number) as dialler:
+            outcomes += [fail_over(lab, dialler, fault) for fault in faults[first:first + FOR_EACH_SERVER]]
+    seconds = [own.seconds for own in outcomes]
+    print(f"  until the phone rang: {statistics.median(seconds):.1f} s ({min(seconds):.1f} to {max(seconds):.1f})")
+    with lab.that(f"in {lab.count} failovers no acknowledged row is lost, and no late write arrives"):
+        expect("missing rows and late writes", (sum(own.missing for own in outcomes), sum(own.late for own in outcomes)), (0, 0))
+
+
+def control(lab: Room) -> None:
+    """The other hosts get programs that only pretend to fence. They never attach the image, since two
+    writers of one btrfs could harm this machine's kernel."""
+    folder, (dead, *others) = lab.folder / "pretenders", lab.hosts
+    folder.mkdir()
+    for name, case in {"ceph": '*"blocklist add"*) exit', "rbd": '*"lock rm"*) exit', "qemu-storage-daemon": "*) exec sleep 600"}.items():
+        (folder / name).write_text(f'#!/bin/sh\ncase "$*" in {case} ;; esac\nexec {shutil.which(name)} "$@"\n')
+        (folder / name).chmod(0o755)
+    for host in others:
+        host.environment = [f"PATH={folder}:{os.environ['PATH']}"]
+        host.signal("serve", signal.SIGKILL)
+        host.signal("engines", signal.SIGKILL)
+        host.repair()
+    lab.settle()
+    lab.create("pbx", f"{SMALL} --pool shared")
+    lab.await_safety("pbx")
+    server = lab.server("pbx")
+    with lab.that("without the fence, the judge finds the late write"):
+        lab.cut_from_cluster(dead)
+        await_fence(lab, others[0], [])
+        expect("the write, and how many arrived", (write_late(lab, dead, server), late_writes(lab, server)), ("acknowledged", 1))

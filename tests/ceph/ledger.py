@@ -1,0 +1,90 @@
+"""Rows that the reference guest's MariaDB has acknowledged."""
+
+import contextlib
+import socket
+import threading
+
+from rack import PATIENCE, Failure, Host, wait
+
+Place = str | tuple[str, int]
+
+
+class Database(contextlib.ExitStack):
+    """As much of MariaDB's protocol as a login without a password and one value need."""
+
+    def __init__(self, place: Place) -> None:
+        super().__init__()
+        self.wire = self.enter_context(socket.socket(socket.AF_UNIX if isinstance(place, str) else socket.AF_INET))
+        self.wire.settimeout(PATIENCE)
+        self.wire.connect(place)
+        self.answers = self.enter_context(self.wire.makefile("rb"))
+        self.receive()
+        # Protocol 4.1, its kind of password, and a database.
+        self.exchange((0x8209).to_bytes(4, "little") + b"\0\0\0\1\x21" + bytes(23) + b"pbx\0\0pbx\0", sequence=1)
+
+    def receive(self) -> bytes:
+        packet = self.answers.read(int.from_bytes(self.answers.read(4)[:3], "little"))
+        if packet[:1] in (b"", b"\xff"):
+            raise ConnectionError(f"MariaDB says {packet!r}")
+        return packet
+
+    def exchange(self, packet: bytes, sequence: int = 0) -> None:
+        self.wire.sendall(len(packet).to_bytes(3, "little") + bytes([sequence]) + packet)
+        self.receive()
+
+    def execute(self, statement: str) -> None:
+        self.exchange(b"\3" + statement.encode())
+
+    def number(self, query: str) -> int:
+        self.execute(query)
+        _column, _, row, _ = (self.receive() for _ in range(4))
+        return int(row[1:])
+
+
+def connect(place: Place) -> Database:
+    def attempt() -> Database | None:
+        try:
+            return Database(place)
+        except OSError:
+            return None
+
+    return wait("MariaDB answers", attempt, 5 * PATIENCE, pause=1)
+
+
+def local_socket(host: Host, server: str) -> str:
+    """Through this, a container acknowledges rows even after it was taken off the network."""
+    return f"/proc/{host.first_process(server)}/root/run/mysqld/mysqld.sock"
+
+
+class Writer:
+    """Adds rows until the database fails."""
+
+    def __init__(self, place: Place) -> None:
+        self.database = connect(place)
+        self.acknowledged = self.database.number("SELECT COUNT(*) FROM ledger")
+        self.thread = threading.Thread(target=self.write, daemon=True)
+        self.thread.start()
+        self.await_rows()
+
+    def write(self) -> None:
+        with self.database, contextlib.suppress(OSError):
+            while True:
+                self.database.execute(f"INSERT INTO ledger VALUES ({self.acknowledged + 1}, REPEAT('x', 200))")
+                self.acknowledged += 1
+
+    def await_rows(self) -> None:
+        wanted = self.acknowledged + 50
+        wait("rows are acknowledged", lambda: wanted <= self.acknowledged)
+
+    def stop(self) -> None:
+        with contextlib.suppress(OSError):
+            self.database.wire.shutdown(socket.SHUT_RDWR)
+        self.thread.join()
+
+    def missing_at(self, address: str) -> int:
+        self.stop()
+        try:
+            with connect((address, 3306)) as database:
+                return self.acknowledged - database.number(f"SELECT COUNT(*) FROM ledger WHERE id <= {self.acknowledged}")
+        except OSError as error:
+            raise Failure(f"the rows cannot be read: {error}") from error

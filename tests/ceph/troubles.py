@@ -1,0 +1,85 @@
+"""Ceph fails while the hosts are well."""
+
+import signal
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+
+from checks import expect, open_alerts
+from failovers import await_fence, write_late
+from rack import answering, wait
+from room import LOCAL, SMALL, Room
+from storage import running, send
+
+# Seconds for which a trouble lasts at least: longer than any failover waits.
+LASTS = 60
+
+
+def endure(lab: Room, word: str, begin: Callable[[], object], end: Callable[[], object]) -> None:
+    def is_told() -> bool:
+        return any(own["kind"] == "ceph-down" and not own["ended_at"] and (word == "full") == ("is full" in str(own))
+                   for own in lab.host.read("/alerts")["items"])
+
+    first, before, began = lab.host.first_process("pbx"), open_alerts(lab.host), time.monotonic()
+    with ThreadPoolExecutor() as threads:
+        try:
+            begin()
+            with lab.that(f"an alert says that Ceph is {word}"):
+                wait("the alert", is_told, pause=1)
+            writing = threads.submit(lab.host.run, "timeout", 600, "dd", "if=/etc/passwd", "conv=fsync",
+                                     f"of={lab.host.engines}/pools/shared/{lab.server('pbx')['id']}/mount/{word}")
+            with lab.that("a server in a local pool is served as ever"):
+                lab.write("local", word, is_synced=True)
+                for line in (f"vps snapshot local {word}", "vps restart local", "vps list", "storage list"):
+                    lab.host.palisade(line, seconds=90)
+                wait("it answers", lambda: answering([lab.addresses["local"]]))
+            time.sleep(max(began + LASTS - time.monotonic(), 0))
+            with lab.that("a write waits, and no other alert blames anything"):
+                expect("the write has ended", writing.done(), False)
+                expect("new alerts", open_alerts(lab.host) - before - {"backups-lacking"}, {"ceph-down"})
+        finally:
+            end()
+        writing.result()
+    with lab.that("afterwards the server goes on, and was neither moved nor restarted"):
+        wait("the alert ends", lambda: "ceph-down" not in open_alerts(lab.host), pause=1)
+        lab.write("pbx", word, is_synced=True)
+        lab.do(f"vps snapshot pbx {word}")
+        expect("takeovers, and its first process", (lab.tasks("takeover"), lab.host.first_process("pbx")), ([], first))
+
+
+def lose_link(lab: Room) -> None:
+    """Only the server's host loses Ceph, with a write on its way."""
+    cut, server, ceph = lab.host, lab.server("pbx"), lab.ceph.host.address
+    lab.drop(f"ip saddr {cut.address} ip daddr {ceph}", f"ip saddr {ceph} ip daddr {cut.address}")
+    lab.sh("pbx", "trap '' HUP; dd if=/mark of=/waiting conv=fsync >/dev/null 2>&1 &")
+    wait("the alert", lambda: "ceph-down" in open_alerts(cut), pause=1)
+    cut.palisade("vps takeover pbx --no-wait")
+    await_fence(lab, cut, [])
+    write_late(lab, cut, server)
+    lab.await_takeover("pbx", cut)
+    lab.await_release(cut, server)
+
+
+def troubles(lab: Room) -> None:
+    lab.create("pbx", f"{SMALL} --template registrar --pool shared")
+    lab.create("local", f"{SMALL} --template registrar --pool {LOCAL}")
+    lab.await_safety("pbx")
+    osd = running(lab.ceph.host, "ceph-osd")
+    endure(lab, "stalled", lambda: send(osd, signal.SIGSTOP), lambda: send(osd, signal.SIGCONT))
+    # Without a manager Ceph enforces no quota, so the OSD itself is declared full.
+    lab.sh("pbx", "dd if=/dev/urandom of=/big bs=1M count=40 conv=fsync")
+
+    def set_ratios(ratio: float) -> None:
+        for name in ("nearfull", "backfillfull", "full"):
+            lab.ceph.run("ceph", "osd", f"set-{name}-ratio", ratio)
+
+    endure(lab, "full", lambda: set_ratios(0.001), lambda: set_ratios(0.95))
+    with lab.that("a server whose client of Ceph has died is started again"):
+        first = lab.host.first_process("pbx")
+        send(running(lab.host, "qemu-storage-daemon"), signal.SIGKILL)
+        wait("the server ends", lambda: first not in running(lab.host, ""))
+        lab.holds("pbx", "full")
+        lab.write("pbx", "again", is_synced=True)
+    with lab.that("a person takes a server from a host that alone has lost Ceph"):
+        lose_link(lab)
+        lab.holds("pbx", "again")

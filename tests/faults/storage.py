@@ -1,0 +1,72 @@
+"""A small Ceph on the switch of a rack, and hosts that can lose their power while they use it."""
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+from collections.abc import Iterable
+from typing import Any
+
+from rack import PATIENCE, TESTS, Host, Rack, command_of, family
+
+POOL = "pbx"
+# The last part of its address.
+NUMBER = 230
+
+
+def running(host: Host, program: str) -> list[int]:
+    return [process for process in family(host.init) if "".join(command_of(process)[:1]).endswith(program)]
+
+
+def send(processes: Iterable[int], number: signal.Signals) -> None:
+    for process in processes:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(process, number)
+
+
+class CephClient(Host):
+    """The last process of a mount namespace unmounts its file systems. If that were the one which
+    serves an image through FUSE, it would wait for itself for ever. So a keeper outlives them all."""
+
+    keeper: subprocess.Popen[bytes] | None = None
+
+    def boot(self) -> None:
+        super().boot()
+        # The hosts share a kernel, and each would take the others' devices of RBD for its own.
+        self.run("mount", "--types", "tmpfs", "no-rbd", "/sys/bus")
+        self.keeper = subprocess.Popen(["nsenter", f"--target={self.init}", "--mount", "sh", "-c", "read -r _ || sleep 20"],
+                                       stdin=subprocess.PIPE, start_new_session=True)
+
+    def power_off(self) -> None:
+        super().power_off()
+        if self.keeper:
+            self.keeper.communicate(b"\n")
+            self.keeper = None
+
+
+class Ceph:
+    """It has a machine of its own, which no fault of a host hits."""
+
+    def __init__(self, rack: Rack, store: str = "memstore") -> None:
+        self.host = Host(rack.program, rack.folder, NUMBER)
+        self.host.mac = f"02:77:00:00:00:{NUMBER:x}"
+        self.configuration, self.keyring = self.host.folder / "ceph.conf", self.host.folder / "palisade.keyring"
+        rack.callback(self.host.power_off)
+        self.host.boot()
+        self.host.run(TESTS / "ceph/start.sh", self.host.folder, self.host.address, store)
+        self.init_line = f"storage init --kind rbd --name shared --path {POOL} --ceph-config {self.configuration} --ceph-keyring {self.keyring}"
+
+    def run(self, *words: object) -> str:
+        """Runs a program of Ceph as its administrator."""
+        return self.host.run("timeout", PATIENCE, *words, "--conf", self.configuration)
+
+    def ask(self, line: str) -> Any:
+        return json.loads(self.run(*line.split(), "--format=json"))
+
+    def clients(self, image: str) -> list[str]:
+        return [watcher["address"] for watcher in self.ask(f"rbd status {POOL}/{image}")["watchers"]]
+
+    def blocklist(self) -> dict[str, str]:
+        """The clients that Ceph refuses, each with the time until which it does."""
+        return dict(self.ask("ceph osd dump")["blocklist"])
