@@ -696,12 +696,12 @@ fn plan_leftover_removal(
         LeftoverKind::Attachment(_) if has_second() => return None,
         LeftoverKind::Diverged(..) if has_second() && !runs()? => return None,
         // A move or a takeover that was undone may have taken the image from this host.
-        LeftoverKind::Diverged(epoch, point) if compute.is_shared(&place) && !runs()? => {
-            let fence = Fence { vps, epoch };
-            Action::Both(
-                shared::attach_abandoned(compute, fence, &place)?,
-                EngineRequest::Snapshot(fence, point),
-            )
+        LeftoverKind::Diverged(epoch, point)
+            if compute.is_shared(&place)
+                && !runs()?
+                && let Some(attach) = shared::attach_abandoned(compute, Fence { vps, epoch }, &place) =>
+        {
+            Action::Both(attach, EngineRequest::Snapshot(Fence { vps, epoch }, point))
         }
         LeftoverKind::Volume(epoch) => Action::Request(EngineRequest::Wipe(Fence { vps, epoch }), None),
         LeftoverKind::Attachment(epoch) => {

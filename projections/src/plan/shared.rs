@@ -31,7 +31,7 @@ pub(super) fn attach_again(vps: &Vps) -> EngineRequest {
     EngineRequest::Shared(SharedRequest::Attach(attachment(fence, &vps.place, &vps.profile)))
 }
 
-/// The same for the volume that a server has left behind.
+/// The same for a volume that was left behind; `None`: its settings went with its partition.
 pub(super) fn attach_abandoned(compute: &Compute, fence: Fence, place: &PoolRef) -> Option<EngineRequest> {
     let (_, profile) = compute.abandoned_on(place.host).find(|(vps, _)| *vps == fence.vps)?;
     Some(EngineRequest::Shared(SharedRequest::Attach(attachment(fence, place, profile))))
