@@ -52,7 +52,7 @@ mod world;
 pub use check::{Checker, Violation};
 pub use faults::Class;
 pub use planted::Planted;
-pub use servers::{Flaw, Work, matrix, run_servers, scenarios, sequences};
+pub use servers::{Flaw, Work, matrix, run_servers, scenarios, sequences, shared_matrix};
 pub use trace::Echo;
 pub use world::{
     Failure, Figures, Options, Report, is_panic_caught, run, run_with, run_with_servers, shrink,

@@ -32,7 +32,7 @@ use mimalloc::MiMalloc;
 use simulation::bugs::{self, Bug};
 use simulation::{
     Checker, Echo, Failure, Figures, Planted, Report, Work, matrix, run, run_servers, run_with_servers,
-    scenarios, sequences, shrink,
+    scenarios, sequences, shared_matrix, shrink,
 };
 
 /// Simulated hosts allocate as much as real ones do.
@@ -189,10 +189,10 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
 
 fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
     let (mut failed, mut sum) = (0, Work::default());
-    match scenarios().and_then(|_| matrix()) {
+    match scenarios().and_then(|_| Ok(shared_matrix(1)?.into_iter().chain(matrix()?))) {
         Ok(kinds) => {
             for (kind, Work { done, undone, kills, .. }) in kinds {
-                println!("{kind:<20} {:>4} cases, {kills:>4} kills, {undone:>4} undone", done + undone);
+                println!("{kind:<24} {:>4} cases, {kills:>4} kills, {undone:>4} undone", done + undone);
             }
         }
         Err(violation) => {

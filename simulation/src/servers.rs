@@ -29,7 +29,7 @@ use projections::decide::{Compute, ComputeCommand, Model, Report};
 
 use self::checks::{Checks, Machines};
 use self::engine::{Ceph, Engine};
-pub use self::matrix::matrix;
+pub use self::matrix::{matrix, shared_matrix};
 pub use self::plain::run_servers;
 pub use self::scenarios::scenarios;
 use self::shell::Shell;

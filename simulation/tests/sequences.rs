@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use simulation::sequences::{COMMANDS, Check, draw, every_step, judge, judge_without_fence, shrink};
+use simulation::sequences::{
+    COMMANDS, Check, draw, every_step, in_order, judge, judge_without_fence, shrink,
+};
 
 #[test]
 fn the_eight_rules_hold_in_any_order_of_commands() {
-    // Those from 700 on have a shared pool; in 702, snapshots there outlive their host.
+    // In 702 snapshots in a shared pool outlive their host, and in 731 an image its partition.
     // In the last one, a move ends after a power cut during which the site has taken its server over.
-    for seed in (1..=7).chain(700..=702).chain([3_101]) {
+    for seed in (1..=7).chain([702, 731]).chain([3_101]) {
         let steps = draw(seed);
         if let Some((check, detail)) = judge(&steps).findings.pop_first() {
             panic!("seed {seed}, {check:?}: {detail}\n{}", judge(&shrink(steps, check)).lines.join("\n"));
@@ -18,9 +20,9 @@ fn the_eight_rules_hold_in_any_order_of_commands() {
 
 #[test]
 fn without_the_fence_of_ceph_a_former_host_writes_into_its_server() {
-    assert!(
-        (700..800).any(|seed| judge_without_fence(&draw(seed)).findings.contains_key(&Check::ForeignWrite))
-    );
+    let mut all = (1..20).map(|seed| in_order(&["share_pool", "create", "cut", "take_over", "heal"], seed));
+    let steps = all.find(|steps| judge_without_fence(steps).findings.contains_key(&Check::ForeignWrite));
+    assert_eq!(judge(&steps.expect("no foreign write is found")).findings, [].into());
 }
 
 #[test]

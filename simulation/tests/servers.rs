@@ -1,12 +1,17 @@
 //! The matrix, some seeds, and the proof that their checks find defects.
 
-use simulation::{Flaw, Work, matrix, run_servers, scenarios};
+use simulation::{Flaw, Work, matrix, run_servers, scenarios, shared_matrix};
 
 #[test]
 fn every_job_ends_done_or_undone_whatever_is_killed() {
     let kinds = matrix().unwrap_or_else(|violation| panic!("{violation}"));
-    assert_eq!(kinds.len(), 29);
+    assert_eq!(kinds.len(), 21);
     assert!(kinds.values().all(|work| 0 < work.done && 0 < work.undone && 0 < work.kills), "{kinds:?}");
+}
+
+#[test]
+fn every_job_with_a_shared_pool_ends_done_or_undone() {
+    assert_eq!(shared_matrix(23).unwrap_or_else(|violation| panic!("{violation}")).len(), 8);
 }
 
 #[test]

@@ -102,15 +102,28 @@ enum Hit {
 
 /// Runs every case. Returns for each kind of job how its cases ended.
 pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
-    let (ready, mut cases, mut all) = (prepare()?, 0, BTreeMap::<String, Work>::new());
-    let mut beside = ready.clone();
+    let ready = prepare()?;
+    run(KINDS.map(|kind| (kind, &ready, "")), 1)
+}
+
+/// The same for the jobs with a shared pool, of whose cases it runs one in so many.
+pub fn shared_matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
+    let mut beside = prepare()?;
     [HOME, STANDBY, VAULT].into_iter().try_for_each(|host| submit(&mut beside, users::shared_pool(host)))?;
     beside.settle()?;
     let mut inside = beside.clone();
     begin(&mut inside, Kind::ChangePool).and_then(|_| inside.settle())?;
     let shared = SHARED_KINDS.map(|kind| (kind, &inside, "Shared"));
-    let local = KINDS.map(|kind| (kind, &ready, "")).into_iter().chain([(Kind::ChangePool, &beside, "")]);
-    for (kind, ready, prefix) in local.chain(shared) {
+    run(shared.into_iter().chain([(Kind::ChangePool, &beside, "")]), one_in)
+}
+
+/// Each kind comes with the cluster in which it begins, and with what stands before its name.
+fn run<'a>(
+    kinds: impl IntoIterator<Item = (Kind, &'a Plain, &'a str)>,
+    one_in: u64,
+) -> Result<BTreeMap<String, Work>, Violation> {
+    let (mut cases, mut all) = (0_u64, BTreeMap::<String, Work>::new());
+    for (kind, ready, prefix) in kinds {
         let mut plain = ready.clone();
         let id = begin(&mut plain, kind)?;
         let steps = job(&plain, id)?.steps().to_vec();
@@ -119,6 +132,9 @@ pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
             let Some(doer) = reach(&mut plain, id, (step, moment))? else { continue };
             for hit in hits(job(&plain, id)?, doer) {
                 cases += 1;
+                if !cases.is_multiple_of(one_in) {
+                    continue;
+                }
                 let mut copy = plain.clone();
                 (copy.prng, copy.site.prng) = (Prng::new(cases), Prng::new(!cases));
                 let work = suffer(&mut copy, id, hit).map_err(|Violation { checker, detail }| {

@@ -27,7 +27,7 @@ mod writes;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::commands::COMMANDS;
-pub use self::steps::{Step, draw, every_step};
+pub use self::steps::{Step, draw, every_step, in_order};
 use self::world::World;
 
 /// A check of one of the eight rules.

@@ -116,6 +116,12 @@ pub fn draw(seed: u64) -> Vec<Step> {
     steps
 }
 
+/// A sequence of these kinds, each played until nothing happens any more.
+pub fn in_order(kinds: &[&'static str], seed: u64) -> Vec<Step> {
+    let mut prng = Prng::new(seed);
+    kinds.iter().map(|kind| Step { kind, seed: prng.next(), pause: None }).collect()
+}
+
 /// For each kind of step, a sequence that plays it a few times where it has something to do.
 pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
     KINDS.iter().chain(SHARED_KINDS).map(|(kind, ..)| {
