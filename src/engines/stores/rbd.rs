@@ -226,6 +226,9 @@ impl SharedPool {
         if record.stage == Stage::New {
             self.save(vps, Record { stage: Stage::Used, ..record })?;
         }
+        if let Some(open) = held(&self.stores).get(&vps) {
+            return Ok(Arc::clone(open));
+        }
         // The quotas in an image are Palisade's, whichever host has switched them on.
         records::provide(&device.folder.join(super::pools::QUOTA_MARKER), &[])?;
         let home = device.mount_point().join("palisade");
@@ -233,7 +236,12 @@ impl SharedPool {
             EngineKind::Lxc => Arc::new(Btrfs::open(&home, &device.folder)?),
             EngineKind::Qemu => Arc::new(Qcow2::open(&home, &device.folder)?),
         };
-        Ok(Arc::clone(held(&self.stores).entry(vps).or_insert(store)))
+        // The sweep at the service's start meets no image, since none is open by then.
+        if let Err(problem) = store.sweep() {
+            tracing::warn!(%vps, %problem, "cannot sweep an image");
+        }
+        held(&self.stores).insert(vps, Arc::clone(&store));
+        Ok(store)
     }
 
     fn mount(&self, vps: VpsId, Record { epoch, bytes, stage, .. }: Record) -> Result<(), Problem> {
