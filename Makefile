@@ -269,9 +269,9 @@ test-maintenance: setup-test fast
 # PROGRAM=FILE tests that program, and builds none.
 PROGRAM = target/fast/palisade
 BUILD = $(if $(filter target/fast/palisade,$(PROGRAM)),fast)
-## 40 operations and faults on three hosts and a site, after each of which every phone must ring (SEED=2: another order)
+## 40 operations and faults on three hosts and a site, after each of which every phone must ring (SEED=2; SHARED=1: on Ceph)
 test-month: setup-test $(BUILD)
-	tests/faults/month.py --palisade $(PROGRAM) --seed $(or $(SEED),1)
+	tests/faults/month.py --palisade $(PROGRAM) --seed $(or $(SEED),1) $(if $(SHARED),--shared)
 
 ## six customers with every default, and each host's plug in turn: all phones ring, and one mail arrives
 test-plugs: setup-test $(BUILD)

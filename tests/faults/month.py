@@ -21,6 +21,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from rack import Failure, Host, Rack, Row, SetupError, exit_on_signals, wait
+from storage import Ceph, CephClient
 from telephony import NOTICES_WITHIN, WAKES_WITHIN, Customer, Exchange, voicemails_in
 from watcher import Watcher, sources
 
@@ -61,7 +62,7 @@ class Month:
 
     def __init__(self, rack: Rack, options: argparse.Namespace) -> None:
         self.rack, self.chance = rack, random.Random(options.seed)
-        rack.start(pool="8G")
+        rack.start(pool="8G", kind=CephClient if options.shared else Host)
         self.hosts, self.site = list(rack.hosts), rack.add_host(pool="8G")
         self.exchange = Exchange(rack)
         self.customers = self.exchange.customers
@@ -76,8 +77,20 @@ class Month:
         self.count = self.forecasts = 0
         for host, name in zip(self.hosts, list(CUSTOMERS)[:options.customers]):
             self.customers.append(Customer(rack, name, host, options.guest, ("udp", "tcp", "tls")))
+        if options.shared:
+            self.share()
         self.protect()
         self.watcher = rack.enter_context(AddressWatcher(rack.hosts, self.host.servers()))
+
+    def share(self) -> None:
+        ceph = Ceph(self.rack)
+        for host in self.hosts:
+            host.once_ready(ceph.init_line)
+        for customer in self.customers:
+            self.do(f"vps move {customer.server} --pool shared")
+
+    def is_shared(self, server: str) -> bool:
+        return bool(self.host.read(f"/vps/{server}?usage=false").get("shared_with"))
 
     def protect(self) -> None:
         first = self.customers[0].server
@@ -258,16 +271,22 @@ class Month:
         can_restore = dead.name != "h3" and not self.drained and not self.copies
         if not can_restore:
             self.settle()
+        running = [own for own in lost if own.name not in self.at_site and own.name not in self.silent]
+        newest = {own.server: str(time.time()) for own in running if self.is_shared(own.server)}
+        for server, text in newest.items():
+            self.host.inside(server, "dd", "of=/newest", given=text)
+            # Asterisk does not sync a voicemail.
+            self.host.inside(server, "sync", "--file-system", "/")
         answers = [self.forecast(dead)]
         dead.power_off()
         # A copy may have ended between the question and the death.
         answers.append(self.forecast(dead))
         self.settle()
         done = []
-        for own in [own for own in lost if own.name not in self.at_site and own.name not in self.silent]:
+        for own in running:
             hold = self.await_failover(own.server, dead) if CUSTOMERS[own.name] == "automatic" else "manual"
             self.compare(own.server, dead, [answer.get(own.server) for answer in answers])
-            if can_restore and hold in ("manual", "no_target"):
+            if can_restore and own.server not in newest and hold in ("manual", "no_target"):
                 self.do(f"vps delete {own.server} --yes")
                 self.do(f"backup restore {own.server}")
                 self.snapshots.pop(own.name, None)
@@ -275,6 +294,11 @@ class Month:
             elif hold:
                 self.do(f"vps takeover {own.server}")
                 done.append(f", {own.server} is taken over ({hold})")
+        for server, text in newest.items():
+            self.settle()
+            if self.host.inside(server, "cat", "/newest") != text:
+                raise Failure(f"{server} is in a shared pool, and has lost its newest write")
+            done.append(f", {server} has its newest write")
         return dead.name + "".join(done)
 
     def forecast(self, host: Host) -> dict[str, tuple[str, str | None]]:
@@ -285,7 +309,7 @@ class Month:
 
     def compare(self, server: str, dead: Host, said: list[tuple[str, str | None] | None]) -> None:
         points = self.host.read(f"/vps/{server}/points?per=200")["items"]
-        has_copy = any(point["kind"] == "replica" and point["host"]["name"] != dead.name for point in points)
+        has_copy = self.is_shared(server) or any(point["kind"] == "replica" and point["host"]["name"] != dead.name for point in points)
         now = self.host_of(server)
         fate = ("needs_person" if has_copy else "no_copy", None) if now is dead else ("fails_over", now.name)
         if fate not in said:
@@ -397,6 +421,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--steps", type=int, default=40)
     parser.add_argument("--customers", type=int, choices=(1, 2), default=2)
+    parser.add_argument("--shared", action="store_true", help="the servers begin in a pool of Ceph, where a host's death may lose no write")
     parser.add_argument("--guest", type=Path, default=LAYOUT, help="the OCI layout of the reference guest")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of a failure")
     options = parser.parse_args()
