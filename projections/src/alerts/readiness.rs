@@ -96,8 +96,12 @@ const fn is_at_work(gap: GapKind) -> bool {
     matches!(gap, GapKind::NoCopy | GapKind::NoFreshBackup)
 }
 
-/// Whether an alert about the server itself, or about its job, says the same.
+/// Whether an alert about the server itself, its job or its pool says the same.
 fn has_own_alert(shown: Hosting<'_>, gap: GapKind, vps: &Vps) -> bool {
+    if gap == GapKind::PoolNotShared {
+        let has_fault = |host| shown.compute.faults_of(host).next().is_some();
+        return shown.compute.sharing_hosts(vps).any(|own| has_fault(own.host));
+    }
     let is_failing = || shown.compute.plans().any(|plan| plan.failing.contains(&vps.id));
     (is_at_work(gap) || gap == GapKind::OldCopy)
         && (shown.compute.protection_gap(vps).is_some()

@@ -62,14 +62,14 @@ pub(super) fn has_second_volume(compute: &Compute, vps: VpsId, host: HostId) -> 
     })
 }
 
-/// Whether a snapshot might be taken of that volume. Only a start tells the engine which one counts.
+/// Whether a snapshot might be taken of that volume. Only a start tells the engine which counts.
 pub(super) fn is_volume_in_doubt(compute: &Compute, id: VpsId) -> bool {
     compute.vps(id).is_some_and(|vps| {
         (!vps.is_on || is_unconfirmed(vps)) && has_second_volume(compute, id, vps.place.host)
     })
 }
 
-/// Whether a step waits until its host has one volume of the server. A detach would forget the other.
+/// Whether a step waits until its host has one volume of the server. A detach forgets the other.
 pub(super) fn awaits_single_volume(compute: &Compute, job: &Job, step: Step) -> bool {
     job.reads().is_some_and(|vps| match job.keeps_volume() {
         true => has_second_volume(compute, vps, job.host()),

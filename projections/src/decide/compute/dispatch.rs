@@ -49,10 +49,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Partition(partition, asked) => rules.decide_for_partition(partition, asked),
         ComputeCommand::OfferNetwork(NetworkOffer(name, offer)) => rules.set_network_offer(&name, offer),
         ComputeCommand::Remote(asked) => dispatch_remote(rules, asked),
-        ComputeCommand::RemoteReport(report) => {
-            need_host()?;
-            dispatch_remote_report(rules, report)
-        }
+        ComputeCommand::RemoteReport(own) => need_host().and_then(|()| dispatch_remote_report(rules, own)),
         ComputeCommand::MakePool { host, name, kind, site } => {
             rules.make_pool(PoolRef { host, pool: name }, kind, site)
         }
