@@ -109,7 +109,7 @@
             {/if}
             {#if mayAct('storage.edit')}
               <td class="act wide">
-                {#if reachesAll()}<a
+                {#if reachesAll() && pool.kind !== 'rbd'}<a
                     class="button small"
                     href="/storage{api.query({ host: row.host.id, pool: name })}"
                     aria-label={named(say.contents, pool)}
