@@ -21,6 +21,7 @@ pub mod phones;
 pub mod probe;
 pub mod registrar;
 pub mod relay;
+mod sdp;
 pub mod stop;
 pub mod tap;
 mod wire;

@@ -242,6 +242,22 @@ impl Namespaces {
         run(Command::new(tc.unwrap_or("tc")).args(["-n", &self.name(Place::Wire), "-batch", "-"]), &line)
     }
 
+    /// Pulls a place's cable.
+    ///
+    /// # Errors
+    /// When `ip` refuses.
+    pub fn unplug(&self, place: Place) -> Result<(), NamespaceError> {
+        self.batch_in(Place::Wire, &format!("link set to-{place} down\n"))
+    }
+
+    /// Puts it back.
+    ///
+    /// # Errors
+    /// When `ip` refuses.
+    pub fn plug(&self, place: Place) -> Result<(), NamespaceError> {
+        self.batch_in(Place::Wire, &format!("link set to-{place} up\n"))
+    }
+
     /// Removes what was created. Programs that still run inside keep their namespace alive, without
     /// a name.
     ///

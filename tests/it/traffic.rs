@@ -19,6 +19,7 @@ use traffic::attackers::enumerate::{self, EnumerateOptions, Persistence};
 use traffic::attackers::guess::{self, GuessOptions, Manner, Words};
 use traffic::attackers::scan::{self, ScanOptions};
 use traffic::attackers::{AttackFigures, AttackOptions, Ended};
+use traffic::phones::Calls;
 use traffic::phones::office::{self, OfficeFigures, OfficeOptions};
 use traffic::probe::prober::{self, ProberOptions};
 use traffic::probe::report::{Arrived, first_drop_after};
@@ -52,6 +53,19 @@ fn a_hundred_phones_register_renew_and_respond() {
     assert_eq!((figures.registered, figures.sum.refusals, figures.sum.silences), (100, 0, 0));
     // Each phone was challenged once and then reused the nonce.
     assert_eq!((figures.sum.challenges, figures.sum.stale), (100, 0));
+    assert_eq!(registrar.end().0.rejected, 0);
+}
+
+#[test]
+fn phones_ring_and_hear_each_other_and_ended_calls_make_room_for_more() {
+    let registrar = Registrar::start(with_accounts(3), None);
+    let calls = Calls { talk: Duration::from_millis(60), pause: Duration::ZERO, loss_percent: 0 };
+    let office = Office::calling(office_at(registrar.address, 3), Some(calls));
+    wait_until("more calls than the registrar carries at once have rung, and audio has passed", || {
+        let figures = office.figures();
+        16 < figures.rings && 0 < figures.heard
+    });
+    assert_eq!(office.close().sum.refusals, 0);
     assert_eq!(registrar.end().0.rejected, 0);
 }
 
@@ -334,10 +348,15 @@ pub(crate) struct Office {
 
 impl Office {
     pub(crate) fn open(options: OfficeOptions) -> Self {
+        Self::calling(options, None)
+    }
+
+    fn calling(options: OfficeOptions, calls: Option<Calls>) -> Self {
+        let office = office::Office::open(&options, calls).unwrap();
         let (stop, latest) = (Stop::new(), Arc::new(Mutex::new(OfficeFigures::default())));
         let thread = thread::spawn({
             let (stop, latest) = (stop.clone(), Arc::clone(&latest));
-            move || office::run(&options, &stop, |figures| *latest.lock().unwrap() = figures).unwrap()
+            move || office.run(&stop, |figures| *latest.lock().unwrap() = figures).unwrap()
         });
         Self { stop, latest, thread }
     }

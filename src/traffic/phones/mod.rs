@@ -9,6 +9,7 @@
 //! A phone answers OPTIONS and keeps its NAT's door open with blank lines. [`Phone`] decides and
 //! knows no clock and no socket; [`office`] runs many.
 
+mod line;
 pub mod office;
 
 use std::net::SocketAddr;
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use sip::builder::{Request, Response};
 use sip::{Challenge, Message, digest};
 
+pub use self::line::Calls;
 use super::dice::Dice;
 
 /// First wait for an answer (RFC 3261, T1); it doubles with each repetition.
@@ -240,7 +242,8 @@ impl Phone {
             // Twice the interval, so that one lost renewal costs nothing.
             .header("Expires", (interval.as_secs() * 2).max(60).to_string());
         if let Some(nonce) = &mut self.nonce {
-            request = request.header("Authorization", nonce.answer(&self.options, &uri, &mut self.dice));
+            request = request
+                .header("Authorization", nonce.answer(&self.options, ("REGISTER", &uri), &mut self.dice));
         }
         let datagram = request.build();
         let again_at = now.after(FIRST_WAIT);
@@ -259,7 +262,7 @@ impl Nonce {
         }
     }
 
-    fn answer(&mut self, options: &PhoneOptions, uri: &str, dice: &mut Dice) -> String {
+    fn answer(&mut self, options: &PhoneOptions, (method, uri): (&str, &str), dice: &mut Dice) -> String {
         self.used += 1;
         let challenge = Challenge {
             realm: &self.realm,
@@ -270,7 +273,7 @@ impl Nonce {
         let answer = digest::Answer {
             username: &options.account,
             password: &options.password,
-            method: "REGISTER",
+            method,
             uri,
             nc: self.used,
             cnonce: &format!("{:08x}", dice.roll_32()),

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -10,8 +10,10 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::super::clock;
+use super::super::dice::Dice;
 use super::super::registrar::password_of;
 use super::super::stop::Stop;
+use super::line::{Calls, Line, Outgoing};
 use super::{Phone, PhoneFigures, PhoneOptions};
 
 /// Phones of one office: each has a thread that mostly sleeps.
@@ -20,6 +22,8 @@ pub const PHONES: u32 = 500;
 const STACK_BYTES: usize = 256 << 10;
 /// Longest datagram a phone takes.
 const DATAGRAM_BYTES: usize = 4 << 10;
+/// Packets of audio that a phone takes in one turn: those of a second.
+const HEARD_AT_ONCE: usize = 50;
 /// Longest sleep before a phone checks its stop flag; half a second of a hundred phones is little
 /// work.
 const LOOK_UP: Duration = Duration::from_millis(500);
@@ -54,7 +58,11 @@ pub struct OfficeFigures {
     pub phones: u32,
     /// Phones whose last registration succeeded.
     pub registered: u32,
-    /// Everything they did.
+    /// Calls that have reached a phone.
+    pub rings: u64,
+    /// Packets of audio that have reached a phone.
+    pub heard: u64,
+    /// Everything else that they did.
     #[serde(flatten)]
     pub sum: PhoneFigures,
 }
@@ -86,38 +94,93 @@ pub enum OfficeError {
 pub fn run(
     options: &OfficeOptions,
     stop: &Stop,
-    mut report: impl FnMut(OfficeFigures),
+    report: impl FnMut(OfficeFigures),
 ) -> Result<OfficeFigures, OfficeError> {
-    let seats = open(options)?;
-    let ran = thread::scope(|scope| {
-        let started: Result<Vec<_>, _> = seats
-            .iter()
-            .map(|seat| {
-                let sit = || seat.sit(options.registrar, stop).inspect_err(|_| stop.end());
-                thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, sit)
-            })
-            .collect();
-        let threads = started.inspect_err(|_| stop.end()).map_err(OfficeError::Start)?;
-        while !stop.wait(clock::LOOK_UP) {
-            if stop.report_wanted() {
-                report(figures(&seats));
+    Office::open(options, None)?.run(stop, report)
+}
+
+/// Phones with their sockets.
+#[derive(Debug)]
+pub struct Office {
+    registrar: SocketAddr,
+    seats: Vec<Seat>,
+}
+
+impl Office {
+    /// Binds the ports. Without `calls` the phones only register.
+    ///
+    /// # Errors
+    /// When there are too many phones, or a port cannot be used.
+    pub fn open(options: &OfficeOptions, calls: Option<Calls>) -> Result<Self, OfficeError> {
+        Ok(Self { registrar: options.registrar, seats: seats(options, calls)? })
+    }
+
+    /// Runs the phones until stopped, like [`run`].
+    ///
+    /// # Errors
+    /// When a phone cannot be started or its socket breaks.
+    pub fn run(
+        &self,
+        stop: &Stop,
+        mut report: impl FnMut(OfficeFigures),
+    ) -> Result<OfficeFigures, OfficeError> {
+        let ran = thread::scope(|scope| {
+            let started: Result<Vec<_>, _> = self
+                .seats
+                .iter()
+                .map(|seat| {
+                    let sit = || seat.sit(self.registrar, stop).inspect_err(|_| stop.end());
+                    thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, sit)
+                })
+                .collect();
+            let threads = started.inspect_err(|_| stop.end()).map_err(OfficeError::Start)?;
+            while !stop.wait(clock::LOOK_UP) {
+                if stop.report_wanted() {
+                    report(self.figures());
+                }
+            }
+            threads.into_iter().try_for_each(|thread| thread.join().unwrap_or(Ok(())))
+        });
+        let figures = self.figures();
+        report(figures);
+        ran.map(|()| figures)
+    }
+
+    /// What the phones have done so far.
+    pub fn figures(&self) -> OfficeFigures {
+        let mut figures = OfficeFigures { phones: self.seats.len() as u32, ..OfficeFigures::default() };
+        for seat in &self.seats {
+            seat.with_phone(|phone| {
+                figures.registered += u32::from(phone.is_registered());
+                figures.sum.add(phone.figures());
+            });
+            if let Some(handset) = seat.handset() {
+                figures.rings += handset.line.rings;
+                figures.heard += handset.heard;
             }
         }
-        threads.into_iter().try_for_each(|thread| thread.join().unwrap_or(Ok(())))
-    });
-    let figures = figures(&seats);
-    report(figures);
-    ran.map(|()| figures)
+        figures
+    }
 }
 
 /// A phone and its socket.
+#[derive(Debug)]
 struct Seat {
     local: SocketAddr,
     socket: UdpSocket,
     phone: Mutex<Phone>,
+    handset: Option<Mutex<Handset>>,
 }
 
-fn open(options: &OfficeOptions) -> Result<Vec<Seat>, OfficeError> {
+/// A phone's line and its socket for audio.
+#[derive(Debug)]
+struct Handset {
+    line: Line,
+    audio: UdpSocket,
+    heard: u64,
+}
+
+fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<Seat>, OfficeError> {
     if PHONES < options.phones {
         return Err(OfficeError::Phones(options.phones));
     }
@@ -138,42 +201,78 @@ fn open(options: &OfficeOptions) -> Result<Vec<Seat>, OfficeError> {
             keep_alive: options.keep_alive,
         };
         let first = now.after(options.spread.mul_f64(f64::from(index) / f64::from(options.phones)));
-        Ok(Seat { local, socket, phone: Mutex::new(Phone::new(settings, dice.fork(), first)) })
+        let own = calls.map(|calls| Calls { loss_percent: calls.loss_percent * (index % 2), ..calls });
+        let mut handset =
+            own.map(|calls| Handset::open(&settings, calls, dice.fork())).transpose().map_err(bind)?;
+        if let Some(handset) = handset.as_mut().filter(|_| index == 0) {
+            let number = |index| options.first_account.saturating_add(index);
+            handset.line.call(number(1)..number(options.phones), now.after(options.spread));
+        }
+        let phone = Mutex::new(Phone::new(settings, dice.fork(), first));
+        Ok(Seat { local, socket, phone, handset: handset.map(Mutex::new) })
     };
     (0..options.phones).map(seat).collect()
 }
 
-fn figures(seats: &[Seat]) -> OfficeFigures {
-    let mut figures = OfficeFigures { phones: seats.len() as u32, ..OfficeFigures::default() };
-    for seat in seats {
-        seat.with_phone(|phone| {
-            figures.registered += u32::from(phone.is_registered());
-            figures.sum.add(phone.figures());
-        });
+impl Handset {
+    fn open(phone: &PhoneOptions, calls: Calls, dice: Dice) -> io::Result<Self> {
+        let audio = UdpSocket::bind((phone.contact.ip(), 0))?;
+        audio.set_nonblocking(true)?;
+        Ok(Self { line: Line::new(phone.clone(), calls, audio.local_addr()?, dice), audio, heard: 0 })
     }
-    figures
+
+    /// What the kernel refuses is lost, as on the wire.
+    fn send(&self, outgoing: Outgoing, sip: &UdpSocket, registrar: SocketAddr) {
+        let _sent = match outgoing {
+            Outgoing::Sip(datagram) => sip.send_to(&datagram, registrar),
+            Outgoing::Audio(port, packet) => self.audio.send_to(&packet, (registrar.ip(), port)),
+        };
+    }
 }
 
 impl Seat {
     fn sit(&self, registrar: SocketAddr, stop: &Stop) -> Result<(), OfficeError> {
         let broken = |error| OfficeError::Socket(self.local, error);
+        self.socket.set_read_timeout(Some(LOOK_UP)).map_err(broken)?;
         let mut buffer = vec![0; DATAGRAM_BYTES];
         while !stop.ended() {
             let now = clock::now();
             let (out, wake) = self.with_phone(|phone| (phone.poll(now), phone.next_wake()));
             out.iter().for_each(|datagram| self.send(datagram, registrar));
-            self.socket.set_read_timeout(Some(patience(now, wake))).map_err(broken)?;
+            let wake = self.talk(registrar, now).map_or(wake, |packet| packet.min(wake));
+            if !clock::readable(&self.socket, patience(now, wake)).map_err(broken)? {
+                continue;
+            }
             let received = match self.socket.recv_from(&mut buffer) {
                 Ok((length, from)) if from == registrar => buffer.get(..length).unwrap_or_default(),
                 Ok(_stranger) => continue,
                 Err(error) if clock::passes(&error) => continue,
                 Err(error) => return Err(broken(error)),
             };
-            if let Some(answer) = self.with_phone(|phone| phone.receive(received, clock::now())) {
+            if let Some(mut handset) = self.handset()
+                && let Some(out) = handset.line.receive(received, clock::now())
+            {
+                out.into_iter().for_each(|outgoing| handset.send(outgoing, &self.socket, registrar));
+            } else if let Some(answer) = self.with_phone(|phone| phone.receive(received, clock::now())) {
                 self.send(&answer, registrar);
             }
         }
         Ok(())
+    }
+
+    /// Sends what the line has due, and listens. Returns when its next packet of audio is due.
+    fn talk(&self, registrar: SocketAddr, now: Timestamp) -> Option<Timestamp> {
+        let mut handset = self.handset()?;
+        if let Some(outgoing) = handset.line.poll(now) {
+            handset.send(outgoing, &self.socket, registrar);
+        }
+        let heard = (0..HEARD_AT_ONCE).take_while(|_| handset.audio.recv(&mut [0]).is_ok()).count();
+        handset.heard += heard as u64;
+        handset.line.next_packet()
+    }
+
+    fn handset(&self) -> Option<MutexGuard<'_, Handset>> {
+        self.handset.as_ref().map(|handset| handset.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     fn send(&self, datagram: &[u8], registrar: SocketAddr) {
@@ -187,7 +286,7 @@ impl Seat {
     }
 }
 
-/// How long a phone may sleep; never zero, which would mean for ever.
+/// How long a phone may sleep.
 fn patience(now: Timestamp, wake: Timestamp) -> Duration {
-    wake.since(now).clamp(Duration::from_millis(1), LOOK_UP)
+    wake.since(now).min(LOOK_UP)
 }

@@ -23,7 +23,7 @@ use sip::builder::{Request, Response};
 use sip::{Credentials, Message, digest};
 
 use super::super::dice::Dice;
-use super::super::wire;
+use super::super::{sdp, wire};
 use super::nonces::{NonceState, Nonces};
 use super::{ACCOUNTS, Incident, RegistrarFigures, RegistrarOptions, UnknownUser, WrongPassword};
 
@@ -66,6 +66,8 @@ pub struct Handled {
     pub answer: Option<Vec<u8>>,
     /// To be reported.
     pub incident: Option<Incident>,
+    /// The phone to which this call is to be connected. The answer is sent only if that fails.
+    pub callee: Option<SocketAddr>,
 }
 
 /// A request of the registrar's own.
@@ -198,7 +200,12 @@ impl Registrar {
         let callee = wire::text(message.to().map(|to| to.parts().user));
         match self.judge(message, arrival.at) {
             Verdict::Right(_) if self.bindings.contains_key(&callee) => {
-                plain(message, 480, "Temporarily Unavailable")
+                let phones = self.bindings.get(&callee).into_iter().flat_map(BTreeMap::values);
+                let newest = phones
+                    .filter(|phone| phone.local == arrival.local && phone.source != arrival.source)
+                    .max_by_key(|phone| phone.until);
+                let callee = sdp::audio_port(message).and(newest).map(|phone| phone.source);
+                Handled { callee, ..plain(message, 480, "Temporarily Unavailable") }
             }
             Verdict::Right(_) => {
                 self.figures.not_found += 1;
@@ -322,7 +329,7 @@ impl Registrar {
 
 impl Handled {
     fn answer(answer: Response) -> Self {
-        Self { answer: Some(answer.build()), incident: None }
+        Self { answer: Some(answer.build()), ..Self::default() }
     }
 }
 

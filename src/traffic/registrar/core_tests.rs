@@ -26,7 +26,8 @@ impl Desk {
     fn send(&mut self, datagram: &[u8]) -> (Option<Vec<u8>>, Option<Incident>) {
         let arrival =
             Arrival { source: PHONE.parse().unwrap(), local: REGISTRAR.parse().unwrap(), at: self.now };
-        let Handled { answer, incident } = self.registrar.handle(arrival, datagram);
+        let Handled { answer, incident, callee } = self.registrar.handle(arrival, datagram);
+        assert_eq!(callee, None);
         (answer, incident)
     }
 
@@ -197,7 +198,7 @@ fn other_methods_get_their_answers() {
 }
 
 #[test]
-fn an_authenticated_call_is_not_connected() {
+fn a_call_without_audio_is_not_connected() {
     let mut desk = Desk::new(|_| {});
     let nonce = desk.nonce();
     desk.with_credentials(RIGHT, &nonce);

@@ -7,12 +7,13 @@
 //! socket ─┘    decides            └─> Incident: who was rejected, when, for the how manieth time
 //! ```
 //! It answers REGISTER, OPTIONS and INVITE, ignores ACK, and can ask its phones whether they are
-//! alive. It places no calls. [`core`] decides and knows no clock and no socket; [`server`] is the
-//! loop around it.
+//! alive. It connects calls between them. [`core`] decides and knows no clock and no socket;
+//! [`server`] is the loop around it.
 
 pub mod core;
 mod nonces;
 pub mod server;
+mod switchboard;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -14,6 +14,7 @@ use super::super::probe::sink::Arrivals;
 use super::super::stop::Stop;
 use super::super::tap::Tap;
 use super::core::{Arrival, Registrar};
+use super::switchboard::Switchboard;
 use super::{Incident, RegistrarFigures, RegistrarOptions};
 
 /// Addresses one registrar listens on: IPv4 and IPv6 of a few interfaces.
@@ -68,6 +69,7 @@ struct Port {
     local: SocketAddr,
     socket: UdpSocket,
     probes: Mutex<Arrivals>,
+    calls: Mutex<Switchboard>,
 }
 
 impl Server {
@@ -158,7 +160,7 @@ impl Server {
             let datagram = buffer.get(..length).unwrap_or_default();
             let arrival = Arrival { source, local: port.local, at: clock::now() };
             self.record(arrival.at, (source, port.local), datagram);
-            if !held(&port.probes).observe(datagram) {
+            if !held(&port.probes).observe(datagram) && !self.pass(port, arrival, datagram) {
                 self.answer(port, arrival, datagram, tell);
             }
         }
@@ -167,8 +169,20 @@ impl Server {
             .map_err(|error| ServerError::Receive(port.local, error))
     }
 
+    /// Sends a message of a call on to its other phone. Returns whether it is one.
+    fn pass(&self, port: &Port, arrival: Arrival, datagram: &[u8]) -> bool {
+        let Some((message, phone)) = held(&port.calls).pass(arrival, datagram) else { return false };
+        self.record(clock::now(), (port.local, phone), &message);
+        let _sent = port.socket.send_to(&message, phone); // Its sender repeats what is lost.
+        true
+    }
+
     fn answer(&self, port: &Port, arrival: Arrival, datagram: &[u8], tell: &(impl Fn(Report) + Sync)) {
         let handled = held(&self.registrar).handle(arrival, datagram);
+        let connect = |callee| held(&port.calls).connect(datagram, arrival.source, callee);
+        if handled.callee.and_then(connect).is_some() && self.pass(port, arrival, datagram) {
+            return;
+        }
         let mut sent_at = arrival.at;
         if let Some(answer) = &handled.answer {
             sent_at = clock::now();
@@ -212,7 +226,7 @@ impl Port {
     fn bind(address: SocketAddr) -> Result<Self, ServerError> {
         let socket = clock::udp(address).map_err(|error| ServerError::Listen(address, error))?;
         let local = socket.local_addr().map_err(|error| ServerError::Listen(address, error))?;
-        Ok(Self { local, socket, probes: Mutex::default() })
+        Ok(Self { local, socket, probes: Mutex::default(), calls: Mutex::default() })
     }
 }
 

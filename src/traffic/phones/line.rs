@@ -1,0 +1,263 @@
+//! A phone's calls, one at a time. No clock, no socket.
+//!
+//! ```text
+//! caller: INVITE ─401, 407─> INVITE with credentials ─200─> ACK, audio ─> BYE ─> a pause, the next number
+//! callee: INVITE ─> 180, 200, audio ─> BYE
+//! ```
+
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+use sip::Message;
+use sip::builder::{Request, Response};
+
+use super::super::dice::Dice;
+use super::super::sdp;
+use super::super::wire::text;
+use super::{FIRST_WAIT, Nonce, PhoneOptions, TRANSMISSIONS, USER_AGENT};
+
+/// The audio of one packet: 160 samples of G.711.
+const PACKET_TIME: Duration = Duration::from_millis(20);
+const SAMPLES: u8 = 160;
+/// How much longer than planned a callee talks if no BYE comes.
+const OVERTIME: Duration = Duration::from_secs(5);
+
+/// The calls of an office: its first phone calls the others in turn.
+#[derive(Debug, Clone, Copy)]
+pub struct Calls {
+    /// How long a call lasts.
+    pub talk: Duration,
+    /// The time before each call.
+    pub pause: Duration,
+    /// The share of its audio that every second phone loses, as on bad Wi-Fi.
+    pub loss_percent: u32,
+}
+
+/// What a line sends to its telephone system.
+#[derive(Debug)]
+pub(super) enum Outgoing {
+    Sip(Vec<u8>),
+    /// A packet of RTP for this port.
+    Audio(u16, Vec<u8>),
+}
+
+#[derive(Debug)]
+pub(super) struct Line {
+    phone: PhoneOptions,
+    plan: Calls,
+    audio: SocketAddr,
+    /// The numbers that it dials; none if it only answers.
+    numbers: std::iter::Cycle<Range<u32>>,
+    next_call: Timestamp,
+    dice: Dice,
+    dialog: Dialog,
+    question: Option<Question>,
+    voice: Option<Voice>,
+    /// The calls that have reached it.
+    pub(super) rings: u64,
+}
+
+/// The last call (RFC 3261, 12). A callee sends no requests, so it needs only the id.
+#[derive(Debug, Default)]
+struct Dialog {
+    id: String,
+    to: String,
+    target: String,
+    routes: Vec<String>,
+    cseq: u32,
+    branch: u64,
+}
+
+/// A request that waits for its final response.
+#[derive(Debug)]
+struct Question {
+    datagram: Vec<u8>,
+    sent: u32,
+    again_at: Timestamp,
+}
+
+#[derive(Debug)]
+struct Voice {
+    port: u16,
+    source: u32,
+    packets: u16,
+    next: Timestamp,
+    until: Timestamp,
+}
+
+impl Line {
+    pub(super) fn new(phone: PhoneOptions, plan: Calls, audio: SocketAddr, dice: Dice) -> Self {
+        Self {
+            phone,
+            plan,
+            audio,
+            numbers: (0..0).cycle(),
+            next_call: Timestamp::ZERO,
+            dice,
+            dialog: Dialog::default(),
+            question: None,
+            voice: None,
+            rings: 0,
+        }
+    }
+
+    /// Has it call these numbers in turn, beginning a pause after `from`.
+    pub(super) fn call(&mut self, numbers: Range<u32>, from: Timestamp) {
+        (self.numbers, self.next_call) = (numbers.cycle(), from.after(self.plan.pause));
+    }
+
+    /// When its next packet of audio is due. All else can wait for the phone's next turn.
+    pub(super) fn next_packet(&self) -> Option<Timestamp> {
+        self.voice.as_ref().map(|voice| voice.next)
+    }
+
+    /// Does the next thing that is due.
+    pub(super) fn poll(&mut self, now: Timestamp) -> Option<Outgoing> {
+        if self.question.is_none() && self.voice.is_none() {
+            return (self.next_call <= now).then(|| self.dial(now)).flatten();
+        }
+        self.next_call = now.after(self.plan.pause);
+        if let Some(mut question) = self.question.take_if(|question| question.again_at <= now) {
+            question.again_at = now.after(FIRST_WAIT * question.sent);
+            question.sent += 1;
+            self.question = (question.sent <= TRANSMISSIONS).then_some(question);
+            return self.question.as_ref().map(|question| Outgoing::Sip(question.datagram.clone()));
+        }
+        if self.voice.take_if(|voice| voice.until <= voice.next).is_some() {
+            let is_caller = 0 < self.dialog.cseq;
+            return is_caller.then(|| self.ask("BYE", None, now));
+        }
+        let packet = self.voice.as_mut().filter(|voice| voice.next <= now)?.speak();
+        (self.plan.loss_percent <= self.dice.roll_32() % 100).then_some(packet)
+    }
+
+    /// Takes a datagram and gives those to send. `None`: it is not about a call.
+    pub(super) fn receive(&mut self, datagram: &[u8], now: Timestamp) -> Option<Vec<Outgoing>> {
+        let message = sip::parse(datagram).ok()?;
+        let cseq = message.cseq().filter(|cseq| matches!(cseq.method, b"INVITE" | b"ACK" | b"BYE"))?;
+        let is_own = message.call_id()? == self.dialog.id.as_bytes();
+        Some(match (message.status(), cseq.method) {
+            (None, b"INVITE") => self.answer(&message, now),
+            (None, b"BYE") => {
+                self.voice.take_if(|_| is_own);
+                vec![Outgoing::Sip(Response::to(&message, 200, "OK").build())]
+            }
+            (Some(200..), method) if is_own && cseq.number == self.dialog.cseq => {
+                self.question = None;
+                if method == b"INVITE" { self.acknowledge(&message, now) } else { Vec::new() }
+            }
+            _ => Vec::new(),
+        })
+    }
+
+    fn dial(&mut self, now: Timestamp) -> Option<Outgoing> {
+        let target = format!("sip:{}@{}", self.numbers.next()?, self.phone.domain);
+        self.dialog =
+            Dialog { id: self.dice.hex_32(), to: format!("<{target}>"), target, ..Dialog::default() };
+        Some(self.ask("INVITE", None, now))
+    }
+
+    fn answer(&mut self, invite: &Message<'_>, now: Timestamp) -> Vec<Outgoing> {
+        let id = text(invite.call_id());
+        if id != self.dialog.id {
+            (self.dialog, self.question) = (Dialog { id, ..Dialog::default() }, None);
+            self.rings += 1;
+            self.talk(invite, now, self.plan.talk + OVERTIME);
+        }
+        let respond = |status, reason| {
+            let response = Response::to(invite, status, reason).header("Contact", self.contact());
+            values(invite, "Record-Route")
+                .iter()
+                .fold(response.header("User-Agent", USER_AGENT), |all, route| {
+                    all.header("Record-Route", route)
+                })
+        };
+        let taken =
+            respond(200, "OK").header("Content-Type", "application/sdp").body(sdp::describe(self.audio));
+        [respond(180, "Ringing"), taken].map(|response| Outgoing::Sip(response.build())).into()
+    }
+
+    fn acknowledge(&mut self, response: &Message<'_>, now: Timestamp) -> Vec<Outgoing> {
+        self.dialog.to = values(response, "To").concat();
+        if response.status() == Some(200) && self.voice.is_none() {
+            self.dialog.target = text(response.contact().map(|contact| contact.uri));
+            self.dialog.routes = values(response, "Record-Route").into_iter().rev().collect();
+            // Only the ACK of a refusal belongs to the transaction of its INVITE.
+            self.dialog.branch = self.dice.roll();
+            self.talk(response, now, self.plan.talk);
+        }
+        let mut out = vec![Outgoing::Sip(self.request("ACK").build())];
+        if let Some(challenge) = response.challenge().filter(|_| self.dialog.cseq == 1) {
+            let name = if response.status() == Some(407) { "Proxy-Authorization" } else { "Authorization" };
+            let proof =
+                Nonce::of(&challenge).answer(&self.phone, ("INVITE", &self.dialog.target), &mut self.dice);
+            self.dialog.to = format!("<{}>", self.dialog.target);
+            out.push(self.ask("INVITE", Some((name, proof)), now));
+        }
+        out
+    }
+
+    fn talk(&mut self, other: &Message<'_>, now: Timestamp, time: Duration) {
+        let (source, until) = (self.dice.roll_32(), now.after(time));
+        let next = now.after(PACKET_TIME);
+        self.voice = sdp::audio_port(other).map(|port| Voice { port, source, packets: 0, next, until });
+    }
+
+    fn ask(&mut self, method: &str, credentials: Option<(&str, String)>, now: Timestamp) -> Outgoing {
+        self.dialog.cseq += 1;
+        self.dialog.branch = self.dice.roll();
+        let mut request = self.request(method);
+        if let Some((name, value)) = credentials {
+            request = request.header(name, value);
+        }
+        if method == "INVITE" {
+            request = request
+                .header("Contact", self.contact())
+                .header("Content-Type", "application/sdp")
+                .body(sdp::describe(self.audio));
+        }
+        let datagram = request.build();
+        self.question =
+            Some(Question { datagram: datagram.clone(), sent: 1, again_at: now.after(FIRST_WAIT) });
+        Outgoing::Sip(datagram)
+    }
+
+    fn request(&self, method: &str) -> Request {
+        let Dialog { id, to, target, routes, cseq, branch } = &self.dialog;
+        let PhoneOptions { account, domain, contact, .. } = &self.phone;
+        let request = Request::new(method, target)
+            .header("Via", format!("SIP/2.0/UDP {contact};branch=z9hG4bK{branch:x};rport"))
+            .header("From", format!("<sip:{account}@{domain}>;tag={id:.8}"))
+            .header("To", to)
+            .header("Call-ID", id)
+            .header("CSeq", format!("{cseq} {method}"))
+            .header("Max-Forwards", "70")
+            .header("User-Agent", USER_AGENT);
+        routes.iter().fold(request, |request, route| request.header("Route", route))
+    }
+
+    fn contact(&self) -> String {
+        format!("<sip:{}@{}>", self.phone.account, self.phone.contact)
+    }
+}
+
+impl Voice {
+    /// The next packet (RFC 3550, 5.1), with a tone of 400 Hz.
+    fn speak(&mut self) -> Outgoing {
+        self.packets = self.packets.wrapping_add(1);
+        self.next = self.next.after(PACKET_TIME);
+        let mut packet = vec![0x80, 0];
+        packet.extend(self.packets.to_be_bytes());
+        packet.extend((u32::from(self.packets) * u32::from(SAMPLES)).to_be_bytes());
+        packet.extend(self.source.to_be_bytes());
+        packet.extend((0..SAMPLES).map(|sample| if sample % 20 < 10 { 0x50 } else { 0xd0 }));
+        Outgoing::Audio(self.port, packet)
+    }
+}
+
+fn values(message: &Message<'_>, name: &str) -> Vec<String> {
+    let named = message.headers().filter(|header| header.name.eq_ignore_ascii_case(name.as_bytes()));
+    named.map(|header| text(Some(header.value))).collect()
+}

@@ -1,0 +1,158 @@
+//! Connects calls between registered phones, and carries their audio as a telephone system does.
+//!
+//! ```text
+//! caller ─SIP─> the registrar's port ─SIP─> callee      with the registrar as Contact
+//!        <─RTP─> a port ──── a port <─RTP─>
+//! ```
+//! It keeps no transactions: the phones repeat what is lost.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+
+use sip::{HeaderName, Message, StartLine};
+
+use super::super::stop::Stop;
+use super::super::wire::text;
+use super::super::{clock, sdp};
+use super::core::Arrival;
+
+/// Calls at once; each has two threads.
+const MAX_CALLS: usize = 16;
+/// A call is forgotten after this many waits of [`clock::LOOK_UP`] without audio: a minute.
+const MAX_SILENT_WAITS: u32 = 1_200;
+/// Longest packet of audio that is carried.
+const PACKET_BYTES: usize = 1_500;
+
+/// The calls in progress, by their Call-ID.
+#[derive(Debug, Default)]
+pub(super) struct Switchboard(BTreeMap<Vec<u8>, Call>);
+
+#[derive(Debug)]
+struct Call {
+    /// The caller's first.
+    legs: [Leg; 2],
+    carriers: [JoinHandle<()>; 2],
+    stop: Stop,
+}
+
+#[derive(Debug)]
+struct Leg {
+    phone: SocketAddr,
+    audio: Arc<UdpSocket>,
+}
+
+impl Switchboard {
+    /// Begins the call of an INVITE, which [`Self::pass`] then takes. `None`: there is no room.
+    pub(super) fn connect(&mut self, invite: &[u8], caller: SocketAddr, callee: SocketAddr) -> Option<()> {
+        self.0.retain(|_, call| !call.stop.ended() && !call.carriers.iter().all(JoinHandle::is_finished));
+        let id = sip::parse(invite).ok()?.call_id()?;
+        if MAX_CALLS <= self.0.len() || self.0.contains_key(id) {
+            return None;
+        }
+        self.0.insert(id.to_vec(), Call::open(caller, callee).ok()?);
+        Some(())
+    }
+
+    /// What to send where, if the datagram is from a phone of a call.
+    pub(super) fn pass(&self, arrival: Arrival, datagram: &[u8]) -> Option<(Vec<u8>, SocketAddr)> {
+        if self.0.is_empty() {
+            return None;
+        }
+        let message = sip::parse(datagram).ok()?;
+        let call = self.0.get(message.call_id()?)?;
+        let [caller, callee] = &call.legs;
+        let (from, to) = [(caller, callee), (callee, caller)]
+            .into_iter()
+            .find(|(from, _)| from.phone == arrival.source)?;
+        if let Some(port) = sdp::audio_port(&message) {
+            from.audio.connect((from.phone.ip(), port)).ok()?;
+        }
+        let is_refused = message.cseq()?.method == b"INVITE" && Some(300) <= message.status();
+        if is_refused || message.method() == Some(b"BYE") {
+            call.stop.end();
+        }
+        Some((to.rewrite(&message, arrival.local.port())?.into_bytes(), to.phone))
+    }
+}
+
+impl Call {
+    fn open(caller: SocketAddr, callee: SocketAddr) -> io::Result<Self> {
+        let (caller, callee, stop) = (Leg::open(caller)?, Leg::open(callee)?, Stop::new());
+        let start = |from: &Leg, to: &Leg| {
+            let (from, to, stop) = (Arc::clone(&from.audio), Arc::clone(&to.audio), stop.clone());
+            thread::Builder::new().spawn(move || carry(&from, &to, &stop))
+        };
+        let carriers = [start(&caller, &callee)?, start(&callee, &caller)?];
+        Ok(Self { legs: [caller, callee], carriers, stop })
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        self.stop.end();
+    }
+}
+
+impl Leg {
+    fn open(phone: SocketAddr) -> io::Result<Self> {
+        // A registrar that listens everywhere learns its address from the route to the phone.
+        let any: IpAddr =
+            if phone.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        let route = UdpSocket::bind((any, 0))?;
+        route.connect(phone)?;
+        Ok(Self { phone, audio: Arc::new(clock::udp((route.local_addr()?.ip(), 0).into())?) })
+    }
+
+    /// A message of the other phone, as this one gets it.
+    fn rewrite(&self, message: &Message<'_>, sip_port: u16) -> Option<String> {
+        let audio = self.audio.local_addr().ok()?;
+        let own = SocketAddr::new(audio.ip(), sip_port);
+        let mut lines = match message.start {
+            StartLine::Request { method, .. } => vec![
+                format!(
+                    "{} sip:{}@{} SIP/2.0",
+                    text(Some(method)),
+                    text(Some(message.to()?.user())),
+                    self.phone
+                ),
+                format!("Via: SIP/2.0/UDP {own};branch={}.1", text(message.branch())),
+            ],
+            StartLine::Response { status, reason, .. } => {
+                vec![format!("SIP/2.0 {status} {}", text(Some(reason)))]
+            }
+        };
+        let mut has_own_via = message.status().is_some();
+        for header in message.headers() {
+            let (name, value) = (HeaderName::read(header.name), text(Some(header.value)));
+            if name == HeaderName::Via && std::mem::take(&mut has_own_via) {
+                lines.extend(value.split_once(',').map(|(_, others)| format!("Via: {others}")));
+            } else if name == HeaderName::Contact {
+                lines.push(format!("Contact: <sip:{own}>"));
+            } else if !matches!(
+                name,
+                HeaderName::ContentLength | HeaderName::Authorization | HeaderName::ProxyAuthorization
+            ) {
+                lines.push(format!("{}: {value}", text(Some(header.name))));
+            }
+        }
+        let body =
+            sdp::audio_port(message).map_or_else(|| text(Some(message.body())), |_| sdp::describe(audio));
+        Some(format!("{}\r\nContent-Length: {}\r\n\r\n{body}", lines.join("\r\n"), body.len()))
+    }
+}
+
+/// Carries one direction of a call's audio.
+fn carry(from: &UdpSocket, to: &UdpSocket, stop: &Stop) {
+    let (mut packet, mut silent_waits) = ([0; PACKET_BYTES], 0);
+    while !stop.ended() && silent_waits < MAX_SILENT_WAITS {
+        silent_waits += 1;
+        if let Ok(length) = from.recv(&mut packet) {
+            silent_waits = 0;
+            // This fails until the other phone has named its port.
+            let _sent = to.send(packet.get(..length).unwrap_or_default());
+        }
+    }
+}
