@@ -1,4 +1,4 @@
-//! Checks the manual's links, and that the messages it quotes are in the source.
+//! Checks the manual's links and length, and that the messages it quotes are in the source.
 
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: this one reads the project")]
@@ -9,6 +9,9 @@ use std::path::{Path, PathBuf};
 
 use super::files::files;
 use super::tidy::workspace_root;
+
+/// The manual for users stays below so many words, as `wc -w` counts them.
+const MANUAL_WORDS: usize = 50_000;
 
 /// The lines of a page outside of code blocks, where headings and links count.
 fn prose(text: &str) -> impl Iterator<Item = &str> {
@@ -96,6 +99,16 @@ fn every_page_of_the_manual_is_linked() {
     }
     let lost: Vec<_> = pages.keys().filter(|page| !found.contains(*page)).collect();
     assert!(lost.is_empty(), "no page links to {lost:?}");
+}
+
+#[test]
+fn the_manual_for_users_is_short() {
+    let docs = workspace_root().join("docs");
+    let is_for_users =
+        |page: &Path| !["internals", "reference"].iter().any(|folder| page.starts_with(docs.join(folder)));
+    let texts = pages(&docs).into_iter().filter(|(page, _)| is_for_users(page));
+    let words: usize = texts.map(|(_, text)| text.split_whitespace().count()).sum();
+    assert!((1..MANUAL_WORDS).contains(&words), "the manual for users has {words} words");
 }
 
 /// The code spans in the first column of a page's tables, split at the parts that vary.
