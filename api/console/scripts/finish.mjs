@@ -13,7 +13,7 @@ const OWN_BUDGETS = {
   'src/pages/guest/Terminal.svelte': 100 * 1024,
   'src/pages/guest/Screen.svelte': 70 * 1024,
 };
-const FIRST_PAGE = 'src/pages/Dashboard.svelte';
+const FIRST_PAGE = 'src/pages/overview/Overview.svelte';
 const LANGUAGES = ['en', 'de'];
 /** Pages with other texts than those named after their folder. */
 const TEXTS = {
@@ -33,6 +33,7 @@ const TEXTS = {
   service: ['alerts', 'service'],
   sites: ['compute', 'jobs', 'sites'],
   storage: ['compute', 'readiness', 'storage'],
+  tasks: ['compute', 'tasks'],
   vps: ['compute', 'vps'],
   users: ['access', 'users', 'tokens'],
   ...Object.fromEntries(
@@ -108,7 +109,11 @@ function report(name, bytes, budget) {
     `${(bytes / 1024).toFixed(1).padStart(6)} KB gzip of ${budget / 1024}  ${name}${bytes > budget ? '  OVER ITS BUDGET' : ''}`,
   );
 }
-report('until the first page works', bytesOf(frame) + textsOf('common', 'dashboard'), FIRST_PAGE_BYTES);
+report(
+  'until the first page works',
+  bytesOf(frame) + textsOf('common', 'dashboard', 'overview'),
+  FIRST_PAGE_BYTES,
+);
 for (const key of pages) {
   const folder = key.split('/').at(-2);
   const texts = folder === 'pages' || folder === 'dashboard' ? 0 : textsOf(...(TEXTS[folder] ?? [folder]));

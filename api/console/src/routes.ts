@@ -2,22 +2,15 @@
 
 import type { Component } from 'svelte';
 import Archive from '@lucide/svelte/icons/archive';
-import Award from '@lucide/svelte/icons/award';
 import Box from '@lucide/svelte/icons/box';
-import Copy from '@lucide/svelte/icons/copy';
-import Database from '@lucide/svelte/icons/database';
-import Gauge from '@lucide/svelte/icons/gauge';
 import Grid from '@lucide/svelte/icons/grid-2x2';
 import History from '@lucide/svelte/icons/history';
-import KeyRound from '@lucide/svelte/icons/key-round';
 import LayoutDashboard from '@lucide/svelte/icons/layout-dashboard';
-import Mail from '@lucide/svelte/icons/mail';
+import LifeBuoy from '@lucide/svelte/icons/life-buoy';
 import PhoneCall from '@lucide/svelte/icons/phone';
-import ScrollText from '@lucide/svelte/icons/scroll-text';
 import Server from '@lucide/svelte/icons/server';
 import ShieldBan from '@lucide/svelte/icons/shield-ban';
 import SlidersHorizontal from '@lucide/svelte/icons/sliders-horizontal';
-import Terminal from '@lucide/svelte/icons/terminal';
 import UserRound from '@lucide/svelte/icons/user-round';
 import type { Privilege } from './lib/dto';
 import { isProvider, may, mayInOwn, ownPartitions, sessions } from './state/session.svelte';
@@ -43,7 +36,7 @@ export interface Place extends Page {
   path: string;
   name: string;
   /** Key after `g` that opens it. */
-  key: string;
+  key?: string;
 }
 
 /** An entry of the navigation. It opens its first page; several pages are its tabs. */
@@ -53,17 +46,18 @@ export interface Entry {
   places: readonly Place[];
 }
 
-interface Group {
-  name: string;
-  entries: readonly Entry[];
-}
-
 const PLACES: readonly Place[] = [
   {
     path: '/',
+    name: words.titles.overview,
+    load: withWords(['overview'], () => import('./pages/overview/Overview.svelte')),
+    key: 'd',
+    needs: 'sip.read',
+  },
+  {
+    path: '/dashboard',
     name: words.dashboard.title,
     load: () => import('./pages/Dashboard.svelte'),
-    key: 'd',
     needs: 'sip.read',
   },
   {
@@ -120,7 +114,7 @@ const PLACES: readonly Place[] = [
     name: words.titles.storage,
     load: withWords(['compute', 'readiness', 'storage'], () => import('./pages/storage/Storage.svelte')),
     key: 'w',
-    needs: 'vps.read',
+    needs: 'host.read',
   },
   {
     path: '/sites',
@@ -240,6 +234,41 @@ const PLACES: readonly Place[] = [
     key: 'o',
     needs: 'audit.read',
   },
+  {
+    path: '/recovery',
+    name: words.titles.failover,
+    load: withWords(['compute', 'safety'], () => import('./pages/safety/Failover.svelte')),
+    needs: 'host.read',
+  },
+  {
+    path: '/networks',
+    name: words.titles.networks,
+    load: withWords(['compute', 'readiness', 'storage'], () => import('./pages/storage/Networks.svelte')),
+    needs: 'vps.read',
+  },
+  {
+    path: '/images',
+    name: words.titles.images,
+    load: withWords(['compute', 'readiness', 'storage'], () => import('./pages/storage/Images.svelte')),
+    needs: 'vps.read',
+  },
+  {
+    path: '/alerts',
+    name: words.titles.alerts,
+    load: withWords(['alerts'], () => import('./pages/alerts/Alerts.svelte')),
+  },
+  {
+    path: '/tasks',
+    name: words.titles.tasks,
+    load: withWords(['compute', 'tasks'], () => import('./pages/tasks/AllTasks.svelte')),
+    needs: 'vps.read',
+  },
+  {
+    path: '/settings/license',
+    name: words.titles.license,
+    load: withWords(['hosts'], () => import('./pages/hosts/LicensePage.svelte')),
+    needs: 'host.read',
+  },
 ];
 
 const PROTECTION: Place = {
@@ -253,41 +282,45 @@ const at = (...paths: string[]): Place[] =>
   paths.flatMap((path) => PLACES.filter((place) => place.path === path));
 const entry = (Icon: Entry['Icon'], places: Place[], name = ''): Entry => ({ name, Icon, places });
 
-/** Fourteen entries and three headings fit the screen of a laptop. Another page becomes a tab of an entry. */
-const GROUPS: readonly Group[] = [
-  {
-    name: words.nav.protect,
-    entries: [
-      entry(LayoutDashboard, at('/')),
-      entry(ScrollText, at('/attacks')),
-      entry(ShieldBan, at('/blocks', '/deny', '/allow', '/partners', '/settings/feeds'), words.nav.lists),
-      entry(PhoneCall, at('/settings/endpoints', '/calls', '/settings/calls'), words.titles.endpoints),
-      entry(SlidersHorizontal, at('/settings/firewall')),
-    ],
-  },
-  {
-    name: words.nav.compute,
-    entries: [
-      entry(Box, at('/vps')),
-      entry(Grid, at('/partitions')),
-      entry(Archive, at('/backups')),
-      entry(Copy, at('/replication', '/sites'), words.nav.geo),
-      entry(Database, at('/storage')),
-    ],
-  },
-  {
-    name: words.nav.cluster,
-    entries: [
-      entry(Server, at('/hosts', '/cluster'), words.titles.hosts),
-      entry(History, at('/events', '/audit'), words.nav.logs),
-      entry(Mail, at('/settings/notifications')),
-      entry(UserRound, at('/users', '/roles', '/account/tokens', '/settings/sessions'), words.nav.access),
-    ],
-  },
+/** Another page becomes a tab of one of these eight. */
+const ENTRIES: readonly Entry[] = [
+  entry(LayoutDashboard, at('/')),
+  entry(Box, at('/vps', '/calls', '/settings/endpoints'), words.titles.servers),
+  entry(Grid, at('/partitions')),
+  entry(
+    ShieldBan,
+    at(
+      '/dashboard',
+      '/attacks',
+      '/blocks',
+      '/deny',
+      '/allow',
+      '/partners',
+      '/settings/feeds',
+      '/settings/firewall',
+    ),
+    words.nav.attacks,
+  ),
+  entry(LifeBuoy, at('/recovery', '/backups', '/replication', '/sites'), words.nav.recovery),
+  entry(Server, at('/hosts', '/storage', '/networks', '/images', '/cluster'), words.titles.hosts),
+  entry(History, at('/alerts', '/tasks', '/audit', '/events'), words.nav.activity),
+  entry(
+    SlidersHorizontal,
+    at(
+      '/users',
+      '/roles',
+      '/account/tokens',
+      '/settings/sessions',
+      '/settings/notifications',
+      '/settings/calls',
+      '/settings/license',
+    ),
+    words.nav.settings,
+  ),
 ];
 
 /** A customer's navigation has only what a customer can use, the servers first. */
-function groupsOfCustomer(): Group[] {
+function entriesOfCustomer(): Entry[] {
   const [only, ...further] = ownPartitions();
   const usage = at('/partitions').map((place): Place => ({
     ...place,
@@ -295,27 +328,18 @@ function groupsOfCustomer(): Group[] {
     name: words.titles.usage,
     needs: 'vps.read',
   }));
+  const access = at(
+    '/users',
+    ...(may('role.edit') ? ['/roles'] : []),
+    '/account/tokens',
+    '/settings/sessions',
+  );
   return [
-    {
-      name: words.titles.endpoints,
-      entries: [
-        entry(Box, at('/vps')),
-        entry(PhoneCall, at('/calls')),
-        entry(ShieldBan, mayInOwn('sip.read') ? [PROTECTION] : []),
-        entry(Archive, at('/backups')),
-      ],
-    },
-    {
-      name: words.nav.account,
-      entries: [
-        entry(UserRound, at('/users')),
-        entry(Award, may('role.edit') ? at('/roles') : []),
-        entry(Gauge, usage),
-        entry(Terminal, at('/account/tokens')),
-        entry(KeyRound, at('/settings/sessions')),
-        entry(History, at('/audit')),
-      ],
-    },
+    entry(Box, at('/vps')),
+    entry(PhoneCall, at('/calls')),
+    entry(ShieldBan, mayInOwn('sip.read') ? [PROTECTION] : []),
+    entry(Archive, at('/backups')),
+    entry(UserRound, [...usage, ...access, ...at('/audit')], words.nav.account),
   ];
 }
 
@@ -345,6 +369,11 @@ const OTHERS: readonly (Page & { path: RegExp })[] = [
     needs: 'vps.read',
   },
   {
+    path: /^\/hosts\/[^/]+$/,
+    load: withWords(['hosts'], () => import('./pages/hosts/Host.svelte')),
+    needs: 'host.read',
+  },
+  {
     path: /^\/setup$/,
     load: withWords(['setup', 'firewall'], () => import('./pages/setup/Setup.svelte')),
     needs: 'settings.edit',
@@ -367,33 +396,30 @@ export const setPasswordPage = withWords(
   () => import('./pages/sign-in/SetPassword.svelte'),
 );
 
+const isOpen = ({ needs }: Page): boolean => needs === undefined || may(needs);
+
 /** The navigation, without the pages that the user may not open. An entry with one page has that page's name. */
-export function groups(): Group[] {
+export function entries(): Entry[] {
   if (sessions.me?.must_set_up_second_factor) return [];
   const open = ({ name, Icon, places: all }: Entry): Entry[] => {
-    const places = all.filter(({ needs }) => needs === undefined || may(needs));
+    const places = all.filter(isOpen);
     return places[0] === undefined
       ? []
       : [{ name: places.length === 1 ? places[0].name : name, Icon, places }];
   };
-  return (isProvider() ? GROUPS : groupsOfCustomer())
-    .map(({ name, entries }) => ({ name, entries: entries.flatMap(open) }))
-    .filter(({ entries }) => entries.length > 0);
+  return (isProvider() ? ENTRIES : entriesOfCustomer()).flatMap(open);
 }
 
-/** The path to show in place of `path`: not every user has a dashboard. */
+/** The path to show in place of `path`: not every user has an overview. */
 export function destination(path: string): string {
   if (sessions.me?.must_set_up_second_factor) return '/account';
   // The daily summary links to the attack log.
   if (!isProvider() && mayInOwn('sip.read') && (path === '/attacks' || (path === '/' && !may('vps.read'))))
     return PROTECTION.path;
+  // Networks were a part of that page, and need less than pools do.
+  if (path === '/storage' && !may('host.read')) return '/networks';
   if (path !== '/') return path;
-  // Sites and Replication need only what Hosts needs, which is the better start.
-  return (
-    PLACES.find(
-      ({ path, needs }) => needs !== undefined && may(needs) && path !== '/sites' && path !== '/replication',
-    )?.path ?? '/account'
-  );
+  return at('/', '/vps', '/hosts', '/events', '/calls', '/users', '/audit').find(isOpen)?.path ?? '/account';
 }
 
 /** The page of `path`; null if there is none. */

@@ -1,5 +1,6 @@
 import type { Page } from '@playwright/test';
 import { forward, read } from '../support/api.ts';
+import { openTab } from '../support/menu.ts';
 import { blockByHand, expect, rowOf, test } from '../support/test.ts';
 import { HOSTS, open, signIn, type Host } from './hosts.ts';
 
@@ -23,7 +24,10 @@ function appearance(page: Page, text: string): Promise<number> {
 
 test('a block made at one host shows at the others without a reload', async ({ watch }) => {
   const actor = await open(watch, first, '/blocks');
-  const readers = [await open(watch, second, '/'), await open(watch, third, '/blocks?q=198.51.100.41')];
+  const readers = [
+    await open(watch, second, '/dashboard'),
+    await open(watch, third, '/blocks?q=198.51.100.41'),
+  ];
   for (const reader of readers) await expect(reader.getByText('Live', { exact: true })).toBeVisible();
   const shown = readers.map((reader) => appearance(reader, '198.51.100.41'));
   const sent = actor.waitForRequest((request) => request.method() === 'POST');
@@ -44,15 +48,11 @@ test('the moment before a block does not show it and cannot be changed', async (
   await blockByHand(page, later);
   await rowOf(page, later).getByRole('link', { name: later }).click();
   await page.getByRole('link', { name: 'The console then' }).click();
-  await page.getByRole('link', { name: 'Events and audit' }).click();
+  await openTab(page, 'Activity', 'Events');
   await page.getByRole('button', { name: 'One entry back' }).click();
 
-  for (const [entry, name] of [
-    ['Dashboard', 'Dashboard'],
-    ['Blocks and lists', 'Active blocks'],
-  ] as const) {
-    await page.getByRole('link', { name: entry, exact: true }).click();
-    await expect(page.getByRole('heading', { name, exact: true })).toBeVisible();
+  for (const name of ['Dashboard', 'Active blocks']) {
+    await openTab(page, 'Attacks', name);
     await expect(rowOf(page, earlier)).toBeVisible();
     await expect(rowOf(page, later)).toBeHidden();
     await expect(page.getByRole('main')).toHaveCSS('box-shadow', /inset/);
@@ -73,7 +73,7 @@ test('the moment before a block does not show it and cannot be changed', async (
 test('a session of one host holds at a second, and is listed and ended at a third', async ({ watch }) => {
   watch.expectError(/status of 401/);
   const lost = await watch.open('/', { baseURL: second.console, storageState: await signIn(third) });
-  await expect(lost.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
+  await expect(lost.getByRole('heading', { name: 'Overview' })).toBeVisible();
   const { items } = (await read(lost, '/sessions')) as { items: { since: string; this: boolean }[] };
   const page = await open(watch, first, '/settings/sessions');
   const row = page
@@ -102,7 +102,7 @@ test.describe.serial('the leader is killed', () => {
     await expect(page.getByText(/The hosts cannot agree on changes|does not answer/).first()).toBeVisible();
     await expect(left.getByText(/^Last updated .* reconnecting\.$|has not answered since/)).toBeVisible();
     await expect(leader(page).filter({ hasNotText: dead.name })).toBeVisible();
-    await page.getByRole('link', { name: 'Blocks and lists' }).click();
+    await openTab(page, 'Attacks', 'Active blocks');
     await blockByHand(page, '198.51.100.44');
     await expect(rowOf(page, '198.51.100.44')).toBeVisible();
   });
@@ -110,7 +110,7 @@ test.describe.serial('the leader is killed', () => {
   test('a dead host is never shown as blocking', async ({ watch }) => {
     const page = await open(watch, follower, 'about:blank');
     await letAllBlock(page);
-    await page.goto('/');
+    await page.goto('/dashboard');
     await expect(chips(page).filter({ hasText: 'blocking' })).toHaveCount(2);
     await expect(chips(page).filter({ hasText: dead.name })).not.toContainText('blocking');
     await expect(rowOf(page, '198.51.100.44')).toContainText('2 of 3');

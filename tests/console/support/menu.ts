@@ -17,10 +17,7 @@ export async function openTab(page: Page, entry: string, tab: string): Promise<v
 /** Opens each entry of the menu and each of its tabs, and calls `visit` there. Returns the names of the pages. */
 export async function openEveryPage(page: Page, visit?: (name: string) => Promise<void>): Promise<string[]> {
   const names: string[] = [];
-  for (const entry of await page
-    .getByRole('navigation', { name: 'Pages', exact: true })
-    .getByRole('link')
-    .all()) {
+  for (const entry of await page.getByRole('complementary').getByRole('navigation').getByRole('link').all()) {
     await entry.click();
     await expect(entry).toHaveAttribute('aria-current', 'page');
     // A page's own tabs, which are inside `main`, may have the same name.

@@ -2,11 +2,15 @@
 
 import { ATTACKER, EVERYWHERE, HOSTS } from '../support/environment.ts';
 import { THEMES } from '../support/share.ts';
-import { expect, picture, test } from '../support/test.ts';
+import { expect, loaded, picture, test } from '../support/test.ts';
 
 for (const colorScheme of THEMES) {
   test(`the dashboard shows an attacker blocked on every host, ${colorScheme}`, async ({ watch }) => {
     const page = await watch.open('/', { colorScheme });
+    await loaded(page);
+    const line = page.getByRole('region', { name: 'Attacks' });
+    await expect(line).toContainText(/[1-9]\d* address(es)? blocked/);
+    await line.getByRole('link', { name: 'Dashboard' }).click();
     const blocks = page.getByRole('table', { name: 'Latest blocks' });
     const row =
       ATTACKER === undefined

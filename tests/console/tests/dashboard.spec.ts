@@ -15,13 +15,13 @@ async function answer(page: Page, path: string, items: unknown[]): Promise<void>
 }
 
 test('hosts that only watch are named, with the reason', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/');
+  const page = await watch.open('/dashboard');
   await expect(page.getByRole('list', { name: 'Hosts' }).getByText('blocking')).toHaveCount(ENFORCING);
-  await expect(page.getByText(/only watch(es)?\.$/)).toHaveCount(ENFORCING < HOSTS ? 1 : 0);
+  await expect(page.getByText(/only watch(es)?:$/)).toHaveCount(ENFORCING < HOSTS ? 1 : 0);
 });
 
 test('an attacked telephone system leads to its attacks in the chosen range', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/');
+  const page = await watch.open('/dashboard');
   await page.getByLabel('Range of time').selectOption('Last 7 days');
   await expect(page).toHaveURL(/\?range=7d$/);
   await expect(page.getByText('attacks, last 7 days')).toBeVisible();
@@ -37,7 +37,7 @@ test('the map and the list of countries lead to the same blocked addresses', EXT
     { country: 'SG', addresses: 3 },
     { country: 'AA', addresses: 2 },
   ]);
-  await page.goto('/');
+  await page.goto('/dashboard');
   await expect(page.getByRole('list', { name: 'Most blocked countries' }).getByRole('link')).toHaveText([
     /Poland.*12/,
     /Singapore.*3/,
@@ -69,6 +69,8 @@ test('what needs attention is listed with the page that mends it', EXTRA, async 
   const page = await watch.open(EMPTY);
   await withAlert(page, 'task-failing', 'task webhook: <b>HTTP 500</b>', 'host');
   await page.goto('/');
+  await loaded(page);
+  await page.getByRole('button', { name: 'Show the details' }).click();
   const need = page.getByRole('region', { name: 'Needs attention' }).getByRole('listitem');
   await expect(need).toContainText(/A background task of host1 fails\..*task webhook: <b>HTTP 500<\/b>/s);
   await expect(need).not.toContainText('a command');
@@ -79,7 +81,7 @@ test('a part that cannot be loaded fails alone, and can be tried again', EXTRA, 
   watch.expectError(/Failed to load resource/);
   const page = await watch.open(EMPTY);
   await page.route('**/api/v1/stats/endpoints*', (route) => route.abort());
-  await page.goto('/');
+  await page.goto('/dashboard');
   const part = page.getByRole('region', { name: 'Attacks per telephone system' });
   await expect(part.getByRole('alert')).toContainText('This host does not answer.');
   await expect(page.getByRole('table', { name: 'Latest attacks' })).toBeVisible();
@@ -93,7 +95,7 @@ test(
   'the number of blocked addresses links to their list, and the new heading has the focus',
   EXTRA,
   async ({ watch }) => {
-    const page = await watch.open('/');
+    const page = await watch.open('/dashboard');
     await loaded(page);
     await page.getByRole('link', { name: /^All / }).click();
     await expect(page).toHaveURL(/\/blocks$/);
@@ -118,9 +120,9 @@ test('the chosen theme is applied before the first paint of the next visit', EXT
   await expect(paper).toHaveCSS('background-color', dark);
 });
 
-test('an unknown page says so and links to the dashboard', async ({ watch }) => {
+test('an unknown page says so and links to the overview', async ({ watch }) => {
   const page = await watch.open('/no/such.page');
   await expect(page.getByRole('heading', { name: 'There is no such page' })).toBeVisible();
-  await page.getByRole('link', { name: 'To the dashboard' }).click();
-  await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
+  await page.getByRole('link', { name: 'To the overview' }).click();
+  await expect(page.getByRole('heading', { name: 'Overview' })).toBeVisible();
 });

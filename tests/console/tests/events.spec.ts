@@ -1,4 +1,5 @@
 import { read } from '../support/api.ts';
+import { openTab } from '../support/menu.ts';
 import { EXTRA } from '../support/share.ts';
 import { blockByHand, expect, findBlock, loaded, picture, test } from '../support/test.ts';
 
@@ -52,13 +53,13 @@ test('an entry opens the whole console at its moment, and so does a date', EXTRA
     .getByRole('link', { name: /^The console after entry/ })
     .first()
     .click();
-  await expect(page).toHaveURL(/\/\?at=\d+$/);
+  await expect(page).toHaveURL(/\/dashboard\?at=\d+$/);
   await expect(page.getByRole('region', { name: 'You are looking at the past' })).toBeVisible();
   // Until the dashboard is loaded, the previous page stays, and its fields are then replaced.
   await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
   await loaded(page);
   await page.getByRole('link', { name: 'Back to now' }).click();
-  await page.getByRole('link', { name: 'Events and audit' }).click();
+  await openTab(page, 'Activity', 'Events');
   const moment = page.getByLabel('Another moment');
   await moment.fill('2020-01-02T03:04');
   await expect(page.getByText(/^The log begins at/)).toBeVisible();
@@ -72,5 +73,5 @@ test('an entry opens the whole console at its moment, and so does a date', EXTRA
   );
   await moment.fill(now);
   await page.getByRole('button', { name: 'Open the console then' }).click();
-  await expect(page).toHaveURL(/\/\?at=2\d{3}-/);
+  await expect(page).toHaveURL(/\/dashboard\?at=2\d{3}-/);
 });

@@ -1,3 +1,4 @@
+import { englishOn } from '../support/english.ts';
 import { checkFitsPhone, checkWithAxe } from '../support/looks.ts';
 import { openEveryPage } from '../support/menu.ts';
 import { EXTRA } from '../support/share.ts';
@@ -7,9 +8,12 @@ const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
 const ATTACKED = process.env['PALISADE_ATTACKER'] ?? '198.51.100.66';
 /** The page on which CI runs axe. It has the frame, filters, a table and buttons. */
 const CHECKED_IN_CI = 'blocks';
+/** Not Palisade's words: the note of the tests' blocks, and the credit that a licence prescribes. */
+const FOREIGN = /a test of the console|^IP Geolocation by DB-IP$/;
 const PAGES = [
   { name: 'sign-in', path: '/', heading: 'Sign in', options: SIGNED_OUT },
-  { name: 'dashboard', path: '/', heading: 'Dashboard' },
+  { name: 'overview', path: '/', heading: 'Overview' },
+  { name: 'dashboard', path: '/dashboard', heading: 'Dashboard' },
   { name: 'attacks', path: '/attacks', heading: 'Attack log' },
   { name: 'attacks-by-system', path: '/attacks?group=endpoint', heading: 'Attack log' },
   { name: 'blocks', path: '/blocks', heading: 'Active blocks' },
@@ -19,7 +23,14 @@ const PAGES = [
   { name: 'servers', path: '/vps', heading: 'Servers' },
   { name: 'replication', path: '/replication', heading: 'Replication' },
   { name: 'backups', path: '/backups', heading: 'Backups' },
-  { name: 'storage', path: '/storage', heading: 'Storage and networks' },
+  { name: 'storage', path: '/storage', heading: 'Storage' },
+  { name: 'networks', path: '/networks', heading: 'Networks' },
+  { name: 'images', path: '/images', heading: 'Images' },
+  { name: 'failover', path: '/recovery', heading: 'Failover' },
+  { name: 'alerts', path: '/alerts', heading: 'Alerts' },
+  { name: 'tasks', path: '/tasks', heading: 'Tasks' },
+  { name: 'licence', path: '/settings/license', heading: 'Licence' },
+  { name: 'host1', path: '/hosts/1', heading: 'host1' },
   { name: 'hosts', path: '/hosts', heading: 'Hosts' },
   { name: 'health', path: '/cluster', heading: 'Health' },
   { name: 'events', path: '/events', heading: 'Events' },
@@ -27,7 +38,7 @@ const PAGES = [
   { name: 'rules', path: '/settings/firewall?part=rules', heading: 'Firewall settings' },
   { name: 'countries', path: '/settings/firewall?part=countries', heading: 'Firewall settings' },
   { name: 'preview', path: '/settings/firewall?part=preview', heading: 'Firewall settings' },
-  { name: 'systems', path: '/settings/endpoints', heading: 'Telephone systems' },
+  { name: 'systems', path: '/settings/endpoints', heading: 'External systems' },
   { name: 'calls', path: '/calls', heading: 'Calls' },
   { name: 'call-retention', path: '/settings/calls', heading: 'Call retention' },
   { name: 'feeds', path: '/settings/feeds', heading: 'Feeds' },
@@ -51,11 +62,25 @@ for (const { name, path, heading, options = {} } of PAGES) {
   );
 }
 
-test('every page of the menu opens without an error, and fits a phone', async ({ watch }) => {
-  const page = await watch.open('/', { reducedMotion: 'reduce' });
+test('every German page opens without an error, has no English sentence, and fits a phone', async ({
+  watch,
+}) => {
+  const page = await watch.open('/hosts/1', { locale: 'de', reducedMotion: 'reduce' });
+  const check = async (name: string) => {
+    expect
+      .soft(
+        (await englishOn(page)).filter((text) => !FOREIGN.test(text)),
+        name,
+      )
+      .toEqual([]);
+    await checkFitsPhone(page, name);
+  };
   await loaded(page);
-  const names = await openEveryPage(page, (name) => checkFitsPhone(page, name));
-  expect(names).toHaveLength(26);
+  await check('host');
+  await expect(page.getByRole('navigation', { name: 'Seiten', exact: true }).getByRole('link')).toHaveCount(
+    8,
+  );
+  expect(await openEveryPage(page, check)).toHaveLength(33);
 });
 
 for (const locale of ['en', 'de']) {
@@ -79,11 +104,8 @@ test('on a phone the menu opens as a sheet', async ({ watch }) => {
   await loaded(page);
   await page.getByRole('button', { name: 'Menu' }).click();
   await picture(page, 'sheet-phone');
-  await page
-    .getByRole('navigation', { name: 'Menu' })
-    .getByRole('link', { name: 'Blocks and lists' })
-    .click();
-  await expect(page.getByRole('heading', { name: 'Active blocks' })).toBeFocused();
+  await page.getByRole('navigation', { name: 'Menu' }).getByRole('link', { name: 'Attacks' }).click();
+  await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeFocused();
   await expect(page.getByRole('navigation', { name: 'Menu' })).toBeHidden();
 });
 

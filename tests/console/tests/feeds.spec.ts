@@ -32,7 +32,7 @@ async function answerFeeds(page: Page, feeds: Feed[]): Promise<void> {
 test('a feed is subscribed to, changed and left, and each can be undone', async ({ watch }) => {
   const page = await watch.open('/');
   await answerFeeds(page, []);
-  await openTab(page, 'Blocks and lists', 'Feeds');
+  await openTab(page, 'Attacks', 'Feeds');
   await page.getByRole('button', { name: 'Subscribe' }).click();
   const dialog = page.getByRole('dialog', { name: 'Subscribe to a feed' });
   await dialog.getByLabel('Name').fill('drop');

@@ -1,15 +1,17 @@
+import { forward } from '../support/api.ts';
 import { ENFORCING, HOSTS } from '../support/environment.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, holdUndo, loaded, picture, test, watchFor } from '../support/test.ts';
 
-test('each host shows what its firewall does, and opens in place for the rest', EXTRA, async ({ watch }) => {
+test('each host shows what its firewall does, and has a page for the rest', EXTRA, async ({ watch }) => {
   const page = await watch.open('/hosts');
-  const details = page.getByRole('button', { name: /^Details of/ });
+  const details = page.getByRole('rowheader').getByRole('link');
   await expect(details).toHaveCount(HOSTS);
   await expect(page.getByRole('row').nth(1)).toContainText(/blocking|watch only/);
   await details.first().click();
-  await expect(page).toHaveURL(/\?open=1$/);
+  await expect(page).toHaveURL(/\/hosts\/1$/);
   await expect(page.getByText('Listens on')).toBeVisible();
+  await page.getByRole('button', { name: 'More about host1' }).click();
   const remove = page.getByRole('button', { name: 'Remove from the cluster…' });
   await expect(remove).toHaveAttribute('title', 'It answers. Stop it first');
   await remove.dispatchEvent('click');
@@ -28,6 +30,26 @@ test('a host is found by its name, and leads to the attacks that it saw', async 
   await links.first().click();
   await expect(page.getByRole('heading', { name: 'Attack log' })).toBeVisible();
   await expect(page.getByRole('searchbox')).toHaveValue('host:host1');
+});
+
+test('the fullest host is two clicks away, and says what its death would mean', async ({ watch }) => {
+  const page = await watch.open('/');
+  await page.route('**/api/v1/host-usage', async (route) => {
+    const usages = await (await forward(route)).json();
+    for (const usage of usages.items) {
+      Object.assign(usage, {
+        booked_memory_bytes: usage.host.name === 'host2' ? 9 : 2,
+        bookable_memory_bytes: 10,
+      });
+      Object.assign(usage.if_it_dies, { fail_over: 27, no_copy: 2 });
+      usage.health.servers = 29;
+    }
+    await route.fulfill({ json: usages });
+  });
+  await page.getByRole('link', { name: 'Hosts', exact: true }).click();
+  await expect(page.getByText('29 servers')).toHaveCount(HOSTS);
+  await page.getByRole('link', { name: 'Booked' }).click();
+  await expect(page.getByRole('row').nth(1)).toContainText(/host2.*2 have no copy\s*27 fail over.*90\s%/s);
 });
 
 test('a host can be excluded from protection, and taken back', async ({ watch }) => {
@@ -95,6 +117,6 @@ test('without a secure context the token comes from a command', EXTRA, async ({ 
   await dialog.getByLabel('Name').fill('proc4');
   await dialog.getByLabel('Its address').fill('10.0.0.4');
   await dialog.getByRole('button', { name: 'Make the command' }).click();
-  await expect(dialog.getByText('palisade cluster token issue')).toBeVisible();
+  await expect(dialog.getByText('palisade cluster token add')).toBeVisible();
   await expect(dialog.getByText(/cluster join --via/)).toBeVisible();
 });

@@ -18,8 +18,8 @@ const license = {
   ...times,
 };
 
-test('the hosts say that a cluster needs no licence', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/hosts');
+test('the settings say that a cluster needs no licence', EXTRA, async ({ watch }) => {
+  const page = await watch.open('/settings/license');
   await expect(page.getByRole('region', { name: 'Licence' })).toContainText(
     'No licence: the cluster needs none',
   );
@@ -35,8 +35,8 @@ test(
     await page.goto('/');
     const need = page
       .getByRole('region', { name: 'Needs attention' })
-      .locator('li', { hasText: 'The licence expires on' });
-    await expect(need.locator('a')).toHaveAttribute('href', '/hosts');
+      .locator('li', { hasText: 'The licence needs renewing' });
+    await expect(need.locator('a')).toHaveAttribute('href', '/settings/license');
     await page.goto('/hosts');
     await expect(page.getByRole('status').getByText(/^The licence expires on .*11.*2030/)).toBeVisible();
     await expect(page.getByRole('region', { name: 'Licence' }).getByRole('definition')).toHaveText([

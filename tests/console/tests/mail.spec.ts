@@ -125,8 +125,9 @@ test('reports and the form of the webhook are chosen, and a mail is read before 
   request,
 }) => {
   const page = await watch.open(EMPTY, { timezoneId: 'Europe/Berlin' });
+  const firewall = { webhook: '' };
   await page.route('**/api/v1/settings/firewall', (route) =>
-    route.fulfill({ json: { webhook: 'https://chat.example.invalid/in' } }),
+    route.fulfill({ json: Object.assign(firewall, route.request().postDataJSON()) }),
   );
   await page.route('**/api/v1/webhook/test', (route) =>
     route.fulfill({ json: { accepted: true, to: 'the webhook', host: 'zagreb', error: null, dialogue: [] } }),
@@ -141,7 +142,13 @@ test('reports and the form of the webhook are chosen, and a mail is read before 
   await save(form);
   await page.getByRole('link', { name: 'Webhook' }).click();
   await page.getByRole('radio', { name: 'Discord' }).check();
-  await save(page.getByRole('form', { name: 'Webhook' }));
+  const webhook = page.getByRole('form', { name: 'Webhook' });
+  await fill(webhook, { URL: 'chat' });
+  await press(webhook, 'Save');
+  await expect(webhook).toContainText('“chat” is not a URL such as');
+  await fill(webhook, { URL: 'https://chat.example.invalid/in' });
+  await save(webhook);
+  expect(firewall).toEqual({ webhook: 'https://chat.example.invalid/in' });
   await press(page, 'Send a test');
   await expect(page.getByText('The webhook accepted the message from zagreb.')).toBeVisible();
   const recipients = ['ana@example.com', 'noc@example.com'];

@@ -35,7 +35,7 @@ test('a partner is found, and removed after a question', async ({ watch }) => {
     return route.fulfill({ json: { log_index: 1 } });
   });
 
-  await openTab(page, 'Blocks and lists', 'Partners');
+  await openTab(page, 'Attacks', 'Partners');
   await expect(rowOf(page, '198.51.100.90')).toContainText(
     '8 or more accounts work from it, several from port 5060',
   );

@@ -21,7 +21,9 @@ test('the page shows how far the host has read its log, and then the alerts of t
   isRead = true;
   await expect(progress).toBeHidden();
   await alerts;
-  await expect(page.getByRole('region', { name: /^(Needs attention|Nothing needs you)/ })).toBeVisible();
+  await expect(
+    page.getByRole('region', { name: /^(Needs attention|Nothing (else )?needs you)/ }),
+  ).toBeVisible();
 });
 
 test('users and tokens have a past, and the sessions say that they have none', EXTRA, async ({ watch }) => {
@@ -38,9 +40,9 @@ test('users and tokens have a past, and the sessions say that they have none', E
     'Nothing can be changed in the past',
   );
   await checkLooks(page, 'past-users');
-  await openTab(page, 'Users and access', 'API tokens');
+  await openTab(page, 'Settings', 'API tokens');
   await Promise.all(asked);
-  await openTab(page, 'Users and access', 'Sessions');
+  await openTab(page, 'Settings', 'Sessions');
   await loaded(page);
   await expect(banner).toContainText('This page shows the present');
 });

@@ -58,7 +58,7 @@ test(
   'an address follows its server by a hook or by tunnels, until they are removed',
   EXTRA,
   async ({ watch }) => {
-    const page = await watch.open('/storage');
+    const page = await watch.open('/networks');
     const dialog = page.getByRole('dialog');
     await loaded(page);
     await page.getByRole('button', { name: 'Add a network' }).click();

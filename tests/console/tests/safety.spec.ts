@@ -19,10 +19,10 @@ const HOST = {
 };
 
 test('an upgraded cluster sees what safe defaults would change before it saves them', async ({ watch }) => {
-  const page = await watch.open('/');
-  const answer = page.getByRole('region', { name: 'Would we survive?' });
+  const page = await watch.open('/recovery');
+  const notice = page.getByText('This cluster has no defaults yet.');
   await loaded(page);
-  await expect(answer).toBeHidden();
+  await expect(notice).toBeHidden();
 
   const defaults = { chosen: false, copy_every: 'off', failover: 'manual', backup: null, prove_every: 'off' };
   await withReadiness(page, { defaults });
@@ -54,7 +54,8 @@ test('an upgraded cluster sees what safe defaults would change before it saves t
   });
   await page.reload();
   await loaded(page);
-  await answer.getByRole('button', { name: 'See what safe defaults would change' }).click();
+  await expect(notice).toBeVisible();
+  await page.getByRole('button', { name: 'See what safe defaults would change' }).click();
   const dialog = page.getByRole('dialog', { name: 'Defaults for all servers' });
   await expect(dialog.getByRole('status')).toContainText(
     /12 servers are copied from now on:.*pbx10.*and 6 more.*Administrators get mails/s,
@@ -63,7 +64,7 @@ test('an upgraded cluster sees what safe defaults would change before it saves t
   await checkLooks(page, 'defaults');
   expect(saved).toEqual([]);
   await dialog.getByRole('button', { name: 'Save' }).click();
-  await expect(answer).toBeHidden();
+  await expect(notice).toBeHidden();
   expect(saved).toEqual([{ copy_every: '5m', failover: 'automatic', prove_every: '30d' }]);
 });
 
@@ -77,22 +78,22 @@ test(
       hosts: [HOST, { ...HOST, id: '2', name: 'host2' }],
       gaps: [
         aGap('no_copy', MANY),
-        aGap('manual', ['clinic', 'shop'], 'palisade vps set NAME --failover automatic'),
+        aGap('manual', ['clinic', 'shop'], 'palisade server set NAME --failover automatic'),
         aGap('misplaced', ['bank']),
       ],
     });
     const sent: string[] = [];
-    const items = MANY.map((name) => ({ id: name, name, replication_jobs: ['default_copies'] }));
     const moves = [{ vps: '7', name: 'bank', from: HOST, to: { id: '2', name: 'host2' }, reason: 'apart' }];
-    await page.route(/\/api\/v1\/(?:balance|vps\/\w+|schedules\/\w+\/runs)$/, (route) => {
+    await page.route(/\/api\/v1\/(?:balance|vps\/\w+|vps-batches)$/, (route) => {
       const request = route.request();
-      if (request.method() === 'GET') return route.fulfill({ json: { moves } });
+      if (request.method() === 'GET')
+        return request.url().endsWith('/balance') ? route.fulfill({ json: { moves } }) : route.fallback();
       sent.push(`${request.url().split('/v1')[1]} ${request.postData() ?? ''}`.trim());
       return request.url().endsWith('/clinic')
         ? route.fulfill({ status: 409, json: { code: 'vps_busy', detail: 'clinic is <b>busy</b>' } })
-        : route.fulfill({ json: { tasks: [{}], skipped: [] } });
+        : route.fulfill({ json: { id: 'b1', tasks: [{}], skipped: [] } });
     });
-    await page.goto('/');
+    await page.goto('/recovery');
     await loaded(page);
     const answer = page.getByRole('region', { name: 'Would we survive?' });
     await expect(answer.getByRole('row', { name: /^host1/ }).getByRole('cell')).toHaveText([
@@ -114,18 +115,14 @@ test(
     await dialog.getByRole('button', { name: 'Move 1 server' }).click();
     await expect(dialog).toBeHidden();
 
-    // These rows have only what the button reads, so the dashboard must not poll them.
-    await page.getByRole('button', { name: /^Pause/ }).click();
-    await page.route(/\/api\/v1\/vps\?/, (route) => route.fulfill({ json: { items, total: items.length } }), {
-      times: 1,
-    });
+    await page.route('**/api/v1/vps-batches/b1*', () => {});
     await gaps.getByRole('button', { name: 'Copy now' }).click();
-    await expect(page.getByText('The copy of 12 servers has begun.')).toBeVisible();
+    await expect(page).toHaveURL(/\/vps\?batch=b1$/);
     expect(sent).toEqual([
       '/vps/clinic {"failover":"automatic"}',
       '/vps/shop {"failover":"automatic"}',
       '/balance {"deadline_seconds":86400}',
-      '/schedules/default_copies/runs',
+      `/vps-batches ${JSON.stringify({ action: 'replicate', vps: MANY })}`,
     ]);
   },
 );

@@ -69,8 +69,8 @@ test('the first run asks in short steps, and applies the answers', async ({ watc
   await write(page, 'POST', '/lists/allow/remove', {
     items: [{ network: '192.0.2.77' }, { network: '192.0.2.78' }],
   });
-  await page.getByRole('link', { name: 'To the dashboard' }).click();
-  await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
+  await page.getByRole('link', { name: 'To the overview' }).click();
+  await expect(page.getByRole('heading', { name: 'Overview' })).toBeVisible();
 });
 
 test(
@@ -116,5 +116,5 @@ test('on a phone the first run fits, and one tap skips it', EXTRA, async ({ watc
     await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth),
   ).toBe(0);
   await page.getByRole('link', { name: 'Skip, keep the settings' }).click();
-  await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
+  await expect(page.getByRole('heading', { name: 'Overview' })).toBeVisible();
 });

@@ -50,7 +50,7 @@ test(
     });
     await password.fill(oneTimePassword());
     await password.press('Enter');
-    await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
+    await expect(page.getByRole('heading', { name: 'Overview' })).toBeVisible();
   },
 );
 

@@ -1,6 +1,7 @@
 import type { Page, Route } from '@playwright/test';
 import { anAlert, withAlerts } from '../support/alerts.ts';
 import { forward } from '../support/api.ts';
+import { englishOn } from '../support/english.ts';
 import { checkFitsPhone, checkLooks } from '../support/looks.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, loaded, picture, test } from '../support/test.ts';
@@ -55,8 +56,15 @@ test('a dead host with 200 servers is a headline, a button and a table, also on 
   ]);
   await checkLooks(page, 'dead-host');
 
-  await page.setViewportSize({ width: 390, height: 844 });
-  await expect(alert.getByRole('button', { name: 'Take over its servers' })).toBeInViewport();
+  // The mail links to this page. A phone's own bars leave so much of 390 by 844.
+  await page.setViewportSize({ width: 390, height: 664 });
+  for (const part of [
+    alert.getByText('h2 is down.'),
+    alert.getByRole('button', { name: 'Take over its servers' }),
+    rows.nth(1),
+  ])
+    await expect(part).toBeInViewport({ ratio: 1 });
+  expect(await page.evaluate(() => scrollY)).toBe(0);
   await alert.getByRole('button', { name: 'Show all 200 affected servers' }).click();
   await expect(rows).toHaveCount(200);
   await expect(rows.last()).toContainText('Back on h3');
@@ -75,8 +83,9 @@ test('German words a dead host without English, and offers other details once', 
     page.getByText('h2 ist ausgefallen. 1 Server läuft wieder, 2 warten auf Sie, 197 haben keine Kopie.'),
   ).toBeVisible();
   await checkLooks(page, 'dead-host-german');
+  expect(await englishOn(page)).toEqual([]);
   await page.getByRole('button', { name: 'Einzelheiten auf Englisch' }).click();
-  await expect(page.getByText('of June')).toHaveCount(2);
+  await expect.poll(() => englishOn(page)).toEqual(['h1: of June', 'h3: of June']);
 });
 
 test('an alert is dismissed after a question that says what that means', async ({ watch }) => {
@@ -121,7 +130,7 @@ test('a console whose host is silent turns grey, links to the other hosts, and r
   await expect(page.getByRole('banner')).toContainText('No answer');
   await expect(page.getByRole('link', { name: 'Console of h9' })).toHaveAttribute(
     'href',
-    `https://192.0.2.9:${new URL(page.url()).port}/?range=1h`,
+    `https://192.0.2.9:${new URL(page.url()).port}/dashboard?range=1h`,
   );
   await picture(page, 'silent-host');
   await checkFitsPhone(page, 'silent-host');

@@ -5,7 +5,7 @@ import type { BrowserContextOptions, Locator, Page } from '@playwright/test';
 import { forward, get, write } from '../support/api.ts';
 import { codeOf } from '../support/authenticator.ts';
 import { checkLooks } from '../support/looks.ts';
-import { openEveryPage } from '../support/menu.ts';
+import { openEveryPage, openTab } from '../support/menu.ts';
 import { expect, loaded, picture, rowOf, test, type Watch } from '../support/test.ts';
 
 const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
@@ -61,6 +61,7 @@ test('a colleague is invited to one partition, and sees nothing outside it', asy
   await press(page, 'Add');
   await expect(rowOf(page, 'acme')).toBeVisible();
   await checkLooks(page, 'partitions');
+  await press(page, 'More about acme');
   await link(page, 'Add a user to acme').click();
   await fill(dialog(page), { 'E-mail': BEN });
   await dialog(page).getByLabel('Role').selectOption('partition-admin');
@@ -69,16 +70,31 @@ test('a colleague is invited to one partition, and sees nothing outside it', asy
   await expect(rowOf(page, BEN)).toContainText('invited');
   await checkLooks(page, 'users');
 
+  await write(page, 'PATCH', '/partitions/acme', { display_name: 'City <b>Bank</b>' });
+  await press(page, 'Search or jump to…');
+  await dialog(page).getByRole('combobox').fill('city');
+  await expect(dialog(page).getByRole('option').first()).toHaveText('City <b>Bank</b>Customer acme');
+  // Enter waits for the host's answer.
+  await dialog(page).getByRole('combobox').fill('ben@');
+  await page.keyboard.press('Enter');
+  await expect(heading(page)).toHaveText(BEN);
+
   watch.expectError(/status of 401/);
   const ben = await watch.open(invitation, SIGNED_OUT);
   await fill(ben, { 'New password': PASSWORD, 'Repeat the password': PASSWORD });
   await checkLooks(ben, 'set-password');
   await press(ben, 'Set the password');
   await expect(heading(ben)).toHaveText('Servers');
-  await link(ben, 'Users').click();
+  await expect(ben.getByRole('navigation', { name: 'Pages', exact: true }).getByRole('link')).toHaveText([
+    'Servers',
+    'Calls',
+    'Protection',
+    'Backups',
+    'Account',
+  ]);
+  await openTab(ben, 'Account', 'Users');
   await expect(rowOf(ben, BEN)).toContainText('acme');
   await expect(rowOf(ben, ANA)).toBeHidden();
-  await expect(link(ben, 'Dashboard')).toBeHidden();
   await picture(ben, 'partition-admin');
   await openEveryPage(ben);
   await expect(ben.getByText(/connecting/i)).toBeHidden();
@@ -200,8 +216,8 @@ test('a role can require a second factor, whose step names the e-mail address', 
   await fill(dan, { 'Current password': PASSWORD, 'Six digits from the app': codeOf(seed) });
   await press(dan, 'Turn on');
   const [recovery = ''] = (await takeSecret(dan, 'recovery-codes')).split('\n');
-  await link(dan, 'Dashboard').click();
-  await expect(heading(dan)).toHaveText('Dashboard');
+  await link(dan, 'Overview').click();
+  await expect(heading(dan)).toHaveText('Overview');
   await loaded(dan);
   await dan.goBack();
 

@@ -1,5 +1,7 @@
 <!-- Any number of some names. With `texts`, each has a line of its own. -->
 <script lang="ts" generics="Name extends string">
+  import { words } from '../words';
+  import { find } from '../lib/find';
   import Check from './Check.svelte';
 
   let {
@@ -16,6 +18,11 @@
     chosen: Name[];
   } = $props();
 
+  /** More names than this get a search. */
+  const FEW = 20;
+  let query = $state('');
+  const hasSearch = $derived(texts === undefined && names.length > FEW);
+
   function set(name: Name, checked: boolean): void {
     chosen = checked ? [...chosen, name] : chosen.filter((other) => other !== name);
   }
@@ -23,12 +30,21 @@
 
 <fieldset>
   <legend>{legend}</legend>
+  {#if hasSearch}<input
+      class="field"
+      type="search"
+      aria-label={words.blocks.search}
+      placeholder={words.blocks.search}
+      bind:value={query}
+      onkeydown={(event) => event.key === 'Enter' && event.preventDefault()}
+    />{/if}
   <div class:flow={texts === undefined}>
-    {#each names as name (name)}<Check
+    {#each find(names, hasSearch ? query : '', (name) => [name]) as name (name)}<Check
         label={texts?.[name] ?? name}
         bind:checked={() => chosen.includes(name), (checked) => set(name, checked)}
       />{/each}
   </div>
+  {#if hasSearch}<p class="small">{words.blocks.selected(chosen.length)}</p>{/if}
   {#if hint !== ''}<p class="dim small">{hint}</p>{/if}
 </fieldset>
 
@@ -36,6 +52,10 @@
   legend {
     padding: 0 0 2px;
     font-weight: 600;
+  }
+
+  input {
+    margin-bottom: 8px;
   }
 
   .flow {

@@ -26,13 +26,14 @@
       : FIREWALLS[host.firewall.mode] + ((host.lag ?? 0) > FAR_BEHIND ? `, ${say.catchingUp}` : '');
   });
   const explanation = $derived.by(() => {
-    if (host.unknown_since === null) return (!silent && host.firewall.reason) || undefined;
+    if (host.unknown_since === null)
+      return (!silent && words.original === '' && host.firewall.reason) || undefined;
     return host.last_heard_ms === null ? say.neverHeard : say.lastHeard(fullTime(host.unknown_since));
   });
 </script>
 
 <li data-state={silent ? 'silent' : host.firewall.mode} title={explanation}>
-  <a class="mono" href="/hosts?open={host.id}">{host.name}</a>
+  <a class="mono" href="/hosts/{host.id}">{host.name}</a>
   <span class="small nowrap">{state}</span>
 </li>
 

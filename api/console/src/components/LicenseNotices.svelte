@@ -14,13 +14,13 @@
     };
   });
 
-  /** The dashboard has them in its list of what needs attention. */
+  /** The overview has them in its list of what needs attention. */
   const warnings = $derived(route.path === '/' ? [] : licenseWarnings(licensing.value));
 </script>
 
 {#each warnings as { key, what, why } (key)}
   <Notice tone="warn">
     <strong>{what}</strong> <span>{why}</span>
-    {#if route.path !== '/hosts'}<a href="/hosts">{words.license.see}</a>{/if}
+    {#if route.path !== '/settings/license'}<a href="/settings/license">{words.license.see}</a>{/if}
   </Notice>
 {/each}

@@ -10,11 +10,13 @@
   import { isProvider, may, mayInOwn, sessions } from '../state/session.svelte';
   import { silence } from '../state/silence.svelte';
   import { laterWithTexts } from '../pages/guest/later';
+  import HostText from './HostText.svelte';
   import LicenseNotices from './LicenseNotices.svelte';
   import Notice from './Notice.svelte';
 
-  /** The dashboard has them in its list of what needs attention. */
-  const notices = $derived(route.path === '/' ? [] : hostNotices(hosts.cluster?.hosts ?? []));
+  /** These pages have them among their alerts. */
+  const hasAlerts = $derived(/^\/(?:$|alerts$)/.test(route.path));
+  const notices = $derived(hasAlerts ? [] : hostNotices(hosts.cluster?.hosts ?? []));
   const list = new Intl.ListFormat(words.locale);
   const ownAddress = laterWithTexts(() => import('../pages/protection/OwnAddress.svelte'), 'own-protection');
   const isCustomer = $derived(!isProvider() && mayInOwn('sip.read'));
@@ -90,13 +92,21 @@
     {:else if notice.kind === 'failing'}
       <Notice tone="bad">
         <strong>{words.cluster.failingNow(names(notice))}</strong>
-        <span>{notice.reason === null ? words.cluster.failingNoReason : sentence(notice.reason)}</span>
+        <span>
+          {#if notice.reason === null}{words.cluster.failingNoReason}{:else}<HostText
+              text={sentence(notice.reason)}
+            />{/if}
+        </span>
         <span>{words.cluster.failingMore}</span>
       </Notice>
     {:else}
       <Notice tone="warn">
         <strong>{words.cluster.watching(names(notice), notice.hosts.length)}</strong>
-        <span>{notice.reason === null ? words.cluster.watchingNoReason : sentence(notice.reason)}</span>
+        <span>
+          {#if notice.reason === null}{words.cluster.watchingNoReason}{:else}<HostText
+              text={sentence(notice.reason)}
+            />{/if}
+        </span>
         <span>{words.cluster.watchingMore}</span>
       </Notice>
     {/if}

@@ -9,7 +9,7 @@
 </script>
 
 {#if pages > 1}
-  <nav aria-label={words.blocks.pages}>
+  <div role="group" aria-label={words.blocks.pages}>
     <button type="button" class="button small" aria-disabled={page <= 1} onclick={() => turn(page - 1)}>
       {words.blocks.previous}
     </button>
@@ -17,11 +17,11 @@
     <button type="button" class="button small" aria-disabled={page >= pages} onclick={() => turn(page + 1)}>
       {words.blocks.next}
     </button>
-  </nav>
+  </div>
 {/if}
 
 <style>
-  nav {
+  div {
     display: flex;
     align-items: center;
     justify-content: flex-end;

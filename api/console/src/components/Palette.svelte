@@ -1,22 +1,10 @@
-<!-- Ctrl K: pages, customers, virtual servers, accounts of phones, calls, hosts, and any address typed here. -->
+<!-- Ctrl K: pages, customers, servers, users, accounts of phones, calls, hosts, and any address typed here. -->
 <script lang="ts">
   import Search from '@lucide/svelte/icons/search';
   import { words } from '../words';
   import { isAddress } from '../lib/address';
-  import * as api from '../lib/api';
-  import type { PhoneList } from '../lib/dto';
-  import { Problem } from '../lib/problem';
-  import {
-    callsFound,
-    customersFound,
-    failingFound,
-    phonesFound,
-    serversFound,
-    type Target,
-  } from '../lib/search';
-  import type { Vps } from '../pages/compute/dto';
-  import { getServers } from '../pages/vps/known';
-  import { groups } from '../routes';
+  import type { Target } from '../lib/search';
+  import { entries } from '../routes';
   import { hosts } from '../state/cluster.svelte';
   import { route } from '../state/route.svelte';
   import { may } from '../state/session.svelte';
@@ -24,65 +12,61 @@
   const MOST = 9;
   /** `g` and a page's key within this time open the page. */
   const CHORD_MS = 1200;
-  /** Phones are asked for when the user stops typing. */
+  /** The host is asked when the user stops typing. */
   const TYPING_MS = 150;
-  const NO_PHONES: Pick<PhoneList, 'items' | 'failing'> = { items: [], failing: [] };
 
   let dialog: HTMLDialogElement | undefined;
   let text = $state('');
   let at = $state(0);
   let chord = 0;
-  let servers = $state.raw<Vps[]>([]);
-  let phones = $state.raw(NO_PHONES);
+  /** What the host has found, by kind. */
+  let answers = $state<Target[][]>([]);
+  let search = $state<'asking' | 'done' | 'failed'>('done');
+  /** Enter was pressed before the answers came. */
+  let isAwaited = false;
 
-  const wanted = $derived(text.trim().toLowerCase());
-  const found = $derived.by((): Target[] => {
-    const matches = ({ name, about }: Target) => `${name} ${about}`.toLowerCase().includes(wanted);
-    const pages = groups().flatMap((group) =>
-      group.entries.flatMap((entry) =>
-        entry.places.map(({ name, path }): Target => ({
-          name,
-          about: entry.name === name ? group.name : entry.name,
-          href: path,
-        })),
-      ),
+  const typed = $derived(text.trim());
+  const wanted = $derived(typed.toLowerCase());
+  /** What the browser finds by itself. */
+  const known = $derived.by((): Target[] => {
+    if (may('sip.read') && isAddress(wanted))
+      return [{ name: wanted, about: words.addressMenu.why, href: `/ip/${wanted}` }];
+    const pages = entries().flatMap((entry) =>
+      entry.places.map(({ name, path }) => ({
+        name,
+        about: entry.name === name ? '' : entry.name,
+        href: path,
+      })),
     );
-    const own =
-      wanted === ''
-        ? []
-        : [
-            ...customersFound(servers, wanted),
-            ...serversFound(servers, wanted),
-            ...failingFound(phones.failing, wanted),
-            ...phonesFound(phones.items, wanted),
-          ].slice(0, MOST);
-    const calls = may('calls.read') ? callsFound(phones, wanted) : [];
-    if (!may('sip.read')) return [...pages.filter(matches), ...own, ...calls];
-    const isOne = isAddress(wanted);
-    const address = isOne ? [{ name: wanted, about: words.addressMenu.why, href: `/ip/${wanted}` }] : [];
-    const all = (hosts.cluster?.hosts ?? []).map((host): Target => ({
-      name: host.name,
-      about: words.titles.attacks,
-      href: `/attacks?q=${encodeURIComponent(`host:${host.name}`)}`,
+    const all = (hosts.cluster?.hosts ?? []).map(({ id, name }) => ({
+      name,
+      about: words.palette.host,
+      href: `/hosts/${id}`,
     }));
-    const matching = [...pages.filter(matches), ...own, ...all.filter(matches)];
-    const log =
-      wanted === '' || isOne
-        ? []
-        : [
-            {
-              name: words.palette.search(text.trim()),
-              about: words.titles.attacks,
-              href: `/attacks?q=${encodeURIComponent(text.trim())}`,
-            },
-          ];
-    return [...address, ...matching.slice(0, MOST), ...calls, ...log];
+    return [...pages, ...all]
+      .filter(({ name, about }) => `${name} ${about}`.toLowerCase().includes(wanted))
+      .slice(0, MOST);
+  });
+  const found = $derived.by((): Target[] => {
+    const log = {
+      name: words.palette.search(typed),
+      about: words.titles.attacks,
+      href: `/attacks?q=${encodeURIComponent(typed)}`,
+    };
+    return [
+      ...known,
+      ...answers.flat(),
+      ...(may('sip.read') && typed !== '' && !isAddress(wanted) ? [log] : []),
+    ];
   });
 
   $effect(() => {
-    if (wanted.length < 2 || !may('vps.read')) return;
+    answers = [];
+    isAwaited = false;
+    search = typed === '' ? 'done' : 'asking';
+    if (typed === '') return;
     const request = new AbortController();
-    const timer = setTimeout(() => void loadPhones(request.signal), TYPING_MS);
+    const timer = setTimeout(() => void ask(request.signal), TYPING_MS);
     return () => {
       clearTimeout(timer);
       request.abort();
@@ -92,26 +76,24 @@
   export function open(): void {
     text = '';
     at = 0;
-    phones = NO_PHONES;
     dialog?.showModal();
-    if (may('vps.read')) void loadServers();
   }
 
-  async function loadServers(): Promise<void> {
-    try {
-      servers = await getServers();
-    } catch (problem) {
-      // Pages and hosts are found without an answer too.
-      if (!(problem instanceof Problem)) throw problem;
-    }
-  }
-
-  async function loadPhones(signal: AbortSignal): Promise<void> {
-    try {
-      phones = await api.get<PhoneList>('/phones', { q: text.trim(), per: 200 }, signal);
-    } catch (problem) {
-      if (!(problem instanceof Problem) && !signal.aborted) throw problem;
-    }
+  async function ask(signal: AbortSignal): Promise<void> {
+    const asked = await import('../state/searches').then(
+      ({ searches }) => searches(typed, signal),
+      () => null,
+    );
+    if (!signal.aborted) answers = asked?.map(() => []) ?? [];
+    const ends = await Promise.allSettled(
+      (asked ?? []).map(async (answer, kind) => {
+        const targets = await answer;
+        if (!signal.aborted) answers[kind] = targets;
+      }),
+    );
+    if (signal.aborted) return;
+    search = asked === null || ends.some(({ status }) => status === 'rejected') ? 'failed' : 'done';
+    if (isAwaited && dialog?.open) go(found[0]);
   }
 
   function go(target: Target | undefined): void {
@@ -125,9 +107,11 @@
     if (step !== 0) {
       event.preventDefault();
       at = (at + step + found.length) % Math.max(found.length, 1);
+      document.getElementById(`palette-${at}`)?.scrollIntoView({ block: 'nearest' });
     } else if (event.key === 'Enter') {
       event.preventDefault();
-      go(found[at]);
+      isAwaited = search === 'asking' && known.length + answers.flat().length === 0;
+      if (!isAwaited) go(found[at]);
     }
   }
 
@@ -158,8 +142,7 @@
       event.preventDefault();
       field.focus();
     } else if (event.timeStamp - chord < CHORD_MS) {
-      const place = groups()
-        .flatMap(({ entries }) => entries)
+      const place = entries()
         .flatMap(({ places }) => places)
         .find(({ key }) => key === event.key);
       chord = 0;
@@ -205,6 +188,10 @@
       </li>
     {/each}
   </ul>
+  <p class="dim small" role="status">
+    {#if search === 'failed'}{words.palette
+        .incomplete}{:else if search === 'done' && found.length === 0}{words.blocks.nothing}{/if}
+  </p>
 </dialog>
 
 <style>
@@ -235,6 +222,8 @@
   }
 
   dialog {
+    width: min(560px, calc(100vw - 32px));
+    max-height: 80vh;
     margin-top: 12vh;
     padding: 12px;
   }

@@ -4,6 +4,7 @@
   import { protection } from '../lib/cluster';
   import type { Host } from '../lib/dto';
   import { visible } from '../lib/text';
+  import HostText from './HostText.svelte';
   import When from './When.svelte';
 
   const { hosts }: { hosts: readonly Host[] } = $props();
@@ -36,7 +37,9 @@
             <td class="outcome">
               <span class="nowrap">
                 {words.protection.outcomes[test.outcome]}
-              </span>{#if test.detail !== ''}<span class="dim small">: {visible(test.detail)}</span>{/if}
+              </span>{#if test.detail !== ''}<span class="dim small">
+                  : <HostText text={visible(test.detail)} />
+                </span>{/if}
             </td>
             <td data-label={words.dashboard.lastPassed}>
               {#if test.passed_at === null}<span class="dim">{words.protection.never}</span>{:else}<When

@@ -6,7 +6,7 @@
   import Play from '@lucide/svelte/icons/play';
   import { words } from '../words';
   import type { Session } from '../lib/dto';
-  import { groups, type Entry } from '../routes';
+  import { entries, type Entry } from '../routes';
   import { live } from '../state/live.svelte';
   import { showsPast } from '../state/past.svelte';
   import { route } from '../state/route.svelte';
@@ -32,11 +32,7 @@
   });
 
   const isCurrent = ({ places }: Entry) => places.some(({ path }) => `${route.path}/`.startsWith(`${path}/`));
-  const current = $derived(
-    groups()
-      .flatMap(({ entries }) => entries)
-      .find(isCurrent),
-  );
+  const current = $derived(entries().find(isCurrent));
   const tabs = $derived(
     (current?.places ?? []).map(({ name, path }) => ({
       text: name,
@@ -55,23 +51,20 @@
 </script>
 
 {#snippet pages()}
-  {#each groups() as group (group.name)}
-    <p class="group small dim">{group.name}</p>
-    <ul aria-label={group.name}>
-      {#each group.entries as entry (entry.name)}
-        {@const path = entry.places[0]?.path}
-        <li>
-          <a
-            class="page"
-            href={path}
-            aria-current={route.path === path ? 'page' : isCurrent(entry) ? 'true' : undefined}
-          >
-            <entry.Icon size={16} strokeWidth={1.75} />{entry.name}
-          </a>
-        </li>
-      {/each}
-    </ul>
-  {/each}
+  <ul>
+    {#each entries() as entry (entry.name)}
+      {@const path = entry.places[0]?.path}
+      <li>
+        <a
+          class="page"
+          href={path}
+          aria-current={route.path === path ? 'page' : isCurrent(entry) ? 'true' : undefined}
+        >
+          <entry.Icon size={16} strokeWidth={1.75} />{entry.name}
+        </a>
+      </li>
+    {/each}
+  </ul>
 {/snippet}
 
 <a class="skip button" href="#content">{words.nav.skip}</a>
@@ -180,15 +173,17 @@
     color: var(--ink);
   }
 
-  .group {
-    padding: 10px 8px 4px;
+  ul {
+    display: grid;
+    gap: 2px;
+    padding-top: 8px;
   }
 
   .page {
     display: flex;
     align-items: center;
-    gap: 8px;
-    min-height: 30px;
+    gap: 10px;
+    min-height: 36px;
     padding: 5px 8px;
     border-radius: var(--round);
     color: var(--ink);

@@ -1,14 +1,18 @@
 import { expect, test } from 'vitest';
 import type { FailingAccount, Phone } from './dto';
 import { samplePhone as phone, sampleServer as server } from './samples';
-import { callsFound, customersFound, failingFound, phonesFound, serversFound } from './search';
+import { callsFound, customerFound, failingFound, phonesFound, serverFound } from './search';
 
-test('a customer is found once, and so is each of the servers', () => {
-  const servers = [server(), server({ id: 'v2' }), server({ id: 'v3', partition: 'bank' })];
-  expect(customersFound(servers, 'acm')).toEqual([
-    { name: 'acme', about: 'Customer with 2 servers', href: '/vps?customer=acme' },
-  ]);
-  expect(serversFound(servers, 'acm').map(({ href }) => href)).toEqual(['/vps/v1', '/vps/v2']);
+test('a customer is shown by his display name, and a server with its customer', () => {
+  expect(customerFound({ name: 'city-bank', display_name: 'City Bank' })).toEqual({
+    name: 'City Bank',
+    about: 'Customer city-bank',
+    href: '/partitions/city-bank',
+  });
+  expect(serverFound(server(), 'acm')).toMatchObject({
+    about: expect.stringMatching(/^acme/),
+    href: '/vps/v1',
+  });
 });
 
 test('an account leads to its phone, and an address to the system that its phones use', () => {

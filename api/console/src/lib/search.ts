@@ -1,9 +1,9 @@
-/** The customers, servers, phones and calls that a search finds. Pure. */
+/** The customers, servers, users, phones and calls that a search finds. Pure. */
 
 import { words } from '../words';
 import { callsPage, scopeOf } from '../pages/calls/links';
 import type { Vps } from '../pages/compute/dto';
-import type { FailingAccount, Phone, PhoneList } from './dto';
+import type { Endpoint, FailingAccount, Partition, Phone, PhoneList, User } from './dto';
 import { visible } from './text';
 
 /** Most telephone systems have an extension 100. The calls of so many are offered one by one. */
@@ -15,28 +15,36 @@ export interface Target {
   href: string;
 }
 
-/** `wanted` is in lower case. */
-export function customersFound(servers: readonly Vps[], wanted: string): Target[] {
-  const counts = new Map<string, number>();
-  for (const { partition } of servers)
-    if (partition.toLowerCase().includes(wanted)) counts.set(partition, (counts.get(partition) ?? 0) + 1);
-  return [...counts].map(([name, n]) => ({
+export const customerFound = ({
+  name,
+  display_name: shown,
+}: Pick<Partition, 'name' | 'display_name'>): Target => ({
+  name: visible(shown ?? name),
+  about: words.palette.customer(name),
+  href: `/partitions/${encodeURIComponent(name)}`,
+});
+
+/** With the address that is being typed, or else with its primary one. `wanted` is in lower case. */
+export function serverFound({ id, name, partition, address, nics }: Vps, wanted: string): Target {
+  const typed = nics.flatMap((card) => card.addresses).find((own) => own.address.includes(wanted));
+  return {
     name,
-    about: words.palette.customer(n),
-    href: `/vps?customer=${encodeURIComponent(name)}`,
-  }));
+    about: [partition, typed?.address ?? address].filter(Boolean).join(' · '),
+    href: `/vps/${id}`,
+  };
 }
 
-/** Each with the address that is being typed, or else with its primary one. */
-export function serversFound(servers: readonly Vps[], wanted: string): Target[] {
-  return servers.flatMap(({ id, name, partition, address, nics }) => {
-    const typed = nics.flatMap((card) => card.addresses).find((own) => own.address.includes(wanted));
-    if (typed === undefined && !`${name} ${partition}`.toLowerCase().includes(wanted)) return [];
-    return [
-      { name, about: [partition, typed?.address ?? address].filter(Boolean).join(' · '), href: `/vps/${id}` },
-    ];
-  });
-}
+export const userFound = ({ id, email, first_name: first, last_name: last }: User): Target => ({
+  name: visible(`${first} ${last}`.trim() || email),
+  about: words.palette.user(visible(email)),
+  href: `/users/${id}`,
+});
+
+export const systemFound = ({ name, network }: Endpoint): Target => ({
+  name: visible(name),
+  about: `${words.titles.endpoints} · ${network}`,
+  href: `/settings/endpoints?q=${encodeURIComponent(network)}`,
+});
 
 /** One for each account; of the phones at a wanted address, one for each telephone system. */
 export function phonesFound(phones: readonly Phone[], wanted: string): Target[] {

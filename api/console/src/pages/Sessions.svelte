@@ -62,7 +62,7 @@
         <th scope="row" class="first"><bdi>{visible(name)}</bdi></th>
         <td data-label={say.address}><Address {address} /></td>
         <td data-label={say.host}>
-          {#if may('host.read')}<a class="mono" href="/hosts?open={host.id}">
+          {#if may('host.read')}<a class="mono" href="/hosts/{host.id}">
               {visible(host.name)}
             </a>{:else}<span class="mono">{visible(host.name)}</span>{/if}
         </td>

@@ -1,5 +1,7 @@
 /** The current page. Only the address bar stores it: the URL is the view. */
 
+import { movedTo } from '../lib/moved';
+
 type Change = Record<string, string | number | null>;
 
 class Route {
@@ -13,6 +15,7 @@ class Route {
   at = $derived(this.params.get('at'));
 
   constructor() {
+    this.#read();
     addEventListener('popstate', () => {
       const arrived = this.path !== location.pathname;
       this.#read();
@@ -70,6 +73,8 @@ class Route {
   }
 
   #read(): void {
+    const moved = movedTo(location.pathname, location.search);
+    if (moved !== null) history.replaceState(null, '', moved);
     this.path = location.pathname;
     this.search = location.search;
   }

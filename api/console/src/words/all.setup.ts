@@ -18,6 +18,7 @@ const PARTS: readonly Part[] = [
   'jobs',
   'limits',
   'lists',
+  'overview',
   'partitions',
   'readiness',
   'repositories',

@@ -23,6 +23,7 @@ const PARTS = {
   ip: 'ip',
   lists: 'lists',
   notifications: 'notifications',
+  overview: 'overview',
   partners: 'partners',
   setup: 'setup',
   access: 'access',

@@ -42,7 +42,7 @@ test('German has the known steps of a decision about a right', () => {
     token: null,
     network: null,
   };
-  expect(users.steps.not_in_partition?.(values)).toBe('ana@example.net gehört nicht zur Partition acme.');
-  expect(users.steps.partition_suspended?.(values)).toBe('Die Partition acme ist ausgesetzt.');
+  expect(users.steps.not_in_partition?.(values)).toBe('ana@example.net gehört nicht zu acme.');
+  expect(users.steps.partition_suspended?.(values)).toBe('Der Kunde acme ist ausgesetzt.');
   expect(users.steps.role_lacks?.(values)).toBe('Der Rolle viewer fehlt das Recht sip.block.');
 });

@@ -1,29 +1,34 @@
-<!-- The dashboard's list of alerts, and on demand those that have ended. -->
+<!-- The overview's alerts: hosts that are lost, then its answers, then what else needs attention. -->
 <script lang="ts">
+  import type { Snippet } from 'svelte';
   import { words } from '../../words';
-  import { route } from '../../state/route.svelte';
-  import Ended from './Ended.svelte';
-  import { openAlerts } from './open';
+  import type { Alert } from '../../lib/dto';
+  import type { Polled } from '../../state/polled.svelte';
+  import { forOverview } from './rows';
   import Rows from './Rows.svelte';
 
-  const say = words.alerts;
-  const open = openAlerts();
-  $effect(() => open.follow());
+  const {
+    open,
+    hasAnswers,
+    cards,
+  }: { open: Polled<Alert[]>; hasAnswers: boolean; cards: Snippet<[isHostLost: boolean]> } = $props();
 
-  const isFine = $derived(open.value?.length === 0 && open.problem === null);
-  const showsEnded = $derived(route.params.get('alerts') === 'ended');
+  const say = words.alerts;
+  const all = $derived(open.value ?? []);
+  const { lost, rest } = $derived(forOverview(all, hasAnswers));
+  const isFine = $derived(open.value !== null && open.problem === null && rest.length === 0);
 </script>
+
+{#if lost.length > 0}<div class="lost"><Rows alerts={lost} isBrief /></div>{/if}
+{@render cards(lost.length > 0)}
 
 <section aria-labelledby="needs" aria-busy={open.value === null && open.problem === null}>
   <div class="head">
     {#if isFine}<svg viewBox="0 0 16 16" width="16" height="16" aria-hidden="true">
         <path d="M2.5 8.5l3.5 3.5l7.5-8" />
       </svg>{/if}
-    <h2 id="needs">{isFine ? say.none : say.title}</h2>
-    {#if isFine}<span class="dim">{say.noneMore}</span>{/if}
-    <a class="small" href={route.with({ alerts: showsEnded ? null : 'ended', ended: null })}>
-      {showsEnded ? say.hideEnded : say.ended}
-    </a>
+    <h2 id="needs">{!isFine ? say.title : all.length === 0 ? say.none : say.noOther}</h2>
+    <a class="small" href="/alerts">{say.all(all.length)}</a>
   </div>
   {#if open.problem !== null}
     <p class="failed" role="alert">
@@ -31,13 +36,16 @@
       <button type="button" class="button small" onclick={() => open.load()}>{words.blocks.retry}</button>
     </p>
   {/if}
-  <Rows alerts={open.value ?? []} />
-  {#if showsEnded}<Ended />{/if}
+  <Rows alerts={rest} isBrief />
 </section>
 
 <style>
   section {
     padding-block: 12px;
+  }
+
+  .lost {
+    padding-top: 8px;
   }
 
   .head {

@@ -5,15 +5,19 @@
   import { duration, instant } from '../../lib/countdown';
   import type { Alert } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
+  import { forPage } from '../../lib/host-sentence';
+  import { escapeInvisible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
+  import HostText from '../../components/HostText.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import Turn, { pageIn } from '../compute/Turn.svelte';
   import { affectedBy } from './affected';
   import Affected from './Affected.svelte';
-  import HostText from './HostText.svelte';
-  import { detailOf, told } from './rows';
+  import { detailOf, matching, told } from './rows';
+
+  const { query }: { query: string } = $props();
 
   const PER = 10;
   const say = words.alerts;
@@ -25,7 +29,7 @@
   $effect(() => all.follow());
 
   const ended = $derived(
-    (all.value ?? [])
+    matching(all.value ?? [], query)
       .flatMap((alert) => (alert.ended_at === null ? [] : [{ alert, end: alert.ended_at }]))
       .sort((a, b) => instant(b.end) - instant(a.end)),
   );
@@ -43,7 +47,9 @@
           <tr>
             <th scope="row" class="wide">
               {what}
-              {#if detail !== null}<p class="dim small"><HostText text={detail} /></p>{/if}
+              {#if detail !== null}<p class="dim small">
+                  <HostText text={escapeInvisible(forPage(detail, clock.now))} />
+                </p>{/if}
               {#if alert.subject.type !== 'server'}<Affected affected={affectedBy([alert])} />{/if}
             </th>
             <td class="figures nowrap" data-label={say.began}>
@@ -59,7 +65,7 @@
     </table>
     <Turn name="ended" total={ended.length} per={PER} />
   {:else if all.value !== null}
-    <p class="dim">{say.noneEnded}</p>
+    <p class="dim">{query === '' ? say.noneEnded : words.blocks.nothing}</p>
   {/if}
 </Section>
 

@@ -3,6 +3,8 @@
   import { words } from '../../words';
   import type { Alert } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
+  import { forPage } from '../../lib/host-sentence';
+  import { escapeInvisible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
@@ -10,22 +12,27 @@
   import { hasFates } from './affected';
   import Affected from './Affected.svelte';
   import Dismiss from './Dismiss.svelte';
-  import HostText from './HostText.svelte';
   import Item from './Item.svelte';
   import { DETAILED, detailOf, isMendedByTakeover, linkOf, nameOf, rowsOf, type Row } from './rows';
   import Silence from './Silence.svelte';
 
-  const { alerts }: { alerts: readonly Alert[] } = $props();
+  interface Props {
+    alerts: readonly Alert[];
+    /** Further rows fold, unless they are critical, so that the rest of the page stays in sight. */
+    most?: number;
+    /** Shows the host's own words only on request, as other languages than English always do. */
+    isBrief?: boolean;
+  }
 
-  /** Further rows fold, unless they are critical, so that the rest of the page stays in sight. */
-  const SHOWN = 4;
+  const { alerts, most = 4, isBrief = false }: Props = $props();
+
   const say = words.alerts;
   const rows = $derived(rowsOf(alerts));
-  /** The rows whose English details the reader has asked for. */
-  const asked = $state<Record<string, boolean | undefined>>({});
+  let isAsked = $state(false);
+  const hasDetails = $derived(isAsked || (!isBrief && words.original === ''));
   const shown = $derived(
     Math.max(
-      SHOWN,
+      most,
       rows.filter(({ alerts: [first] }) => first.severity === 'critical' && first.silenced_until === null)
         .length,
     ),
@@ -36,27 +43,34 @@
   $effect(() => (alerts.some(offersTakeover) ? void takeover.load() : undefined));
 </script>
 
-{#snippet item({ key, alerts, what, advice, link, affected }: Row)}
+{#snippet item({ alerts, what, advice, link, affected }: Row)}
   {@const [first] = alerts}
   {@const isFated = hasFates(first)}
   {#snippet details()}
-    {#each alerts.slice(0, DETAILED) as alert, place (alert.id)}
-      {@const own = linkOf([alert])}
-      {@const detail = detailOf(alert)}
-      <p class="dim small">
-        {#if own !== null && own.href !== link?.href}<a href={own.href}>{nameOf(alert)}</a>{/if}
-        {#if alert.partition !== null && alert.partition !== 'system' && route.path === '/'}<a
-            href="/vps?customer={encodeURIComponent(alert.partition)}"
-          >
-            {say.customer(alert.partition)}
-          </a>{/if}
-        {#if isFated}{advice}{/if}
-        {#if detail !== null}<HostText text={detail} hasButton={place === 0} bind:isAsked={asked[key]} />{/if}
-        {#if alert.since !== null}<time class="nowrap" datetime={alert.since}>
-            ({say.since(shortTime(alert.since, clock.now))})
-          </time>{/if}
-      </p>
-    {/each}
+    <div class:line={!hasDetails}>
+      {#each alerts.slice(0, DETAILED) as alert, place (alert.id)}
+        {@const own = linkOf([alert])}
+        {@const detail = detailOf(alert)}
+        <p class="dim small">
+          {#if own !== null && own.href !== link?.href}<a href={own.href}>{nameOf(alert)}</a>{/if}
+          {#if alert.partition !== null && alert.partition !== 'system' && ['/', '/alerts'].includes(route.path) && (hasDetails || alerts.length === 1)}<a
+              href="/vps?customer={encodeURIComponent(alert.partition)}"
+            >
+              {say.customer(alert.partition)}
+            </a>{/if}
+          {#if isFated}{advice}{/if}
+          {#if detail !== null && hasDetails}<bdi lang="en">
+              {escapeInvisible(forPage(detail, clock.now))}
+            </bdi>{/if}
+          {#if alert.since !== null && (hasDetails || place === 0 || own?.href !== link?.href)}<time
+              class="nowrap"
+              datetime={alert.since}
+            >
+              ({say.since(shortTime(alert.since, clock.now))})
+            </time>{/if}
+        </p>
+      {/each}
+    </div>
   {/snippet}
   {#snippet table()}
     {#if isFated}{@render details()}{/if}
@@ -94,8 +108,17 @@
     </ul>
   </details>
 {/if}
+{#if !hasDetails && alerts.some((alert) => detailOf(alert) !== null)}
+  <button type="button" class="link small" onclick={() => (isAsked = true)}>{say.details}</button>
+{/if}
 
 <style>
+  .line {
+    display: flex;
+    flex-wrap: wrap;
+    column-gap: 12px;
+  }
+
   ul {
     margin-bottom: 8px;
   }

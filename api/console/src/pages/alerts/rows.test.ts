@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { sampleAffected as affected, sampleAlert as alert } from '../../lib/samples';
 import { fateOf } from './affected';
-import { detailOf, isMendedByTakeover, rowsOf } from './rows';
+import { detailOf, forOverview, isMendedByTakeover, matching, rowsOf } from './rows';
 
 const host = { id: '1', name: 'host1' };
 
@@ -25,7 +25,7 @@ test('each dead host leads to its servers, or to itself if it has none', () => {
     alert('host-inactive', 'host', '1', { servers: [{ id: 'v1', name: 'pbx1' }] }),
     alert('host-inactive', 'host', '2'),
   ]);
-  expect(rows.map(({ link }) => link?.href)).toEqual(['/vps?host=1', '/hosts?open=2']);
+  expect(rows.map(({ link }) => link?.href)).toEqual(['/vps?host=1', '/hosts/2']);
 });
 
 test('a held failover leads to the servers of its host, and a stuck drain to its progress', () => {
@@ -35,7 +35,7 @@ test('a held failover leads to the servers of its host, and a stuck drain to its
     alert('drain-stuck', 'host', '2', { servers }),
     alert('drain-stuck', 'host', '3', { servers }),
   ]);
-  expect(rows.map(({ link }) => link?.href)).toEqual(['/vps?host=1', '/hosts?open=2', '/hosts?open=3']);
+  expect(rows.map(({ link }) => link?.href)).toEqual(['/vps?host=1', '/hosts/2', '/hosts/3']);
 });
 
 test('pools, jobs and named systems lead to their pages', () => {
@@ -133,9 +133,21 @@ test('a gap leads to the answer on the dashboard, and needs no English details',
     alert(kind, 'cluster', ''),
   );
   expect(rowsOf(alerts).map(({ link }) => link?.href)).toEqual([
-    '#survival',
-    '#survival',
+    '/recovery',
+    '/recovery',
     '/settings/notifications',
   ]);
   expect(alerts.map(detailOf)).toEqual([null, null, null]);
+});
+
+test('the overview puts a dead host first, and leaves out notices and what its answers say', () => {
+  const all = [
+    alert('host-inactive', 'host', '1'),
+    alert('alerts-reach-nobody', 'cluster', 'c'),
+    alert('countries', 'host', '2', { severity: 'notice' }),
+    alert('no-copy', 'server', 'v1'),
+  ];
+  expect(forOverview(all, true)).toEqual({ lost: [all[0]], rest: [all[3]] });
+  expect(forOverview(all, false).rest).toEqual([all[1], all[3]]);
+  expect(matching(all, 'Country')).toEqual([all[2]]);
 });

@@ -4,6 +4,7 @@ import { words } from '../../words';
 import type { Worded } from '../../words/en/alerts';
 import { isAddress } from '../../lib/address';
 import type { Affected, Alert } from '../../lib/dto';
+import { find } from '../../lib/find';
 import { escapeInvisible, visible } from '../../lib/text';
 import { callsPage } from '../calls/links';
 import { jobPage } from '../compute/job-page';
@@ -36,7 +37,7 @@ const ALONE =
 /** Kinds of which the console's own words say all. */
 const COMPLETE =
   /^(?:host-(?:inactive|stalled)|engines-down|failover-held|pool-(?:gone|read-only)|server-(?:silent|paused)|job-empty|watch-only|no-leader|calls-off)$/;
-/** Kinds whose details and buttons are in the dashboard's answer to "would we survive?". */
+/** Kinds whose details and buttons are on the page Failover. */
 const GAPS =
   /^(?:would-not-survive|alerts-reach-nobody|no-defaults|safety-off|backups-lacking|proof-late|misplaced)$/;
 /** Kinds that take the servers of a host out of service. */
@@ -50,10 +51,10 @@ const PLACES: Record<string, Place> = {
   ports: ['settings', '/settings/firewall'],
   'messages-failed': ['outbox', '/settings/notifications?part=outbox'],
   'repository-failing': ['datasets', '/backups'],
-  'route-missing': ['networks', '/storage'],
-  'network-split': ['networks', '/storage'],
+  'route-missing': ['networks', '/networks'],
+  'network-split': ['networks', '/networks'],
   'calls-off': ['settings', '/settings/calls'],
-  license: ['license', '/hosts'],
+  license: ['license', '/settings/license'],
   'alerts-reach-nobody': ['notifications', '/settings/notifications'],
 };
 /** The tab of a server that mends a kind, unless it is the first. */
@@ -127,6 +128,15 @@ export function detailOf(alert: Alert): string | null {
   return wordsOf(alert) === undefined ? null : alert.headline;
 }
 
+export const matching = (alerts: readonly Alert[], text: string): Alert[] =>
+  find(alerts, text, (alert) => [
+    told([alert]).what,
+    alert.text,
+    alert.partition,
+    alert.host?.name,
+    ...alert.affected.flatMap(({ server, partition }) => [server.name, partition]),
+  ]);
+
 export function nameOf({ subject, host }: Alert): string {
   return visible(
     subject.type === 'pool' && host !== null ? words.alerts.poolOf(subject.name, host.name) : subject.name,
@@ -146,6 +156,21 @@ export function linkOf(alerts: Row['alerts']): Link | null {
 const isAboutLostServers = ({ kind, servers }: Pick<Alert, 'kind' | 'servers'>): boolean =>
   LOSES_SERVERS.test(kind) && servers.length > 0;
 
+/**
+ * The overview's share of the alerts: hosts that are lost stand above its answers, and the rest below them.
+ * It leaves out mere notices, and what the answers say if it `hasAnswers`.
+ */
+export function forOverview(alerts: readonly Alert[], hasAnswers: boolean): { lost: Alert[]; rest: Alert[] } {
+  const isLost = (alert: Alert) =>
+    alert.silenced_until === null && (alert.kind === 'host-inactive' || isAboutLostServers(alert));
+  return {
+    lost: alerts.filter(isLost),
+    rest: alerts.filter(
+      (alert) => !isLost(alert) && alert.severity !== 'notice' && !(hasAnswers && GAPS.test(alert.kind)),
+    ),
+  };
+}
+
 /** Whether a takeover of the alert's host would bring a server back. */
 export function isMendedByTakeover(alert: Alert): boolean {
   // A host without an uplink can still move its servers, which loses no write.
@@ -160,7 +185,7 @@ export function isMendedByTakeover(alert: Alert): boolean {
 function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place | null {
   const id = encodeURIComponent(subject.id);
   if (Object.hasOwn(PLACES, kind)) return PLACES[kind] ?? null;
-  if (GAPS.test(kind)) return ['gaps', '#survival'];
+  if (GAPS.test(kind)) return ['gaps', '/recovery'];
   if (kind.startsWith('audio-')) {
     const scope = subject.type === 'server' ? { vps: id } : { system: subject.id };
     return ['badCalls', callsPage(isOne && subject.type !== 'host' ? scope : {}, { show: 'bad' })];
@@ -168,11 +193,11 @@ function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place
   switch (subject.type) {
     case 'host':
       if (kind === 'engines-down') return ['pools', isOne ? `/storage?host=${id}` : '/storage'];
-      if (kind === 'drain-stuck') return ['drain', `/hosts?open=${id}`];
+      if (kind === 'drain-stuck') return ['drain', `/hosts/${id}`];
       if (isAboutLostServers({ kind, servers })) return ['itsServers', `/vps?host=${id}`];
       return [
         kind === 'unprotected' || kind === 'untested' ? 'test' : 'hosts',
-        isOne ? `/hosts?open=${id}` : '/hosts',
+        isOne ? `/hosts/${id}` : '/hosts',
       ];
     case 'server': {
       if (!isOne) return ['servers', `/vps?alert=${encodeURIComponent(kind)}`];

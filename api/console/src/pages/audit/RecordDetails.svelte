@@ -39,7 +39,7 @@
 <Facts
   facts={[
     [say.action, record.action],
-    [words.titles.partitions, record.partitions.join(', ')],
+    [words.titles.customers, record.partitions.join(', ')],
     [say.host, record.host.name || record.host.id],
     [say.request, joined(record.method, record.path)],
     [say.result, joined(record.http_status, record.error_code)],

@@ -11,7 +11,7 @@
   import type { Dataset } from '../compute/dto';
   import { mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
-  import DefaultsButton from '../safety/DefaultsButton.svelte';
+  import DefaultsButton from '../replication/DefaultsButton.svelte';
 
   const datasets = new Polled<Page<Dataset>>(() => (may('host.read') ? '/datasets' : null));
   $effect(() => datasets.follow());

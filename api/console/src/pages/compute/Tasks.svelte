@@ -19,12 +19,16 @@
   import { took } from './units';
   import { act, mayAct } from './writes';
 
-  const { vps = null, per }: { vps?: string | null; per: number } = $props();
+  /** With a `filter` it fills a page, which has the heading. */
+  const { vps = null, per, filter }: { vps?: string | null; per: number; filter?: api.Params } = $props();
 
   const say = words.compute;
-  const tasks = new Polled<Page<Task>>(() => `/vps-tasks${api.query({ vps, per, page: pageIn('tasks') })}`, {
-    isBusy: ({ items }) => items.some((task) => task.state === 'running' || task.cleaning_up),
-  });
+  const tasks = new Polled<Page<Task>>(
+    () => `/vps-tasks${api.query({ ...filter, vps, per, page: pageIn('tasks') })}`,
+    {
+      isBusy: ({ items }) => items.some((task) => task.state === 'running' || task.cleaning_up),
+    },
+  );
   $effect(() => tasks.follow());
 
   const subjectOf = (task: Task) => task.vps?.name ?? task.image ?? task.repository ?? task.pool;
@@ -46,10 +50,10 @@
     );
 </script>
 
-<Section title={say.tasks}>
+{#snippet list()}
   <Loading of={tasks} />
   {#if tasks.value?.total === 0}
-    <Nothing text={say.noTasks} />
+    <Nothing text={Object.values(filter ?? {}).some(Boolean) ? words.blocks.nothing : say.noTasks} />
   {:else if tasks.value !== null}
     <table class="rows" aria-label={say.tasks}>
       <thead>
@@ -63,7 +67,12 @@
         {#each tasks.value.items as task (task.id)}
           <tr>
             <th scope="row" class="wide">
-              {kindOf(task)} <strong>{subjectOf(task)}</strong>
+              {kindOf(task)}
+              <strong>
+                {#if vps === null && task.vps && task.kind !== 'delete'}<a href="/vps/{task.vps.id}">
+                    {task.vps.name}
+                  </a>{:else}{subjectOf(task)}{/if}
+              </strong>
               <div class="dim small">{task.by === 'system' ? say.automatic : task.by}</div>
             </th>
             <td class="wide state">
@@ -95,7 +104,9 @@
     </table>
     <Turn name="tasks" total={tasks.value.total} {per} />
   {/if}
-</Section>
+{/snippet}
+
+{#if filter === undefined}<Section title={say.tasks}>{@render list()}</Section>{:else}{@render list()}{/if}
 
 <style>
   .state {

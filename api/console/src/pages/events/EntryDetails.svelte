@@ -21,8 +21,8 @@
 </script>
 
 <div class="acts">
-  {#if entry.index > 1}<a class="button small" href="/?at={entry.index - 1}">{say.before}</a>{/if}
-  <a class="button small" href="/?at={entry.index}">{say.after}</a>
+  {#if entry.index > 1}<a class="button small" href="/dashboard?at={entry.index - 1}">{say.before}</a>{/if}
+  <a class="button small" href="/dashboard?at={entry.index}">{say.after}</a>
   <button type="button" class="button small" onclick={copy}>{say.copy}</button>
 </div>
 {#each entry.events as event, place (place)}

@@ -47,14 +47,14 @@
       </p>{/if}
   </td>
   <td class="by" data-label={say.by}>
-    {#if by === null}<a class="mono" href="/hosts?open={entry.host.id}">{host}</a>
+    {#if by === null}<a class="mono" href="/hosts/{entry.host.id}">{host}</a>
     {:else}<bdi>{visible(by)}</bdi>
-      <a class="under dim small" href="/hosts?open={entry.host.id}">{say.on(host)}</a>{/if}
+      <a class="under dim small" href="/hosts/{entry.host.id}">{say.on(host)}</a>{/if}
   </td>
   <td class="act">
     <a
       class="then"
-      href="/?at={entry.index}"
+      href="/dashboard?at={entry.index}"
       aria-label={say.then(entry.index)}
       title={say.then(entry.index)}
     >

@@ -39,7 +39,7 @@
 
   function open(event: SubmitEvent): void {
     event.preventDefault();
-    if (at !== null && refused === null) route.go(`/${query({ at })}`);
+    if (at !== null && refused === null) route.go(`/dashboard${query({ at })}`);
   }
 </script>
 
@@ -47,7 +47,9 @@
   <h2 id="past"><History size={16} strokeWidth={1.75} />{say.past}</h2>
   {#each MOMENTS as { text, at } (text)}
     {@const early = tooEarly(at)}
-    {#if early === null}<a class="button small" href="/{query({ at: new Date(at).toISOString() })}">{text}</a>
+    {#if early === null}<a class="button small" href="/dashboard{query({ at: new Date(at).toISOString() })}">
+        {text}
+      </a>
     {:else}<button type="button" class="button small" aria-disabled="true" title={early}>{text}</button>{/if}
   {/each}
   <form onsubmit={open}>

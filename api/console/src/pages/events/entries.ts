@@ -142,6 +142,9 @@ export const KINDS = {
     'UsageRecorded',
     'DefaultsSet',
     'DefaultsFollowed',
+    'BatchOrdered',
+    'BatchAdvanced',
+    'BatchCancelled',
   ],
   // These come every few minutes, and would bury the other events of servers.
   copies: ['RoundClaimed', 'RoutinesBegun', 'RoutinesAdvanced', 'SpentPointsRemoved'],

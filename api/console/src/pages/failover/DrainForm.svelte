@@ -1,7 +1,7 @@
 <!-- Empties a host for maintenance, or gives it its servers back. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { getAll } from '../../lib/all';
+  import { getAllBy } from '../../lib/all';
   import * as api from '../../lib/api';
   import { hosts } from '../../state/cluster.svelte';
   import { Polled } from '../../state/polled.svelte';
@@ -23,7 +23,10 @@
   const say = words.failover;
   const shared = words.compute;
   const sending = new Sending();
-  const all = new Polled<Vps[]>(() => '/vps', { fetch: getAll });
+  const all = new Polled<Vps[]>(() => '/vps', {
+    fetch: (path, signal) =>
+      getAllBy<Vps>(({ id }) => id, path, signal, { host: verb === 'undrain' ? null : host.id }),
+  });
   $effect(() => all.follow());
   let deadline = $state(DEFAULT_DEADLINE);
   const moving = $derived(

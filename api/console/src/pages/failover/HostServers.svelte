@@ -58,7 +58,10 @@
         />{/if}
       {#if may('vps.takeover') && offered.length > 0}
         <div class="buttons">
-          {#each offered as offer (offer)}<Act kind="small" onclick={() => (asked = offer)}>
+          {#each offered as offer, place (offer)}<Act
+              {...place === 0 && { kind: 'main' }}
+              onclick={() => (asked = offer)}
+            >
               {say[offer]}
             </Act>{/each}
         </div>

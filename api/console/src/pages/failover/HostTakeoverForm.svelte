@@ -1,7 +1,7 @@
 <!-- Takes over all servers of a host. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { getAll } from '../../lib/all';
+  import { getAllBy } from '../../lib/all';
   import * as api from '../../lib/api';
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
@@ -18,12 +18,12 @@
 
   const say = words.failover;
   const sending = new Sending();
-  const all = new Polled<Vps[]>(() => '/vps', { fetch: getAll });
+  const all = new Polled<Vps[]>(() => '/vps', {
+    fetch: (path, signal) => getAllBy<Vps>(({ id }) => id, path, signal, { host: host.id }),
+  });
   $effect(() => all.follow());
 
-  const servers = $derived(
-    (all.value ?? []).filter((vps) => vps.host.id === host.id).toSorted((a, b) => b.priority - a.priority),
-  );
+  const servers = $derived((all.value ?? []).toSorted((a, b) => b.priority - a.priority));
   const on = $derived(servers.filter(({ wanted }) => wanted === 'running'));
   const able = $derived(on.filter(canBeTakenOver));
   let wish = $state(newWish());

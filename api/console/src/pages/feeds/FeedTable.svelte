@@ -6,6 +6,7 @@
   import { clock } from '../../state/clock.svelte';
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
+  import HostText from '../../components/HostText.svelte';
   import When from '../../components/When.svelte';
   import { MODES, type Feed, type Mode, type Subscriptions } from './subscriptions';
 
@@ -61,7 +62,7 @@
               {text.failing}
               <time datetime={failure.since} title={fullTime(failure.since)}>
                 {shortTime(failure.since, clock.now)}
-              </time>: <span lang="en">{sentence(failure.reason)}</span>
+              </time>: <HostText text={sentence(failure.reason)} />
             </span>{/if}
         </td>
         <td class="act">

@@ -1,15 +1,7 @@
 <!-- What is blocked, for how long, and what a block closes. -->
 <script lang="ts">
   import { words } from '../../words';
-  import {
-    formatPorts,
-    formatSpan,
-    formatSpans,
-    readNumber,
-    readPorts,
-    readSpans,
-    readWebhook,
-  } from './fields';
+  import { formatPorts, formatSpan, formatSpans, readNumber, readPorts, readSpans } from './fields';
   import { PRESETS, presetOf, type Preset, type Settings } from './settings';
   import Options from '../../components/Options.svelte';
   import Setting from './Setting.svelte';
@@ -117,16 +109,6 @@
   onchange={(feed_quorum) => onchange({ feed_quorum })}
   size="short"
   numeric
-/>
-
-<TextSetting
-  name={fields.webhook}
-  about={about.webhook}
-  right={right.webhook}
-  value={settings.webhook}
-  read={readWebhook}
-  show={(url) => url}
-  onchange={(webhook) => onchange({ webhook })}
 />
 
 <style>

@@ -10,6 +10,7 @@
   import { clock } from '../../state/clock.svelte';
   import { may } from '../../state/session.svelte';
   import { instant } from '../../lib/countdown';
+  import HostText from '../../components/HostText.svelte';
   import { replaceDatabase, type Source } from './database';
   import Setting from './Setting.svelte';
 
@@ -86,7 +87,7 @@
       {failing
         .filter((host) => host.geo?.problem === problem)
         .map((host) => host.name)
-        .join(', ')}: {sentence(problem)}
+        .join(', ')}: <HostText text={sentence(problem)} />
     </p>
   {/each}
   <div class="buttons">

@@ -70,7 +70,7 @@
         {@const role = heard ? host.role : 'unknown'}
         <tr class:silent={!heard}>
           <th scope="row" class="first">
-            <a class="mono" href="/hosts?open={host.id}">{host.name}</a>
+            <a class="mono" href="/hosts/{host.id}">{host.name}</a>
             {#if host.this}<span class="dim small">{words.cluster.thisHost}</span>{/if}
           </th>
           <td class="role" class:leads={role === 'leader'} title={TITLES[role]}>{ROLES[role]}</td>

@@ -10,6 +10,7 @@
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
+  import HostText from '../../components/HostText.svelte';
 
   type Projection = components['schemas']['Projection'];
 
@@ -23,8 +24,7 @@
   const refused = $derived(hosts.writesRefused ?? (rebuilding ? say.rebuilding : null));
 
   function checked({ diverged_at: diverged, last_rebuild: last }: Projection): string {
-    if (last !== null)
-      return `${say.outcomes[last.outcome]}${last.detail === '' ? '' : `: ${visible(last.detail)}`}`;
+    if (last !== null) return say.outcomes[last.outcome];
     return diverged === null ? say.neverRebuilt : say.divergedAt(diverged);
   }
 
@@ -68,7 +68,9 @@
               {row.checkpoint === null ? say.readsAll : say.continuesAt(row.checkpoint)}
             </td>
             <td class="wide" class:bad={row.diverged_at !== null || row.last_rebuild?.outcome === 'failed'}>
-              {checked(row)}
+              {checked(row)}{#if row.last_rebuild?.detail}: <HostText
+                  text={visible(row.last_rebuild.detail)}
+                />{/if}
             </td>
           </tr>
         {/each}

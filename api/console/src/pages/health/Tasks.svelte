@@ -5,6 +5,7 @@
   import { visible } from '../../lib/text';
   import type { components } from '$openapi';
   import { Resource } from '../../state/resource.svelte';
+  import HostText from '../../components/HostText.svelte';
   import When from '../../components/When.svelte';
 
   type Task = components['schemas']['Task'];
@@ -19,7 +20,6 @@
   const others = $derived(all.filter((task) => task.problem === null));
 
   function result(task: Task): string {
-    if (task.problem !== null) return visible(task.problem);
     if (task.activity === 'standby') return say.standby;
     if (task.activity === 'running') return say.running;
     return task.last_run === null ? '–' : say.fine;
@@ -38,7 +38,9 @@
                 at={task.last_run}
               />{/if}
           </td>
-          <td class="wide" class:bad={task.problem !== null}>{result(task)}</td>
+          <td class="wide" class:bad={task.problem !== null}>
+            {#if task.problem === null}{result(task)}{:else}<HostText text={visible(task.problem)} />{/if}
+          </td>
         </tr>
       {/each}
     </tbody>

@@ -1,100 +1,70 @@
-<!-- What a host reports about itself, its self-tests, and what can be done with it. -->
+<!-- What a host reports about its firewall, its sensor and its versions. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { isHeard } from '../../lib/cluster';
   import type { Host } from '../../lib/dto';
   import { formatNumber, fullTime } from '../../lib/format';
-  import { sentence, visible } from '../../lib/text';
-  import { hosts } from '../../state/cluster.svelte';
-  import { may } from '../../state/session.svelte';
-  import { laterWithTexts } from '../guest/later';
-  import { remove } from './actions';
-  import SelfTest from './SelfTest.svelte';
+  import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import HostText from '../../components/HostText.svelte';
+  import { daysSince } from './hosts';
 
   const { host }: { host: Host } = $props();
 
   const say = words.hosts;
-  const heard = $derived(isHeard(host));
-  const refused = $derived(hosts.writesRefused ?? (heard ? say.removeRefused : null));
-  const load = laterWithTexts(() => import('../service/HostLoad.svelte'), 'service');
-  const servers = laterWithTexts(() => import('../failover/HostServers.svelte'), ['compute', 'failover']);
-  $effect(() => void load.load());
-  $effect(() => (may('vps.read') ? void servers.load() : undefined));
 
-  interface Fact {
-    name: string;
-    text: string | null;
-    /** A sentence, which takes a line of its own. */
-    long?: boolean;
-  }
-
-  const facts = $derived.by((): Fact[] => {
-    const { address, kernel, firewall, sensor, reports, geo } = host;
-    const number = (value: number | undefined) => (value === undefined ? null : formatNumber(value));
-    const known = [{ name: say.address, text: address }];
-    if (!heard) return known;
-    const built = geo === null || geo.built_at === null ? null : say.builtAt(fullTime(geo.built_at));
+  const facts = $derived.by((): [name: string, text: string | null | undefined, explanation?: string][] => {
+    const { excluded, version, kernel, sensor, reports, geo, drop_delay: delay } = host;
+    const built = geo?.built_at;
     return [
-      { name: say.firewall, text: visible(firewall.reason), long: true },
-      {
-        name: say.database,
-        text: geo === null || geo.problem === '' ? built : visible(geo.problem),
-        long: true,
-      },
-      ...known,
-      { name: say.sensorOn, text: sensor === null ? null : visible(sensor.source) },
-      { name: say.kernel, text: kernel },
-      { name: say.messages, text: number(sensor?.sip_messages) },
-      { name: say.malformed, text: number(sensor?.malformed) },
-      { name: say.lostPackets, text: number(sensor?.dropped) },
-      {
-        name: say.reports,
-        text:
-          reports &&
+      [say.state, excluded && say.excludedBy(visible(excluded.by))],
+      [say.version, version],
+      [say.kernel, kernel],
+      [say.sensorOn, sensor && visible(sensor.source)],
+      [say.sensor, sensor && say.packets(sensor.packets)],
+      [say.messages, sensor && formatNumber(sensor.sip_messages)],
+      [say.malformed, sensor && formatNumber(sensor.malformed)],
+      [say.lostPackets, sensor && formatNumber(sensor.dropped), say.lostTitle],
+      delay === null
+        ? [say.delay, say.noDelay, say.noDelayTitle]
+        : [
+            say.delay,
+            `${say.milliseconds(delay.p50_us)} (${say.atMost(say.milliseconds(delay.p99_us))})`,
+            say.delayTitle,
+          ],
+      built
+        ? [say.database, say.days(daysSince(built, clock.now)), say.builtAt(fullTime(built))]
+        : [say.database, geo && say.noCountries],
+      [
+        say.reports,
+        reports &&
           (reports.last_at === null
             ? say.noReport(reports.listen)
             : say.reportsCame(reports.received, reports.listen, fullTime(reports.last_at))),
-      },
+      ],
     ];
   });
+  const sentences = $derived([
+    [say.firewall, host.firewall.reason],
+    [say.countries, host.geo?.problem],
+  ]);
 </script>
 
-{#if !heard}<p>{say.silentMore}</p>{/if}
-{#each host.alerts as { kind, detail } (kind)}
-  <p class="alert">{sentence(detail)}</p>
-{/each}
-{#if servers.Component !== null}<servers.Component {host} />{/if}
-{#if heard && load.Component !== null}<load.Component id={host.id} />{/if}
 <dl>
-  {#each facts as { name, text, long } (name)}
-    {#if text}<div class:long>
+  {#each facts as [name, text, title] (name)}
+    {#if text}<div {title}>
         <dt class="dim">{name}</dt>
         <dd>{text}</dd>
       </div>{/if}
   {/each}
+  {#each sentences as [name, text] (name)}
+    {#if text}<div class="long">
+        <dt class="dim">{name}</dt>
+        <dd><HostText text={visible(text)} /></dd>
+      </div>{/if}
+  {/each}
 </dl>
-<div class="links">
-  {#if may('log.read')}<a class="button small" href="/events?host={host.id}">{say.events}</a>{/if}
-  {#if may('host.members')}
-    <button
-      type="button"
-      class="button small"
-      aria-disabled={refused !== null}
-      title={refused}
-      onclick={() => refused === null && remove(host)}
-    >
-      {say.remove}
-    </button>
-  {/if}
-</div>
-{#if heard}<SelfTest {host} />{/if}
 
 <style>
-  .alert {
-    padding-top: 8px;
-    color: var(--warn-text);
-  }
-
   dl {
     display: grid;
     grid-template-columns: repeat(auto-fill, minmax(min(330px, 100%), 1fr));
@@ -114,11 +84,5 @@
 
   dd {
     overflow-wrap: anywhere;
-  }
-
-  .links {
-    display: flex;
-    flex-wrap: wrap;
-    gap: 8px;
   }
 </style>

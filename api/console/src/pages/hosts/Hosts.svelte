@@ -2,13 +2,18 @@
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
   import { blocking, isHeard } from '../../lib/cluster';
+  import type { Page } from '../../lib/dto';
   import { hosts } from '../../state/cluster.svelte';
+  import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
+  import Choice from '../../components/Choice.svelte';
   import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
   import Reset from '../../components/Reset.svelte';
   import Search from '../../components/Search.svelte';
+  import SortHead from '../../components/SortHead.svelte';
   import { laterBalance } from '../safety/later';
   import AddHost from './AddHost.svelte';
   import HostRow from './HostRow.svelte';
@@ -16,6 +21,7 @@
   import JoinTokens from './JoinTokens.svelte';
   import License from './License.svelte';
   import PastHosts from './PastHosts.svelte';
+  import { MEASURES, sorted, type Usage } from './usage';
 
   const say = words.hosts;
 
@@ -25,7 +31,23 @@
   $effect(() => (balancing ? void balance.load() : undefined));
   const all = $derived(hosts.cluster?.hosts ?? null);
   const query = $derived(route.params.get('q') ?? '');
-  const rows = $derived(search(all ?? [], query));
+  const usages = new Polled<Page<Usage>>(() => (route.at === null ? '/host-usage' : null));
+  $effect(() => usages.follow());
+  const rows = $derived(
+    sorted(
+      search(all ?? [], query).map((host) => ({
+        host,
+        usage: usages.value?.items.find((one) => one.host.id === host.id),
+      })),
+      route.params.get('sort'),
+    ),
+  );
+  const orders = [
+    { value: '', text: say.troubleFirst },
+    { value: '-servers', text: words.titles.servers },
+    { value: '-dies', text: say.ifItDies },
+    ...MEASURES.map((measure) => ({ value: `-${measure}`, text: say.measures[measure] })),
+  ];
   const older = $derived(outdated(all ?? []));
   const about = $derived.by(() => {
     if (route.at !== null) return say.pastNote;
@@ -56,9 +78,14 @@
   {/if}
 </Head>
 
-<License />
+<License isBrief />
 
-<search class="filters"><Search hint={say.searchHint} /><Reset /></search>
+<search class="filters">
+  <Search hint={say.searchHint} />
+  <div class="order"><Choice name="sort" label={say.order} choices={orders} /></div>
+  <Reset />
+</search>
+{#if usages.problem !== null}<Loading of={usages} />{/if}
 
 {#if route.at !== null}
   <PastHosts {query} />
@@ -67,23 +94,29 @@
 {:else if rows.length === 0}
   <p class="state">{words.blocks.nothing} <a href={route.with({ q: null })}>{words.blocks.clear}</a></p>
 {:else}
-  <table class="rows" aria-label={say.title}>
-    <thead>
-      <tr>
-        <th>{say.host}</th><th>{say.firewall}</th><th>{say.sensor}</th><th title={say.delayTitle}>
-          {say.delay}
-        </th>
-        <th>{say.countries}</th><th>{say.version}</th><th>{say.heard}</th><th>
-          <span class="unseen">{say.actions}</span>
-        </th>
-      </tr>
-    </thead>
-    <tbody>
-      {#each rows as host (host.id)}
-        <HostRow {host} older={older.has(host.id)} open={route.params.get('open') === host.id} />
-      {/each}
-    </tbody>
-  </table>
+  <div class="table">
+    <table class="rows" aria-label={say.title}>
+      <thead>
+        <tr>
+          <SortHead by="name">{say.host}</SortHead>
+          <th>{say.state}</th>
+          <SortHead by="servers" first="desc">{words.titles.servers}</SortHead>
+          <SortHead by="dies" first="desc">{say.ifItDies}</SortHead>
+          {#each MEASURES as measure (measure)}<SortHead by={measure} first="desc">
+              {say.measures[measure]}
+            </SortHead>{/each}
+          <th>
+            <span class="unseen">{say.actions}</span>
+          </th>
+        </tr>
+      </thead>
+      <tbody>
+        {#each rows as { host, usage } (host.id)}
+          <HostRow {host} older={older.has(host.id)} {usage} />
+        {/each}
+      </tbody>
+    </table>
+  </div>
 {/if}
 
 {#if route.at === null && may('host.members')}<JoinTokens />{/if}
@@ -92,6 +125,18 @@
 {#if balancing && balance.Component !== null}<balance.Component onclose={() => (balancing = false)} />{/if}
 
 <style>
+  .table {
+    position: relative;
+    overflow-x: auto;
+  }
+
+  /* A phone does not show the headings that sort. */
+  @media (min-width: 721px) {
+    .order {
+      display: none;
+    }
+  }
+
   .state {
     padding-block: 24px;
   }

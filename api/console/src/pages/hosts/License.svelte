@@ -12,6 +12,9 @@
   import { toasts } from '../../state/toasts.svelte';
   import Act from '../../components/Act.svelte';
 
+  /** `isBrief`: shows only a licence that exists. */
+  const { isBrief = false }: { isBrief?: boolean } = $props();
+
   const say = words.license;
   const POLL_MS = 10_000;
   /** Of the time that the page shows, which may be the past. */
@@ -30,31 +33,33 @@
   }
 </script>
 
-<section aria-label={say.title}>
-  {#if license}
-    <dl>
-      <div>
-        <dt class="dim">{say.expiry}</dt>
-        <dd>{licenseDay(license.expires_at)}</dd>
-      </div>
-      <div>
-        <dt class="dim">{say.limit}</dt>
-        <dd>{license.host_limit} <span class="dim">{say.used(licensing.value?.hosts ?? 0)}</span></dd>
-      </div>
-      <div>
-        <dt class="dim">{say.title}</dt>
-        <dd>{license.key} <bdi class="dim">{visible(license.customer)}</bdi></dd>
-      </div>
-    </dl>
-    {#if license.state !== 'valid' && may('host.members')}<Act kind="small" onclick={renew}>
-        {words.hosts.renew}
-      </Act>{/if}
-  {:else if license === null}
-    <p class="dim">{say.none}</p>
-  {:else if licensing.problem !== null}
-    <p class="dim">{say.failed}</p>
-  {/if}
-</section>
+{#if license || !isBrief}
+  <section aria-label={say.title}>
+    {#if license}
+      <dl>
+        <div>
+          <dt class="dim">{say.expiry}</dt>
+          <dd>{licenseDay(license.expires_at)}</dd>
+        </div>
+        <div>
+          <dt class="dim">{say.limit}</dt>
+          <dd>{license.host_limit} <span class="dim">{say.used(licensing.value?.hosts ?? 0)}</span></dd>
+        </div>
+        <div>
+          <dt class="dim">{say.title}</dt>
+          <dd>{license.key} <bdi class="dim">{visible(license.customer)}</bdi></dd>
+        </div>
+      </dl>
+      {#if license.state !== 'valid' && may('host.members')}<Act kind="small" onclick={renew}>
+          {words.hosts.renew}
+        </Act>{/if}
+    {:else if license === null}
+      <p class="dim">{say.none}</p>
+    {:else if licensing.problem !== null}
+      <p class="dim">{say.failed}</p>
+    {/if}
+  </section>
+{/if}
 
 <style>
   section,

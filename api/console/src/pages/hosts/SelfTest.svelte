@@ -9,6 +9,7 @@
   import { hosts } from '../../state/cluster.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
+  import HostText from '../../components/HostText.svelte';
   import When from '../../components/When.svelte';
 
   type Test = components['schemas']['SelfTest'];
@@ -74,7 +75,7 @@
           <span class="mono">{system}</span>
           <span class:good={outcome === 'passed'} class:bad={outcome === 'unprotected'}>
             {words.protection.outcomes[outcome]}{#if detail !== ''}<span class="dim small">
-                : {visible(detail)}
+                : <HostText text={visible(detail)} />
               </span>{/if}
           </span>
           <span class="dim">

@@ -6,6 +6,7 @@ import type { Host, Written } from '../../lib/dto';
 import { attempt } from '../../state/attempt';
 import { hosts } from '../../state/cluster.svelte';
 import { questions } from '../../state/questions.svelte';
+import { route } from '../../state/route.svelte';
 import { toasts } from '../../state/toasts.svelte';
 import type { HostServers } from '../compute/dto';
 
@@ -40,6 +41,9 @@ export async function remove(host: Host): Promise<void> {
   };
   if (!(await questions.ask(question))) return;
   const done = await attempt(host.id, () => api.write<Written>('DELETE', `/hosts/${host.id}`));
-  if (done !== null) toasts.say(host.id, say.removed(host.name));
+  if (done !== null) {
+    toasts.say(host.id, say.removed(host.name));
+    route.go('/hosts');
+  }
   await hosts.load();
 }

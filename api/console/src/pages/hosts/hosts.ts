@@ -2,6 +2,7 @@
 
 import { isHeard } from '../../lib/cluster';
 import type { Host, Protection } from '../../lib/dto';
+import { find } from '../../lib/find';
 import { term } from '../attacks/query';
 
 /** What a host does about attackers now; a silent host is never shown as blocking. */
@@ -28,10 +29,7 @@ export const unprotected = (tests: readonly Protection[]) =>
 
 /** Hosts whose name, address, version or kernel has the text. */
 export function search(hosts: readonly Host[], text: string): Host[] {
-  const wanted = text.trim().toLowerCase();
-  return hosts.filter((host) =>
-    [host.name, host.address, host.version, host.kernel].some((part) => part?.toLowerCase().includes(wanted)),
-  );
+  return find(hosts, text, (host) => [host.name, host.address, host.version, host.kernel]);
 }
 
 /** The attacks that a host saw. */

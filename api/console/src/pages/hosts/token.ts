@@ -1,5 +1,5 @@
 /**
- * Join tokens: `J1.<authority>.<id>.<secret>`, as `palisade cluster token issue` prints them. The browser makes the
+ * Join tokens: `J1.<authority>.<id>.<secret>`, as `palisade cluster token add` prints them. The browser makes the
  * secret and sends only the key that verifies it.
  */
 

@@ -27,8 +27,11 @@
     <ul aria-labelledby="enforced">
       {#each all as host (host.id)}
         {@const how = state(host)}
-        <li data-how={how} title={host.firewall.reason === '' ? null : visible(host.firewall.reason)}>
-          <a class="mono" href="/hosts?open={host.id}">{host.name}</a>
+        <li
+          data-how={how}
+          title={host.firewall.reason === '' || words.original !== '' ? null : visible(host.firewall.reason)}
+        >
+          <a class="mono" href="/hosts/{host.id}">{host.name}</a>
           <span class="small">{words.ip.enforcedBy[how]}</span>
         </li>
       {/each}

@@ -7,6 +7,7 @@
   import { visible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
+  import HostText from '../../components/HostText.svelte';
   import When from '../../components/When.svelte';
   import Letter from './Letter.svelte';
   import { inFull } from './mail';
@@ -59,7 +60,7 @@
       </time>
     {/if}
     {#if error !== null && state !== 'sent'}<p class="small">
-        {say.attempts(attempts)}: <span lang="en">{inFull(error)}</span>
+        {say.attempts(attempts)}: <HostText text={inFull(error)} />
       </p>{/if}
   </td>
 </tr>

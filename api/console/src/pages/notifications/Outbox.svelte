@@ -10,6 +10,7 @@
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
   import Act from '../../components/Act.svelte';
+  import HostText from '../../components/HostText.svelte';
   import Loading from '../../components/Loading.svelte';
   import Pager from '../../components/Pager.svelte';
   import MessageRow from './MessageRow.svelte';
@@ -46,7 +47,7 @@
         {@const { waiting, failed, error } = queues[channel]}
         <li>
           <strong>{say.channels[channel]}</strong> <span class="figures">{say.queue(waiting, failed)}</span>
-          {#if error !== null}<span class="bad">{say.stuck} <span lang="en">{inFull(error)}</span></span>{/if}
+          {#if error !== null}<span class="bad">{say.stuck} <HostText text={inFull(error)} /></span>{/if}
         </li>
       {/each}
     </ul>

@@ -1,4 +1,4 @@
-<!-- The body that the webhook gets, and a test of it. -->
+<!-- The webhook's URL, the body that it gets, and a test of it. -->
 <script lang="ts">
   import type { components } from '$openapi';
   import { words } from '../../words';
@@ -8,8 +8,11 @@
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
+  import Field from '../../components/Field.svelte';
   import Loading from '../../components/Loading.svelte';
   import Options from '../../components/Options.svelte';
+  import { refuse } from '../compute/fields';
+  import { readWebhook } from '../firewall/fields';
   import Setting from '../firewall/Setting.svelte';
   import Form from './Form.svelte';
   import Group from './Group.svelte';
@@ -25,8 +28,8 @@
     changedBy: ({ kind }) => kind === 'settings',
   });
   const edits = new Edits(
-    () => ({ webhook_form: settings.webhook_form }),
-    () => reload(),
+    () => ({ webhook: firewall.value?.webhook ?? '', webhook_form: settings.webhook_form }),
+    async () => void (await Promise.all([reload(), firewall.load()])),
   );
   const test = new Test('/webhook/test');
 
@@ -34,21 +37,32 @@
 
   const url = $derived(firewall.value?.webhook);
   const refused = $derived(url === '' ? say.noUrl : edits.isChanged ? say.saveFormFirst : null);
+
+  /** The host keeps the URL among the firewall's settings. */
+  async function save(): Promise<void> {
+    const { webhook: typed, ...rest } = edits.changed;
+    if (typed !== undefined) {
+      const webhook = readWebhook(typed) ?? refuse('webhook', say.notUrl(visible(typed)));
+      await api.write('PATCH', '/settings/firewall', { webhook });
+    }
+    if (rest.webhook_form !== undefined) await api.write('PUT', '/notifications', rest);
+  }
 </script>
 
-<Group name={say.url} about={say.urlMore}>
-  <Loading of={firewall} />
-  <p>
-    {#if url}<span class="mono">{visible(url)}</span>{:else if url === ''}{say.noUrl}{/if}<br />
-    <a href="/settings/firewall">{say.changeUrl}</a>
-  </p>
-</Group>
-<Form
-  name={say.parts.webhook}
-  needs="settings.edit"
-  {edits}
-  onsubmit={() => edits.save(() => api.write('PUT', '/notifications', edits.changed))}
->
+<Loading of={firewall} />
+<Form name={say.parts.webhook} needs="settings.edit" {edits} onsubmit={() => edits.save(save)}>
+  <Group name={say.parts.webhook} about={say.urlMore} wrong={edits.about('webhook')}>
+    <Field
+      name="webhook"
+      inputmode="url"
+      autocapitalize="off"
+      label={say.url}
+      maxlength={600}
+      disabled={firewall.value === null}
+      sending={edits}
+      bind:value={edits.fields.webhook}
+    />
+  </Group>
   <Setting name={say.form} about={say.formMore} wrong={edits.about('webhook_form')}>
     <Options
       {options}
@@ -64,14 +78,3 @@
   </Group>
   <Outcome {test} accepted={say.webhookAccepted} />
 {/if}
-
-<style>
-  p {
-    overflow-wrap: anywhere;
-  }
-
-  a {
-    display: inline-block;
-    padding-block: 4px;
-  }
-</style>

@@ -10,15 +10,15 @@
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
   import Act from '../../components/Act.svelte';
+  import More from '../../components/More.svelte';
   import type { Job, RunStarted } from '../compute/dto';
   import State from '../compute/State.svelte';
   import { act, mayAct } from '../compute/writes';
+  import { inZone } from './jobs';
 
   const { job, onedit }: { job: Job; onedit: () => void } = $props();
 
   const MAX_NAMES = 3;
-  /** The zone of all other times on the page. A job's zone is named only where it differs. */
-  const OWN_ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const say = words.jobs;
   const shared = words.compute;
   const name = $derived(job.name);
@@ -69,9 +69,11 @@
     </div>
   </th>
   <td class="wide">
-    {say.every(job.every_minutes)}{#if job.at !== null}<div class="dim small">
-        {say.from(job.at)}
-        {job.time_zone === OWN_ZONE ? '' : job.time_zone}
+    {say.every(job.every_minutes)}{#if job.at !== null}<div
+        class="dim small"
+        title="{job.at} {job.time_zone}"
+      >
+        {say.from(inZone(job.at, job.time_zone, Date.now()))}
       </div>{/if}
   </td>
   {#if job.failover !== null}
@@ -104,18 +106,20 @@
     {#if mayAct('replication.edit')}
       <div class="buttons">
         <Act kind="small" label="{say.runNow}: {name}" onclick={runNow}>{say.runNow}</Act>
-        <Act
-          kind="small"
-          label={shared.named(toggles, name)}
-          onclick={() =>
-            act(name, shared.saved(name), () => api.write('PATCH', path, { enabled: !job.enabled }))}
-        >
-          {toggles}
-        </Act>
-        {#if !job.of_cluster}
-          <Act kind="small" label={shared.named(shared.edit, name)} onclick={onedit}>{shared.edit}</Act>
-          <Act kind="small" label={shared.named(shared.remove, name)} onclick={remove}>{shared.remove}</Act>
-        {/if}
+        <More label={shared.menu(name)}>
+          <Act
+            kind="item"
+            label={shared.named(toggles, name)}
+            onclick={() =>
+              act(name, shared.saved(name), () => api.write('PATCH', path, { enabled: !job.enabled }))}
+          >
+            {toggles}
+          </Act>
+          {#if !job.of_cluster}
+            <Act kind="item" label={shared.named(shared.edit, name)} onclick={onedit}>{shared.edit}</Act>
+            <Act kind="item" label={shared.named(shared.remove, name)} onclick={remove}>{shared.remove}</Act>
+          {/if}
+        </More>
       </div>
     {/if}
   </td>
@@ -137,11 +141,5 @@
   .buttons {
     display: inline-flex;
     gap: 4px;
-  }
-
-  @media (max-width: 1279px) {
-    .buttons {
-      flex-wrap: wrap;
-    }
   }
 </style>

@@ -5,12 +5,15 @@
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import Loading from '../../components/Loading.svelte';
+  import Search from '../../components/Search.svelte';
   import Section from '../../components/Section.svelte';
   import type { Job } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
   import { Later } from '../dashboard/later.svelte';
   import { laterWithTexts } from '../guest/later';
   import JobRow from './JobRow.svelte';
+  import { jobsFound } from './jobs';
   import Runs from './Runs.svelte';
   import Strip from './Strip.svelte';
 
@@ -21,6 +24,7 @@
     adding = $bindable(),
   }: { kind: Job['kind']; site?: string | null; adding: boolean } = $props();
 
+  const PER = 10;
   const say = words.jobs;
   const all = new Polled<Page<Job>>(() => '/schedules', {
     isBusy: ({ items }) => items.some((job) => job.last_run?.state === 'running'),
@@ -30,7 +34,11 @@
   const jobs = $derived(
     (all.value?.items ?? []).filter((job) => job.kind === kind && (site === null || job.to_site === site)),
   );
-  const chosen = $derived(jobs.find(({ name }) => name === route.params.get('job')) ?? jobs[0]);
+  const found = $derived(jobsFound(jobs, route.params.get('q') ?? ''));
+  const shown = $derived(found.slice((pageIn('jobs') - 1) * PER, pageIn('jobs') * PER));
+  /** While they are few, the next day also shows the jobs that this list leaves out. */
+  const planned = $derived(all.value !== null && all.value.total <= PER ? all.value.items : shown);
+  const chosen = $derived(jobs.find(({ name }) => name === route.params.get('job')) ?? shown[0]);
   const run = $derived(route.params.get('run'));
   const form = new Later(() => import('./JobForm.svelte'));
   const panel = laterWithTexts(() => import('./RunPanel.svelte'), 'tasks');
@@ -49,7 +57,10 @@
 
 <Section title={say.jobs}>
   <Loading of={all} />
-  {#if jobs.length > 0}
+  {#if jobs.length > 0}<search class="filters" aria-label={say.jobs}>
+      <Search hint={say.searchHint} />
+    </search>{/if}
+  {#if found.length > 0}
     <table class="rows" aria-label={say.jobs}>
       <thead>
         <tr>
@@ -59,16 +70,19 @@
         </tr>
       </thead>
       <tbody>
-        {#each jobs as job (job.name)}<JobRow {job} onedit={() => (editing = job)} />{/each}
+        {#each shown as job (job.name)}<JobRow {job} onedit={() => (editing = job)} />{/each}
       </tbody>
     </table>
+    <Turn name="jobs" total={found.length} per={PER} />
+  {:else if jobs.length > 0}
+    <Nothing text={words.blocks.nothing} />
   {:else if all.value !== null}
     <Nothing text={say.none} more={site === null ? say.noneMore[kind] : say.noneToSite(site)} />
   {/if}
 </Section>
 
 {#if all.value !== null && chosen !== undefined}
-  {#if kind === 'replication'}<Strip jobs={all.value.items} now={all.value.now} />{/if}
+  {#if kind === 'replication'}<Strip jobs={planned} now={all.value.now} />{/if}
   <Runs job={chosen} />
   {#if run !== null && panel.Component !== null}<panel.Component job={chosen} id={run} />{/if}
 {/if}

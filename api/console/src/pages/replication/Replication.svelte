@@ -5,7 +5,7 @@
   import Act from '../../components/Act.svelte';
   import Head from '../../components/Head.svelte';
   import { mayAct } from '../compute/writes';
-  import DefaultsButton from '../safety/DefaultsButton.svelte';
+  import DefaultsButton from './DefaultsButton.svelte';
   import Jobs from './Jobs.svelte';
 
   let adding = $state(false);

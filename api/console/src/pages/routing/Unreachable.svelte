@@ -28,7 +28,7 @@
           <a class="button" href="/vps/{vps.id}?part=network">{say.toForwards}</a>
         {/if}
         {#if isProvider()}
-          <a class="button" href="/storage">{say.toNetworks}</a>
+          <a class="button" href="/networks">{say.toNetworks}</a>
         {/if}
         {@render silence('address-unreachable', what)}
       {/snippet}

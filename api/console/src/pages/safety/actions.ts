@@ -1,7 +1,6 @@
 /** The writes that close a gap. Each says how it went. */
 
 import { words } from '../../words';
-import { getAll } from '../../lib/all';
 import * as api from '../../lib/api';
 import type { Privilege, Trial } from '../../lib/dto';
 import { Problem } from '../../lib/problem';
@@ -9,13 +8,14 @@ import { visible } from '../../lib/text';
 import { attempt } from '../../state/attempt';
 import { refresh } from '../../state/polled.svelte';
 import { questions } from '../../state/questions.svelte';
+import { route } from '../../state/route.svelte';
 import { may, reachesAll } from '../../state/session.svelte';
 import { toasts } from '../../state/toasts.svelte';
-import type { Vps } from '../compute/dto';
+import type { Batch } from '../compute/dto';
 import { act, done } from '../compute/writes';
 import type { Choice } from './settings';
 
-/** A job takes 16 runs at once, and each server's request is one. More servers are copied by their whole jobs. */
+/** A job takes 16 runs at once, and each server's request is one. More servers are copied in a batch. */
 const MAX_SINGLE_RUNS = 8;
 const MAX_NAMES_IN_QUESTION = 12;
 
@@ -62,15 +62,10 @@ export async function copyNow(verb: 'replicate' | 'backup', names: readonly stri
   );
   if (names.length <= MAX_SINGLE_RUNS)
     return forEach(verb, text, names, (name) => api.write('POST', `/vps/${name}/${verb}`));
-  const all = await attempt(verb, () => getAll<Vps>('/vps'));
-  if (all === null) return;
-  const wanted = new Set(names);
-  const jobs = all
-    .filter(({ name }) => wanted.has(name))
-    .flatMap((vps) => (verb === 'backup' ? vps.backup_jobs : vps.replication_jobs));
-  // Without a job, the answer for one server says why.
-  if (jobs.length === 0) return copyNow(verb, [only]);
-  await forEach(verb, text, [...new Set(jobs)], (job) => api.write('POST', `/schedules/${job}/runs`));
+  const batch = await attempt(verb, () =>
+    api.write<Batch>('POST', '/vps-batches', { action: verb, vps: names }),
+  );
+  if (batch !== null) route.go(`/vps?batch=${batch.id}`);
 }
 
 /** It asks first, since a person may have chosen the present settings. */

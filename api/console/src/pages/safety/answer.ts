@@ -106,7 +106,7 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
         ? link('hosts', '/hosts')
         : { is: 'balance', text: say.balance };
     case 'address_stays':
-      return link('networks', '/storage');
+      return link('networks', '/networks');
     case 'forward_at_host':
       return only !== undefined && second === undefined
         ? link('forwards', serverPage(only, 'network'))

@@ -1,4 +1,4 @@
-<!-- The graphs of a server: a day by the minute, or 90 days by the hour. -->
+<!-- The graphs of a server or a host: a day by the minute, or 90 days by the hour. -->
 <script lang="ts">
   import { words } from '../../words';
   import { instant } from '../../lib/countdown';
@@ -14,13 +14,13 @@
   import { decimal, size, speed } from '../compute/units';
   import Graph from './Graph.svelte';
 
-  const { id }: { id: string } = $props();
+  const { id, of: kind = 'vps' }: { id: string; of?: 'vps' | 'hosts' } = $props();
 
   /** A short history is drawn over so many steps at least. */
   const LEAST_STEPS = 60;
   const say = words.service;
   const step = $derived(route.params.get('step') === 'hour' ? 'hour' : 'minute');
-  const history = new Polled<History>(() => `/vps/${id}/history?step=${step}`, { idleMs: 60_000 });
+  const history = new Polled<History>(() => `/${kind}/${id}/history?step=${step}`, { idleMs: 60_000 });
   $effect(() => history.follow());
   let pointed = $state<number | null>(null);
 
@@ -71,7 +71,7 @@
   {:else if history.value?.complete === false}
     <p class="dim">{say.historyUnknown}</p>
   {:else if history.value !== null}
-    <Nothing text={say.noHistory} more={say.noHistoryMore[step]} />
+    <Nothing text={say.noHistory} more={kind === 'vps' ? say.noHistoryMore[step] : ''} />
   {/if}
 </Section>
 

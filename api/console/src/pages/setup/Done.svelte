@@ -11,8 +11,8 @@
 
 <p>{words.setup.done[mode]}</p>
 <p class="ways">
-  <a class="button main" href="/">{words.setup.done.dashboard}</a>
-  <a class="button" href="/hosts?open={own}">{words.setup.done.test}</a>
+  <a class="button main" href="/">{words.setup.done.overview}</a>
+  <a class="button" href="/hosts/{own}">{words.setup.done.test}</a>
 </p>
 <p class="dim">{words.setup.done.testAbout}</p>
 

@@ -109,7 +109,7 @@
 
 <Head title={words.setup.title} about={step === 'done' ? '' : words.setup.step(place + 1, steps.length - 1)}>
   {#if step !== 'done'}<a class="button plain" href="/" onclick={skipSetup}>
-      {isFurther(step) ? words.setup.done.dashboard : words.setup.skip}
+      {isFurther(step) ? words.setup.done.overview : words.setup.skip}
     </a>{/if}
 </Head>
 

@@ -71,6 +71,6 @@
       {#each offered as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
     </Select>
   {:else if all.value !== null}
-    <Remark>{say.noOwnNetwork} <a href="/storage">{words.titles.storage}</a></Remark>
+    <Remark>{say.noOwnNetwork} <a href="/networks">{words.titles.networks}</a></Remark>
   {/if}
 </DialogForm>

@@ -3,6 +3,7 @@
   import { words } from '../../words';
   import { visible } from '../../lib/text';
   import Dialog from '../../components/Dialog.svelte';
+  import HostText from '../../components/HostText.svelte';
   import type { SiteTasks } from '../compute/dto';
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
@@ -49,7 +50,8 @@
       </ul>
     {/if}
     {#if answer.allowlist_problem !== null}<Remark>
-        {say.notAllowed} <span lang="en">{visible(answer.allowlist_problem)}</span>
+        {say.notAllowed}
+        <HostText text={visible(answer.allowlist_problem)} />
       </Remark>{/if}
     <button type="button" class="button main" onclick={onclose}>{words.nav.close}</button>
   </div>

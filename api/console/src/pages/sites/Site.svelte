@@ -61,7 +61,7 @@
 </script>
 
 <nav class="dim small" aria-label={say.trail}>
-  {words.nav.geo} / <a href="/sites">{words.titles.sites}</a>
+  {words.nav.recovery} / <a href="/sites">{words.titles.sites}</a>
 </nav>
 <Head title={site?.name ?? say.site} about={site === null ? '' : say.roles[site.role]}>
   {#if site !== null && mayPair()}

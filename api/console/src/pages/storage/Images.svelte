@@ -1,26 +1,28 @@
 <!-- The images from which containers are made, and the partitions to which each is offered. -->
 <script lang="ts">
+  import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
   import { getAll } from '../../lib/all';
   import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
   import { visible } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
+  import Head from '../../components/Head.svelte';
   import Loading from '../../components/Loading.svelte';
-  import Section from '../../components/Section.svelte';
   import type { HostStorage, Image } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import { size } from '../compute/units';
   import { act, mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
 
-  const { hosts }: { hosts: readonly HostStorage[] } = $props();
-
   const say = words.storage;
   const shared = words.compute;
   const images = new Polled<Image[]>(() => '/images', { fetch: getAll });
+  const storage = new Polled<Page<HostStorage>>(() => (may('host.read') ? '/storage' : null));
+  $effect(() => storage.follow());
   $effect(() => images.follow());
   /** The image whose offer is being changed, or `new` while one is being added. */
   let open = $state.raw<Image | 'new' | null>(null);
@@ -42,10 +44,13 @@
   $effect(() => (open !== null ? void form.load() : undefined));
 </script>
 
-<Section title={say.images}>
-  {#snippet actions()}{#if mayAct('storage.edit')}<Act kind="small" onclick={() => (open = 'new')}>
-        {say.addImage}
-      </Act>{/if}{/snippet}
+<Head title={words.titles.images}>
+  {#if mayAct('storage.edit')}<Act kind="main" onclick={() => (open = 'new')}>
+      <Plus size={16} strokeWidth={1.75} />{say.addImage}
+    </Act>{/if}
+</Head>
+
+<div class="list">
   <Loading of={images} />
   {#if images.value?.length === 0}
     <Nothing text={say.noImages} more={mayEdit ? say.noImagesMore : ''} />
@@ -96,15 +101,19 @@
       </tbody>
     </table>
   {/if}
-</Section>
+</div>
 
 {#if open !== null && form.Component !== null}<form.Component
     image={open === 'new' ? null : open}
-    {hosts}
+    hosts={storage.value?.items ?? []}
     onclose={() => (open = null)}
   />{/if}
 
 <style>
+  .list {
+    padding-top: 12px;
+  }
+
   bdi {
     overflow-wrap: anywhere;
   }

@@ -1,20 +1,29 @@
 <!-- The networks from which servers get their addresses. -->
 <script lang="ts">
+  import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
   import { getAll } from '../../lib/all';
   import * as api from '../../lib/api';
+  import { find } from '../../lib/find';
   import { escapeInvisible } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
+  import { route } from '../../state/route.svelte';
   import Act from '../../components/Act.svelte';
+  import Head from '../../components/Head.svelte';
+  import HostText from '../../components/HostText.svelte';
   import Loading from '../../components/Loading.svelte';
-  import Section from '../../components/Section.svelte';
+  import More from '../../components/More.svelte';
+  import Reset from '../../components/Reset.svelte';
+  import Search from '../../components/Search.svelte';
   import type { Network } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import Remark from '../compute/Remark.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
   import { act, mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
 
+  const PER = 25;
   const say = words.storage;
   const shared = words.compute;
   const networks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
@@ -22,6 +31,14 @@
   let adding = $state(false);
   let editing = $state.raw<Network | null>(null);
 
+  const found = $derived(
+    find(networks.value ?? [], route.params.get('q') ?? '', ({ name, partition, range, bridge }) => [
+      name,
+      partition,
+      range,
+      bridge,
+    ]),
+  );
   const pathOf = (name: string) => `/networks/${encodeURIComponent(name)}`;
 
   async function toggle({ name, range, decoys }: Network): Promise<void> {
@@ -51,106 +68,112 @@
   $effect(() => (editing !== null ? void changeForm.load() : undefined));
 </script>
 
-<Section title={say.networks}>
-  {#snippet actions()}{#if mayAct('storage.edit')}<Act kind="small" onclick={() => (adding = true)}>
-        {say.addNetwork}
-      </Act>{/if}{/snippet}
-  <Loading of={networks} />
-  {#if networks.value?.length === 0}
-    <Nothing text={say.noNetworks} more={say.noNetworksMore} />
-  {:else if networks.value !== null}
-    <table class="rows" aria-label={say.networks}>
-      <thead>
+<Head title={words.titles.networks}>
+  {#if mayAct('storage.edit')}<Act kind="main" onclick={() => (adding = true)}>
+      <Plus size={16} strokeWidth={1.75} />{say.addNetwork}
+    </Act>{/if}
+</Head>
+
+<search class="filters"><Search hint={say.networkSearch} /><Reset /></search>
+<Loading of={networks} />
+{#if networks.value?.length === 0}
+  <Nothing text={say.noNetworks} more={say.noNetworksMore} />
+{:else if networks.value !== null && found.length === 0}
+  <Nothing text={words.blocks.nothing} />
+{:else if networks.value !== null}
+  <table class="rows" aria-label={say.networks}>
+    <thead>
+      <tr>
+        <th>{shared.network}</th><th>{say.range}</th><th>{say.bridge}</th><th>{say.addressFollows}</th><th>
+          {words.titles.servers}
+        </th><th>{say.nextFree}</th><th>{say.decoys}</th><th>
+          <span class="unseen">{words.blocks.actions}</span>
+        </th>
+      </tr>
+    </thead>
+    <tbody>
+      {#each found.slice((pageIn('page') - 1) * PER, pageIn('page') * PER) as network (network.name)}
+        {@const { name, decoys, servers } = network}
+        {@const toggles = decoys ? say.decoysOff : say.decoysOn}
         <tr>
-          <th>{shared.network}</th><th>{say.range}</th><th>{say.bridge}</th><th>{say.addressFollows}</th><th>
-            {words.titles.servers}
-          </th><th>{say.nextFree}</th><th>{say.decoys}</th><th>
-            <span class="unseen">{words.blocks.actions}</span>
+          <th scope="row" class="wide">
+            <strong>{name}</strong>
+            <div class="dim small">{network.partition}</div>
+            {#if network.open_to.length > 0}<div class="dim small">
+                {say.isOpenTo(network.open_to.join(', '))}
+              </div>{/if}
+            {#if network.offered_to.length > 0}<div class="dim small">
+                {network.offered_to.includes('all')
+                  ? say.isOfferedToAll
+                  : say.isOfferedTo(network.offered_to.join(', '))}
+              </div>{/if}
+            {#if network.reaches_console}<div class="dim small">{say.reachesConsole}</div>{/if}
           </th>
-        </tr>
-      </thead>
-      <tbody>
-        {#each networks.value as network (network.name)}
-          {@const { name, decoys, servers } = network}
-          {@const toggles = decoys ? say.decoysOff : say.decoysOn}
-          <tr>
-            <th scope="row" class="wide">
-              <strong>{name}</strong>
-              <div class="dim small">{network.partition}</div>
-              {#if network.open_to.length > 0}<div class="dim small">
-                  {say.isOpenTo(network.open_to.join(', '))}
-                </div>{/if}
-              {#if network.offered_to.length > 0}<div class="dim small">
-                  {network.offered_to.includes('all')
-                    ? say.isOfferedToAll
-                    : say.isOfferedTo(network.offered_to.join(', '))}
-                </div>{/if}
-              {#if network.reaches_console}<div class="dim small">{say.reachesConsole}</div>{/if}
-            </th>
-            <td>
-              <span class="mono">{network.range}</span>
-              <div class="dim small">
-                {network.routed ? say.routed : `${say.gateway} ${network.gateway}`}{network.nat
-                  ? ' · NAT'
-                  : ''}
-              </div>
-              {#if network.give !== null}<div class="dim small">{say.gives(network.give)}</div>{/if}
-              {#if network.dns.length > 0}<div class="dim small">DNS {network.dns.join(', ')}</div>{/if}
-            </td>
-            <td data-label={say.bridge}>
-              {network.bridge}
-              {#if network.vlan !== null}<div class="dim small">VLAN {network.vlan}</div>{/if}
-              {#if network.own}<div class="dim small">{say.madeByHosts}</div>{/if}
-              {#if network.bridge_missing.length > 0}<div class="small warn">
-                  {say.missingOn(network.bridge_missing.map(({ host }) => host.name).join(', '))}
-                </div>{/if}
-              {#if network.without_uplink.length > 0}<div class="small bad">
-                  {say.noUplinkOn(network.without_uplink.map((host) => host.name).join(', '))}
-                </div>{/if}
-            </td>
-            <td data-label={say.addressFollows}>
-              <span class:warn={network.follows === 'no'}>{say.follows[network.follows]}</span>
-              {#if network.follows === 'tunnel'}<div class="dim small">{say.notEncrypted}</div>{/if}
-              {#if network.on_move !== null}<div class="dim small">{network.on_move}</div>{/if}
-              {#if network.not_routing.length > 0}
-                {@const names = network.not_routing.map((host) => host.name).join(', ')}
-                <div class="small bad">{(network.on_move === null ? say.noBgpOn : say.noHookOn)(names)}</div>
-              {/if}
-            </td>
-            <td class="nowrap"><a href="/vps?q={encodeURIComponent(name)}">{shared.servers(servers)}</a></td>
-            <td data-label={say.nextFree}>
-              <span class="mono">{network.next_free_address ?? say.full}</span>
-            </td>
-            <td data-label={say.decoys}>{decoys ? shared.on : shared.off}</td>
-            <td class="act wide">
-              {#if mayAct('storage.edit')}
-                <Act kind="small" label={shared.named(shared.edit, name)} onclick={() => (editing = network)}>
-                  {shared.edit}
-                </Act>
-                <Act kind="small" label="{toggles}: {name}" onclick={() => toggle(network)}>{toggles}</Act>
+          <td>
+            <span class="mono">{network.range}</span>
+            <div class="dim small">
+              {network.routed ? say.routed : `${say.gateway} ${network.gateway}`}{network.nat ? ' · NAT' : ''}
+            </div>
+            {#if network.give !== null}<div class="dim small">{say.gives(network.give)}</div>{/if}
+            {#if network.dns.length > 0}<div class="dim small">DNS {network.dns.join(', ')}</div>{/if}
+          </td>
+          <td data-label={say.bridge}>
+            {network.bridge}
+            {#if network.vlan !== null}<div class="dim small">VLAN {network.vlan}</div>{/if}
+            {#if network.own}<div class="dim small">{say.madeByHosts}</div>{/if}
+            {#if network.bridge_missing.length > 0}<div class="small warn">
+                {say.missingOn(network.bridge_missing.map(({ host }) => host.name).join(', '))}
+              </div>{/if}
+            {#if network.without_uplink.length > 0}<div class="small bad">
+                {say.noUplinkOn(network.without_uplink.map((host) => host.name).join(', '))}
+              </div>{/if}
+          </td>
+          <td data-label={say.addressFollows}>
+            <span class:warn={network.follows === 'no'}>{say.follows[network.follows]}</span>
+            {#if network.follows === 'tunnel'}<div class="dim small">{say.notEncrypted}</div>{/if}
+            {#if network.on_move !== null}<div class="dim small">{network.on_move}</div>{/if}
+            {#if network.not_routing.length > 0}
+              {@const names = network.not_routing.map((host) => host.name).join(', ')}
+              <div class="small bad">{(network.on_move === null ? say.noBgpOn : say.noHookOn)(names)}</div>
+            {/if}
+          </td>
+          <td class="nowrap"><a href="/vps?q={encodeURIComponent(name)}">{shared.servers(servers)}</a></td>
+          <td data-label={say.nextFree}>
+            <span class="mono">{network.next_free_address ?? say.full}</span>
+          </td>
+          <td data-label={say.decoys}>{decoys ? shared.on : shared.off}</td>
+          <td class="act wide">
+            {#if mayAct('storage.edit')}
+              <Act kind="small" label={shared.named(shared.edit, name)} onclick={() => (editing = network)}>
+                {shared.edit}
+              </Act>
+              <More label={shared.menu(name)}>
+                <Act kind="item" label="{toggles}: {name}" onclick={() => toggle(network)}>{toggles}</Act>
                 <Act
-                  kind="small"
+                  kind="item"
                   label={shared.named(shared.remove, name)}
                   refused={servers > 0 ? say.inUse : null}
                   onclick={() => remove(network)}
                 >
                   {shared.remove}
                 </Act>
-              {/if}
-            </td>
-          </tr>
-        {/each}
-      </tbody>
-    </table>
-    {#each networks.value as { name, hook_errors: errors } (name)}
-      {#each errors as error (error)}
-        <Remark tone="bad">
-          <strong>{say.hookFails(name)}</strong> <span lang="en">{escapeInvisible(error)}</span>
-        </Remark>
+              </More>
+            {/if}
+          </td>
+        </tr>
       {/each}
+    </tbody>
+  </table>
+  <Turn name="page" total={found.length} per={PER} />
+  {#each networks.value as { name, hook_errors: errors } (name)}
+    {#each errors as error (error)}
+      <Remark tone="bad">
+        <strong>{say.hookFails(name)}</strong>
+        <HostText text={escapeInvisible(error)} />
+      </Remark>
     {/each}
-  {/if}
-</Section>
+  {/each}
+{/if}
 
 {#if adding && addForm.Component !== null}<addForm.Component onclose={() => (adding = false)} />{/if}
 {#if editing !== null && changeForm.Component !== null}<changeForm.Component

@@ -1,21 +1,18 @@
-<!-- What servers need: networks, images, and memory and pools on the hosts. -->
+<!-- The memory and the pools of the hosts. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Page } from '../../lib/dto';
   import { showsPast } from '../../state/past.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
-  import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { HostStorage } from '../compute/dto';
   import { laterWithTexts } from '../guest/later';
   import HostPools from './HostPools.svelte';
-  import Images from './Images.svelte';
   import Memory from './Memory.svelte';
-  import Networks from './Networks.svelte';
 
-  const storage = new Polled<Page<HostStorage>>(() => (may('host.read') ? '/storage' : null));
+  const storage = new Polled<Page<HostStorage>>(() => '/storage');
   $effect(() => storage.follow());
 
   const all = $derived(storage.value?.items ?? []);
@@ -37,11 +34,7 @@
     />{/if}
   <p><a href="/storage">{words.storage.showAll}</a></p>
 {:else}
-  <Networks />
-  <Images hosts={all} />
-  {#if may('host.read')}
-    <Memory />
-    <Loading of={storage} />
-    {#each all as row (row.host.id)}<HostPools {row} />{/each}
-  {/if}
+  <Memory />
+  <Loading of={storage} />
+  {#each all as row (row.host.id)}<HostPools {row} />{/each}
 {/if}

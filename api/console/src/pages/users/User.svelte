@@ -102,7 +102,7 @@
     facts={[
       [say.status, say.states[stateOf(user)]],
       [shared.role, user.role],
-      [words.titles.partitions, partitionsOf(user)],
+      [words.titles.customers, partitionsOf(user)],
       [shared.secondFactor, shared.factor[user.second_factor]],
       [say.phone, user.phone],
       [say.fax, user.fax],

@@ -161,7 +161,7 @@
       <p class="dim small">{say.administratorHint}</p>
     {:else}
       <Checks
-        legend={words.titles.partitions}
+        legend={words.titles.customers}
         hint="{say.systemHint} {mayHaveAll ? say.globalHint : ''}"
         names={sessions.me?.partitions ?? []}
         bind:chosen={wish.partitions}

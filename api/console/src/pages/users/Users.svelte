@@ -80,7 +80,7 @@
   <table class="rows" aria-label={words.titles.users}>
     <thead>
       <tr>
-        <th>{say.user}</th><th>{say.status}</th><th>{shared.role}</th><th>{words.titles.partitions}</th>
+        <th>{say.user}</th><th>{say.status}</th><th>{shared.role}</th><th>{words.titles.customers}</th>
         <th>{shared.secondFactor}</th><th>{words.titles.tokens}</th><th>{say.signedIn}</th>
       </tr>
     </thead>
@@ -93,7 +93,7 @@
           </th>
           <td data-state={stateOf(user)}>{say.states[stateOf(user)]}</td>
           <td data-label={shared.role}>{user.role}</td>
-          <td data-label={user.partitions.length > 0 ? words.titles.partitions : undefined}>
+          <td data-label={user.partitions.length > 0 ? words.titles.customers : undefined}>
             {partitionsOf(user)}
           </td>
           <td data-label={shared.secondFactor} data-state={user.second_factor}>

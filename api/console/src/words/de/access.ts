@@ -13,8 +13,8 @@ export const access: Words['access'] = {
   name: 'Name',
   nameHint: (example) => `Kleinbuchstaben, Ziffern und Bindestriche, etwa ${example}.`,
   role: 'Rolle',
-  partition: 'Partition',
-  allPartitions: 'Alle Partitionen',
+  partition: 'Kunde',
+  allPartitions: 'Alle Kunden',
   secondFactor: 'Zweiter Faktor',
   factor: {
     off: 'aus',

@@ -8,13 +8,17 @@ export const alerts: Words['alerts'] = {
   title: 'Zu erledigen',
   none: 'Nichts zu tun',
   noneMore: 'Kein Alarm ist offen.',
+  noOther: 'Sonst ist nichts zu tun',
+  all: (n) => (n === 0 ? 'Alle Alarme' : `Alle Alarme (${count.format(n)} offen)`),
+  open: (n) => `${count.format(n)} offen`,
+  searchHint: 'Server, Kunde, Host oder Text',
   failed: 'Die Alarme konnten nicht geladen werden.',
   list: 'Alarme',
   more: (n) => `${count.format(n)} weitere`,
   poolOf: (pool, host) => `${pool} von ${host}`,
   customer: (name) => `Kunde ${name}`,
   since: (time) => `seit ${time}`,
-  original: 'Einzelheiten auf Englisch',
+  details: 'Einzelheiten auf Englisch',
   severities: { critical: 'Kritisch', warning: 'Warnung', notice: 'Hinweis' },
   kinds: {
     'host-inactive': [
@@ -170,11 +174,11 @@ export const alerts: Words['alerts'] = {
     ],
     'phones-gone': [
       (names) => `Alle Telefone eines Büros von ${names} sind weg.`,
-      'Sie registrieren sich nicht mehr. Fragen Sie den Kunden nach Strom und Internetanschluss des Büros.',
+      'Sie registrieren sich nicht mehr. Prüfen Sie Strom und Internetanschluss des Büros.',
     ],
     'audio-office': [
       (names) => `Anrufe eines Büros von ${names} klingen schlecht.`,
-      'Fragen Sie den Kunden nach Netz und Internetanschluss des Büros.',
+      'Prüfen Sie Netz und Internetanschluss des Büros.',
     ],
     'audio-carrier': [
       (names) => `Anrufe über einen Netzbetreiber von ${names} klingen schlecht.`,
@@ -187,6 +191,10 @@ export const alerts: Words['alerts'] = {
     'audio-uplink': [
       (hosts) => `Anrufe klingen wegen des Uplinks von ${hosts} schlecht.`,
       'Prüfen Sie ihn auf Verluste und Überlast.',
+    ],
+    'toll-fraud': [
+      (names) => `Anrufe bei ${names} sehen nach Gebührenbetrug aus.`,
+      'Sind sie nicht gewollt, ändern Sie das Passwort des Kontos.',
     ],
     'calls-off': [
       () => 'Anrufe werden nicht aufbewahrt.',
@@ -428,7 +436,6 @@ export const alerts: Words['alerts'] = {
   endSilence: 'Wieder melden',
 
   ended: 'Beendete Alarme',
-  hideEnded: 'Beendete Alarme ausblenden',
   noneEnded: 'Noch ist kein Alarm beendet.',
   alert: 'Alarm',
   began: 'Beginn',

@@ -14,13 +14,10 @@ export const common: typeof english = {
   nav: {
     skip: 'Zum Inhalt',
     label: 'Seiten',
-    protect: 'Schutz',
-    compute: 'Hosting',
-    geo: 'Georedundanz',
-    cluster: 'Cluster',
-    lists: 'Sperren und Listen',
-    logs: 'Ereignisse und Audit',
-    access: 'Benutzer und Zugang',
+    attacks: 'Angriffe',
+    recovery: 'Wiederherstellung',
+    activity: 'Aktivität',
+    settings: 'Einstellungen',
     account: 'Konto',
     menu: 'Menü',
     close: 'Schließen',
@@ -267,8 +264,11 @@ export const common: typeof english = {
 
   palette: {
     open: 'Suchen oder springen…',
-    hint: 'Kunde, Server, Konto, Rufnummer, Adresse oder Seite',
-    customer: (n) => `Kunde mit ${many(n, 'Server', 'Servern')}`,
+    hint: 'Kunde, Server, Benutzer, Konto, Rufnummer, Adresse oder Seite',
+    customer: (name) => `Kunde ${name}`,
+    user: (email) => `Benutzer ${email}`,
+    host: 'Host',
+    incomplete: 'Ein Teil der Suche ist fehlgeschlagen; es können Treffer fehlen.',
     account: (system, address) => `Konto auf ${system}, von ${address}`,
     failing: (account) => `${account} kann sich nicht registrieren`,
     calls: (number) => `Anrufe von und an ${number}`,
@@ -309,6 +309,7 @@ export const common: typeof english = {
     to: 'bis',
   },
 
+  original: 'Einzelheiten auf Englisch',
   copy: 'Kopieren',
   copied: 'Kopiert',
   shownOnce: {
@@ -327,7 +328,7 @@ export const common: typeof english = {
     text: 'Die Adresse ist vielleicht falsch geschrieben, oder die Seite gehört zu einer neueren Version.',
     closed: 'Ihre Rolle erlaubt diese Seite nicht',
     needs: (privilege) => `Sie braucht das Recht ${privilege}. Fragen Sie einen Administrator.`,
-    home: 'Zum Dashboard',
+    home: 'Zur Übersicht',
     start: 'Zur Startseite',
   },
 

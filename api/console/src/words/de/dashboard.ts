@@ -59,22 +59,6 @@ export const dashboard: Words['dashboard'] = {
   lastPassed: 'Zuletzt bestanden',
   allProtected: (n) => `${many(n, 'weitere hat ihren', 'weitere haben ihren')} letzten Test bestanden`,
 
-  service: {
-    title: 'Betrieb',
-    of: (n) => `von ${count.format(n)}`,
-    servers: 'Server antworten',
-    systems: 'weitere Telefonanlagen antworten',
-    phones: 'Telefone',
-    calls: 'Gespräche jetzt',
-    failing: (n) => `${count.format(n)} gestört`,
-    atLeast: 'mindestens',
-    unchecked: (n) => `${count.format(n)} weitere ungeprüft`,
-    unknown: 'unbekannt',
-    unknownFor: (n) => `unbekannt bei ${many(n, 'Telefonanlage', 'Telefonanlagen')}`,
-    none: 'Telefone und Gespräche erscheinen hier, sobald ein Server läuft oder eine Telefonanlage einen Namen hat.',
-    name: 'Telefonanlage benennen',
-  },
-
   latestBlocks: 'Neueste Sperren',
   latestAttacks: 'Neueste Angriffe',
   allBlocks: (n) => `Alle ${count.format(n)}`,

@@ -22,6 +22,14 @@ const FAILOVERS: Record<string, string> = {
   manual: 'manuell',
   forced: 'erzwungen',
 };
+const BATCH_WORKS: Record<string, string> = {
+  start: 'starten',
+  stop: 'stoppen',
+  restart: 'neu starten',
+  move: 'verschieben',
+  replicate: 'kopieren',
+  backup: 'sichern',
+};
 const WHEREABOUTS: Record<string, string> = {
   at_site: 'läuft am Standort',
   returning: 'kehrt zu seiner Quelle zurück',
@@ -342,16 +350,16 @@ export const events: Words['events'] = {
     VpsImported: ({ of }) =>
       `${of('vps')} entsteht aus einem Archiv des Servers ${of('original').slice(0, 8)}.`,
     PartitionListed: ({ of }) =>
-      `${of('network')} steht auf der ${of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste'} der Partition ${of('partition')}.`,
+      `${of('network')} steht auf der ${of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste'} des Kunden ${of('partition')}.`,
     PartitionDelisted: ({ of }) =>
-      `${of('network')} steht nicht mehr auf der ${of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste'} der Partition ${of('partition')}.`,
+      `${of('network')} steht nicht mehr auf der ${of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste'} des Kunden ${of('partition')}.`,
     PartitionUnblocked: ({ of }) =>
-      `${of('source')} ist für die Anlagen der Partition ${of('partition')} entsperrt.`,
+      `${of('source')} ist für die Anlagen des Kunden ${of('partition')} entsperrt.`,
     UnblockEnded: ({ of }) =>
-      `${of('source')} ist für ${of('partition') === '' ? 'keine Partition' : `die Partition ${of('partition')} nicht`} mehr entsperrt.`,
-    PartitionCountriesSet: ({ of }) => `Die Partition ${of('partition')} hat ihre Länder gewählt.`,
+      `${of('source')} ist für ${of('partition') === '' ? 'keinen Kunden' : `den Kunden ${of('partition')} nicht`} mehr entsperrt.`,
+    PartitionCountriesSet: ({ of }) => `Der Kunde ${of('partition')} hat seine Länder gewählt.`,
     NetworkOffered: ({ of }) =>
-      `Das Netz „${of('network')}“ ist ${of('partition') === '' ? 'allen Partitionen' : `der Partition ${of('partition')}`} ${of('offered') === 'true' ? '' : 'nicht mehr '}angeboten.`,
+      `Das Netz „${of('network')}“ ist ${of('partition') === '' ? 'allen Kunden' : `dem Kunden ${of('partition')}`} ${of('offered') === 'true' ? '' : 'nicht mehr '}angeboten.`,
     UsageRecorded: ({ of, host }) =>
       `Ein Tag der Nutzung auf ${host(of('host'))} ist für ${of('month')} gebucht.`,
     MessageDeferred: ({ of }) =>
@@ -381,11 +389,16 @@ export const events: Words['events'] = {
     LogRanAhead: ({ of }) =>
       `Das Log geht der Uhr des Leaders voraus, die ${moment.format(Date.parse(of('clock')))} zeigt.`,
 
-    PartitionCreated: ({ of }) => `Die Partition ${of('partition')} wurde angelegt.`,
-    PartitionRemoved: ({ of }) => `Die Partition ${of('partition')} wurde entfernt.`,
+    PartitionCreated: ({ of }) => `Der Kunde ${of('partition')} wurde angelegt.`,
+    PartitionRemoved: ({ of }) => `Der Kunde ${of('partition')} wurde entfernt.`,
     PartitionSuspended: ({ of }) =>
-      `Die Partition ${of('partition')} ${of('removing') === 'true' ? 'wird entfernt' : 'ist ausgesetzt'}${of('reason') === '' ? '' : ` („${of('reason')}“)`}.`,
-    PartitionResumed: ({ of }) => `Die Partition ${of('partition')} ist wieder aktiv.`,
+      `Der Kunde ${of('partition')} ${of('removing') === 'true' ? 'wird entfernt' : 'ist ausgesetzt'}${of('reason') === '' ? '' : ` („${of('reason')}“)`}.`,
+    PartitionDescribed: ({ of }) => `Die Angaben zum Kunden ${of('partition')} wurden geändert.`,
+    BatchOrdered: (told) =>
+      `${who(told)} hat für ${told.of('servers')} Server beauftragt: ${BATCH_WORKS[told.of('work')] ?? told.of('work')}.`,
+    BatchAdvanced: ({ of }) => `Eine Aktion für mehrere Server ist bei ${of('servers')} davon vorangekommen.`,
+    BatchCancelled: () => 'Eine Aktion für mehrere Server wurde abgebrochen.',
+    PartitionResumed: ({ of }) => `Der Kunde ${of('partition')} ist wieder aktiv.`,
     RoleDefined: ({ of }) => `Die Rolle ${of('role')} wurde festgelegt.`,
     RoleRemoved: ({ of }) => `Die Rolle ${of('role')} wurde entfernt.`,
     UserCreated: ({ of }) => `Der Benutzer ${of('email')} wurde mit der Rolle ${of('role')} angelegt.`,
@@ -421,7 +434,7 @@ export const events: Words['events'] = {
     OverbookingSet: ({ of }) =>
       `Server dürfen ${of('memory_percent')} % des Arbeitsspeichers eines Hosts belegen.`,
     LimitsImposed: ({ of }) => `Der Anbieter hat Grenzen für Server von ${of('partition')} gesetzt.`,
-    JobCharged: ({ of }) => `Die Aufgabe ${of('job').slice(0, 8)} zählt für die Kontingente ihrer Partition.`,
+    JobCharged: ({ of }) => `Die Aufgabe ${of('job').slice(0, 8)} zählt für die Kontingente ihres Kunden.`,
     CallRecordsSet: ({ of }) =>
       `Anrufe${of('partition') === '' ? '' : ` von ${of('partition')}`} werden ${kept(of('summary_days'))} aufbewahrt, ihre SIP-Nachrichten ${kept(of('message_days'))}${of('size_bytes') === '' ? '' : `; jeder Host hat dafür ${gibibytes(of('size_bytes'))}`}.`,
     CallsRead: ({ of }) =>
@@ -430,7 +443,7 @@ export const events: Words['events'] = {
     VolumeMeasured: ({ of }) => `Das Volume von ${of('vps')} wurde gemessen.`,
     ServerRemembered: ({ of }) => `Der wiederhergestellte Zustand kannte den Server ${of('vps')}.`,
     BillingZoneSet: ({ of }) => `Die Monate der Nutzung folgen der Zeitzone ${of('time_zone')}.`,
-    QuotasSet: ({ of }) => `Die Partition ${of('partition')} hat neue Kontingente.`,
+    QuotasSet: ({ of }) => `Der Kunde ${of('partition')} hat neue Kontingente.`,
     PoolJudged: (event) =>
       `Der Pool ${pool(event)} ${event.of('nearly_full') === 'true' ? 'ist fast voll' : 'hat wieder Platz'}.`,
     NetworkDefined: ({ of }) => `Das Netz „${of('name')}“ hat ${of('range')} an der Bridge ${of('bridge')}.`,
@@ -454,7 +467,7 @@ export const events: Words['events'] = {
     ImageUnpacked: (event) => `Ein Image wurde in den Pool ${pool(event)} entpackt.`,
     ImageRemoved: ({ of }) => `Das Image „${of('image')}“ wurde entfernt.`,
     VpsAdded: ({ of, host }) =>
-      `Der Server ${of('vps')} der Partition ${of('partition')} wurde auf ${host(of('host'))} angelegt.`,
+      `Der Server ${of('vps')} des Kunden ${of('partition')} wurde auf ${host(of('host'))} angelegt.`,
     VpsChanged: ({ of }) => `Der Server ${of('vps')} wurde geändert.`,
     VpsPowerSet: ({ of }) => `Der Server ${of('vps')} soll ${of('on') === 'true' ? 'laufen' : 'stoppen'}.`,
     VpsObserved: (event) =>

@@ -41,7 +41,6 @@ export const firewall: Words['firewall'] = {
       'Namen, die Angriffswerkzeuge senden. Verglichen werden ganze Wörter am Anfang des Namens, mit Groß- und Kleinschreibung.',
     quorum:
       'Auf wie vielen der abonnierten Feeds eine Adresse stehen muss, bevor ihre Pakete verworfen werden.',
-    webhook: 'An diese URL werden Vorfälle sofort gesendet. Leer lassen für keine.',
     countries: 'Schließt die Signalisierungsports für ganze Länder, auf jedem Host.',
   },
 
@@ -51,7 +50,6 @@ export const firewall: Words['firewall'] = {
     blockTime: 'Schreiben Sie bis zu 16 Zeiten von 1 min bis 365 d, etwa 1 h, 4 h, 1 d.',
     threshold: 'Wählen Sie eine Zahl von 0 bis 32.',
     quorum: 'Wählen Sie eine Zahl von 1 bis 16.',
-    webhook: 'Schreiben Sie eine URL wie https://example.net/incidents, oder nichts.',
     countries: 'Wählen Sie mindestens ein Land: Sonst käme niemand durch.',
   },
 

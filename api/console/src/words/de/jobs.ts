@@ -12,6 +12,7 @@ export const jobs: Words['jobs'] = {
       'Ein Auftrag kopiert Server zu festen Zeiten auf einen anderen Host oder zu einem Standort, der bei einem Ausfall übernehmen kann.',
     backup: 'Ein Auftrag kopiert Server zu festen Zeiten in ein Dataset.',
   },
+  searchHint: 'Auftrag, Server oder Ziel',
   cycle: 'Zyklus',
   every: (minutes) =>
     minutes === 1

@@ -120,9 +120,9 @@ export const notifications: Words['notifications'] = {
   consoleUrl: 'Adresse der Konsole',
 
   url: 'URL',
-  urlMore: 'An sie werden Vorfälle sofort gesendet.',
+  urlMore: 'An sie werden Alarme und Vorfälle sofort gesendet. Leer lassen für keine.',
+  notUrl: (text) => `„${text}“ ist keine URL wie https://example.net/incidents.`,
   noUrl: 'Es ist keine URL gesetzt.',
-  changeUrl: 'In den Firewall-Einstellungen setzen',
   form: 'Format',
   formMore: 'Der Inhalt, den der Webhook erhält.',
   forms: {

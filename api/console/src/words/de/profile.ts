@@ -27,5 +27,5 @@ export const profile: Words['profile'] = {
   codesMore: 'Jeder meldet Sie einmal ohne die App an. Bewahren Sie sie getrennt vom Telefon auf.',
   rights: 'Was Sie dürfen',
   noRights: 'Sie dürfen Ihr eigenes Konto und Ihre API-Tokens verwalten.',
-  outside: 'All dies gilt nur für die Telefonanlagen Ihrer eigenen Partitionen.',
+  outside: 'All dies gilt nur für Ihre eigenen Telefonanlagen.',
 };

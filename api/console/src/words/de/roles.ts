@@ -9,7 +9,7 @@ export const roles: Words['roles'] = {
   of: (partition) => `gehört zu ${partition}`,
   every: 'Alle Rechte',
   needsFactor: 'Verlangt einen zweiten Faktor',
-  ownerHint: 'Eine Rolle von system lässt sich in jeder Partition vergeben.',
+  ownerHint: 'Eine Rolle von system lässt sich bei jedem Kunden vergeben.',
   inUse: 'Geben Sie ihren Benutzern zuerst eine andere Rolle',
-  note: 'Eine Rolle gilt in den Partitionen ihres Benutzers. Rechte für Einstellungen, Hosts und Log wirken nur in system. In der Partition eines Kunden gelten die für den Schutz nur für dessen Telefonanlagen.',
+  note: 'Eine Rolle gilt bei den Kunden ihres Benutzers. Rechte für Einstellungen, Hosts und Log wirken nur in system, also beim Anbieter. Bei einem Kunden gelten die für den Schutz nur für dessen Telefonanlagen.',
 };

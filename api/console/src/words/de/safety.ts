@@ -11,6 +11,8 @@ export const safety: Words['safety'] = {
   yes: 'Ja.',
   yesMore: 'Jeder laufende Server käme von selbst zurück, die Sicherungen sind frisch, und Alarme kommen an.',
   no: (gaps) => `Noch nicht: ${many(gaps, 'Lücke', 'Lücken')}.`,
+  noServers: 'Es gibt noch keinen Server.',
+  noServersMore: 'Ein neuer erhält Kopien, Failover und Sicherungen nach den Vorgaben.',
   byHost: 'Wenn ein Host ausfällt',
   columns: {
     host: 'Wenn dieser Host ausfällt',

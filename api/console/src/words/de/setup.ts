@@ -21,7 +21,7 @@ export const setup: Words['setup'] = {
     devices: 'Netz',
     own: 'Ihre Adressen',
     mode: 'Betriebsart',
-    summary: 'Übersicht',
+    summary: 'Zusammenfassung',
     storage: 'Speicher',
     mail: 'E-Mail',
     backups: 'Sicherungen',
@@ -97,7 +97,7 @@ export const setup: Words['setup'] = {
     apply: 'Anwenden',
     applying: 'Wird angewendet…',
     stale:
-      'Jemand anderes hat die Einstellungen inzwischen geändert. Sehen Sie die Übersicht noch einmal an und wenden Sie sie dann an.',
+      'Jemand anderes hat die Einstellungen inzwischen geändert. Sehen Sie die Zusammenfassung noch einmal an und wenden Sie sie dann an.',
   },
 
   storage: {
@@ -144,7 +144,7 @@ export const setup: Words['setup'] = {
     block: 'Palisade schützt Ihre Telefonanlagen auf allen Hosts.',
     watch:
       'Palisade beobachtet Ihre Telefonanlagen auf allen Hosts und sperrt niemanden. Haben Sie genug gesehen, schalten Sie in den Firewall-Einstellungen um.',
-    dashboard: 'Zum Dashboard',
+    overview: 'Zur Übersicht',
     test: 'Schutz testen',
     testAbout:
       'Der Test schickt von einem anderen Host eine harmlose Anfrage und prüft, ob dieser sie sperren kann.',

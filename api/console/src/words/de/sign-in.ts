@@ -3,7 +3,7 @@ import type { Words } from '../en';
 
 export const signIn: Words['signIn'] = {
   title: 'Anmelden',
-  lead: 'Eine Liste von Angreifern, dieselbe auf jedem Host.',
+  lead: 'Ihre Telefonanlagen, deren Anrufe und deren Schutz.',
   or: 'oder, wenn der Cluster neu ist oder der Zugang fehlt',
   oneTime: 'Einmalpasswort',
   hint: 'Es gilt einmal, 15 Minuten lang. Auf diesem Host erzeugen:',

@@ -86,6 +86,7 @@ export const storage: Words['storage'] = {
   overbookingSaved: 'Die Überbuchung ist gespeichert.',
 
   networks: 'Netze',
+  networkSearch: 'Name, Kunde, Bereich oder Bridge',
   addNetwork: 'Netz anlegen',
   noNetworks: 'Es gibt noch kein Netz.',
   noNetworksMore: 'Jeder neue Server bekommt die nächste freie Adresse seines Netzes.',

@@ -2,6 +2,14 @@
 import type { Words } from '../en';
 
 export const tasks: Words['tasks'] = {
+  searchHint: 'Server oder Kunde',
+  filters: {
+    '': 'Alle Zustände',
+    running: 'In Arbeit',
+    failed: 'Fehlgeschlagen',
+    completed: 'Abgeschlossen',
+    cancelled: 'Abgebrochen',
+  },
   doing: {
     preparing: 'Bereitet vor',
     copying: 'Kopiert die Daten',

@@ -46,7 +46,7 @@ const kinds = {
   ],
   'drain-stuck': [
     (hosts) => `The drain of ${hosts} is stuck.`,
-    'A server has not moved. Make room for it or mend its move, then drain again.',
+    'A server has not moved. Make room for it or fix its move, then drain again.',
   ],
   'firewall-failing': [(hosts) => `The firewall of ${hosts} refuses.`, 'Blocks do not reach its kernel.'],
   'not-dropping': [
@@ -97,7 +97,7 @@ const kinds = {
     'Phones cannot register or call. A restart usually helps.',
   ],
   'server-keeps-ending': [
-    (names, n) => `${names} ${verb(n, 'keeps', 'keep')} ending.`,
+    (names, n) => `${names} ${verb(n, 'keeps', 'keep')} crashing.`,
     'The server’s page has the cause and its last output.',
   ],
   'server-paused': [
@@ -155,11 +155,11 @@ const kinds = {
   ],
   'phones-gone': [
     (names) => `All phones of an office of ${names} are gone.`,
-    'They have stopped registering. Ask the customer about the office’s power and its internet line.',
+    'They have stopped registering. Check the office’s power and its internet line.',
   ],
   'audio-office': [
     (names) => `Calls of an office of ${names} sound bad.`,
-    'Ask the customer about the office’s network and its internet line.',
+    'Check the office’s network and its internet line.',
   ],
   'audio-carrier': [
     (names) => `Calls through a carrier of ${names} sound bad.`,
@@ -172,6 +172,10 @@ const kinds = {
   'audio-uplink': [
     (hosts) => `The uplink of ${hosts} makes calls sound bad.`,
     'Check it for loss and overload.',
+  ],
+  'toll-fraud': [
+    (names) => `Calls at ${names} look like toll fraud.`,
+    'If they are not meant, change the account’s password.',
   ],
   'calls-off': [() => 'Calls are not kept.', 'Keep them to see why a call failed or sounded bad.'],
   'phones-not-back': [
@@ -309,14 +313,17 @@ export const alerts = {
   title: 'Needs attention',
   none: 'Nothing needs you',
   noneMore: 'No alert is open.',
+  noOther: 'Nothing else needs you',
+  all: (n: number) => (n === 0 ? 'All alerts' : `All alerts (${count.format(n)} open)`),
+  open: (n: number) => `${count.format(n)} open`,
+  searchHint: 'Server, customer, host or text',
   failed: 'The alerts could not be loaded.',
   list: 'Alerts',
   more: (n: number) => `${count.format(n)} more`,
   poolOf: (pool: string, host: string) => `${pool} of ${host}`,
   customer: (name: string) => `Customer ${name}`,
   since: (time: string) => `since ${time}`,
-  /** The button that shows the host's own words; empty: they are shown at once. */
-  original: '',
+  details: 'Show the details',
   severities: { critical: 'Critical', warning: 'Warning', notice: 'Notice' },
   kinds: kinds as Record<keyof typeof kinds, Worded>,
   /** `system-silent` about a server. */
@@ -404,7 +411,6 @@ export const alerts = {
   endSilence: 'End the silence',
 
   ended: 'Ended alerts',
-  hideEnded: 'Hide the ended alerts',
   noneEnded: 'No alert has ended yet.',
   alert: 'Alert',
   began: 'Began',

@@ -14,13 +14,10 @@ export const common = {
   nav: {
     skip: 'Skip to the content',
     label: 'Pages',
-    protect: 'Protect',
-    compute: 'Hosting',
-    geo: 'Geo-redundancy',
-    cluster: 'Cluster',
-    lists: 'Blocks and lists',
-    logs: 'Events and audit',
-    access: 'Users and access',
+    attacks: 'Attacks',
+    recovery: 'Recovery',
+    activity: 'Activity',
+    settings: 'Settings',
     account: 'Account',
     menu: 'Menu',
     close: 'Close',
@@ -267,8 +264,11 @@ export const common = {
 
   palette: {
     open: 'Search or jump to…',
-    hint: 'Customer, server, account, number, address or page',
-    customer: (n: number) => `Customer with ${many(n, 'server', 'servers')}`,
+    hint: 'Customer, server, user, account, number, address or page',
+    customer: (name: string) => `Customer ${name}`,
+    user: (email: string) => `User ${email}`,
+    host: 'Host',
+    incomplete: 'A part of the search has failed, so results may be missing.',
     account: (system: string, address: string) => `Account at ${system}, from ${address}`,
     failing: (account: string) => `${account} cannot register`,
     calls: (number: string) => `Calls of ${number}`,
@@ -309,6 +309,8 @@ export const common = {
     to: 'to',
   },
 
+  /** The button that shows a host's own words; empty: they are shown at once. */
+  original: '',
   copy: 'Copy',
   copied: 'Copied',
   shownOnce: {
@@ -327,7 +329,7 @@ export const common = {
     text: 'The address may be mistyped, or the page belongs to a newer version.',
     closed: 'Your role does not open this page',
     needs: (privilege: string) => `It needs the privilege ${privilege}. Ask an administrator.`,
-    home: 'To the dashboard',
+    home: 'To the overview',
     start: 'To your start page',
   },
 

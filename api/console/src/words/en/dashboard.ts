@@ -59,22 +59,6 @@ export const dashboard = {
   lastPassed: 'Last passed',
   allProtected: (n: number) => `${many(n, 'more passed its', 'more passed their')} last test`,
 
-  service: {
-    title: 'Service',
-    of: (n: number) => `of ${count.format(n)}`,
-    servers: 'servers answer',
-    systems: 'other telephone systems answer',
-    phones: 'phones',
-    calls: 'calls now',
-    failing: (n: number) => `${count.format(n)} failing`,
-    atLeast: 'at least',
-    unchecked: (n: number) => `${count.format(n)} more not checked`,
-    unknown: 'unknown',
-    unknownFor: (n: number) => `unknown for ${many(n, 'telephone system', 'telephone systems')}`,
-    none: 'Phones and calls show here once a server runs, or a telephone system has a name.',
-    name: 'Name a telephone system',
-  },
-
   latestBlocks: 'Latest blocks',
   latestAttacks: 'Latest attacks',
   allBlocks: (n: number) => `All ${count.format(n)}`,

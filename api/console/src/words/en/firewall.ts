@@ -39,7 +39,6 @@ export const firewall = {
     userAgents:
       'Names that attack tools send. They are compared by whole words at the start of the name, in upper and lower case as written.',
     quorum: 'How many of the feeds that you follow must list an address before it is dropped.',
-    webhook: 'Incidents are sent to this URL as they happen. Leave it empty for none.',
     countries: 'Closes the signalling ports to whole countries, on every host.',
   },
 
@@ -49,7 +48,6 @@ export const firewall = {
     blockTime: 'Write up to 16 times from 1 min to 365 d, such as 1 h, 4 h, 1 d.',
     threshold: 'Choose a number from 0 to 32.',
     quorum: 'Choose a number from 1 to 16.',
-    webhook: 'Write a URL such as https://example.net/incidents, or nothing.',
     countries: 'Choose at least one country: otherwise no one would get through.',
   },
 

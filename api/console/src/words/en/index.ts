@@ -7,6 +7,7 @@ import type { archives } from './archives';
 import type { attackLog } from './attack-log';
 import type { audit } from './audit';
 import type { backups } from './backups';
+import type { batches } from './batches';
 import type { calls } from './calls';
 import type { common } from './common';
 import type { compute } from './compute';
@@ -25,6 +26,7 @@ import type { jobs } from './jobs';
 import type { limits } from './limits';
 import type { lists } from './lists';
 import type { notifications } from './notifications';
+import type { overview } from './overview';
 import type { ownProtection } from './own-protection';
 import type { partitions } from './partitions';
 import type { partners } from './partners';
@@ -48,6 +50,7 @@ import type { vps } from './vps';
 
 export type Words = typeof common & {
   dashboard: typeof dashboard;
+  overview: typeof overview;
   attackLog: typeof attackLog;
   lists: typeof lists;
   ip: typeof ip;
@@ -82,6 +85,7 @@ export type Words = typeof common & {
   storage: typeof storage;
   jobs: typeof jobs;
   backups: typeof backups;
+  batches: typeof batches;
   repositories: typeof repositories;
   sites: typeof sites;
   archives: typeof archives;

@@ -13,6 +13,7 @@ export const jobs = {
       'A job copies servers to another host or to a site at fixed times, so that they can be taken over there.',
     backup: 'A job copies servers into a dataset at fixed times.',
   },
+  searchHint: 'Job, server or target',
   cycle: 'Cycle',
   every: (minutes: number) =>
     minutes === 1

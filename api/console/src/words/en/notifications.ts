@@ -115,9 +115,9 @@ export const notifications = {
   consoleUrl: 'Address of the console',
 
   url: 'URL',
-  urlMore: 'Incidents are posted to it as they happen.',
+  urlMore: 'Alerts and incidents are posted to it as they happen. Leave it empty for none.',
+  notUrl: (text: string) => `“${text}” is not a URL such as https://example.net/incidents.`,
   noUrl: 'No URL is set.',
-  changeUrl: 'Set it in the firewall settings',
   form: 'Form',
   formMore: 'The body that the webhook gets.',
   forms: {

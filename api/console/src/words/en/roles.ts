@@ -8,7 +8,7 @@ export const roles = {
   of: (partition: string) => `belongs to ${partition}`,
   every: 'Every privilege',
   needsFactor: 'Requires a second factor',
-  ownerHint: 'A role of system can be given in every partition.',
+  ownerHint: 'A role of system can be given to the users of every customer.',
   inUse: 'Give its users another role first',
-  note: 'A role applies in the partitions of its user. Privileges for settings, hosts and the log work only in system. In a customer’s partition, those for protection reach only that customer’s telephone systems.',
+  note: 'A role applies to the customers of its user. Privileges for settings, hosts and the log work only in system, which is the provider. At a customer, those for protection reach only that customer’s telephone systems.',
 };

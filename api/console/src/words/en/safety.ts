@@ -14,6 +14,8 @@ export const safety = {
   yes: 'Yes.',
   yesMore: 'Each running server would be back by itself, the backups are fresh, and alerts arrive.',
   no: (gaps: number) => `Not yet: ${many(gaps, 'gap', 'gaps')}.`,
+  noServers: 'There is no server yet.',
+  noServersMore: 'A new one gets its copies, its failover and its backups from the defaults.',
   byHost: 'If a host dies',
   columns: {
     host: 'If this host dies',

@@ -130,7 +130,7 @@ export const setup = {
     block: 'Palisade protects your telephone systems on all hosts.',
     watch:
       'Palisade watches your telephone systems on all hosts, and blocks no one. When you have seen enough, switch over in the firewall settings.',
-    dashboard: 'To the dashboard',
+    overview: 'To the overview',
     test: 'Test the protection',
     testAbout: 'The test sends a harmless request from another host, and checks that this one can block it.',
   },

@@ -2,7 +2,7 @@
 
 export const signIn = {
   title: 'Sign in',
-  lead: 'One list of attackers, the same on every host.',
+  lead: 'Your telephone systems, their calls and their protection.',
   or: 'or, on a new cluster or when locked out',
   oneTime: 'One-time password',
   hint: 'It works once, within 15 minutes. Print it on this host:',

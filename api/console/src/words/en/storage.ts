@@ -82,6 +82,7 @@ export const storage = {
   overbookingSaved: 'The overbooking is saved.',
 
   networks: 'Networks',
+  networkSearch: 'Name, customer, range or bridge',
   addNetwork: 'Add a network',
   noNetworks: 'There is no network yet.',
   noNetworksMore: 'Each new server gets the next free address of its network.',

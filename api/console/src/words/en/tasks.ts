@@ -1,6 +1,14 @@
 /** What a task at work does and waits for, in English. */
 
 export const tasks = {
+  searchHint: 'Server or customer',
+  filters: {
+    '': 'All states',
+    running: 'In progress',
+    failed: 'Failed',
+    completed: 'Completed',
+    cancelled: 'Cancelled',
+  },
   doing: {
     preparing: 'Preparing',
     copying: 'Copying the data',

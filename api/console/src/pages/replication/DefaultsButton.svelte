@@ -4,7 +4,7 @@
   import { may, reachesAll } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import { mayAct } from '../compute/writes';
-  import { laterDefaults } from './later';
+  import { laterDefaults } from '../safety/later';
 
   const form = laterDefaults();
   let isAsked = $state(false);

@@ -1,0 +1,16 @@
+<!-- A host's own words, which are English. Other languages show them on request. -->
+<script lang="ts">
+  import { words } from '../words';
+
+  const { text }: { text: string } = $props();
+
+  let isAsked = $state(false);
+</script>
+
+{#if isAsked || words.original === '' || text === ''}<bdi lang="en">{text}</bdi>{:else}<button
+    type="button"
+    class="link"
+    onclick={() => (isAsked = true)}
+  >
+    {words.original}
+  </button>{/if}

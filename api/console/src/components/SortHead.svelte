@@ -1,0 +1,53 @@
+<!-- The heading of a column that sorts its list: `?sort=name` ascends, and `?sort=-name` descends. -->
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { route } from '../state/route.svelte';
+
+  interface Props {
+    by: string;
+    /** The order after one click. */
+    first?: 'asc' | 'desc';
+    /** The list's order while the address names none. */
+    usual?: string;
+    class?: string;
+    children: Snippet;
+  }
+
+  const { by, first = 'asc', usual, class: look, children }: Props = $props();
+
+  const sort = $derived(route.params.get('sort') ?? usual);
+  const order = $derived(sort === by ? 'ascending' : sort === `-${by}` ? 'descending' : undefined);
+  const descendsNext = $derived(order === undefined ? first === 'desc' : order === 'ascending');
+</script>
+
+<th class={look} aria-sort={order}>
+  <a href={route.with({ sort: descendsNext ? `-${by}` : by })}>
+    {@render children()}
+    <svg viewBox="0 0 8 12" width="8" height="12" aria-hidden="true">
+      {#if order !== 'descending'}<path d="M1 4.5l3-3l3 3" />{/if}
+      {#if order !== 'ascending'}<path d="M1 7.5l3 3l3-3" />{/if}
+    </svg>
+  </a>
+</th>
+
+<style>
+  a {
+    display: inline-flex;
+    align-items: center;
+    gap: 5px;
+    min-height: 24px;
+    color: inherit;
+    text-decoration: none;
+  }
+
+  a:hover,
+  [aria-sort] a {
+    color: var(--accent);
+  }
+
+  path {
+    fill: none;
+    stroke: currentColor;
+    stroke-width: 1.25;
+  }
+</style>

@@ -1,0 +1,132 @@
+<!-- A host's page: its alerts, its servers, its load over time, and its protection. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { isHeard } from '../../lib/cluster';
+  import type { Page } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { hosts } from '../../state/cluster.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import More from '../../components/More.svelte';
+  import Section from '../../components/Section.svelte';
+  import { openAlerts } from '../alerts/open';
+  import { laterWithTexts } from '../guest/later';
+  import { remove } from './actions';
+  import Bar from './Bar.svelte';
+  import Exclude from './Exclude.svelte';
+  import HostDetails from './HostDetails.svelte';
+  import { attacksLink } from './hosts';
+  import Outlook from './Outlook.svelte';
+  import PastHosts from './PastHosts.svelte';
+  import SelfTest from './SelfTest.svelte';
+  import Served from './Served.svelte';
+  import Status from './Status.svelte';
+  import { MEASURES, type Usage } from './usage';
+
+  const say = words.hosts;
+  /** The page stays as it is until the next one is loaded. */
+  let last = '';
+  const wanted = $derived.by(() => (last = /^\/hosts\/(.+)/.exec(route.path)?.[1] ?? last));
+  const all = $derived(hosts.cluster?.hosts ?? []);
+  const host = $derived(all.find(({ id }) => id === wanted) ?? all.find(({ name }) => name === wanted));
+  const isNow = $derived(route.at === null);
+  const usages = new Polled<Page<Usage>>(() => (isNow ? '/host-usage' : null));
+  const open = openAlerts();
+  $effect(() => usages.follow());
+  $effect(() => open.follow());
+
+  const usage = $derived(usages.value?.items.find((one) => one.host.id === host?.id));
+  /** The frame's banner tells of a host that is down. */
+  const alerts = $derived(
+    (open.value ?? []).filter(
+      ({ kind, severity, subject, host: at }) =>
+        kind !== 'host-inactive' &&
+        severity !== 'notice' &&
+        (subject.type === 'host' ? subject.id === host?.id : subject.type === 'pool' && at?.id === host?.id),
+    ),
+  );
+  const rows = laterWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
+  const servers = laterWithTexts(() => import('../failover/HostServers.svelte'), ['compute', 'failover']);
+  const history = laterWithTexts(() => import('../service/History.svelte'), 'service');
+  const load = laterWithTexts(() => import('../service/HostLoad.svelte'), 'service');
+  $effect(() => (alerts.length > 0 ? void rows.load() : undefined));
+  $effect(() => (may('vps.read') ? void servers.load() : undefined));
+  $effect(() => void history.load());
+  $effect(() => void load.load());
+</script>
+
+<Head title={host?.name ?? say.host} about={isNow ? (host?.address ?? '') : say.pastNote}>
+  {#if host !== undefined && isNow}
+    <More label={say.menu(host.name)} inHead>
+      <a class="item" href="/storage?host={host.id}">{words.titles.storage}</a>
+      {#if may('sip.read')}<a class="item" href={attacksLink(host)}>{say.attacks}</a>{/if}
+      {#if may('log.read')}<a class="item" href="/events?host={host.id}">{say.events}</a>{/if}
+      {#if may('host.edit')}<Exclude {host} class="item" />{/if}
+      {#if may('host.members')}<Act
+          kind="item"
+          refused={isHeard(host) ? say.removeRefused : null}
+          onclick={() => remove(host)}
+        >
+          {say.remove}
+        </Act>{/if}
+    </More>
+  {/if}
+</Head>
+
+{#if !isNow}
+  <PastHosts query={host?.name ?? ''} />
+{:else if hosts.cluster === null}
+  <p aria-busy="true"></p>
+{:else if host === undefined}
+  <p class="intro">{say.noSuch(visible(wanted))} <a href="/hosts">{say.title}</a></p>
+{:else}
+  {#if rows.Component !== null}<rows.Component {alerts} isBrief />{/if}
+  {#if usages.problem !== null}<Loading of={usages} />{/if}
+  <dl>
+    <div>
+      <dt>{say.state}</dt>
+      <dd><Status {host} /></dd>
+    </div>
+    <div>
+      <dt>{words.titles.servers}</dt>
+      <dd><Served {usage} /></dd>
+    </div>
+    <div>
+      <dt>{say.ifItDies}</dt>
+      <dd><Outlook {usage} /></dd>
+    </div>
+    {#each MEASURES as measure (measure)}<div>
+        <dt>{say.measures[measure]}</dt>
+        <dd><Bar {usage} {measure} /></dd>
+      </div>{/each}
+  </dl>
+  {#if servers.Component !== null}{#key host.id}<servers.Component {host} />{/key}{/if}
+  {#if isHeard(host)}
+    {#if history.Component !== null}<history.Component id={host.id} of="hosts" />{/if}
+    <Section title={words.titles.protection}>
+      <HostDetails {host} />{#key host.id}<SelfTest {host} />{/key}
+    </Section>
+    {#if load.Component !== null}<Section title={say.load}><load.Component id={host.id} /></Section>{/if}
+  {:else}
+    <p class="intro">{say.silentMore}</p>
+  {/if}
+{/if}
+
+<style>
+  dl {
+    display: grid;
+    grid-template-columns: repeat(auto-fit, minmax(125px, 1fr));
+    gap: 16px 24px;
+    padding-block: 16px;
+    border-bottom: 1px solid var(--line);
+  }
+
+  dt {
+    color: var(--dim);
+    font-size: 12px;
+  }
+</style>

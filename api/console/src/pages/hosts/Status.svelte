@@ -1,0 +1,55 @@
+<!-- Whether a host answers, what its firewall really does, and whether it is being emptied. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Host } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import { doing, unprotected, type Doing } from './hosts';
+
+  const { host }: { host: Host } = $props();
+
+  const say = words.hosts;
+  const DOES: Record<Doing, string> = {
+    silent: words.cluster.noAnswer,
+    excluded: say.excluded,
+    enforcing: words.cluster.blocking,
+    'watch-only': words.cluster.watchOnly,
+    failing: words.cluster.failing,
+    unknown: words.cluster.unknownFirewall,
+  };
+
+  const does = $derived(doing(host));
+  const failed = $derived(unprotected(host.protection).length);
+</script>
+
+<div data-does={does}>{DOES[does]}</div>
+{#if host.unknown_since !== null}<div class="dim small">
+    {words.cluster.unknownSince(shortTime(host.unknown_since, clock.now))}
+  </div>{/if}
+{#if failed > 0}<div class="bad small">{say.unprotected(failed)}</div>{/if}
+{#if host.draining}<div class="warn small">{say.draining}</div>{/if}
+{#if host.long_lease_until !== null}<div class="warn small">
+    {say.stoppedInOrder}, {say.leaseUntil(shortTime(host.long_lease_until, clock.now))}
+  </div>{/if}
+
+<style>
+  [data-does] {
+    font-weight: 600;
+  }
+
+  [data-does='enforcing'] {
+    color: var(--good);
+  }
+
+  [data-does='excluded'],
+  [data-does='watch-only'],
+  .warn {
+    color: var(--warn-text);
+  }
+
+  [data-does='silent'],
+  [data-does='failing'],
+  .bad {
+    color: var(--bad);
+  }
+</style>

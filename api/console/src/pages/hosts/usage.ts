@@ -1,0 +1,63 @@
+/** How full each host is, and the order of their list. Pure. */
+
+import type { components } from '$openapi';
+import { isHeard } from '../../lib/cluster';
+import type { Host } from '../../lib/dto';
+
+export type Usage = components['schemas']['HostUsage'];
+
+export interface Row {
+  host: Host;
+  usage: Usage | undefined;
+}
+
+export interface Fill {
+  used: number;
+  most: number;
+}
+
+const fill = (used: number | null, most: number | null): Fill | null =>
+  used === null || !most ? null : { used, most };
+const share = (one: Fill | null): number | null => one && one.used / one.most;
+
+/** The pool with the least room for its size. */
+export function fullestPool({ pools }: Usage): (Fill & { name: string }) | null {
+  const known = pools.flatMap(({ name, total_bytes: most, free_bytes: free }) =>
+    most && free !== null ? [{ name, used: most - free, most }] : [],
+  );
+  return known.sort((a, b) => b.used / b.most - a.used / a.most)[0] ?? null;
+}
+
+export const FILLS = {
+  processor: (usage: Usage) => fill(usage.cpu_percent, 100),
+  memory: (usage: Usage) => fill(usage.memory_used_bytes, usage.memory_bytes),
+  booked: (usage: Usage) => fill(usage.booked_memory_bytes, usage.bookable_memory_bytes),
+  pool: fullestPool,
+};
+
+export type Measure = keyof typeof FILLS;
+export const MEASURES = Object.keys(FILLS) as Measure[];
+
+function figureOf(usage: Usage, by: string): number | null {
+  if (by === 'servers') return usage.health.servers;
+  if (by === 'dies') return usage.if_it_dies.no_copy + usage.if_it_dies.need_a_person;
+  const measure = MEASURES.find((one) => one === by);
+  return measure === undefined ? null : share(FILLS[measure](usage));
+}
+
+function troubleOf({ host, usage }: Row): number {
+  if (!isHeard(host)) return 2;
+  return Number(host.firewall.mode === 'failing' || (usage?.health.down ?? 0) > 0);
+}
+
+/** Without `sort`, trouble comes first. A host whose figure is unknown comes last in both directions. */
+export function sorted(rows: readonly Row[], sort: string | null): Row[] {
+  const named = rows.toSorted((a, b) => a.host.name.localeCompare(b.host.name, 'en', { numeric: true }));
+  if (sort === null) return named.sort((a, b) => troubleOf(b) - troubleOf(a));
+  if (sort === '-name') return named.reverse();
+  const rank = ({ usage }: Row) => {
+    const figure = usage === undefined ? null : figureOf(usage, sort.replace(/^-/, ''));
+    return figure === null ? Number.MAX_SAFE_INTEGER : sort.startsWith('-') ? -figure : figure;
+  };
+  return named.sort((a, b) => rank(a) - rank(b));
+}

@@ -1,0 +1,156 @@
+/** The four answers, from the cluster's counts. Pure. */
+
+import type { components } from '$openapi';
+import { words } from '../../words';
+import { duration } from '../../lib/countdown';
+import type { Alert, Service } from '../../lib/dto';
+import { visible } from '../../lib/text';
+
+export type Overview = components['schemas']['Overview'];
+
+/** A fact, and the list that proves it. */
+type Line = [text: string, href?: string];
+
+export interface Answer {
+  question: keyof typeof words.overview.questions;
+  verdict: [tone: 'bad' | 'warn' | 'good' | 'plain', text: string];
+  troubles: Line[];
+  facts: Line[];
+  next: Required<Line>;
+}
+
+/** Alerts about phones that do not work, although their telephone system answers. */
+const CUT_OFF = /^(?:phones-(?:blocked|gone|not-back)|address-unreachable|system-silent)$/;
+const SYSTEMS = '/settings/endpoints';
+const MAIL = '/settings/notifications';
+
+const sum = (counts: readonly (number | null)[]) => counts.reduce<number>((a, b) => a + (b ?? 0), 0);
+const when = (isSo: boolean, ...line: Line): Line[] => (isSo ? [line] : []);
+const counted = (n: number, text: (n: number) => string, ...href: [string?]) => when(n > 0, text(n), ...href);
+
+function phones(
+  { health, customers_down: customers }: Overview,
+  systems: readonly Service[],
+  open: readonly Alert[],
+): Answer {
+  const say = words.overview;
+  const on = health.servers - health.stopped;
+  const checked = systems.filter(({ state }) => state !== 'unknown').length;
+  const working = systems.filter(({ state }) => state === 'answering').length;
+  const broken = health.down + health.failing;
+  const unchecked = on - health.answering - broken + systems.length - checked;
+  const unknown = health.unknown + systems.filter(({ phones }) => phones === null).length;
+  const registered = health.phones + sum(systems.map((one) => one.phones ?? one.at_least_phones));
+  const calls = health.calls + sum(systems.map((one) => one.calls));
+  const cutOff = new Set(open.filter(({ kind }) => CUT_OFF.test(kind)).map(({ subject }) => subject.id));
+  const troubles = [
+    ...counted(health.down, say.down, '/vps?only=down'),
+    ...counted(customers, say.customersDown, '/partitions?only=trouble'),
+    ...counted(health.failing, say.failing, '/vps?only=trouble'),
+    ...when(working < checked, say.systems(working, checked), SYSTEMS),
+    ...counted(cutOff.size, say.cutOff, '/alerts'),
+    ...counted(health.bad_calls, say.badCalls, '/calls?show=bad'),
+  ];
+  const isAnyWorking = health.answering + working > 0;
+  const isEmpty = on + systems.length === 0;
+  const verdict = (): Answer['verdict'] => {
+    if (broken > 0 || working < checked) return ['bad', isAnyWorking || unchecked > 0 ? say.notAll : say.no];
+    if (troubles.length > 0) return ['warn', say.notAll];
+    if (isEmpty) return ['plain', health.servers === 0 ? say.noServer : say.noneRuns];
+    return isAnyWorking ? ['good', say.yes] : ['plain', say.unknown];
+  };
+  const next = (): Answer['next'] => {
+    if (broken + health.bad_calls > 0) return [say.seeTrouble, '/vps?only=trouble'];
+    return working < checked || (on === 0 && !isEmpty) ? [say.seeSystems, SYSTEMS] : [say.seeServers, '/vps'];
+  };
+  const facts = [
+    ...when(isEmpty, say.noPhones),
+    ...when(health.answering + broken > 0, say.answering(health.answering, health.answering + broken)),
+    ...when(checked > 0 && working === checked, say.systems(working, checked)),
+    ...counted(unchecked, say.unchecked),
+    ...when(registered > 0 || unknown < on + systems.length, say.phones(registered, calls, unknown > 0)),
+    ...counted(health.failing_accounts, say.refused),
+  ];
+  return { question: 'phones', verdict: verdict(), troubles, facts, next: next() };
+}
+
+function hosts({ hosts, health, survives, defaults }: Overview): Answer {
+  const say = words.overview;
+  const all = (fate: 'no_copy' | 'need_a_person' | 'fail_over') => sum(hosts.map((host) => host[fate]));
+  const loss = Math.max(0, ...hosts.map((host) => host.loss_seconds ?? 0));
+  const isEmpty = health.servers === 0;
+  const verdict = (): Answer['verdict'] => {
+    if (isEmpty) return ['plain', say.noServer];
+    if (survives) return ['good', say.yes];
+    return all('no_copy') > 0 ? ['bad', say.no] : ['warn', say.notYet];
+  };
+  const troubles = [
+    ...counted(all('no_copy'), say.noCopy, '/vps?only=no_copy'),
+    ...counted(all('need_a_person'), say.needPerson, '/recovery'),
+    ...when(!isEmpty && hosts.some((host) => !host.keeps_majority), say.noMajority, '/cluster'),
+    ...when(!defaults.chosen, say.noDefaults, '/recovery'),
+  ];
+  return {
+    question: 'hosts',
+    verdict: verdict(),
+    troubles,
+    facts: [...counted(all('fail_over'), say.failOver), ...when(loss > 0, say.loss(duration(loss * 1000)))],
+    next: [survives || isEmpty ? say.seeFailover : say.seeGaps, '/recovery'],
+  };
+}
+
+function backups({ backups, health, gaps }: Overview): Answer {
+  const say = words.overview;
+  const troubles = [
+    ...counted(backups.no_backup, say.noBackup, '/vps?only=no_backup'),
+    ...counted(backups.late, say.late, '/vps?sort=-backup'),
+    ...counted(gaps.find(({ kind }) => kind === 'proof_failed')?.servers ?? 0, say.proofFailed, '/recovery'),
+  ];
+  const verdict = (): Answer['verdict'] => {
+    if (health.servers === 0) return ['plain', say.noServer];
+    if (backups.ok) return backups.fresh > 0 ? ['good', say.yes] : ['plain', say.noneNeeded];
+    if (troubles.length === 0) return ['warn', say.notYet];
+    return backups.fresh > 0 ? ['warn', say.notAll] : ['bad', say.no];
+  };
+  return {
+    question: 'backups',
+    verdict: verdict(),
+    troubles,
+    facts:
+      backups.fresh === 0
+        ? []
+        : [[say.fresh(backups.fresh)], [say.outside(backups.outside)], [say.proven(backups.proven)]],
+    next: backups.ok ? [say.seeBackups, '/backups'] : [say.seeGaps, '/recovery'],
+  };
+}
+
+function alerts({ alerts, gaps }: Overview): Answer {
+  const say = words.overview;
+  const answer = (verdict: Answer['verdict'], facts: Line[], ...next: Answer['next']): Answer => ({
+    question: 'alerts',
+    verdict,
+    troubles: [],
+    facts,
+    next,
+  });
+  if (alerts.ok) {
+    // Beside a webhook, the mail server may be missing or unproven.
+    const [first, ...more] =
+      alerts.has_mail_server && alerts.mail_accepted_at !== null ? alerts.addresses : [];
+    const mail = when(first !== undefined, say.mailTo(visible(first ?? ''), more.length));
+    return answer(['good', say.yes], [...mail, ...when(alerts.has_webhook, say.webhook)], say.seeMail, MAIL);
+  }
+  if (!alerts.has_mail_server) return answer(['bad', say.no], [[say.noMailServer]], say.setMail, MAIL);
+  return gaps.some(({ kind }) => kind === 'mail_unproven')
+    ? answer(['warn', say.unknown], [[say.unproven]], say.testMail, MAIL)
+    : answer(['bad', say.no], [[say.noRecipient]], say.setRecipients, `${MAIL}?part=reports`);
+}
+
+export const isTrouble = ({ verdict: [tone] }: Answer): boolean => tone === 'bad' || tone === 'warn';
+
+/** Trouble comes first. `systems`: the service of the external ones. */
+export function answersOf(overview: Overview, systems: readonly Service[], open: readonly Alert[]): Answer[] {
+  return [phones(overview, systems, open), hosts(overview), backups(overview), alerts(overview)].sort(
+    (a, b) => Number(isTrouble(b)) - Number(isTrouble(a)),
+  );
+}

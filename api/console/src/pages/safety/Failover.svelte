@@ -1,0 +1,113 @@
+<!-- What the death of each host would mean, the gaps with their remedies, and the cluster's defaults. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { Polled } from '../../state/polled.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Readiness } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import { whyNoDefaults } from './actions';
+  import { alertsInWords, backupsInWords, hasServers } from './answer';
+  import ByHost from './ByHost.svelte';
+  import Gaps from './Gaps.svelte';
+  import { laterBalance, laterDefaults } from './later';
+  import { capital, summary } from './settings';
+
+  const say = words.safety;
+  const answer = new Polled<Readiness>(() => '/readiness', { idleMs: 10_000 });
+  $effect(() => answer.follow());
+
+  const value = $derived(answer.value);
+  const isHosting = $derived(value !== null && hasServers(value));
+  const dialogs = { defaults: laterDefaults(), balance: laterBalance() };
+  let open = $state<keyof typeof dialogs | null>(null);
+  $effect(() => (open === null ? undefined : void dialogs[open].load()));
+</script>
+
+<Head title={words.titles.failover}>
+  {#if isHosting && (value?.hosts.length ?? 0) > 1 && may('vps.takeover')}<Act
+      onclick={() => (open = 'balance')}
+    >
+      {say.balance}
+    </Act>{/if}
+  {#if value !== null && may('replication.edit')}<Act
+      kind="main"
+      refused={whyNoDefaults()}
+      onclick={() => (open = 'defaults')}
+    >
+      {value.defaults.chosen ? say.changeDefaults : say.seeSafe}
+    </Act>{/if}
+</Head>
+
+<Loading of={answer} />
+{#if value !== null}
+  <Section title={say.title}>
+    {#if !value.defaults.chosen}<p class="notice">
+        <strong>{say.noDefaults}</strong>
+        {say.noDefaultsMore}
+      </p>{/if}
+    {#if !isHosting}<Nothing text={say.noServers} more={say.noServersMore} />
+    {:else if value.ok}<p><strong class="good">{say.yes}</strong> <span class="dim">{say.yesMore}</span></p>
+    {:else}<p><strong class="warn">{say.no(value.gaps.length)}</strong></p>{/if}
+    <Gaps gaps={value.gaps} />
+    <div class="parts">
+      {#if isHosting}<ByHost hosts={value.hosts} />{/if}
+      <dl>
+        <dt class="dim">{say.backups}</dt>
+        <dd class:warn={!value.backups.ok}>{backupsInWords(value.backups)}</dd>
+        <dt class="dim">{say.alerts}</dt>
+        <dd class:warn={!value.alerts.ok}>{alertsInWords(value.alerts, value.gaps)}</dd>
+        {#if value.defaults.chosen}
+          <dt class="dim">{say.defaults}</dt>
+          <dd>{capital(summary(value.defaults))}</dd>
+        {/if}
+      </dl>
+    </div>
+  </Section>
+{/if}
+{#if open !== null}
+  {@const { Component } = dialogs[open]}
+  {#if Component !== null}<Component onclose={() => (open = null)} />{/if}
+{/if}
+
+<style>
+  .notice {
+    margin-block: 8px;
+    padding: 8px 8px 8px 12px;
+    border-inline-start: 3px solid var(--accent);
+    background: var(--accent-wash);
+  }
+
+  .parts {
+    display: grid;
+    grid-template-columns: minmax(0, 3fr) minmax(0, 2fr);
+    align-items: start;
+    gap: 12px 48px;
+    margin-top: 24px;
+  }
+
+  dl {
+    display: grid;
+    grid-template-columns: auto minmax(0, 1fr);
+    gap: 8px 16px;
+    padding-top: 4px;
+    overflow-wrap: anywhere;
+  }
+
+  .good {
+    color: var(--good);
+  }
+
+  .warn {
+    color: var(--warn-text);
+  }
+
+  @media (max-width: 1100px) {
+    .parts {
+      grid-template-columns: minmax(0, 1fr);
+    }
+  }
+</style>

@@ -1,0 +1,56 @@
+/** The palette's questions to the host. They are asked side by side, so that a slow one holds up no other. */
+
+import * as api from '../lib/api';
+import type { Page, PhoneList } from '../lib/dto';
+import {
+  callsFound,
+  customerFound,
+  failingFound,
+  phonesFound,
+  serverFound,
+  systemFound,
+  userFound,
+  type Target,
+} from '../lib/search';
+import type { Vps } from '../pages/compute/dto';
+import { isProvider, may } from './session.svelte';
+
+/** Of each kind. */
+const MOST = 5;
+/** The phones of one address are counted, so more of them are read. */
+const MAX_PHONES = 200;
+
+/** In the order in which their results are shown. */
+export function searches(q: string, signal: AbortSignal): Promise<Target[]>[] {
+  const wanted = q.toLowerCase();
+
+  async function list<Item>(
+    isAllowed: boolean,
+    path: string,
+    found: (item: Item) => Target,
+    more: api.Params = {},
+  ) {
+    return isAllowed
+      ? (await api.get<Page<Item>>(path, { q, per: MOST, ...more }, signal)).items.map(found)
+      : [];
+  }
+
+  async function accounts(): Promise<Target[]> {
+    const phones =
+      may('vps.read') && q.length > 1
+        ? await api.get<PhoneList>('/phones', { q, per: MAX_PHONES }, signal)
+        : { items: [], failing: [] };
+    return [
+      ...[...failingFound(phones.failing, wanted), ...phonesFound(phones.items, wanted)].slice(0, MOST),
+      ...(may('calls.read') ? callsFound(phones, wanted) : []),
+    ];
+  }
+
+  return [
+    list(isProvider() && may('vps.read'), '/partitions', customerFound),
+    list<Vps>(may('vps.read'), '/vps', (vps) => serverFound(vps, wanted)),
+    accounts(),
+    list(may('user.read'), '/users', userFound),
+    list(may('sip.read'), '/endpoints', systemFound, { external: 'true' }),
+  ];
+}
