@@ -1,4 +1,4 @@
-<!-- The blocks that concern a partition, each with its reason. -->
+<!-- The blocked offices of a partition, or its blocked attackers, each with its reason. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Page } from '../../lib/dto';
@@ -10,29 +10,32 @@
   import Address from '../../components/Address.svelte';
   import Country from '../../components/Country.svelte';
   import Loading from '../../components/Loading.svelte';
+  import More from '../../components/More.svelte';
   import Section from '../../components/Section.svelte';
   import type { PartitionBlock } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import Turn, { pageIn } from '../compute/Turn.svelte';
   import { causeOf } from './reason';
-  import { unblock } from './unblock';
+  import { unblock, unblockAttacker } from './unblock';
 
-  const { partition }: { partition: string } = $props();
+  const { partition, of }: { partition: string; of: 'offices' | 'attackers' } = $props();
 
   const PER = 10;
   const say = words.ownProtection;
+  const own = $derived(say[of]);
   const blocks = new Polled<Page<PartitionBlock>>(
-    () => `/partitions/${partition}/blocks?per=${PER}&page=${pageIn('blocks')}`,
+    () => `/partitions/${partition}/blocks?offices=${of === 'offices'}&per=${PER}&page=${pageIn(of)}`,
   );
   $effect(() => blocks.follow());
 </script>
 
-<Section title={say.blocks} about={blocks.value?.total ? String(blocks.value.total) : ''}>
+<Section title={own.title} about={blocks.value?.total ? String(blocks.value.total) : ''}>
   <Loading of={blocks} />
   {#if blocks.value?.total === 0}
-    <Nothing text={say.noBlocks} more={say.noBlocksMore} />
+    <Nothing text={own.none} />
   {:else if blocks.value !== null}
-    <table class="rows" aria-label={say.blocks}>
+    <p class="dim">{own.about}</p>
+    <table class="rows" aria-label={own.title}>
       <thead>
         <tr>
           <th>{say.address}</th><th>{say.reason}</th><th>{words.compute.state}</th><th>
@@ -41,33 +44,46 @@
         </tr>
       </thead>
       <tbody>
-        {#each blocks.value.items as { address, port, system, country, cause, has_phones, outcome, until, can_unblock } (`${address} ${port} ${system}`)}
+        {#each blocks.value.items as { address, port, system, country, cause, outcome, until, can_unblock } (`${address} ${port} ${system}`)}
           <tr>
             <th scope="row" class="first">
               <Address {address} strong />
               {#if country !== null}<Country code={country} />{/if}
-              {#if has_phones}<div class="small warn">{say.hasPhones}</div>{/if}
             </th>
-            <td class="wide">{causeOf(cause)}</td>
-            <td class="wide">
+            <td class="wide">{causeOf(cause, of)}</td>
+            <td class="first">
               {say.states[outcome] ?? say.blocked(port, until && shortTime(until, clock.now))}
               {#if system !== undefined}<div class="dim small">
                   {words.blocks.atSystem(system, port === null)}
                 </div>{/if}
             </td>
-            <td class="act wide">
-              {#if can_unblock && mayInOwn('sip.block')}<Act
-                  kind="small"
-                  label={words.blocks.unblockNamed(address)}
-                  onclick={() => unblock(partition, address)}
-                >
-                  {words.blocks.unblock}
-                </Act>{/if}
+            <td class="act">
+              {#if can_unblock && mayInOwn('sip.block')}
+                {#if of === 'offices'}
+                  <Act
+                    kind="main"
+                    label={words.blocks.unblockNamed(address)}
+                    onclick={() => unblock(partition, address)}
+                  >
+                    {words.blocks.unblock}
+                  </Act>
+                {:else}
+                  <More label={words.compute.menu(address)}>
+                    <Act kind="item" onclick={() => unblockAttacker(partition, address)}>{say.anyway}</Act>
+                  </More>
+                {/if}
+              {/if}
             </td>
           </tr>
         {/each}
       </tbody>
     </table>
-    <Turn name="blocks" total={blocks.value.total} per={PER} />
+    <Turn name={of} total={blocks.value.total} per={PER} />
   {/if}
 </Section>
+
+<style>
+  p {
+    margin-bottom: 8px;
+  }
+</style>

@@ -43,3 +43,9 @@
     <Turn name="lines" total={lines.value.total} per={PER} />
   </Section>
 {/if}
+
+<style>
+  p {
+    margin-bottom: 8px;
+  }
+</style>

@@ -9,8 +9,9 @@
   const { partition }: { partition: string } = $props();
 </script>
 
-<Blocks {partition} />
+<Blocks {partition} of="offices" />
 <Lines {partition} />
+<Blocks {partition} of="attackers" />
 <Attacks {partition} per={10} />
 <List {partition} list="allow" />
 <List {partition} list="deny" />

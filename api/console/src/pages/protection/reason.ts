@@ -3,16 +3,20 @@
 import { words } from '../../words';
 import type { BlockCause } from '../compute/dto';
 
-export function causeOf({ kind, rule, count, victim, sentence }: BlockCause): string {
+/** Only an office gets advice about its phones. */
+export function causeOf(
+  { kind, rule, count, victim, sentence }: BlockCause,
+  among: 'offices' | 'attackers',
+): string {
   const say = words.ownProtection;
   if (rule === null || victim === null) return say.causes[kind] ?? sentence;
   const name = (words.rules as Record<string, string>)[rule] ?? rule;
   return /^bad-registrations$|guessing$/.test(rule)
-    ? say.wrongPasswords(count ?? 0, victim)
+    ? say[among].wrongPasswords(count ?? 0, victim)
     : say.attack(name, victim);
 }
 
-/** What the outcome says, or else the cause of the block. */
+/** What the outcome says, or else the cause of the block. The user is signed in from this address. */
 export function reasonOf({ outcome, cause }: { outcome: string; cause: BlockCause | null }): string {
-  return words.ownProtection.reasons[outcome] ?? (cause === null ? '' : causeOf(cause));
+  return words.ownProtection.reasons[outcome] ?? (cause === null ? '' : causeOf(cause, 'offices'));
 }

@@ -4,6 +4,7 @@ import { words } from '../../words';
 import * as api from '../../lib/api';
 import { attempt } from '../../state/attempt';
 import { refresh } from '../../state/polled.svelte';
+import { questions } from '../../state/questions.svelte';
 import { toasts } from '../../state/toasts.svelte';
 
 export async function unblock(partition: string, address: string): Promise<void> {
@@ -15,4 +16,16 @@ export async function unblock(partition: string, address: string): Promise<void>
     return;
   toasts.say(address, words.ownProtection.unblocked(address));
   await refresh();
+}
+
+/** A new office whose phones have never worked counts as an attacker too, so the way stays open behind a warning. */
+export async function unblockAttacker(partition: string, address: string): Promise<void> {
+  const say = words.ownProtection;
+  const question = {
+    title: words.blocks.unblockNamed(address),
+    text: say.anywayMore,
+    yes: say.anyway,
+    typed: address,
+  };
+  if (await questions.ask(question)) await unblock(partition, address);
 }

@@ -11,8 +11,6 @@ export const ownProtection: Words['ownProtection'] = {
   askProvider: 'Das kann nur Ihr Anbieter ändern.',
   unblocked: (address) =>
     `${address} ist entsperrt. Sendet dort ein Telefon weiter ein falsches Passwort, wird sie erneut gesperrt.`,
-  wrongPasswords: (n, system) =>
-    `Die Registrierung an ${system} schlug ${n}-mal fehl: Prüfen Sie die Passwörter der Telefone dort.`,
   attack: (rule, system) => `Sie hat ${system} angegriffen: ${rule}.`,
   causes: {
     'passwords-elsewhere': 'Sie hat falsche Passwörter an eine fremde Anlage gesendet.',
@@ -36,13 +34,27 @@ export const ownProtection: Words['ownProtection'] = {
     seen: 'Zuletzt vermerkt',
   },
 
-  blocks: 'Gesperrte Adressen',
-  noBlocks: 'Keine Ihrer Adressen ist gesperrt.',
-  noBlocksMore:
-    'Hier stehen Adressen, die Ihre Anlagen angegriffen haben, und gesperrte Adressen, von denen Ihre Telefone gearbeitet haben.',
+  offices: {
+    title: 'Ihre Büros',
+    none: 'Keines Ihrer Büros ist gesperrt.',
+    about:
+      'Von diesen Adressen haben Ihre Telefone gearbeitet. Beheben Sie erst die Ursache, und geben Sie sie dann frei.',
+    wrongPasswords: (n, system) =>
+      `Die Registrierung an ${system} schlug ${n}-mal fehl: Prüfen Sie die Passwörter der Telefone dort.`,
+  },
+  attackers: {
+    title: 'Angreifer',
+    none: 'Zurzeit ist kein Angreifer gesperrt.',
+    about:
+      'Von diesen Adressen hat keines Ihrer Telefone gearbeitet. Lassen Sie sie gesperrt: Sie müssen nichts tun.',
+    wrongPasswords: (n, system) =>
+      `Sie hat an ${system} ${many(n, 'falsches Passwort', 'falsche Passwörter')} versucht.`,
+  },
+  anyway: 'Trotzdem freigeben',
+  anywayMore:
+    'Von dieser Adresse hat keines Ihrer Telefone gearbeitet. Ein Angreifer, der ein Passwort errät, kann auf Ihre Kosten telefonieren. Fahren Sie nur fort, wenn Sie wissen, dass die Adresse Ihnen gehört, etwa einem neuen Büro.',
   address: 'Adresse',
   reason: 'Grund',
-  hasPhones: 'Von hier haben Ihre Telefone gearbeitet',
   blocked: (port, until) =>
     `${port === null ? 'Gesperrt' : `Port ${port} ist gesperrt`}${until === null ? '' : ` bis ${until}`}`,
   states: {

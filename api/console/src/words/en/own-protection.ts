@@ -10,8 +10,6 @@ export const ownProtection = {
   askProvider: 'Only your provider can change this.',
   unblocked: (address: string) =>
     `${address} is unblocked. If a phone there keeps sending a wrong password, it is blocked again.`,
-  wrongPasswords: (n: number, system: string) =>
-    `It failed to register ${many(n, 'time', 'times')} at ${system}: check the passwords of the phones there.`,
   attack: (rule: string, system: string) => `It attacked ${system}: ${rule}.`,
   causes: {
     'passwords-elsewhere': 'It sent wrong passwords to a system that is not yours.',
@@ -35,13 +33,25 @@ export const ownProtection = {
     seen: 'Last noted',
   },
 
-  blocks: 'Blocked addresses',
-  noBlocks: 'No address of yours is blocked.',
-  noBlocksMore:
-    'Here you find addresses that attacked your systems, and blocked addresses from which your phones have worked.',
+  offices: {
+    title: 'Your offices',
+    none: 'None of your offices is blocked.',
+    about: 'Your phones have worked from these addresses. Fix the cause first, then unblock them.',
+    wrongPasswords: (n: number, system: string) =>
+      `It failed to register ${many(n, 'time', 'times')} at ${system}: check the passwords of the phones there.`,
+  },
+  attackers: {
+    title: 'Attackers',
+    none: 'No attacker is blocked at present.',
+    about: 'None of your phones has worked from these addresses. Leave them blocked: you need to do nothing.',
+    wrongPasswords: (n: number, system: string) =>
+      `It tried ${many(n, 'wrong password', 'wrong passwords')} at ${system}.`,
+  },
+  anyway: 'Unblock anyway',
+  anywayMore:
+    'None of your phones has worked from this address. An attacker who guesses a password can make calls at your cost. Go on only if you know that the address is your own, such as that of a new office.',
   address: 'Address',
   reason: 'Reason',
-  hasPhones: 'Your phones have worked from here',
   blocked: (port: number | null, until: string | null) =>
     `${port === null ? 'Blocked' : `Port ${port} is blocked`}${until === null ? '' : ` until ${until}`}`,
   states: {
