@@ -1,3 +1,4 @@
+import { write } from '../support/api.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, holdUndo, picture, rowOf, test } from '../support/test.ts';
 
@@ -33,4 +34,17 @@ test('an attacked system without a name is named by typing it', EXTRA, async ({ 
   await expect(page.getByRole('listitem').filter({ hasText: address }).first()).toContainText('Under attack');
   await undo.click();
   await expect(page.getByRole('textbox', { name: `Name of ${address}` })).toBeVisible();
+});
+
+test('a system beyond the first page is counted, listed and found', EXTRA, async ({ watch }) => {
+  const page = await watch.open('/settings/endpoints?q=branch');
+  const numbers = Array.from({ length: 51 }, (_, place) => 100 + place);
+  for (const n of numbers)
+    await write(page, 'PUT', `/endpoints/198.51.100.${n}`, { name: `Branch ${n}`, customer: '' });
+  await expect(page.getByText('51 names')).toBeVisible();
+  await page.getByRole('button', { name: 'Next' }).click();
+  await expect(page.getByRole('rowheader')).toHaveText(['Branch 150']);
+  await page.goto('/settings/endpoints?q=Branch+150');
+  await expect(page.getByRole('rowheader')).toHaveText(['Branch 150']);
+  for (const n of numbers) await write(page, 'DELETE', `/endpoints/198.51.100.${n}`, {});
 });

@@ -1,4 +1,4 @@
-<!-- Names and customers of the telephone systems that the cluster protects. -->
+<!-- Names and customers of the telephone systems that the cluster protects but does not run. -->
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
@@ -11,9 +11,10 @@
   import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
   import Search from '../../components/Search.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
   import NameForm from './NameForm.svelte';
   import Named from './Named.svelte';
-  import { findNames, Names } from './names';
+  import { Names, PER } from './names';
   import Unnamed from './Unnamed.svelte';
 
   /** So many of the most attacked systems are looked through for those without a name. */
@@ -22,7 +23,8 @@
   const CUSTOMERS = 'known-customers';
   const text = words.endpoints;
 
-  const names = new Names();
+  const q = $derived(route.params.get('q')?.trim() ?? null);
+  const names = new Names(() => ({ q, sort: route.params.get('sort') ?? 'name', page: pageIn('page') }));
   const attacked = new Resource<Page<EndpointCount>>(() => '/stats/endpoints', {
     params: () => ({ ...between(new URLSearchParams({ range: '30d' }), clock.read()), per: LOOKED_THROUGH }),
   });
@@ -32,10 +34,15 @@
   $effect(() => names.follow());
   $effect(() => attacked.follow());
 
-  const all = $derived(names.value?.items ?? []);
-  const found = $derived(findNames(all, route.params.get('q') ?? ''));
+  const found = $derived(names.value?.items ?? []);
+  const total = $derived(names.value?.total ?? 0);
+  /** The search stays once it is there, so that it keeps the focus when it is emptied. */
+  let hasList = $state(false);
+  $effect(() => {
+    if (total > 0 || q) hasList = true;
+  });
   const customers = $derived(
-    [...new Set(all.map(({ customer }) => customer))].filter((customer) => customer !== '').sort(),
+    [...new Set(found.map(({ customer }) => customer))].filter((customer) => customer !== '').sort(),
   );
   const unnamed = $derived(
     (attacked.value?.items ?? []).filter(({ name }) => name === undefined || name === null).slice(0, OFFERED),
@@ -43,7 +50,7 @@
   const problem = $derived(names.problem ?? attacked.problem);
 </script>
 
-<Head title={words.titles.endpoints} about={names.value === null ? '' : text.results(all.length)}>
+<Head title={words.titles.endpoints} about={names.value === null ? '' : text.results(total)}>
   {#if may('settings.edit')}
     <button
       type="button"
@@ -74,7 +81,7 @@
   </p>
 {/if}
 
-{#if names.value !== null && all.length === 0}
+{#if names.value !== null && !hasList}
   <p class="first">{text.none} <span class="dim">{text.noneMore}</span></p>
 {/if}
 
@@ -86,12 +93,13 @@
   </section>
 {/if}
 
-{#if all.length > 0}
+{#if hasList}
   <section>
     <h2>{text.already}</h2>
     <search class="filters"><Search hint={text.searchHint} /></search>
     {#if found.length > 0}<Named {names} systems={found} onrename={(system) => (open = system)} />
     {:else}<p>{words.blocks.nothing} <a href={route.path}>{words.blocks.clear}</a></p>{/if}
+    {#if names.value !== null}<Turn name="page" {total} per={PER} />{/if}
   </section>
 {/if}
 

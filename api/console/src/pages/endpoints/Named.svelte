@@ -5,6 +5,7 @@
   import { visible } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
+  import SortHead from '../../components/SortHead.svelte';
   import When from '../../components/When.svelte';
   import { callsPage } from '../calls/links';
   import Brief from '../service/Brief.svelte';
@@ -29,9 +30,9 @@
   <caption class="unseen">{text.caption}</caption>
   <thead>
     <tr>
-      <th scope="col">{text.name}</th>
-      <th scope="col">{text.customer}</th>
-      <th scope="col">{text.network}</th>
+      <SortHead by="name" usual="name">{text.name}</SortHead>
+      <SortHead by="customer">{text.customer}</SortHead>
+      <SortHead by="network">{text.network}</SortHead>
       <th scope="col">{words.service.title}</th>
       <th scope="col">{text.by}</th>
       <th scope="col">{text.since}</th>

@@ -18,7 +18,7 @@
   const MAX_LENGTH = 100;
   const text = words.endpoints;
   /** A system that was named here stays, so that the next field does not move away from the fingers. */
-  const given = $derived(new Map(names.value?.items.map(({ network, name }) => [network, name])));
+  const { given } = $derived(names);
   const refused = $derived(hosts.writesRefused);
 
   async function save(

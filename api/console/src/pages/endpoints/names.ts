@@ -1,5 +1,6 @@
 /** The names of telephone systems. Each change has its way back. */
 
+import { SvelteMap } from 'svelte/reactivity';
 import * as api from '../../lib/api';
 import type { Endpoint, Page, Written } from '../../lib/dto';
 import { visible } from '../../lib/text';
@@ -12,10 +13,18 @@ export type Naming = Pick<Endpoint, 'network' | 'name' | 'customer'>;
 
 /** The service of a system changes without an event. */
 const SERVICE_MS = 5000;
+export const PER = 50;
 
 export class Names extends Resource<Page<Endpoint>> {
-  constructor() {
-    super(() => '/endpoints', { changedBy: (event) => event.kind === 'settings', every: SERVICE_MS });
+  /** The names that the user has given here, by network: the page that is shown may lack them. */
+  readonly given = new SvelteMap<string, string>();
+
+  constructor(view: () => { q: string | null; sort: string; page: number }) {
+    super(() => '/endpoints', {
+      params: () => ({ ...view(), external: 'true', per: PER }),
+      changedBy: (event) => event.kind === 'settings',
+      every: SERVICE_MS,
+    });
   }
 
   /** Returns whether it worked; the user has read why not. `before` is the name that it replaces. */
@@ -23,6 +32,7 @@ export class Names extends Resource<Page<Endpoint>> {
     const { network, name, customer } = naming;
     const done = await attempt(network, () => api.write<Written>('PUT', pathOf(network), { name, customer }));
     if (done === null) return false;
+    this.given.set(network, name);
     const run = () => void (before === null ? this.take(naming) : this.give(before, naming));
     toasts.say(network, words.endpoints.named(network, visible(name)), {
       label: words.addressMenu.undo,
@@ -36,6 +46,7 @@ export class Names extends Resource<Page<Endpoint>> {
     const { network, name } = naming;
     const done = await attempt(network, () => api.write<Written>('DELETE', pathOf(network)));
     if (done === null) return;
+    this.given.delete(network);
     const run = () => void this.give(naming, null);
     toasts.say(network, words.endpoints.removed(visible(name)), { label: words.addressMenu.undo, run });
     await this.load();
@@ -44,12 +55,4 @@ export class Names extends Resource<Page<Endpoint>> {
 
 function pathOf(network: string): string {
   return `/endpoints/${encodeURIComponent(network)}`;
-}
-
-/** The names that fit a search, in their order. Pure. */
-export function findNames(all: readonly Endpoint[], text: string): Endpoint[] {
-  const wanted = text.trim().toLowerCase();
-  const fits = ({ network, name, customer }: Endpoint) =>
-    [network, name, customer].some((part) => part.toLowerCase().includes(wanted));
-  return all.filter(fits).sort((one, two) => one.name.localeCompare(two.name));
 }
