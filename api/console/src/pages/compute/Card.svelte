@@ -100,6 +100,6 @@
 {:else if all.value !== null}
   <Remark>
     {#if isProvider()}{say.noNetwork}
-      <a href="/storage">{words.titles.storage}</a>{:else}{say.noneOffered}{/if}
+      <a href="/networks">{words.titles.networks}</a>{:else}{say.noneOffered}{/if}
   </Remark>
 {/if}

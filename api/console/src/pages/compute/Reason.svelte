@@ -1,12 +1,13 @@
-<!-- A reason in the console's language, followed by the host's English detail. -->
+<!-- A reason in the console's language, followed by the host's English detail. Other languages fold that away. -->
 <script lang="ts">
+  import HostText from '../../components/HostText.svelte';
   import type { Reason } from './reason';
 
   const { text, detail }: Reason = $props();
 </script>
 
 {text}
-{#if detail !== ''}<span class:detail={text !== ''} lang="en">{detail}</span>{/if}
+{#if detail !== ''}<span class:detail={text !== ''}><HostText text={detail} /></span>{/if}
 
 <style>
   span {

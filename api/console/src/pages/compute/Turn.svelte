@@ -9,14 +9,20 @@
 <script lang="ts">
   import Pager from '../../components/Pager.svelte';
 
-  const { name, total, per }: { name: string; total: number; per: number } = $props();
+  /** `isStale`: the total is that of an earlier view. */
+  const {
+    name,
+    total,
+    per,
+    isStale = false,
+  }: { name: string; total: number; per: number; isStale?: boolean } = $props();
 
   const pages = $derived(Math.max(Math.ceil(total / per), 1));
   const turn = (to: number) => route.filter({ page: route.params.get('page'), [name]: to === 1 ? null : to });
 
   // The last page may have become empty.
   $effect(() => {
-    if (pageIn(name) > pages) turn(pages);
+    if (!isStale && pageIn(name) > pages) turn(pages);
   });
 </script>
 

@@ -6,6 +6,10 @@ type Schemas = components['schemas'];
 
 export type Vps = Schemas['Vps'];
 export type VpsWithUsage = Schemas['VpsWithUsage'];
+export type VpsList = Schemas['VpsList'];
+export type VpsName = Pick<Vps, 'id' | 'name'>;
+export type Batch = Schemas['Batch'];
+export type CustomerList = Schemas['PartitionList'];
 export type Nic = Schemas['VpsNic'];
 export type Filtered = Schemas['FilteredPackets'];
 export type VpsAddress = Schemas['VpsAddress'];

@@ -9,6 +9,7 @@
   import { clock } from '../../state/clock.svelte';
   import { mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
+  import FailoverSwitch from '../vps/FailoverSwitch.svelte';
   import { copyNow } from './actions';
   import Fate from './Fate.svelte';
   import { factsOf } from './settings';
@@ -41,6 +42,7 @@
       {#if mayAct('vps.edit')}<Act kind="small" onclick={() => (isAsked = true)}>{say.change}</Act>{/if}
     {/if}
   {/snippet}
+  {#if mayAct('replication.edit') && mayAct('vps.edit')}<FailoverSwitch {vps} />{/if}
   <Fate {vps} withCause={isProvider()} />
   <Facts facts={factsOf(vps.safety, clock.now)} />
 </Section>

@@ -51,11 +51,12 @@
             </th>
             <td class="wide">
               <div class:own={!one.stranger}>{say.failures[one.cause]}</div>
-              {#if one.blocked}<div class="own">{say.blockedByNow}</div>{/if}
+              {#if one.blocked && !one.stranger}<div>{say.blockedByNow}</div>{/if}
               <div class="dim small">
                 {one.status === null ? '' : `SIP ${one.status}.`}
                 {say.attempts(one.count, shortTime(one.since, clock.now), shortTime(one.last, clock.now))}
                 {one.stranger ? say.stranger : ''}
+                {one.stranger && one.blocked ? say.strangerBlocked : ''}
               </div>
             </td>
             <td class="cut">

@@ -2,50 +2,37 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
-  import { shortTime } from '../../lib/format';
+  import type { Alert } from '../../lib/dto';
   import { clock } from '../../state/clock.svelte';
   import { showsPast } from '../../state/past.svelte';
-  import Act from '../../components/Act.svelte';
-  import Facts from '../../components/Facts.svelte';
-  import Loading from '../../components/Loading.svelte';
-  import Section from '../../components/Section.svelte';
-  import { concerns } from '../alerts/concerns';
-  import { openAlerts } from '../alerts/open';
   import type { Vps, VpsWithUsage } from '../compute/dto';
   import { missingOf, phonesBack } from '../compute/phones-back';
-  import { mayAct } from '../compute/writes';
-  import { size, took } from '../compute/units';
   import { Later } from '../dashboard/later.svelte';
-  import { addressesOf } from '../vps/cards';
-  import { shownCpus } from '../vps/cpus';
   import Power from '../vps/Power.svelte';
-  import { isHeld } from '../vps/servers';
-  import { shownCheck } from './check';
   import { polledPhones } from './phones';
   import Recent from './Recent.svelte';
-  import { blockedAddresses, copies, counts, flaws, timeAway, whyUnknown } from './verdict';
+  import { blockedAddresses, copies, counts, flaws, whyUnknown } from './verdict';
 
   /** `load` is undefined while only the list's row is known. `children` end the verdict. */
   const {
     vps: reported,
+    alerts,
     load,
     children,
-  }: { vps: Vps; load: VpsWithUsage['load'] | undefined; children: Snippet } = $props();
+  }: {
+    vps: Vps;
+    alerts: readonly Alert[];
+    load: VpsWithUsage['load'] | undefined;
+    children: Snippet;
+  } = $props();
 
   const say = words.service;
-  const own = words.vps;
-  const shared = words.compute;
-  const open = openAlerts();
   const phones = polledPhones(() => (showsPast() ? null : `/vps/${reported.id}/phones`));
   const troubles = new Later(() => import('./Troubles.svelte'));
   const figures = new Later(() => import('./Figures.svelte'));
-  const form = new Later(() => import('./CheckForm.svelte'));
-  let isAsked = $state(false);
-  $effect(() => open.follow());
   $effect(() => phones.follow());
   $effect(() => void troubles.load());
   $effect(() => (showsPast() ? undefined : void figures.load()));
-  $effect(() => (isAsked ? void form.load() : undefined));
 
   /** The list of phones shows an unblocking at once; the host's report takes some seconds. */
   const vps = $derived(
@@ -56,10 +43,7 @@
         }
       : reported,
   );
-  const alerts = $derived((open.value ?? []).filter((alert) => concerns(alert, vps)));
-  const addresses = $derived(addressesOf(vps));
   const copied = $derived(copies(vps, clock.now));
-  const stop = $derived(vps.last_stop);
   const back = $derived(vps.service.phones_back);
 </script>
 
@@ -81,55 +65,12 @@
   {@render children()}
 </section>
 {#if troubles.Component !== null}<troubles.Component {vps} {alerts} phones={phones.value?.items ?? []} />{/if}
-{#if open.problem !== null}<Loading of={open} />{/if}
 
-{#if figures.Component !== null && !showsPast()}<figures.Component {vps} {phones} {load} />{/if}
-
-<Section title={say.details}>
-  {#snippet actions()}
-    {#if mayAct('vps.edit')}<Act
-        kind="small"
-        refused={isHeld(vps) ? own.busy : null}
-        onclick={() => (isAsked = true)}
-      >
-        {say.changeCheck}
-      </Act>{/if}
-  {/snippet}
-  <Facts
-    facts={[
-      [own.customer, vps.partition],
-      [shared.host, vps.host.name],
-      [shared.addresses(addresses.length), addresses.join(', ')],
-      [say.away, timeAway(vps.service)],
-      [say.check, shownCheck(vps.check)],
-      [
-        say.whenSilent,
-        vps.check === 'off' ? null : vps.restart_when_silent ? say.alertAndRestart : say.alertOnly,
-      ],
-      [
-        own.since,
-        ['running', 'stopped', 'failed'].includes(vps.state) ? shortTime(vps.since, clock.now) : null,
-      ],
-      [
-        shared.memory,
-        load?.memory_bytes
-          ? shared.of(size(load.memory_bytes), size(vps.memory_bytes))
-          : size(vps.memory_bytes),
-      ],
-      [own.cpus, shownCpus(vps)],
-      [shared.template, `${vps.template} (${shared.engines[vps.engine]})`],
-      [own.timeZone, vps.time_zone],
-      [own.grace, String(vps.grace_seconds)],
-      [own.priority, String(vps.priority)],
-      [
-        own.lastStop,
-        stop && (stop.graceful ? own.graceful(took(stop.took_ms)) : shared.killed(stop.grace_seconds)),
-      ],
-      [own.created, shortTime(vps.created_at, clock.now)],
-    ]}
-  />
-</Section>
-{#if isAsked && form.Component !== null}<form.Component {vps} onclose={() => (isAsked = false)} />{/if}
+{#if figures.Component !== null && !showsPast()}<figures.Component
+    {vps}
+    failing={phones.value?.failing ?? []}
+    {load}
+  />{/if}
 
 <style>
   .verdict {

@@ -233,7 +233,7 @@
 {#if vps.problem !== null && vps.state !== 'failed' && vps.state !== 'paused'}<p class="problem">
     <Reason {...reasonOf(vps.problem)} />
   </p>{/if}
-{#if rows.Component !== null}<rows.Component alerts={others} />{/if}
+{#if rows.Component !== null}<rows.Component alerts={others} isBrief />{/if}
 
 <style>
   figure {

@@ -1,13 +1,12 @@
-<!-- The buttons of a server. A row has the one that fits its state, and the others in a menu. -->
+<!-- The buttons of a server: the one that fits its state, and the others in a menu. -->
 <script lang="ts">
-  import Ellipsis from '@lucide/svelte/icons/ellipsis-vertical';
   import { words } from '../../words';
   import Act from '../../components/Act.svelte';
-  import Menu from '../../components/Menu.svelte';
+  import More from '../../components/More.svelte';
   import type { Vps } from '../compute/dto';
   import { mayAct } from '../compute/writes';
   import { eject, forms, remove, start } from './asked.svelte';
-  import { fits, mainVerb } from './health';
+  import { fits, lampOf, mainVerb } from './health';
   import { isHeld } from './servers';
 
   interface Action {
@@ -20,7 +19,6 @@
   const { vps, inRow = false }: { vps: Vps; inRow?: boolean } = $props();
 
   const say = words.vps;
-  const id = $props.id();
   const refused = $derived(isHeld(vps) ? say.busy : null);
   const ask = (form: 'clone' | 'rename' | 'move' | 'stop' | 'restart' | 'edit' | 'export') => () =>
     (forms.open = { form, vps });
@@ -67,43 +65,25 @@
     { key: 'delete', text: say.delete, isOffered: mayAct('vps.edit'), run: () => remove(vps) },
   ]);
   const offered = $derived(all.filter(({ isOffered }) => isOffered));
-  const main = $derived(offered.find(({ key }) => key === mainVerb(vps)));
+  /** A restart ends calls and fixes neither a block nor a trunk, so a row offers it only for a silent server. */
+  const answers = $derived(vps.state === 'running' && vps.service.state !== 'silent');
+  const main = $derived(inRow && answers ? undefined : offered.find(({ key }) => key === mainVerb(vps)));
   const others = $derived(offered.filter((action) => action !== main));
 </script>
 
-{#snippet button({ text, run }: Action, kind?: 'small' | 'item')}
+{#snippet button({ text, run }: Action, kind?: 'main' | 'small' | 'item')}
   <Act {...kind && { kind }} label={words.compute.named(text, vps.name)} {refused} onclick={run}>{text}</Act>
 {/snippet}
 
-{#if !inRow}
-  {#each offered as action (action.key)}{@render button(action)}{/each}
-{:else}
-  {#if main !== undefined}{@render button(main, 'small')}
-  {:else if vps.state === 'unknown' || mainVerb(vps) === null}<a
-      class="button small"
-      href="/vps/{vps.id}"
-      aria-label="{say.seeWhy}: {vps.name}"
-    >
-      {say.seeWhy}
-    </a>{/if}
-  {#if others.length > 0}
-    <button
-      type="button"
-      class="button small plain more"
-      popovertarget={id}
-      aria-label={words.compute.menu(vps.name)}
-      title={words.compute.menu(vps.name)}
-    >
-      <Ellipsis size={16} strokeWidth={1.75} />
-    </button>
-    <Menu {id} label={vps.name}>
-      {#each others as action (action.key)}{@render button(action, 'item')}{/each}
-    </Menu>
-  {/if}
+{#if main !== undefined}{@render button(
+    main,
+    inRow ? 'small' : main.key === 'restart' || main.key === 'stop' ? undefined : 'main',
+  )}
+{:else if inRow && (vps.state === 'unknown' || mainVerb(vps) === null || lampOf(vps, []).tone === 'bad')}
+  <a class="button small" href="/vps/{vps.id}" aria-label="{say.seeWhy}: {vps.name}">{say.seeWhy}</a>
 {/if}
-
-<style>
-  .button.more {
-    padding-inline: 5px;
-  }
-</style>
+{#if others.length > 0}
+  <More label={words.compute.menu(vps.name)} inHead={!inRow}>
+    {#each others as action (action.key)}{@render button(action, 'item')}{/each}
+  </More>
+{/if}

@@ -4,7 +4,7 @@
   import { duration } from '../../lib/countdown';
   import type { Vps } from '../compute/dto';
 
-  const { recovery, hasGoal = true }: Pick<Vps, 'recovery'> & { hasGoal?: boolean } = $props();
+  const { recovery }: Pick<Vps, 'recovery'> = $props();
 
   const say = words.vps;
 </script>
@@ -17,7 +17,7 @@
       ? say.noPointYet
       : say.old(duration(recovery.age_seconds * 1000))}{recovery.late ? `, ${say.late}` : ''}
   </span>
-  {#if hasGoal && recovery.goal_seconds !== null}<span class="dim small nowrap">
+  {#if recovery.goal_seconds !== null}<span class="dim small nowrap">
       {say.goal(duration(recovery.goal_seconds * 1000))}
     </span>{/if}
 {/if}

@@ -133,7 +133,7 @@
     {/if}
     <Exclusion bind:value={wish.exclusion} />
     <div>
-      <h3>{say.parts.storage}</h3>
+      <h3>{say.storage}</h3>
       <Loading of={usage} />
       {#if usage.value !== null}<Facts facts={storageFacts(usage.value)} />{/if}
     </div>

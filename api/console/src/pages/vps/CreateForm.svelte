@@ -48,7 +48,7 @@
   const partitions = sessions.me?.partitions ?? [];
   const wish = $state({
     name: '',
-    source: 'lxc busybox',
+    source: 'lxc asterisk',
     image: '',
     password: '',
     keys: '',

@@ -19,6 +19,7 @@
   import WhenIdle from '../compute/WhenIdle.svelte';
   import { began } from '../compute/writes';
   import Warnings from '../failover/Warnings.svelte';
+  import { kindOfMove } from './move';
   import { mayHaveCalls } from './servers';
 
   const { vps, verb, onclose }: { vps: Vps; verb: 'move' | 'failback'; onclose: () => void } = $props();
@@ -52,6 +53,7 @@
   let wantsLive = $state(true);
   const canBeLive = $derived(!isBack && pool === '' && vps.engine === 'qemu' && vps.booted);
   const isLive = $derived(canBeLive && wantsLive);
+  const kind = $derived(kindOfMove(vps, to, pool));
 
   $effect(() => {
     if (storage.value !== null && !others.includes(to)) to = others[0] ?? '';
@@ -80,8 +82,7 @@
   onsubmit={send}
   {onclose}
 >
-  <p>{isLive ? words.guest.liveMore : form.moveMore}</p>
-  {#if vps.shared_with && pool === ''}<p>{say.shared.move}</p>{/if}
+  <p>{!isLive ? form.moves[kind] : kind === 'shared' ? form.moves.sharedLive : words.guest.liveMore}</p>
   <Warnings servers={[vps]} />
   {#if !isBack && others.length > 0}
     <Select label={words.compute.toHost} bind:value={to}>

@@ -6,7 +6,7 @@
   import { fullTime, shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
-  import { may, reachesAll } from '../../state/session.svelte';
+  import { isProvider, may, reachesAll } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Facts from '../../components/Facts.svelte';
   import Loading from '../../components/Loading.svelte';
@@ -37,13 +37,16 @@
   const newest = $derived(points.find(isElsewhere));
   const sites = $derived(vps.recovery?.copied_to_sites ?? []);
   const former = $derived(vps.former_host?.name);
+  const jobs = $derived<[string, string][]>([
+    [say.replicatedBy, vps.replication_jobs.join(', ') || say.noJobs],
+    [say.copiedTo, [...(vps.recovery?.copied_to ?? []).map(({ name }) => name), ...sites].join(', ')],
+    [say.backedUpBy, vps.backup_jobs.join(', ') || say.noJobs],
+  ]);
 </script>
 
 <Facts
   facts={[
-    [say.replicatedBy, vps.replication_jobs.join(', ') || say.noJobs],
-    [say.copiedTo, [...(vps.recovery?.copied_to ?? []).map(({ name }) => name), ...sites].join(', ')],
-    [say.backedUpBy, vps.backup_jobs.join(', ') || say.noJobs],
+    ...(isProvider() ? jobs : []),
     [say.exclude, say.exclusions[vps.exclude_from_backup]],
     [say.drilled, vps.drilled_at === null ? say.notYet : shortTime(vps.drilled_at, clock.now)],
   ]}
@@ -69,7 +72,7 @@
     </p>
   {/each}
   {#if points.length > 0}
-    <p class="dim small about">{say.drillMore}</p>
+    {#if mayAct('vps.takeover')}<p class="dim small about">{say.drillMore}</p>{/if}
     <Points {points} label={say.points}>
       {#snippet more(point)}
         {#if mayAct('vps.takeover') && isElsewhere(point)}

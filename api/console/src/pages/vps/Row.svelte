@@ -2,28 +2,51 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
+  import { duration, instant } from '../../lib/countdown';
   import type { Alert } from '../../lib/dto';
   import { formatNumber } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
   import { showsPast } from '../../state/past.svelte';
   import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
   import type { Vps } from '../compute/dto';
   import { filterMark } from '../compute/filter-mark';
   import Actions from './Actions.svelte';
-  import Age from './Age.svelte';
   import { failoverMark, marksOf } from './health';
+  import Owner from './Owner.svelte';
   import Power from './Power.svelte';
   import { addressesInRow } from './servers';
 
-  /** `pick`: its checkbox. */
-  const { vps, alerts, pick }: { vps: Vps; alerts: readonly Alert[]; pick: Snippet<[Vps]> | null } = $props();
+  interface Props {
+    vps: Vps;
+    alerts: readonly Alert[];
+    hasCustomer: boolean;
+    /** Its checkbox. */
+    pick: Snippet<[Vps]> | null;
+  }
+
+  const { vps, alerts, hasCustomer, pick }: Props = $props();
 
   const say = words.vps;
   const page = $derived(`/vps/${vps.id}`);
   const { shown, more } = $derived(addressesInRow(vps, route.params.get('q') ?? ''));
+  const marks = $derived(marksOf(vps, alerts).map((mark) => say.marks[mark]));
+  /** It says why a server that looks well comes first. */
+  const hasOnlyAlert = $derived(vps.troubles[0] === 'alert' && marks.length === 0 && filterMark(vps) === '');
+  const wrong = $derived(
+    [failoverMark(vps), ...marks, hasOnlyAlert && say.hasAlert].filter(Boolean).join(', '),
+  );
+  /** Seconds in each row would keep the whole table moving. */
+  const old = (ms: number) => say.old(duration(ms < 60_000 ? Math.max(ms, 0) : ms - (ms % 60_000)));
+  const copyAge = $derived(vps.recovery?.age_seconds ?? null);
+  const copied = $derived(
+    vps.shared_with?.length ? say.shared.pool : copyAge === null ? null : old(copyAge * 1000),
+  );
+  const backedUp = $derived(vps.backup && old(clock.now - instant(vps.backup.taken_at)));
 </script>
 
 {#snippet count(label: string, value: number | null, least: number | null)}
-  <td class="number" data-label={label}>
+  <td class="number" class:idle={vps.state === 'stopped'} data-label={label}>
     {#if value !== null}{formatNumber(value)}{:else if least !== null}<span class="small nowrap">
         {say.atLeast(formatNumber(least))}
       </span>{:else}<span class="dim small">
@@ -32,25 +55,26 @@
   </td>
 {/snippet}
 
-<tr>
+{#snippet age(kind: 'copy' | 'backup', text: string | null)}
+  {@const isMissing = vps.troubles.includes(`no_${kind}`)}
+  {@const isLate = vps.troubles.includes(`late_${kind}`)}
+  <td class="figures" class:warn={isMissing || isLate} data-label={say[kind]}>
+    <span class="nowrap">{isMissing ? say.missing : (text ?? '–')}</span>{isLate ? `, ${say.late}` : ''}
+  </td>
+{/snippet}
+
+<tr class:ticks={pick !== null}>
+  {#if pick !== null}<td class="pick">{@render pick(vps)}</td>{/if}
   <th scope="row" class="wide">
-    <div class="who">
-      {@render pick?.(vps)}
-      <div>
-        <a class="name" href={page} title={vps.name}><strong>{vps.name}</strong></a>
-        <div class="dim small nowrap">
-          {#each shown as address (address)}<div class="figures">{address}</div>{:else}{say.isolated}{/each}
-          {#if more > 0}<a class="line" href="{page}?part=network">{say.moreAddresses(more)}</a>{/if}
-        </div>
-      </div>
+    <a class="name" href={page} title={vps.name}><strong>{vps.name}</strong></a>
+    <div class="dim small nowrap">
+      {#each shown as address (address)}<div class="figures">{address}</div>{:else}{say.isolated}{/each}
+      {#if more > 0}<a class="line" href="{page}?part=network">{say.moreAddresses(more)}</a>{/if}
     </div>
   </th>
-  <td>
+  <td class="state">
     <Power {vps} {alerts} />
-    {#if failoverMark(vps) !== ''}<a class="small line mark" href={page}>{failoverMark(vps)}</a>{/if}
-    {#each marksOf(vps, alerts) as mark (mark)}<a class="small line mark" href={page}>
-        {say.marks[mark]}
-      </a>{/each}
+    {#if wrong !== ''}<a class="small line mark" href={page}>{wrong}</a>{/if}
     {#if filterMark(vps) !== ''}<a class="small line mark" href="{page}?part=limits">
         {filterMark(vps)}
       </a>{/if}
@@ -59,30 +83,24 @@
     {@render count(say.phones, vps.service.phones, vps.service.at_least_phones)}
     {@render count(say.calls, vps.service.calls, null)}
   {/if}
-  <td class="customer" data-label={say.customer}>
-    <span class="short" title={vps.partition}>{vps.partition}</span>
-  </td>
-  <td data-label={words.compute.host}><span class="short" title={vps.host.name}>{vps.host.name}</span></td>
-  <td data-label={say.point}>
-    {#if vps.shared_with && !vps.recovery?.late}{say.shared.pool}{:else}<Age
-        recovery={vps.recovery}
-        hasGoal={false}
-      />{/if}
-  </td>
-  <td class="act wide"><div class="buttons"><Actions {vps} inRow /></div></td>
+  {#if hasCustomer}<td data-label={say.customer}><span class="short"><Owner {vps} /></span></td>{/if}
+  {#if may('host.read')}<td data-label={words.compute.host}>
+      <span class="short" title={vps.host.name}>{vps.host.name}</span>
+    </td>{/if}
+  {@render age('copy', copied)}
+  {@render age('backup', backedUp)}
+  <td class="act"><div class="buttons"><Actions {vps} inRow /></div></td>
 </tr>
 
 <style>
-  .who {
-    display: flex;
-    align-items: center;
-    gap: 4px;
+  tr td.pick {
+    padding: 0;
   }
 
   .name,
   .short {
     display: inline-block;
-    max-width: 110px;
+    max-width: 140px;
     overflow: hidden;
     text-overflow: ellipsis;
     vertical-align: bottom;
@@ -90,8 +108,13 @@
   }
 
   .name {
-    max-width: 180px;
+    max-width: 190px;
     padding-block: 2px;
+  }
+
+  .short :global(a) {
+    color: inherit;
+    text-decoration-color: var(--line-strong);
   }
 
   .line {
@@ -101,19 +124,46 @@
   }
 
   .mark {
+    max-width: 32ch;
     margin-inline-start: 15px;
-    color: var(--warn-text);
   }
 
-  @media (min-width: 721px) {
-    .customer {
-      padding-inline-start: 24px;
-    }
+  .mark,
+  tr td.warn {
+    color: var(--warn-text);
   }
 
   .buttons {
     display: inline-flex;
     gap: 2px;
     vertical-align: middle;
+  }
+
+  @media (max-width: 720px) {
+    tr {
+      position: relative;
+    }
+
+    .ticks {
+      padding-inline-start: 28px;
+    }
+
+    .pick {
+      position: absolute;
+      inset: 8px auto auto 0;
+    }
+
+    .act {
+      position: absolute;
+      inset: 10px 0 auto auto;
+    }
+
+    .state:has(.mark) {
+      flex-basis: 100%;
+    }
+
+    tr td.idle {
+      display: none;
+    }
   }
 </style>

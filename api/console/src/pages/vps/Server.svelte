@@ -1,14 +1,15 @@
 <!-- One virtual server, by its id or its name. -->
 <script lang="ts">
-  import { loadWords, words } from '../../words';
+  import { words } from '../../words';
   import { showsPast } from '../../state/past.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { may, mayInOwn, reachesAll } from '../../state/session.svelte';
-  import Facts from '../../components/Facts.svelte';
-  import Head from '../../components/Head.svelte';
   import Loading from '../../components/Loading.svelte';
   import Tabs from '../../components/Tabs.svelte';
+  import { concerns } from '../alerts/concerns';
+  import { openAlerts } from '../alerts/open';
+  import Chips from '../compute/Chips.svelte';
   import type { VpsWithUsage } from '../compute/dto';
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
@@ -16,12 +17,12 @@
   import { mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
   import { laterWithTexts } from '../guest/later';
-  import Actions from './Actions.svelte';
-  import { storageFacts } from './facts';
   import { failoverMark } from './health';
   import { known } from './known';
   import OpenForm from './OpenForm.svelte';
-  import { isAtWork, isHeld, partsOf } from './servers';
+  import ServerHead from './ServerHead.svelte';
+  import { isAtWork, isHeld } from './servers';
+  import { partIn, tabsOf } from './tabs';
   import TrunksOff from './TrunksOff.svelte';
 
   const say = words.vps;
@@ -29,33 +30,44 @@
   const server = new Polled<VpsWithUsage>(() => (typed === undefined ? null : `/vps/${typed}`), {
     isBusy: isAtWork,
   });
+  const open = openAlerts();
   $effect(() => server.follow());
+  $effect(() => open.follow());
 
   const vps = $derived(server.value);
   /** Until the server's own answer comes, what the list knew of it. */
   const shown = $derived(vps ?? (server.problem === null ? known(typed) : null));
   const site = $derived(shown?.taken_over_by ?? shown?.from_site);
   const mayEnter = $derived(mayAct('vps.enter'));
-  const parts = $derived(
-    partsOf({
-      mayEnter,
-      seesAttacks: mayInOwn('sip.read'),
-      seesCalls: may('calls.read') && !showsPast(),
-      isMachine: shown?.engine === 'qemu',
-    }).filter((name) => name !== 'storage' || !showsPast()),
+  const alerts = $derived((open.value ?? []).filter((alert) => shown !== null && concerns(alert, shown)));
+  const offered = $derived(
+    tabsOf({
+      attacks: mayInOwn('sip.read'),
+      phones: !showsPast(),
+      calls: may('calls.read') && !showsPast(),
+      screen: mayEnter && shown?.engine === 'qemu',
+      terminal: mayEnter,
+      output: mayEnter,
+    }),
   );
-  const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
+  const part = $derived(partIn(route.params, offered));
   const tabs = $derived(
-    parts.map((name) => ({
+    offered.map(({ name, parts }) => ({
+      text: say.tabs[name],
+      href: `${route.path}?part=${parts[0]}`,
+      current: parts.includes(part),
+    })),
+  );
+  const chips = $derived(
+    (offered.find(({ parts }) => parts.includes(part))?.parts ?? []).map((name) => ({
       text: name === 'snapshots' && mayEnter ? say.filesAndSnapshots : say.parts[name],
       href: `${route.path}?part=${name}`,
       current: name === part,
     })),
   );
-  const overview = new Later(
-    async () =>
-      (await Promise.all([import('../service/Overview.svelte'), loadWords(['alerts', 'service'])]))[0],
-  );
+  const overview = laterWithTexts(() => import('../service/Overview.svelte'), ['alerts', 'service']);
+  const phones = laterWithTexts(() => import('../service/Registrations.svelte'), 'service');
+  const settings = laterWithTexts(() => import('../service/Settings.svelte'), 'service');
   const calls = laterWithTexts(() => import('../calls/Views.svelte'), 'calls');
   const screen = laterWithTexts(() => import('../guest/Screen.svelte'));
   const terminal = laterWithTexts(() => import('../guest/Terminal.svelte'));
@@ -71,6 +83,8 @@
   const tasks = laterWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
   const fetchedLater: Record<string, { load: () => Promise<void> }> = {
     overview,
+    phones,
+    settings,
     calls,
     screen,
     terminal,
@@ -101,12 +115,12 @@
   });
 </script>
 
-<Head title={shown?.name ?? words.compute.server}>
-  {#if shown !== null}<Actions vps={shown} />{/if}
-</Head>
+<ServerHead vps={shown} {alerts} />
 
 {#if shown === null || server.problem !== null}<Loading of={server} />{/if}
-{#if shown !== null}<Tabs label={shown.name} {tabs} />{/if}
+{#if shown !== null}<Tabs label={shown.name} {tabs} />
+  {#if chips.length > 1}<Chips label={say.ofTab} {chips} />{/if}{/if}
+{#if open.problem !== null && server.problem === null}<Loading of={open} />{/if}
 {#if site}
   <Remark tone={shown?.taken_over_by ? 'warn' : 'plain'}>
     {(shown?.taken_over_by ? say.takenOverBy : say.takenFrom)(site)}
@@ -115,7 +129,7 @@
 {/if}
 {#if shown?.trunks === 'off'}<TrunksOff vps={shown} />{/if}
 {#if shown !== null && part === 'overview' && overview.Component !== null}
-  {#key shown.id}<overview.Component vps={shown} load={vps?.load}>
+  {#key shown.id}<overview.Component vps={shown} {alerts} load={vps?.load}>
       {#if vps !== null && fate.Component !== null}<fate.Component {vps} />{/if}
     </overview.Component>{/key}
 {/if}
@@ -145,9 +159,8 @@
       />{/if}
   {:else if part === 'network'}{#if network.Component !== null}<network.Component {vps} />{/if}
   {:else if part === 'limits'}{#if limits.Component !== null}<limits.Component {vps} />{/if}
-  {:else if part === 'storage'}
-    <Facts facts={[[words.compute.host, vps.host.name], ...storageFacts(vps)]} />
-    <p class="dim more">{say.storageMore}</p>
+  {:else if part === 'phones'}{#if phones.Component !== null}<phones.Component {vps} />{/if}
+  {:else if part === 'settings'}{#if settings.Component !== null}<settings.Component {vps} />{/if}
   {:else if part === 'recovery'}{#if safety.Component !== null && recovery.Component !== null}<safety.Component
         {vps}
       /><recovery.Component {vps} />{/if}
@@ -167,10 +180,3 @@
   <p><a href="/vps">{say.toList}</a></p>
 {/if}
 <OpenForm />
-
-<style>
-  .more {
-    max-width: 80ch;
-    margin-top: 16px;
-  }
-</style>

@@ -2,88 +2,83 @@
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
-  import { Polled } from '../../state/polled.svelte';
+  import { query } from '../../lib/api';
+  import { showsPast } from '../../state/past.svelte';
   import { route } from '../../state/route.svelte';
-  import { may } from '../../state/session.svelte';
+  import { isProvider, may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
-  import Choice from '../../components/Choice.svelte';
   import Head from '../../components/Head.svelte';
   import Loading from '../../components/Loading.svelte';
-  import Reset from '../../components/Reset.svelte';
-  import Search from '../../components/Search.svelte';
+  import More from '../../components/More.svelte';
   import { concerns } from '../alerts/concerns';
   import { openAlerts } from '../alerts/open';
-  import type { Vps } from '../compute/dto';
-  import { filterMark } from '../compute/filter-mark';
+  import type { VpsList } from '../compute/dto';
+  import { Searched } from '../compute/searched.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
   import { mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
   import { laterWithTexts } from '../guest/later';
   import { forms } from './asked.svelte';
-  import { failoverMark, lampOf, marksOf } from './health';
-  import { getServers } from './known';
+  import Filters from './Filters.svelte';
+  import { getPage } from './known';
   import OpenForm from './OpenForm.svelte';
-  import { isAtWork, isChosen, matches, steadyOrder } from './servers';
-  import Table from './Table.svelte';
+  import { filterOf, isAtWork, PER } from './servers';
 
   /** With a partition, the list is a part of that customer's page. */
   const { partition }: { partition?: string } = $props();
 
+  /** A customer takes so many in at a glance, without search, chips or ticks. */
+  const FEW = 3;
   const say = words.vps;
-  const shared = words.compute;
-  const order = steadyOrder();
-  const servers = new Polled<Vps[]>(() => '/vps', { fetch: getServers, isBusy: (all) => all.some(isAtWork) });
+  const filter = $derived(filterOf(route.params, partition));
+  const filterQuery = $derived(query(filter));
+  const servers = new Searched<VpsList>(
+    () =>
+      `/vps${query({ ...filter, sort: route.params.get('sort') ?? 'trouble', page: pageIn('page'), per: PER })}`,
+    { fetch: getPage, isBusy: ({ items }) => items.some(isAtWork) },
+  ).show(({ id }) => id);
   const open = openAlerts();
-  $effect(() => servers.follow());
   $effect(() => open.follow());
 
-  const all = $derived(
-    order((servers.value ?? []).filter((vps) => vps.partition === (partition ?? vps.partition))),
-  );
-  const isEmpty = $derived(servers.value !== null && all.length === 0);
+  const list = $derived(servers.shown);
+  const isWhole = $derived(partition !== undefined || filterQuery === '');
+  const isEmpty = $derived(isWhole && servers.value?.total === 0);
+  const isPlain = $derived(!isProvider() && isWhole && (list?.total ?? 0) <= FEW);
   const alerts = $derived(open.value ?? []);
-  const search = $derived(route.params.get('q') ?? '');
-  const stateOf = (vps: Vps) =>
-    [
-      shared.states[lampOf(vps, alerts).state],
-      failoverMark(vps),
-      filterMark(vps),
-      ...marksOf(vps, alerts).map((mark) => say.marks[mark]),
-    ].join(' ');
-  const found = $derived(
-    all.filter(
-      (vps) => isChosen(vps, route.params, alerts) && (search === '' || matches(vps, stateOf(vps), search)),
-    ),
-  );
-  const customers = $derived(
-    [...new Set(all.map(({ partition }) => partition))].sort().map((name) => ({ value: name, text: name })),
-  );
-  const hosts = $derived(
-    [...new Map(all.map(({ host }) => [host.id, host.name]))]
-      .map(([value, text]) => ({ value, text }))
-      .sort((a, b) => a.text.localeCompare(b.text)),
-  );
-  /** The provider has all alerts on the dashboard, and here those of one customer. A dead host has its own remark. */
+  /** The provider has all alerts on the overview, and here those of one customer. A dead host has its own remark. */
   const told = $derived(
     may('sip.read') && !partition && !route.params.has('customer')
       ? []
-      : alerts.filter((alert) => alert.subject.type !== 'host' && found.some((vps) => concerns(alert, vps))),
+      : alerts.filter(
+          (alert) => alert.subject.type !== 'host' && list?.items.some((vps) => concerns(alert, vps)),
+        ),
   );
 
+  const table = new Later(() => import('./Table.svelte'));
+  $effect(() => void table.load());
   const tasks = laterWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
   const none = laterWithTexts(() => import('./NoServers.svelte'), 'readiness');
+  const batches = laterWithTexts(() => import('./Batches.svelte'), 'batches');
   const stranded = new Later(() => import('./Stranded.svelte'));
   const rows = laterWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
   $effect(() => {
-    if (servers.value !== null && !partition) void tasks.load();
+    if (list !== null && !partition && isProvider()) void tasks.load();
+    if (list !== null && !isPlain && !isEmpty) void batches.load();
     if (isEmpty) void none.load();
-    if (all.some(({ state }) => state === 'unknown')) void stranded.load();
+    if (list?.counts.down) void stranded.load();
     if (told.length > 0) void rows.load();
   });
 </script>
 
 {#if !partition}
-  <Head title={words.titles.servers} about={servers.value === null ? '' : shared.servers(found.length)}>
-    {#if mayAct('vps.edit')}
+  <Head title={words.titles.servers} about={list === null ? '' : words.compute.servers(list.total)}>
+    {#if mayAct('vps.edit') && !isProvider() && !isEmpty}
+      <!-- A customer seldom needs a further server. -->
+      <More label={words.compute.menu(words.titles.servers)} inHead>
+        <Act kind="item" onclick={() => (forms.open = { form: 'create' })}>{say.add}</Act>
+        <Act kind="item" onclick={() => (forms.open = { form: 'import' })}>{say.import}</Act>
+      </More>
+    {:else if mayAct('vps.edit')}
       <Act onclick={() => (forms.open = { form: 'import' })}>{say.import}</Act>
       <Act kind="main" onclick={() => (forms.open = { form: 'create' })}>
         <Plus size={16} strokeWidth={1.75} />{say.add}
@@ -92,30 +87,26 @@
   </Head>
 {/if}
 
-<Loading of={servers} />
+{#if !partition && !isEmpty && !isPlain}<Filters counts={list?.counts} />{/if}
+{#if list === null || servers.problem !== null}<Loading of={servers} />{/if}
 {#if isEmpty}
   {#if none.Component !== null}<none.Component />{/if}
-{:else if servers.value !== null}
-  {#if !partition}
-    <div class="filters">
-      <Search hint={say.searchHint} />
-      {#if customers.length > 1}<Choice
-          name="customer"
-          label={say.customer}
-          choices={[{ value: '', text: say.allCustomers }, ...customers]}
-        />{/if}
-      {#if hosts.length > 1}<Choice
-          name="host"
-          label={shared.host}
-          choices={[{ value: '', text: say.allHosts }, ...hosts]}
-        />{/if}
-      <Reset />
-    </div>
-  {/if}
-  {#if stranded.Component !== null}<stranded.Component among={found} />{/if}
+{:else if list !== null}
+  {#if stranded.Component !== null && list.counts.down > 0}<stranded.Component {filter} />{/if}
+  {#if batches.Component !== null && !showsPast()}<batches.Component hasList={!partition} />{/if}
   {#if open.problem !== null}<Loading of={open} />{/if}
-  {#if rows.Component !== null}<rows.Component alerts={told} />{/if}
-  {#if found.length === 0}<p>{words.blocks.nothing}</p>{:else}<Table servers={found} {alerts} />{/if}
+  {#if rows.Component !== null}<rows.Component alerts={told} isBrief />{/if}
+  <div aria-busy={servers.isStale || table.Component === null}>
+    {#if list.total === 0}<p>{words.blocks.nothing}</p>
+    {:else if table.Component !== null}<table.Component
+        {list}
+        {filterQuery}
+        {alerts}
+        {isPlain}
+        isOfCustomer={partition !== undefined}
+      />{/if}
+    <Turn name="page" total={list.total} per={PER} isStale={servers.isStale} />
+  </div>
 {/if}
 
 {#if tasks.Component !== null}<tasks.Component per={5} />{/if}

@@ -1,6 +1,9 @@
 <!-- For each host that does not report on its servers: how many they are, and the button that takes them over. -->
 <script lang="ts">
   import { words } from '../../words';
+  import { getAll } from '../../lib/all';
+  import { query, type Params } from '../../lib/api';
+  import { Polled } from '../../state/polled.svelte';
   import Act from '../../components/Act.svelte';
   import type { Vps } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
@@ -8,12 +11,14 @@
   import { forms } from './asked.svelte';
   import { fits, fitting, stranded } from './health';
 
-  const { among }: { among: readonly Vps[] } = $props();
+  const { filter }: { filter: Params } = $props();
 
   const say = words.vps;
+  const lost = new Polled<Vps[]>(() => `/vps${query({ ...filter, state: 'unknown' })}`, { fetch: getAll });
+  $effect(() => lost.follow());
 </script>
 
-{#each stranded(among) as { host, servers } (host.id)}
+{#each stranded(lost.value ?? []) as { host, servers } (host.id)}
   {@const able = fitting('takeOver', servers)}
   {@const without = servers.filter((vps) => !fits('takeOver', vps)).length}
   <Remark tone="bad">

@@ -3,27 +3,40 @@
   import { words } from '../../words';
   import type { Alert } from '../../lib/dto';
   import { showsPast } from '../../state/past.svelte';
-  import { Selection } from '../../state/selection.svelte';
+  import { may, sessions } from '../../state/session.svelte';
   import Pick from '../../components/Pick.svelte';
-  import type { Vps } from '../compute/dto';
+  import SortHead from '../../components/SortHead.svelte';
+  import type { Vps, VpsList } from '../compute/dto';
   import { mayAct } from '../compute/writes';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
-  import { Later } from '../dashboard/later.svelte';
+  import { laterWithTexts } from '../guest/later';
   import Row from './Row.svelte';
+  import { Ticked } from './ticked.svelte';
 
-  const { servers, alerts }: { servers: readonly Vps[]; alerts: readonly Alert[] } = $props();
+  interface Props {
+    list: VpsList;
+    filterQuery: string;
+    alerts: readonly Alert[];
+    /** Without ticks. */
+    isPlain: boolean;
+    isOfCustomer: boolean;
+  }
 
-  const PER = 25;
+  const { list, filterQuery, alerts, isPlain, isOfCustomer }: Props = $props();
+
   const say = words.vps;
   const shared = words.compute;
-  const selection = new Selection();
-  const several = new Later(() => import('./Several.svelte'));
+  const several = laterWithTexts(() => import('./Several.svelte'), 'batches');
 
-  const rows = $derived(servers.slice((pageIn('page') - 1) * PER, pageIn('page') * PER));
+  /** Another filter begins without ticks, since the ticked servers may be out of its sight. */
+  const selection = $derived(new Ticked(filterQuery));
+  const rows = $derived(list.items);
   const keys = $derived(rows.map(({ id }) => id));
-  /** A ticked server that is out of sight is left alone. */
   const picked = $derived(rows.filter(({ id }) => selection.has(id)));
-  const mayPick = $derived(mayAct('vps.operate') || mayAct('vps.takeover'));
+  const mayPick = $derived(
+    !isPlain && (['vps.operate', 'vps.takeover', 'replication.edit'] as const).some(mayAct),
+  );
+  const hasCustomer = $derived(!isOfCustomer && (sessions.me?.partitions.length ?? 0) > 1);
+  $effect(() => selection.see(rows));
   $effect(() => (picked.length > 0 ? void several.load() : undefined));
 </script>
 
@@ -32,8 +45,7 @@
 <table class="rows" aria-label={words.titles.servers}>
   <thead>
     <tr>
-      <th>
-        {#if mayPick}
+      {#if mayPick}<td class="pick">
           <input
             type="checkbox"
             data-pick-all
@@ -42,31 +54,42 @@
             indeterminate={picked.length > 0 && picked.length < keys.length}
             onclick={({ currentTarget }) => selection.all(keys, currentTarget.checked)}
           />
-        {/if}{shared.server}
-      </th>
-      <th>{shared.state}</th>{#if !showsPast()}<th class="number">{say.phones}</th><th class="number">
-          {say.calls}
-        </th>{/if}<th class="customer">{say.customer}</th><th>{shared.host}</th><th>{say.point}</th>
+        </td>{/if}
+      <SortHead by="name">{shared.server}</SortHead>
+      <SortHead by="trouble" usual="trouble">{shared.state}</SortHead>
+      {#if !showsPast()}
+        <SortHead by="phones" first="desc" class="number">{say.phones}</SortHead>
+        <SortHead by="calls" first="desc" class="number">{say.calls}</SortHead>
+      {/if}
+      {#if hasCustomer}<SortHead by="partition">{say.customer}</SortHead>{/if}
+      {#if may('host.read')}<SortHead by="host">{shared.host}</SortHead>{/if}
+      <SortHead by="copy" first="desc">{say.copy}</SortHead>
+      <SortHead by="backup" first="desc">{say.backup}</SortHead>
       <th><span class="unseen">{words.blocks.actions}</span></th>
     </tr>
   </thead>
   <tbody>
-    {#each rows as vps (vps.id)}<Row {vps} {alerts} pick={mayPick ? pick : null} />{/each}
+    {#each rows as vps (vps.id)}<Row {vps} {alerts} {hasCustomer} pick={mayPick ? pick : null} />{/each}
   </tbody>
 </table>
-<Turn name="page" total={servers.length} per={PER} />
-{#if several.Component !== null}<several.Component {selection} {picked} />{/if}
+{#if several.Component !== null}<several.Component {selection} {picked} total={list.total} />{/if}
 
 <style>
   input {
     width: 16px;
     height: 16px;
-    margin: 0 7px 0 0;
+    margin: 0;
     vertical-align: text-bottom;
   }
 
-  .customer {
-    padding-inline-start: 24px;
+  .pick {
+    width: 26px;
+  }
+
+  @media (min-width: 721px) {
+    .rows :global(tr .number + .number) {
+      padding-inline-end: 32px;
+    }
   }
 
   @media (max-width: 720px) {

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { sampleAlert, sampleServer as server, sampleService as service } from '../../lib/samples';
 import { concerns } from '../alerts/concerns';
 import { failoverMark, fitting, lampOf, mainVerb, marksOf, stranded } from './health';
-import { isChosen } from './servers';
 
 const recovery = {
   taken_at: '2026-01-02T02:00:00Z',
@@ -97,19 +96,6 @@ test('a failover that is held says why', () => {
     '',
     'Fails over when its lease ends',
     'Failover held: recovery point too old',
-  ]);
-});
-
-test('a filter takes the whole name of a customer, the id of a host, and a kind of alert', () => {
-  const alerts = [sampleAlert('no-copy', 'server', 'v1')];
-  const filters = ['', 'customer=acme&host=1', 'customer=acm', 'host=10', 'alert=no-copy', 'alert=late-copy'];
-  expect(filters.map((filter) => isChosen(server(), new URLSearchParams(filter), alerts))).toEqual([
-    true,
-    true,
-    false,
-    false,
-    true,
-    false,
   ]);
 });
 

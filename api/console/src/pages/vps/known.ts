@@ -1,20 +1,20 @@
 /** The servers as their list last had them: a server's page shows that until its own answer comes. */
 
-import { getAll } from '../../lib/all';
+import * as api from '../../lib/api';
 import { route } from '../../state/route.svelte';
 import { sessions } from '../../state/session.svelte';
-import type { Vps } from '../compute/dto';
+import type { Vps, VpsList } from '../compute/dto';
 
 /** An older state would mislead more than an empty page. */
 const FRESH_MS = 60_000;
 
 let last = { session: '', moment: null as string | null, at: 0, servers: [] as Vps[] };
 
-export async function getServers(path = '/vps', signal?: AbortSignal): Promise<Vps[]> {
+export async function getPage(path: string, signal: AbortSignal): Promise<VpsList> {
   const moment = route.at;
-  const servers = await getAll<Vps>(path, signal);
-  last = { session: sessions.csrfToken, moment, at: Date.now(), servers };
-  return servers;
+  const list = await api.get<VpsList>(path, {}, signal);
+  last = { session: sessions.csrfToken, moment, at: Date.now(), servers: list.items };
+  return list;
 }
 
 export function known(id: string | undefined): Vps | null {

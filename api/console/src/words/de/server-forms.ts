@@ -44,8 +44,15 @@ export const serverForms: Words['serverForms'] = {
   atNextStart: 'Eine Änderung gilt ab dem nächsten Start.',
   atOnce: 'Eine Änderung gilt sofort.',
   memoryAtOnce: 'Eine Änderung gilt sofort; weniger, als er gerade nutzt, erst ab dem nächsten Start.',
-  moveMore:
-    'Der Server wird im Betrieb kopiert, stoppt für die letzten Änderungen und macht auf dem anderen Host weiter. Nichts geht verloren, seine Adressen bleiben.',
+  moves: {
+    copied:
+      'Der Server wird im Betrieb kopiert, stoppt für die letzten Änderungen und macht auf dem anderen Host weiter. Nichts geht verloren, seine Adressen bleiben.',
+    shared:
+      'Sein Pool ist geteilt, daher wird nichts kopiert. Der Server stoppt und startet auf dem anderen Host, mit allen Daten und seinen Adressen.',
+    sharedLive:
+      'Ihr Pool ist geteilt, daher wird nur der Arbeitsspeicher übertragen. Die Maschine läuft weiter und hält am Ende kurz an.',
+    pool: 'Der Server bleibt auf seinem Host. Seine Daten werden im Betrieb in den anderen Pool kopiert; für die letzten Änderungen stoppt er. Nichts geht verloren.',
+  },
 
   basedOn: 'Einen Klon anlegen von:',
   cloneAddresses:

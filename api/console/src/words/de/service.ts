@@ -196,6 +196,7 @@ export const service: Words['service'] = {
   },
   attempts: (n, since, last) => `${many(n, 'Versuch', 'Versuche')} seit ${since}, zuletzt ${last}.`,
   stranger: 'An dieser Adresse arbeitet kein Telefon; es kann ein Angreifer sein.',
+  strangerBlocked: 'Die Adresse ist gesperrt.',
   blockedByNow: 'Es ist inzwischen gesperrt. Korrigieren Sie das Telefon, und entsperren Sie die Adresse.',
   messages: 'SIP-Nachrichten',
   recent: {

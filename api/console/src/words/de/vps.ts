@@ -3,7 +3,20 @@ import type { Words } from '../en';
 import { count, many } from './counts';
 
 export const vps: Words['vps'] = {
-  searchHint: 'Name, Kunde, Adresse, MAC oder Zustand',
+  searchHint: 'Name, Kunde, Adresse, MAC oder Host',
+  only: {
+    all: 'Alle',
+    trouble: 'Gestört',
+    down: 'Ausgefallen',
+    no_copy: 'Ohne Kopie',
+    no_backup: 'Ohne Sicherung',
+    stopped: 'Gestoppt',
+  },
+  external: 'Extern',
+  copy: 'Kopie',
+  backup: 'Sicherung',
+  missing: 'keine',
+  hasAlert: 'offener Alarm',
   customer: 'Kunde',
   allCustomers: 'Alle Kunden',
   allHosts: 'Alle Hosts',
@@ -48,14 +61,10 @@ export const vps: Words['vps'] = {
     `Dieser Server wurde von ${source} übernommen und kann von dort zurückgeholt werden.`,
   toSite: (name) => `Zu ${name}`,
   seeWhy: 'Zur Ursache',
-  fitsNone: 'Das passt zu keinem der ausgewählten Server',
   hostDown: (host, servers, customers) =>
     `${host} antwortet nicht: ${many(servers, 'Server ist', 'Server sind')} vielleicht ausgefallen, bei ${many(customers, 'Kunden', 'Kunden')}.`,
   withoutPoint: (n) => `Für ${count.format(n)} davon hat kein anderer Host ein Replikat.`,
   several: {
-    start: (n) => `${count.format(n)} Server starten`,
-    stop: (n) => `${count.format(n)} Server stoppen`,
-    restart: (n) => `${count.format(n)} Server neu starten`,
     takeOver: (n) => `${count.format(n)} Server übernehmen`,
   },
   none: 'Es gibt noch keinen Server.',
@@ -67,17 +76,29 @@ export const vps: Words['vps'] = {
   busy: 'Warten Sie, bis seine Aufgabe beendet ist',
   unknown: (host) =>
     `Host ${host} oder sein Engine-Dienst antwortet nicht; der Zustand dieses Servers ist unbekannt.`,
-  parts: {
+  tabs: {
     overview: 'Übersicht',
+    phones: 'Telefone und Anrufe',
+    recovery: 'Wiederherstellung',
+    terminal: 'Terminal',
+    settings: 'Einstellungen',
+  },
+  ofTab: 'Teile dieses Reiters',
+  storage: 'Speicher',
+  autoFailover: 'Automatisches Failover',
+  failoverNeedsCopy: 'Dafür braucht er zuerst eine Kopie auf einem anderen Host.',
+  parts: {
+    overview: 'Zustand',
+    phones: 'Telefone',
     calls: 'Anrufe',
     screen: 'Bildschirm',
-    terminal: 'Terminal',
+    terminal: 'Shell',
     output: 'Ausgabe',
     snapshots: 'Snapshots',
     network: 'Netz',
     limits: 'Grenzen und Filter',
-    storage: 'Speicher',
-    recovery: 'Wiederherstellung',
+    settings: 'Allgemein',
+    recovery: 'Kopien und Sicherungen',
     attacks: 'Angriffe',
     tasks: 'Aufgaben',
   },
@@ -99,8 +120,6 @@ export const vps: Words['vps'] = {
   starts: (name) => `${name} startet.`,
   stop: 'Stoppen',
   restart: 'Neu starten',
-  stopSeveralMore:
-    'Ihre Gespräche enden, und ihre Telefone können sich bis zum nächsten Start nicht registrieren.',
   grace: 'Sekunden zum Stoppen',
   forcedIn: (time) => `hartes Ende in ${time}`,
   priority: 'Priorität',
@@ -156,13 +175,11 @@ export const vps: Words['vps'] = {
   storageMore:
     'Bereitgestellt ist, wie weit der Server wachsen kann. Belegt zählt alle seine Daten; exklusiv ist der Teil, den kein Snapshot oder Klon teilt.',
 
-  point: 'Replikat',
   points: 'Replikate',
   shared: {
     pool: 'Geteilter Pool',
     goesOn: 'auf einem anderen Host seines geteilten Pools, mit allen Änderungen',
     canGoOn: 'Sein Pool ist geteilt, daher kann ein anderer Host ihn mit allen Änderungen starten.',
-    move: 'Sein Pool ist geteilt, daher wird nichts kopiert.',
     samePool: 'Einer wie sein jetziger Pool',
     toPool: 'In den Pool',
   },

@@ -56,7 +56,7 @@ export const compute = {
     unreachable: 'Not reachable',
     off_network: 'Off the network',
     failing: 'Failing',
-    keeps_ending: 'Keeps ending',
+    keeps_ending: 'Keeps crashing',
     stopping: 'Stopping',
     stopped: 'Stopped',
     failed: 'Failed',
@@ -121,6 +121,9 @@ export const compute = {
   needsUefi: 'The disk boots only with the firmware UEFI.',
   notLive: 'It cannot move there while it runs. An ordinary move restarts it.',
   original: (detail: string) => `The host says: ${detail}`,
+  order: 'Order',
+  troubleFirst: 'Trouble first',
+  show: 'Show',
   engines: { lxc: 'container', qemu: 'virtual machine' },
   whenIdle: 'Wait for a moment without a call',
   callsNow: (n: number | null) =>

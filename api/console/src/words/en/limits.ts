@@ -21,7 +21,7 @@ export const limits = {
     processes: 'Threads count too. Empty: 4096.',
     swap_bytes: 'Such as 512M, or 0. Empty: half of its memory.',
     io_mbps: 'For reading, and for writing. Empty: no limit.',
-    bandwidth_mbps: 'For each card and direction. Empty: no limit.',
+    bandwidth_mbps: 'For each interface and direction. Empty: no limit.',
   },
   none: 'No limit',
   asItsImage: 'That of its image',

@@ -41,14 +41,21 @@ export const serverForms = {
   atNextStart: 'A change applies at the next start.',
   atOnce: 'A change applies at once.',
   memoryAtOnce: 'A change applies at once; less than it uses now waits for the next start.',
-  moveMore:
-    'The server is copied while it runs, stops for the last changes, and goes on at the other host. Nothing is lost, and its addresses stay.',
+  moves: {
+    copied:
+      'The server is copied while it runs, stops for the last changes, and goes on at the other host. Nothing is lost, and its addresses stay.',
+    shared:
+      'Its pool is shared, so nothing is copied. The server stops and starts on the other host, with all its data and its addresses.',
+    sharedLive:
+      'Its pool is shared, so only its memory is sent. The machine keeps running, and pauses briefly at the end.',
+    pool: 'The server stays on its host. Its data is copied to the other pool while it runs, and it stops for the last changes. Nothing is lost.',
+  },
 
   basedOn: 'Create a clone based on:',
   cloneAddresses:
     'This is the clone’s first address. For each other address of the original, it gets the next free one in the same network.',
   cloneElsewhere:
-    'This network is on another bridge or VLAN, so the clone’s first card gets only this address. Any other cards get the next free addresses of their networks.',
+    'This network is on another bridge or VLAN, so the clone’s first interface gets only this address. Any other interfaces get the next free addresses of their networks.',
   include: 'Include in geo-redundancy',
   notIncluded: 'No',
   noFurtherJob: 'No further job',
@@ -57,12 +64,12 @@ export const serverForms = {
 
   addAddressTo: (name: string) => `Add an address to ${name}`,
   newAddress: 'New IP address',
-  onCard: (card: string) => `The address goes onto the card ${card}.`,
-  onNewCard: 'The server gets a new card for this network.',
-  cardsFull: (most: number) => `This network needs a new card, and a server has at most ${most}.`,
-  anyMac: 'Of the new card. Empty: a generated one.',
+  onCard: (card: string) => `The address goes onto the interface ${card}.`,
+  onNewCard: 'The server gets a new interface for this network.',
+  cardsFull: (most: number) => `This network needs a new interface, and a server has at most ${most}.`,
+  anyMac: 'Of the new interface. Empty: a generated one.',
   unusableMac: (text: string) =>
-    `“${text}” is no MAC address for a card. Use one such as 02:00:5e:10:00:01, or leave it empty.`,
+    `“${text}” is no MAC address for an interface. Use one such as 02:00:5e:10:00:01, or leave it empty.`,
   addressAdded: (name: string) => `The address is added to ${name}.`,
   addressChanged: (name: string) => `The address of ${name} is changed.`,
 

@@ -196,7 +196,8 @@ export const service = {
   attempts: (n: number, since: string, last: string) =>
     `${many(n, 'attempt', 'attempts')} since ${since}, last at ${last}.`,
   stranger: 'No phone works at this address, so it may be an attacker.',
-  blockedByNow: 'It is blocked by now. Mend the phone, and then unblock its address.',
+  strangerBlocked: 'The address is blocked.',
+  blockedByNow: 'It is blocked by now. Fix the phone, and then unblock its address.',
   messages: 'SIP messages',
   recent: {
     bad: (n: number, all: number) =>

@@ -2,7 +2,20 @@
 import { count, many } from './counts';
 
 export const vps = {
-  searchHint: 'Name, customer, address, MAC or state',
+  searchHint: 'Name, customer, address, MAC or host',
+  only: {
+    all: 'All',
+    trouble: 'Trouble',
+    down: 'Down',
+    no_copy: 'No copy',
+    no_backup: 'No backup',
+    stopped: 'Stopped',
+  },
+  external: 'External',
+  copy: 'Copy',
+  backup: 'Backup',
+  missing: 'none',
+  hasAlert: 'open alert',
   customer: 'Customer',
   allCustomers: 'All customers',
   allHosts: 'All hosts',
@@ -45,14 +58,10 @@ export const vps = {
   takenFrom: (source: string) => `This server was taken over from ${source}, which can fetch it back.`,
   toSite: (name: string) => `See ${name}`,
   seeWhy: 'See why',
-  fitsNone: 'This fits none of the selected servers',
   hostDown: (host: string, servers: number, customers: number) =>
     `${host} does not answer: ${many(servers, 'server', 'servers')} of ${many(customers, 'customer', 'customers')} may be down.`,
   withoutPoint: (n: number) => `No other host has a recovery point for ${count.format(n)} of them.`,
   several: {
-    start: (n: number) => `Start ${many(n, 'server', 'servers')}`,
-    stop: (n: number) => `Stop ${many(n, 'server', 'servers')}`,
-    restart: (n: number) => `Restart ${many(n, 'server', 'servers')}`,
     takeOver: (n: number) => `Take over ${many(n, 'server', 'servers')}`,
   },
   none: 'There is no server yet.',
@@ -64,17 +73,29 @@ export const vps = {
   busy: 'Wait until its task has ended',
   unknown: (host: string) =>
     `Host ${host} or its engine service does not answer, so the state of this server is unknown.`,
-  parts: {
+  tabs: {
     overview: 'Overview',
+    phones: 'Phones and calls',
+    recovery: 'Recovery',
+    terminal: 'Terminal',
+    settings: 'Settings',
+  },
+  ofTab: 'Parts of this tab',
+  storage: 'Storage',
+  autoFailover: 'Automatic failover',
+  failoverNeedsCopy: 'It needs a copy on another host first.',
+  parts: {
+    overview: 'Health',
+    phones: 'Phones',
     calls: 'Calls',
     screen: 'Screen',
-    terminal: 'Terminal',
+    terminal: 'Shell',
     output: 'Output',
     snapshots: 'Snapshots',
     network: 'Network',
     limits: 'Limits and filter',
-    storage: 'Storage',
-    recovery: 'Recovery and backups',
+    settings: 'General',
+    recovery: 'Copies and backups',
     attacks: 'Attacks',
     tasks: 'Tasks',
   },
@@ -96,7 +117,6 @@ export const vps = {
   starts: (name: string) => `${name} is starting.`,
   stop: 'Stop',
   restart: 'Restart',
-  stopSeveralMore: 'Their calls end, and their phones cannot register until they start again.',
   grace: 'Seconds to stop',
   forcedIn: (time: string) => `forced off in ${time}`,
   priority: 'Priority',
@@ -118,8 +138,8 @@ export const vps = {
 
   isolated: 'no network',
   noCard: 'This server has no network.',
-  card: (name: string) => `Card ${name}`,
-  cards: (n: number) => `${n} cards`,
+  card: (name: string) => `Interface ${name}`,
+  cards: (n: number) => `${n} interfaces`,
   bridge: 'Bridge',
   primary: 'primary',
   addressesOn: (card: string) => `Addresses of ${card}`,
@@ -131,12 +151,12 @@ export const vps = {
   addressesFull: (most: number) => `A server has at most ${most} addresses`,
   addressApplies: {
     lxc: 'A running container gets the change at once.',
-    qemu: 'A virtual machine sets its own addresses, so make the change inside it too. Its cards change at its next start.',
+    qemu: 'A virtual machine sets its own addresses, so make the change inside it too. Its interfaces change at its next start.',
   },
   phonesLose: (address: string) =>
     `Phones that use ${address} lose their connection to the server until they are set to another address.`,
   cardGoes: (card: string, mac: string) =>
-    `The card ${card} is removed too, and a licence bound to its MAC address ${mac} may stop working.`,
+    `The interface ${card} is removed too, and a licence bound to its MAC address ${mac} may stop working.`,
   lastAddress: 'The server then has no network.',
 
   mac: 'MAC address',
@@ -151,13 +171,11 @@ export const vps = {
   storageMore:
     'Provisioned is how far the server can grow. In use counts all its data; exclusive is the part that no snapshot or clone shares.',
 
-  point: 'Recovery point',
   points: 'Recovery points',
   shared: {
     pool: 'Shared pool',
     goesOn: 'on another host of its shared pool, with every write',
     canGoOn: 'Its pool is shared, so another host can start it with every write.',
-    move: 'Its pool is shared, so nothing is copied.',
     samePool: 'One like its present pool',
     toPool: 'To the pool',
   },

@@ -1,0 +1,23 @@
+<!-- The order of a list on a phone, which shows no column heads. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import Choice from '../../components/Choice.svelte';
+
+  /** The texts by their value of `sort`, besides the usual one. */
+  const { orders }: { orders: Record<string, string> } = $props();
+
+  const say = words.compute;
+  const choices = $derived(
+    Object.entries({ trouble: say.troubleFirst, ...orders }).map(([value, text]) => ({ value, text })),
+  );
+</script>
+
+<div><Choice name="sort" label={say.order} {choices} /></div>
+
+<style>
+  @media (min-width: 721px) {
+    div {
+      display: none;
+    }
+  }
+</style>

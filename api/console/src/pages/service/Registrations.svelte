@@ -1,0 +1,40 @@
+<!-- What registers at a server or from it: failing accounts, phones and trunks. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { route } from '../../state/route.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Vps } from '../compute/dto';
+  import Failing from './Failing.svelte';
+  import { polledPhones } from './phones';
+  import Recent from './Recent.svelte';
+  import Served from './Served.svelte';
+  import Trunks from './Trunks.svelte';
+
+  const { vps }: { vps: Vps } = $props();
+
+  const say = words.service;
+  const phones = polledPhones(() => `/vps/${vps.id}/phones`);
+  $effect(() => phones.follow());
+
+  const failing = $derived(phones.value?.failing ?? []);
+  /** The attempts of strangers come after the phones, unless the search has led to one. */
+  const isUrgent = $derived(
+    failing.some(({ stranger, account }) => !stranger || account === route.params.get('phone')),
+  );
+</script>
+
+<div><Recent recent={vps.service.recent_calls} scope={{ vps: vps.id }} /></div>
+{#if isUrgent}<Failing accounts={failing} />{/if}
+<Section title={say.phones}>
+  <Loading of={phones} />
+  <Served list={phones.value} label={say.phones} />
+</Section>
+{#if !isUrgent}<Failing accounts={failing} />{/if}
+{#if vps.service.trunks.length > 0}<Trunks trunks={vps.service.trunks} />{/if}
+
+<style>
+  div {
+    margin-top: 16px;
+  }
+</style>

@@ -1,0 +1,46 @@
+<!-- The actions for many servers that are at work or have just failed, and the progress that the address bar names. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { instant } from '../../lib/countdown';
+  import type { Page } from '../../lib/dto';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import type { Batch } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import { laterWithTexts } from '../guest/later';
+
+  const { hasList }: { hasList: boolean } = $props();
+
+  /** A user who has closed the progress still learns of a failure. */
+  const FAILED_SHOWN_MS = 3_600_000;
+  const say = words.batches;
+  const batches = new Polled<Page<Batch>>(() => (hasList ? '/vps-batches' : null), {
+    isBusy: ({ items }) => items.some(({ state }) => state === 'running'),
+    idleMs: 15_000,
+  });
+  $effect(() => batches.follow());
+
+  const id = $derived(route.params.get('batch'));
+  const progress = laterWithTexts(() => import('./BatchProgress.svelte'), 'errors');
+  $effect(() => (id ? void progress.load() : undefined));
+  const page = $derived(route.params.get('page'));
+  const shown = $derived(
+    (batches.value?.items ?? []).filter(
+      ({ ended_at: at, failed }, place) =>
+        !at || (place === 0 && failed > 0 && clock.now - instant(at) < FAILED_SHOWN_MS),
+    ),
+  );
+</script>
+
+{#each shown as batch (batch.id)}
+  <Remark tone={batch.failed > 0 ? 'warn' : 'plain'}>
+    <strong>{say.titles[batch.action](batch.total)}:</strong>
+    {say.tally(batch.done, batch.total, batch.failed)}
+    <a href={route.with({ page, batch: batch.id })}>{say.showProgress}</a>
+  </Remark>
+{/each}
+{#if id && progress.Component !== null}<progress.Component
+    {id}
+    onclose={() => route.filter({ page, batch: null, rows: null })}
+  />{/if}

@@ -1,0 +1,48 @@
+/** One action for many servers, in English. */
+import { count, many } from './counts';
+
+const title = (verb: string) => (n: number) => `${verb} ${many(n, 'server', 'servers')}`;
+
+export const batches = {
+  selectAll: (n: number) => `Select all ${count.format(n)} that match`,
+  fitsNone: 'This fits none of the selected servers',
+  buttons: {
+    start: 'Start',
+    stop: 'Stop',
+    restart: 'Restart',
+    move: 'Move',
+    replicate: 'Copy now',
+    backup: 'Back up now',
+    takeOver: 'Take over',
+  },
+  titles: {
+    start: title('Start'),
+    stop: title('Stop'),
+    restart: title('Restart'),
+    move: title('Move'),
+    replicate: title('Copy'),
+    backup: title('Back up'),
+  },
+  effects: {
+    start: 'The cluster starts them, a few at a time.',
+    stop: 'Their calls end, and their phones cannot register until they start again.',
+    restart: 'They restart a few at a time, and their calls end.',
+    move: 'They move a few at a time. Each stops briefly, and keeps its data and its addresses.',
+    replicate: 'Each is copied as its settings or its jobs say. Calls go on.',
+    backup: 'Each is backed up as its settings or its jobs say. Calls go on.',
+  },
+  andMore: (n: number) => `and ${count.format(n)} more`,
+  anyHost: 'The cluster chooses one for each',
+  tally: (done: number, total: number, failed: number) =>
+    `${count.format(done)} of ${count.format(total)} done${failed > 0 ? `, ${count.format(failed)} failed` : ''}.`,
+  endings: {
+    running: 'The work goes on if you close this.',
+    completed: 'The work has ended.',
+    failed: 'The work has ended. The servers that failed come first.',
+    cancelled: 'Cancelled. The servers that still waited are left as they were.',
+  },
+  waiting: 'Waiting',
+  showProgress: 'Show the progress',
+  cancel: 'Cancel the rest',
+  close: 'Close',
+};
