@@ -3,7 +3,6 @@
   import { untrack } from 'svelte';
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import { between } from '../../lib/range';
   import { visible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
@@ -15,13 +14,13 @@
   import type { Call, CallList } from './dto';
   import Gaps from './Gaps.svelte';
   import { callsPage, scopeOf } from './links';
-  import { steady } from './list';
+  import { sinceOf, steady } from './list';
   import { isFaulty, lengthOf, verdictOf } from './verdict';
 
   const { path, isOfAll }: { path: string; isOfAll: boolean } = $props();
 
   const say = words.calls;
-  const { since } = between(route.params, clock.read());
+  const since = sinceOf(route.params, clock.read());
   const page = route.params.get('page');
   const isFiltered = ['number', 'account', 'show', 'range', 'page'].some((name) => route.params.has(name));
   const latest = new Polled<CallList>(() => path, {

@@ -16,7 +16,7 @@
   const quality = laterWithTexts(() => import('./Quality.svelte'), 'service');
   const failing = laterWithTexts(() => import('./FailingAt.svelte'), 'service');
   const views = { call, trace: account, quality };
-  const isOfAll = $derived(query(scope) === '');
+  const isOfAll = $derived(scope.vps === undefined && scope.system === undefined);
   const view = $derived(
     (['call', 'trace', 'quality'] as const).find((name) => !isOfAll && route.params.has(name)),
   );

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Call, CallList, Leg, Message, Settings, Trace } from './dto';
 import { extended, isRefusal, MAX_MESSAGES, rungsOf, textOf } from './ladder';
-import { filterOf, steady } from './list';
+import { filterOf, sinceOf, steady } from './list';
 import { countLine, mosLine } from './quality';
 import { changeOf, erases } from './retention';
 import { verdictOf } from './verdict';
@@ -130,4 +130,9 @@ test('only a lower limit erases, and messages do not outlast their calls', () =>
   expect(['30', '0'].map(change)).toEqual([{ summary_days: 30 }, { summary_days: 0, message_days: 0 }]);
   expect(['30', '20', '19'].map((days) => erases(before, change(days)))).toEqual([false, false, true]);
   expect(() => change('31')).toThrow(/31/);
+});
+
+test('today begins at the reader’s midnight', () => {
+  const since = sinceOf(new URLSearchParams('range=today'), new Date(2027, 0, 5, 9, 30).getTime());
+  expect(since).toBe(new Date(2027, 0, 5).toISOString());
 });

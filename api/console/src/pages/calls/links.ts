@@ -3,8 +3,8 @@
 import { query, type Params } from '../../lib/api';
 import type { Phone } from '../../lib/dto';
 
-/** A server's id, or the address or network of another system. With neither: all that the user may see. */
-export type Scope = { vps?: string; system?: string };
+/** A server's id, or the address or network of another system. With neither: all that the user may see, or a customer's. */
+export type Scope = { vps?: string; system?: string; partition?: string };
 
 export const scopeOf = ({ server, system }: Pick<Phone, 'server' | 'system'>): Scope =>
   server === null ? { system } : { vps: server.id };

@@ -1,6 +1,7 @@
 /** The filters and rows of a list of calls. Pure. */
 
 import type { Params } from '../../lib/api';
+import { between } from '../../lib/range';
 import { isNumber } from '../../lib/search';
 import type { CallList } from './dto';
 
@@ -18,6 +19,12 @@ export function filterOf(params: URLSearchParams): Params {
     // The router drops `page` when a filter changes.
     before: params.get('page'),
   };
+}
+
+/** The start of the chosen range. Today begins at midnight in the browser's zone. */
+export function sinceOf(params: URLSearchParams, now: number): string | null {
+  if (params.get('range') !== 'today') return between(params, now).since;
+  return new Date(new Date(now).setHours(0, 0, 0, 0)).toISOString();
 }
 
 /** The rows that are shown, brought up to date. New calls stay out, since they would move the rows under the pointer. */

@@ -39,7 +39,7 @@
   $effect(() => templates.follow());
   $effect(() => networks.follow());
 
-  const wish = $state({ name: '', email: '', template: '', network: '', jobs: true });
+  const wish = $state({ name: '', contact: '', email: '', template: '', network: '', jobs: true });
   const typed = $state(Object.fromEntries(AMOUNTS.map((amount) => [amount, ''])) as TypedQuotas);
   let added = $state.raw<PartitionAdded | null>(null);
   let isUnfolded = $state(false);
@@ -68,6 +68,9 @@
     ]);
     return {
       name: wish.name.trim(),
+      // A name that the host keeps as it is needs no second form.
+      ...(/[^a-z\d-]/.test(wish.name.trim()) && { display_name: wish.name.trim() }),
+      contact: given(wish.contact),
       ...(quotas.length > 0 && { quota: Object.fromEntries(quotas) }),
       ...(given(wish.email) && { admin: { email: wish.email.trim() } }),
       ...(template && { server: { template: template.name, network: given(wish.network), jobs: wish.jobs } }),
@@ -98,14 +101,8 @@
     onsubmit={send}
     {onclose}
   >
-    <Field
-      name="name"
-      autocapitalize="off"
-      label={shared.name}
-      hint={words.access.nameHint('acme')}
-      {sending}
-      bind:value={wish.name}
-    />
+    <Field name="name" label={shared.name} hint={say.nameHint} {sending} bind:value={wish.name} />
+    <Field name="contact" label={say.contact} hint={say.contactHint} {sending} bind:value={wish.contact} />
     {#if may('user.edit')}<Field
         name="admin.email"
         inputmode="email"
@@ -129,7 +126,7 @@
           {#each shareable as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
         </Select>
       {:else if networks.value !== null}<Remark>
-          {shared.noNetwork} <a href="/storage">{words.titles.storage}</a>
+          {shared.noNetwork} <a href="/networks">{words.titles.networks}</a>
         </Remark>{/if}
       <div>
         <Check label={say.withJobs} bind:checked={wish.jobs} />

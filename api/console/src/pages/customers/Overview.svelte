@@ -1,6 +1,5 @@
 <!-- What a provider wants to know of a customer at a glance. -->
 <script lang="ts">
-  import type { Snippet } from 'svelte';
   import { words } from '../../words';
   import { showsPast } from '../../state/past.svelte';
   import { may, mayInOwn } from '../../state/session.svelte';
@@ -10,8 +9,7 @@
   import { Later } from '../dashboard/later.svelte';
   import { polledPhones } from '../service/phones';
 
-  /** `children`: the quotas. */
-  const { partition, children }: { partition: string; children: Snippet } = $props();
+  const { partition }: { partition: string } = $props();
 
   const say = words.partitions;
   const phones = $derived(polledPhones(() => (showsPast() ? null : '/phones'), { partition }));
@@ -28,7 +26,6 @@
 <Section title={words.titles.servers}>
   {#if servers.Component !== null}<servers.Component {partition} />{/if}
 </Section>
-{@render children()}
 {#if !showsPast()}
   <Section title={words.vps.phones} about={phones.value?.total ? String(phones.value.total) : ''}>
     <Loading of={phones} />

@@ -1,4 +1,4 @@
-<!-- The buttons that suspend, resume and remove a customer. -->
+<!-- The buttons that edit, suspend, resume and remove a customer. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
@@ -7,8 +7,10 @@
   import Act from '../../components/Act.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
+  import More from '../../components/More.svelte';
   import type { Quotas } from '../compute/dto';
   import { act, done } from '../compute/writes';
+  import EditForm from './EditForm.svelte';
   import { remove } from './removal';
 
   const { customer }: { customer: Quotas } = $props();
@@ -16,6 +18,7 @@
   const say = words.partitions;
   const sending = new Sending();
   const name = $derived(customer.name);
+  let isEditing = $state(false);
   let reason = $state<string | null>(null);
 
   async function suspend(): Promise<void> {
@@ -26,19 +29,29 @@
   }
 </script>
 
-{#if customer.state === 'active'}<Act onclick={() => (reason = '')}>{say.suspend}</Act>{/if}
 {#if customer.state === 'suspended'}<Act
     kind="main"
     onclick={() => act(name, say.resumed(name), () => api.write('POST', `/partitions/${name}/resume`))}
   >
     {say.resume}
   </Act>{/if}
-{#if customer.state !== 'removing'}<Act
-    label={words.access.removeNamed(name)}
-    onclick={async () => (await remove(name)) && route.go('/partitions')}
-  >
-    {words.access.remove}
-  </Act>{/if}
+{#if customer.state !== 'removing'}
+  <Act label={words.compute.named(words.compute.edit, name)} onclick={() => (isEditing = true)}>
+    {words.compute.edit}
+  </Act>
+  <More label={words.compute.menu(name)} inHead>
+    {#if customer.state === 'active'}<Act kind="item" onclick={() => (reason = '')}>{say.suspend}</Act>{/if}
+    <Act
+      kind="item"
+      label={words.access.removeNamed(name)}
+      onclick={async () => (await remove(name)) && route.go('/partitions')}
+    >
+      {words.access.remove}
+    </Act>
+  </More>
+{/if}
+
+{#if isEditing}<EditForm {customer} onclose={() => (isEditing = false)} />{/if}
 
 {#if reason !== null}
   <DialogForm

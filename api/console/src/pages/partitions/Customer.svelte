@@ -7,7 +7,7 @@
   import { showsPast } from '../../state/past.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
-  import { isProvider, mayInOwn } from '../../state/session.svelte';
+  import { isProvider, may, mayInOwn } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Head from '../../components/Head.svelte';
   import Loading from '../../components/Loading.svelte';
@@ -20,6 +20,7 @@
   import Actions from './Actions.svelte';
   import Month from './Month.svelte';
   import QuotaForm from './QuotaForm.svelte';
+  import Summary from './Summary.svelte';
   import Usage from './Usage.svelte';
 
   const say = words.partitions;
@@ -31,11 +32,12 @@
 
   const isCustomer = $derived(typed !== 'system');
   const parts = $derived(
-    (['overview', 'protection', 'usage'] as const).filter(
+    (['overview', 'calls', 'protection', 'usage'] as const).filter(
       (name) =>
         (name === 'protection' ? isCustomer && mayInOwn('sip.read') : true) &&
-        (isProvider() || name === 'usage') &&
-        (name === 'overview' || !showsPast()),
+        (name !== 'calls' || may('calls.read')) &&
+        (isProvider() || name === 'usage' || (name === 'calls' && route.params.get('part') === name)) &&
+        (name === 'overview' || name === 'usage' || !showsPast()),
     ),
   );
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? parts[0]);
@@ -52,13 +54,19 @@
     ['alerts', 'own-protection', 'service', 'vps'],
   );
   const protection = laterWithTexts(() => import('../protection/Parts.svelte'), 'own-protection');
-  $effect(() => void (part === 'overview' ? overview.load() : part === 'protection' && protection.load()));
+  const calls = laterWithTexts(() => import('../calls/Views.svelte'), 'calls');
   const retention = laterWithTexts(() => import('../calls/Retention.svelte'), 'calls');
-  $effect(() => void retention.load());
+  $effect(() => void { overview, calls, protection, usage: retention }[part ?? 'usage'].load());
+  const title = $derived(
+    visible(customer.value?.display_name ?? customer.value?.name ?? words.compute.partition),
+  );
   let editing = $state(false);
 </script>
 
-<Head title={isProvider() ? (customer.value?.name ?? words.compute.partition) : words.titles.usage}>
+<Head
+  title={isProvider() ? title : words.titles.usage}
+  about={customer.value?.display_name ? customer.value.name : ''}
+>
   {#if mayEdit && customer.value !== null}<Actions customer={customer.value} />{/if}
 </Head>
 
@@ -71,31 +79,30 @@
       <strong>{say.suspendedSince(shortTime(since, clock.now))}</strong>
       {say.suspendedMore} <bdi>{reason ? `${say.reason}: ${visible(reason)}` : ''}</bdi>
     </Remark>{/if}
-  {#snippet quotas(shown: Quotas)}
-    <Section title={say.quotas}>
-      {#snippet actions()}{#if mayEdit}<Act
-            kind="small"
-            label={say.quotasOf(name)}
-            onclick={() => (editing = true)}
-          >
-            {words.access.edit}
-          </Act>{/if}{/snippet}
-      <Usage quotas={shown} />
-    </Section>
-    {#if isCustomer && !showsPast() && retention.Component !== null}<retention.Component
-        partition={name}
-      />{/if}
-  {/snippet}
   {#key name}
     {#if part === 'overview'}
-      {#if overview.Component !== null}<overview.Component partition={name}>
-          {@render quotas(customer.value)}
-        </overview.Component>{/if}
+      <Summary customer={customer.value} />
+      {#if overview.Component !== null}<overview.Component partition={name} />{/if}
+    {:else if part === 'calls'}
+      {#if calls.Component !== null}<calls.Component scope={{ partition: name }} />{/if}
     {:else if part === 'protection'}
       {#if protection.Component !== null}<protection.Component partition={name} />{/if}
     {:else}
-      {#if !isProvider()}{@render quotas(customer.value)}{/if}
-      <Month partition={name} />
+      <Section title={say.quotas}>
+        {#snippet actions()}{#if mayEdit}<Act
+              kind="small"
+              label={say.quotasOf(name)}
+              onclick={() => (editing = true)}
+            >
+              {words.access.edit}
+            </Act>{/if}{/snippet}
+        <Usage quotas={customer.value} />
+        <p class="dim small intro">{say.nominal}</p>
+      </Section>
+      {#if !showsPast()}
+        <Month partition={name} />
+        {#if isCustomer && retention.Component !== null}<retention.Component partition={name} />{/if}
+      {/if}
     {/if}
   {/key}
   {#if editing}<QuotaForm quotas={customer.value} onclose={() => (editing = false)} />{/if}

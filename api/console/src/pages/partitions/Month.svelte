@@ -57,10 +57,7 @@
   </tr>
 {/snippet}
 
-<Section
-  title={say.parts.usage}
-  about={usage.value === null ? '' : usage.value.closed ? say.closed : say.open}
->
+<Section title={say.usage} about={usage.value === null ? '' : usage.value.closed ? say.closed : say.open}>
   {#snippet actions()}
     <Choice name="month" label={say.month} {choices} />
     <a
@@ -76,7 +73,7 @@
   {#if usage.value?.servers.length === 0}
     <Nothing text={say.noUsage} />
   {:else if usage.value !== null}
-    <table class="rows" aria-label={say.parts.usage}>
+    <table class="rows" aria-label={say.usage}>
       <thead>
         <tr>
           <th>{words.compute.server}</th>{#each say.columns as column (column)}<th class="number">

@@ -1,73 +1,102 @@
-<!-- The partitions that the user reaches, with their use and quotas. -->
+<!-- The customers that the user reaches, those in trouble first. -->
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
-  import type { Page, Partition } from '../../lib/dto';
-  import { Polled } from '../../state/polled.svelte';
+  import { query } from '../../lib/api';
   import { route } from '../../state/route.svelte';
-  import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Head from '../../components/Head.svelte';
   import Loading from '../../components/Loading.svelte';
   import Search from '../../components/Search.svelte';
+  import SortHead from '../../components/SortHead.svelte';
+  import Chips from '../compute/Chips.svelte';
+  import type { CustomerList } from '../compute/dto';
+  import PhoneSort from '../compute/PhoneSort.svelte';
+  import { Searched } from '../compute/searched.svelte';
   import { mayAct } from '../compute/writes';
   import Turn, { pageIn } from '../compute/Turn.svelte';
   import { laterWithTexts } from '../guest/later';
   import Row from './Row.svelte';
 
-  /** Each row asks for its quotas, and a cluster can have 10,000 partitions. */
-  const PER = 20;
+  const PER = 25;
+  const CHIPS = [['all'], ['trouble', 'bad'], ['unsafe', 'warn']] as const;
   const say = words.partitions;
-  const shared = words.access;
-  const list = new Polled<Page<Partition>>(() => '/partitions', {
-    idleMs: 30_000,
-    isBusy: ({ items }) => items.some(({ state }) => state === 'removing'),
+  const view = $derived({
+    q: route.params.get('q')?.trim(),
+    only: route.params.get('only'),
+    sort: route.params.get('sort') ?? 'trouble',
+    page: pageIn('page'),
   });
+  const customers = new Searched<CustomerList>(
+    () => `/partitions${query({ ...view, health: 'true', per: PER })}`,
+    {
+      isBusy: ({ items }) => items.some(({ state }) => state === 'removing'),
+    },
+  ).show(({ name }) => name);
   const form = laterWithTexts(
     () => import('../customers/NewCustomer.svelte'),
     ['readiness', 'safety', 'vps'],
   );
   let adding = $state(false);
 
-  $effect(() => list.follow());
   $effect(() => (adding ? void form.load() : undefined));
 
-  const search = $derived(route.params.get('q')?.trim().toLowerCase() ?? '');
-  const found = $derived((list.value?.items ?? []).filter(({ name }) => name.includes(search)));
-  const rows = $derived(found.slice((pageIn('page') - 1) * PER, pageIn('page') * PER));
+  const list = $derived(customers.shown);
+  const hasHealth = $derived(list?.items.some(({ health }) => health !== null));
+  const chips = $derived(
+    CHIPS.map(([name, tone]) => ({
+      text: say.only[name],
+      href: route.with({ only: name === 'all' ? null : name }),
+      current: name === (view.only ?? 'all'),
+      count: list?.counts?.[name],
+      tone,
+    })),
+  );
 </script>
 
-<Head
-  title={words.titles.customers}
-  about={list.value === null
-    ? ''
-    : say.results(list.value.items.filter(({ name }) => name !== 'system').length)}
->
+<Head title={words.titles.customers}>
   {#if mayAct('partition.edit')}<Act kind="main" onclick={() => (adding = true)}>
       <Plus size={16} strokeWidth={1.75} />{say.add}
     </Act>{/if}
 </Head>
 
-<p class="intro">{say.note}</p>
-<Loading of={list} />
-{#if list.value !== null}
-  {#if list.value.total > PER || search !== ''}<div class="filters"><Search hint={shared.name} /></div>{/if}
-  {#if found.length === 0}
-    <p>{words.blocks.nothing} <a href="/partitions">{words.blocks.clear}</a></p>
-  {:else}
-    <table class="rows" aria-label={words.titles.customers}>
-      <thead>
-        <tr>
-          <th>{words.compute.partition}</th><th>{words.titles.users}</th><th>
-            <span class="unseen">{words.blocks.actions}</span>
-          </th>
-        </tr>
-      </thead>
-      {#each rows as partition (partition.name)}<Row {partition} />{/each}
-    </table>
-    <Turn name="page" total={found.length} per={PER} />
-    {#if may('vps.read')}<p class="dim small">{say.nominal}</p>{/if}
-  {/if}
+{#if list === null || list.counts}<Chips label={words.compute.show} {chips} />{/if}
+<div class="filters">
+  <Search hint={say.searchHint} />
+  <PhoneSort orders={{ name: words.compute.name, '-phones': say.phones, '-servers': words.titles.servers }} />
+</div>
+{#if list === null || customers.problem !== null}<Loading of={customers} />{/if}
+{#if list?.total === 0}
+  <p>{words.blocks.nothing} <a href="/partitions">{words.blocks.clear}</a></p>
+{:else if list !== null}
+  <table class="rows" aria-label={words.titles.customers} aria-busy={customers.isStale}>
+    <thead>
+      <tr>
+        <SortHead by="name">{words.compute.partition}</SortHead>
+        <SortHead by="trouble" usual="trouble">{words.compute.state}</SortHead>
+        {#if hasHealth}
+          <SortHead by="phones" first="desc" class="number">{say.phones}</SortHead>
+          <SortHead by="calls" first="desc" class="number">{say.calls}</SortHead>
+          <SortHead by="servers" first="desc" class="number">{words.titles.servers}</SortHead>
+        {/if}
+        <SortHead by="users" first="desc" class="number">{words.titles.users}</SortHead>
+        {#if hasHealth}<th class="safety">{say.safety}</th>{/if}
+        <th><span class="unseen">{words.blocks.actions}</span></th>
+      </tr>
+    </thead>
+    <tbody>
+      {#each list.items as partition (partition.name)}<Row {partition} />{/each}
+    </tbody>
+  </table>
+  <Turn name="page" total={list.total} per={PER} isStale={customers.isStale} />
 {/if}
 
 {#if adding && form.Component !== null}<form.Component onclose={() => (adding = false)} />{/if}
+
+<style>
+  @media (min-width: 721px) {
+    .rows :global(.safety) {
+      padding-inline-start: 20px;
+    }
+  }
+</style>

@@ -1,109 +1,108 @@
-<!-- A partition with its buttons, and below them its use and quotas. -->
+<!-- A customer's line of health. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Partition } from '../../lib/dto';
-  import { Polled } from '../../state/polled.svelte';
+  import { formatNumber } from '../../lib/format';
+  import { visible } from '../../lib/text';
+  import { showsPast } from '../../state/past.svelte';
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
-  import Loading from '../../components/Loading.svelte';
-  import type { Quotas } from '../compute/dto';
+  import More from '../../components/More.svelte';
+  import State from '../compute/State.svelte';
   import { mayAct } from '../compute/writes';
-  import QuotaForm from './QuotaForm.svelte';
+  import { badCallsOfToday, counted, lampOf } from './health';
   import { remove } from './removal';
-  import Usage from './Usage.svelte';
+  import Safety from './Safety.svelte';
 
   const { partition }: { partition: Partition } = $props();
 
   const say = words.partitions;
   const shared = words.access;
-  const { name, users, state: standing } = $derived(partition);
-  // Each row makes a request of its own, so they ask seldom.
-  const quotas = new Polled<Quotas>(() => (may('vps.read') ? `/partitions/${name}` : null), {
-    idleMs: 60_000,
-  });
-  $effect(() => quotas.follow());
-  let editing = $state(false);
+  const { name, users, state: standing, health } = $derived(partition);
+  const title = $derived(visible(partition.display_name ?? name));
+  const mayInvite = $derived(may('user.read') && mayAct('user.edit'));
+  const mayRemove = $derived(mayAct('partition.edit') && name !== 'system' && standing !== 'removing');
 </script>
 
-<tbody>
-  <tr>
-    <th scope="row" class="first">
-      {#if may('vps.read') && name !== 'system'}<a href="/partitions/{name}">
-          <strong>{name}</strong>
-        </a>{:else}<strong>{name}</strong>{/if}
-      {#if name === 'system'}<div class="dim small">{say.system}</div>{:else if standing !== 'active'}<div
-          class="small warn"
-        >
-          {say.states[standing]}
-        </div>{/if}
-    </th>
-    <td>
-      {#if may('user.read')}<a href="/users?partition={name}">{shared.users(users)}</a>{:else}{shared.users(
-          users,
-        )}{/if}
-    </td>
-    <td class="act wide">
-      <div class="buttons">
-        {#if mayAct('partition.edit') && name !== 'system'}
-          {#if quotas.value !== null}<Act
-              kind="small"
-              label={say.quotasOf(name)}
-              onclick={() => (editing = true)}
-            >
-              {say.quotas}
-            </Act>{/if}
-          <Act
-            kind="small"
-            label={shared.removeNamed(name)}
-            refused={standing === 'removing' ? (say.states[standing] ?? null) : null}
-            onclick={() => remove(name)}
-          >
-            {shared.remove}
-          </Act>
-        {/if}
-        {#if may('user.read') && mayAct('user.edit')}<a
-            class="button small"
-            href="/users?partition={name}&add=*"
-            aria-label={say.inviteNamed(name)}
-          >
-            {say.invite}
-          </a>{/if}
-      </div>
-    </td>
-  </tr>
-  {#if may('vps.read')}
-    <tr class="usage">
-      <td colspan="3" class="wide">
-        <Loading of={quotas} />
-        {#if quotas.value !== null}<Usage quotas={quotas.value} />{/if}
-        {#if editing && quotas.value !== null}<QuotaForm
-            quotas={quotas.value}
-            onclose={() => (editing = false)}
-          />{/if}
+<tr>
+  <th scope="row" class="wide">
+    <strong>
+      {#if may('vps.read')}<a href="/partitions/{name}"><bdi>{title}</bdi></a>{:else}<bdi>{title}</bdi>{/if}
+    </strong>
+    {#if name === 'system'}<span class="dim small">{say.system}</span>{/if}
+  </th>
+  <td class="wide"><State {...lampOf(standing, health)} /></td>
+  {#if health !== null}
+    {#each ['phones', 'calls'] as const as what (what)}
+      <td class="number nowrap" data-label={say[what]}>
+        <span class:dim={health[what] === 0}>{counted(health, what)}</span>
       </td>
-    </tr>
+    {/each}
+    <td class="number" data-label={words.titles.servers}>
+      <a class="quiet" href="/vps?customer={name}">{formatNumber(health.servers)}</a>
+    </td>
   {/if}
-</tbody>
+  <td class="number" data-label={words.titles.users}>
+    {#if may('user.read')}<a class="quiet" href="/users?partition={name}" aria-label={shared.users(users)}>
+        {formatNumber(users)}
+      </a>{:else}{formatNumber(users)}{/if}
+  </td>
+  {#if health !== null}<td class="safety"><Safety {name} {health} /></td>{/if}
+  <td class="act">
+    {#if may('calls.read') && health?.servers && !showsPast()}
+      <a class="quiet small" href={badCallsOfToday(name)} aria-label="{say.badCallsToday}: {title}">
+        {say.badCallsToday}
+      </a>
+    {/if}
+    {#if mayInvite || mayRemove}
+      <span class="menu">
+        <More label={words.compute.menu(name)}>
+          {#if mayInvite}<a
+              class="item"
+              href="/users?partition={name}&add=*"
+              aria-label={say.inviteNamed(name)}
+            >
+              {say.invite}
+            </a>{/if}
+          {#if mayRemove}<Act kind="item" label={shared.removeNamed(name)} onclick={() => remove(name)}>
+              {shared.remove}
+            </Act>{/if}
+        </More>
+      </span>
+    {/if}
+  </td>
+</tr>
 
 <style>
-  .buttons {
+  th {
+    overflow-wrap: anywhere;
+  }
+
+  .quiet {
+    display: inline-block;
+    color: inherit;
+    line-height: 24px;
+    text-decoration-color: var(--line-strong);
+  }
+
+  .menu {
     display: inline-flex;
-    flex-wrap: wrap;
-    gap: 4px;
+    margin-inline-start: 8px;
+    vertical-align: middle;
   }
 
-  /* Both rows are one partition, so no line and no highlight parts them. */
-  tbody tr:hover {
-    background: none;
-  }
+  @media (max-width: 720px) {
+    tr {
+      position: relative;
+    }
 
-  tbody .usage {
-    padding: 0;
-    border-top: 0;
-  }
+    tr th.wide {
+      padding-inline-end: 36px;
+    }
 
-  tbody .usage td {
-    padding: 2px 0 12px;
-    border-top: 0;
+    .menu {
+      position: absolute;
+      inset: 8px 0 auto auto;
+    }
   }
 </style>

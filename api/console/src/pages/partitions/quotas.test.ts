@@ -22,6 +22,10 @@ const had: Quotas = {
   suspended_since: null,
   reason: null,
   contents: null,
+  display_name: null,
+  contact: null,
+  note: null,
+  health: {} as Quotas['health'],
 };
 
 function refuse(field: string, text: string): never {

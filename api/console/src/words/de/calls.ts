@@ -24,6 +24,7 @@ export const calls: Words['calls'] = {
   ranges: {
     all: 'Gesamte Zeit',
     '1h': 'Letzte Stunde',
+    today: 'Heute',
     '24h': 'Letzte 24 Stunden',
     '7d': 'Letzte 7 Tage',
   },

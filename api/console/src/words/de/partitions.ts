@@ -1,14 +1,43 @@
 /** Partitions, in German. */
 import type { Words } from '../en';
-import { many } from './counts';
+import { count, many } from './counts';
 
 export const partitions: Words['partitions'] = {
-  results: (n) => many(n, 'Kunde', 'Kunden'),
   add: 'Neuer Kunde',
-  system: 'Sie, der Anbieter: Hosts und Schutz, ohne Kontingente',
+  system: 'Ihre eigenen Server',
   invite: 'Benutzer anlegen',
   inviteNamed: (name) => `Benutzer anlegen in ${name}`,
-  note: 'Jeder Kunde hat eine Partition, deren Benutzer nichts außerhalb sehen. Benutzer mit Zugang zu allen Kunden zählen hier nicht mit.',
+  searchHint: 'Name oder Kontakt',
+  only: { all: 'Alle', trouble: 'Gestört', unsafe: 'Nicht abgesichert' },
+  phones: 'Telefone',
+  calls: 'Gespräche',
+  safety: 'Absicherung',
+  badCallsToday: 'Gestörte Anrufe heute',
+  health: {
+    active: 'Aktiv',
+    works: 'Telefone funktionieren',
+    runs: 'Läuft',
+    stopped: 'Gestoppt',
+    empty: 'Kein Server',
+    down: (n) => `${count.format(n)} Server ausgefallen`,
+    failing: (n) => `${count.format(n)} Server gestört`,
+    accounts: (n) => `${many(n, 'Konto', 'Konten')} nicht registriert`,
+    badCalls: (n) => many(n, 'gestörter Anruf', 'gestörte Anrufe'),
+    alerts: (n) => many(n, 'Alarm', 'Alarme'),
+    atLeast: (n) => `mindestens ${n}`,
+    safe: 'Abgesichert',
+    noCopy: (n) => `${count.format(n)} ohne Kopie`,
+    noFailover: (n) => `${count.format(n)} ohne Failover`,
+    noBackup: (n) => `${count.format(n)} ohne Sicherung`,
+    lateBackup: 'Sicherung überfällig',
+  },
+
+  nameHint: 'Etwa Hotel Adler. Befehle und Adressen verwenden dann hotel-adler.',
+  displayName: 'Anzeigename',
+  displayNameHint: (name) => `Befehle und Adressen behalten ${name}.`,
+  contact: 'Kontakt',
+  contactHint: 'Eine Person mit Rufnummer oder E-Mail-Adresse. Darf leer sein.',
+  note: 'Notiz',
 
   firstUser: 'E-Mail des ersten Benutzers',
   firstUserHint:
@@ -29,7 +58,7 @@ export const partitions: Words['partitions'] = {
   copiedBy: (jobs) => `Diese Aufträge kopieren den Server: ${jobs}.`,
   notes: {
     no_address:
-      'Der Server hat keine Adresse. Legen Sie ein Netz an, und geben Sie ihm dann in seinem Reiter Netz eine.',
+      'Der Server hat keine Adresse. Legen Sie ein Netz an, und geben Sie ihm dann in seinen Einstellungen eine.',
     not_mailed: 'Der Link wurde nicht per E-Mail gesendet.',
     no_offer: 'Das Netz wird dem Kunden nicht angeboten.',
     no_replication_job: 'Es wurde kein Replikationsauftrag angelegt.',
@@ -38,7 +67,8 @@ export const partitions: Words['partitions'] = {
     no_dataset: 'Es wurde kein Sicherungsauftrag angelegt. Es gibt noch kein Dataset.',
   },
 
-  parts: { overview: 'Übersicht', protection: 'Schutz', usage: 'Nutzung' },
+  parts: { overview: 'Übersicht', calls: 'Anrufe', protection: 'Schutz', usage: 'Kontingent und Nutzung' },
+  usage: 'Nutzung',
   noPhones: 'Kein Telefon hat sich registriert.',
   phonesUnknown: 'Die Telefone sind derzeit unbekannt.',
   noUsers: 'Der Kunde hat keinen Benutzer.',

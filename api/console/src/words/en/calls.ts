@@ -23,6 +23,7 @@ export const calls = {
   ranges: {
     all: 'Any time',
     '1h': 'Last hour',
+    today: 'Today',
     '24h': 'Last 24 hours',
     '7d': 'Last 7 days',
   },

@@ -1,13 +1,42 @@
 /** Partitions, in English. */
-import { many } from './counts';
+import { count, many } from './counts';
 
 export const partitions = {
-  results: (n: number) => many(n, 'customer', 'customers'),
   add: 'New customer',
-  system: 'you, the provider: hosts and protection, without quotas',
+  system: 'your own servers',
   invite: 'Add a user',
   inviteNamed: (name: string) => `Add a user to ${name}`,
-  note: 'Each customer has a partition, whose users see nothing outside it. Users who reach all customers are not counted here.',
+  searchHint: 'Name or contact',
+  only: { all: 'All', trouble: 'Trouble', unsafe: 'Not safe' },
+  phones: 'Phones',
+  calls: 'Calls',
+  safety: 'Recovery',
+  badCallsToday: 'Bad calls today',
+  health: {
+    active: 'Active',
+    works: 'Phones work',
+    runs: 'Running',
+    stopped: 'Stopped',
+    empty: 'No server',
+    down: (n: number) => `${many(n, 'server', 'servers')} down`,
+    failing: (n: number) => `${many(n, 'server', 'servers')} failing`,
+    accounts: (n: number) => `${many(n, 'account', 'accounts')} cannot register`,
+    badCalls: (n: number) => many(n, 'bad call', 'bad calls'),
+    alerts: (n: number) => many(n, 'alert', 'alerts'),
+    atLeast: (n: string) => `at least ${n}`,
+    safe: 'Safe',
+    noCopy: (n: number) => `${count.format(n)} without a copy`,
+    noFailover: (n: number) => `${count.format(n)} without failover`,
+    noBackup: (n: number) => `${count.format(n)} without a backup`,
+    lateBackup: 'A backup is late',
+  },
+
+  nameHint: 'Such as City Bank. Commands and addresses then use city-bank.',
+  displayName: 'Display name',
+  displayNameHint: (name: string) => `Commands and addresses keep ${name}.`,
+  contact: 'Contact',
+  contactHint: 'A person, with a telephone number or an e-mail address. May be empty.',
+  note: 'Note',
 
   firstUser: 'E-mail of the first user',
   firstUserHint: 'This user manages the customer’s servers, protection and users. Empty: no user yet.',
@@ -27,7 +56,7 @@ export const partitions = {
   copiedBy: (jobs: string) => `These jobs copy the server: ${jobs}.`,
   /** By the host's words. */
   notes: {
-    no_address: 'The server has no address. Add a network, then give it one in its tab Network.',
+    no_address: 'The server has no address. Add a network, then give it one under its Settings.',
     not_mailed: 'The link was not mailed.',
     no_offer: 'The network is not offered to the customer.',
     no_replication_job: 'No replication job was added.',
@@ -36,7 +65,8 @@ export const partitions = {
     no_dataset: 'No backup job was added. There is no dataset yet.',
   } as Record<string, string | undefined>,
 
-  parts: { overview: 'Overview', protection: 'Protection', usage: 'Usage' },
+  parts: { overview: 'Overview', calls: 'Calls', protection: 'Protection', usage: 'Quota and usage' },
+  usage: 'Usage',
   noPhones: 'No phone has registered.',
   phonesUnknown: 'The phones are unknown at present.',
   noUsers: 'The customer has no user.',

@@ -1,0 +1,56 @@
+<!-- A customer's display name, contact and note. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Lines from '../../components/Lines.svelte';
+  import type { Quotas } from '../compute/dto';
+  import { done } from '../compute/writes';
+  import { differences } from '../safety/settings';
+
+  const { customer, onclose }: { customer: Quotas; onclose: () => void } = $props();
+
+  const say = words.partitions;
+  const sending = new Sending();
+  const { name, display_name, contact, note } = untrack(() => customer);
+  const before = { display_name: display_name ?? '', contact: contact ?? '', note: note ?? '' };
+  const wish = $state({ ...before });
+
+  async function send(): Promise<void> {
+    const change = differences(before, wish);
+    if (Object.keys(change).length === 0) return onclose();
+    if ((await sending.run(() => api.write('PATCH', `/partitions/${name}`, change))) === null) return;
+    done(name, words.compute.saved(name));
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={words.compute.named(words.compute.edit, name)}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Field
+    name="display_name"
+    label={say.displayName}
+    hint={say.displayNameHint(name)}
+    {sending}
+    bind:value={wish.display_name}
+  />
+  <Field name="contact" label={say.contact} hint={say.contactHint} {sending} bind:value={wish.contact} />
+  <div class="note">
+    <Lines name="note" label={say.note} hint={say.reasonHint} rows={5} {sending} bind:value={wish.note} />
+  </div>
+</DialogForm>
+
+<style>
+  .note :global(textarea) {
+    font: inherit;
+  }
+</style>

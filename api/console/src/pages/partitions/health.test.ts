@@ -1,0 +1,33 @@
+import { expect, test } from 'vitest';
+import { counted, gapOf, lampOf, type Health } from './health';
+
+const health = (change: Partial<Health> = {}) =>
+  ({ state: 'ok', servers: 2, phones: 6, calls: 0, unknown: 0, safe: true, ...change }) as Health;
+
+test('a line says the worst, and is green only with phones', () => {
+  expect(lampOf('active', health())).toEqual({ state: 'answering', text: 'Phones work' });
+  expect(lampOf('active', health({ phones: 0 })).state).toBe('running');
+  expect(lampOf('active', health({ bad_calls: 2 }))).toMatchObject({ tone: 'warn', text: '2 bad calls' });
+  expect(lampOf('active', health({ bad_calls: 2, down: 1 }))).toMatchObject({
+    tone: 'bad',
+    text: '1 server down',
+  });
+  expect(lampOf('suspended', health()).text).toBe('Suspended');
+});
+
+test('a sum that lacks a server is never shown as exact', () => {
+  const partly = health({ unknown: 1 });
+  expect([counted(health(), 'calls'), counted(partly, 'phones'), counted(partly, 'calls')]).toEqual([
+    '0',
+    'at least 6',
+    'unknown',
+  ]);
+});
+
+test('a gap leads to the servers that have it', () => {
+  expect(gapOf('acme', health())).toBeNull();
+  expect(gapOf('acme', health({ safe: false, no_copy: 1, no_backup: 2 }))).toEqual({
+    text: '1 without a copy',
+    href: '/vps?customer=acme&only=no_copy',
+  });
+});

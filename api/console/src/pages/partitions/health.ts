@@ -1,0 +1,50 @@
+/** A customer's health in a few words. Pure. */
+
+import { words } from '../../words';
+import { query } from '../../lib/api';
+import { formatNumber } from '../../lib/format';
+import type { Quotas } from '../compute/dto';
+
+export type Health = NonNullable<Quotas['health']>;
+
+interface Lamp {
+  state: 'answering' | 'running' | 'stopped';
+  tone?: 'warn' | 'bad';
+  text: string;
+}
+
+/** The worst that is known. Only registered phones make it green: a server that runs proves nothing. */
+export function lampOf(standing: string, health: Health | null): Lamp {
+  const say = words.partitions.health;
+  const trouble = (tone: 'warn' | 'bad', text: string): Lamp => ({ state: 'running', tone, text });
+  if (standing !== 'active') return { state: 'stopped', text: words.partitions.states[standing] ?? standing };
+  if (health === null) return { state: 'running', text: say.active };
+  if (health.down > 0) return trouble('bad', say.down(health.down));
+  if (health.failing > 0) return trouble('bad', say.failing(health.failing));
+  if (health.failing_accounts > 0) return trouble('warn', say.accounts(health.failing_accounts));
+  if (health.bad_calls > 0) return trouble('warn', say.badCalls(health.bad_calls));
+  if (health.alerts > 0) return trouble('warn', say.alerts(health.alerts));
+  if (health.state === 'empty' || health.state === 'stopped')
+    return { state: 'stopped', text: say[health.state] };
+  return health.phones > 0 ? { state: 'answering', text: say.works } : { state: 'running', text: say.runs };
+}
+
+/** A sum that lacks some servers is a lower bound. */
+export function counted(health: Health, what: 'phones' | 'calls'): string {
+  const say = words.partitions;
+  if (health.unknown === 0) return formatNumber(health[what]);
+  return health[what] === 0 ? say.notCounted : say.health.atLeast(formatNumber(health[what]));
+}
+
+/** The worst gap in the safety of a customer's servers, and the list that shows them. Null: there is none. */
+export function gapOf(customer: string, health: Health): { text: string; href: string } | null {
+  const say = words.partitions.health;
+  const gap = (text: string, view = {}) => ({ text, href: `/vps${query({ customer, ...view })}` });
+  if (health.no_copy > 0) return gap(say.noCopy(health.no_copy), { only: 'no_copy' });
+  if (health.not_failing_over > 0) return gap(say.noFailover(health.not_failing_over));
+  if (health.no_backup > 0) return gap(say.noBackup(health.no_backup), { only: 'no_backup' });
+  return health.safe || health.servers === 0 ? null : gap(say.lateBackup, { sort: '-backup' });
+}
+
+export const badCallsOfToday = (customer: string): string =>
+  `/partitions/${customer}?part=calls&show=bad&range=today`;
