@@ -11,6 +11,8 @@ export function aServer(host: { id: string; name: string }, change: object = {})
     id: 'v1',
     name: 'pbx1',
     partition: 'system',
+    partition_display_name: null,
+    troubles: [],
     host,
     state: 'running',
     wanted: 'running',
@@ -47,7 +49,10 @@ export function aServer(host: { id: string; name: string }, change: object = {})
 export async function withServer(page: Page, server: ReturnType<typeof aServer>): Promise<void> {
   const list = (...items: object[]) => ({ items, total: items.length, as_of: 0, now: server.since });
   const answers = {
-    '/vps': list(server),
+    '/vps': {
+      ...list(server),
+      counts: { all: 1, trouble: 0, down: 0, no_copy: 0, no_backup: 0, stopped: 0 },
+    },
     [`/vps/${server.id}`]: server,
     [`/vps/${server.id}/phones`]: { ...list(), complete: true, failing: [] },
     [`/vps/${server.id}/history`]: list(),
@@ -65,4 +70,10 @@ export async function withServer(page: Page, server: ReturnType<typeof aServer>)
       ({ pathname }) => pathname === `/api/v1${path}`,
       (route) => route.fulfill({ json }),
     );
+}
+
+/** Opens a tab of a server's page, and one of its parts. */
+export async function openPart(page: Page, tab: string, part?: string): Promise<void> {
+  for (const name of part === undefined ? [tab] : [tab, part])
+    await page.getByRole('main').getByRole('navigation').getByRole('link', { name, exact: true }).click();
 }

@@ -2,6 +2,8 @@ import { readFileSync } from 'node:fs';
 import type { Download, Page } from '@playwright/test';
 import { forward, read, write } from '../support/api.ts';
 import { checkLooks } from '../support/looks.ts';
+import { openTab } from '../support/menu.ts';
+import { openPart } from '../support/servers.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, loaded, picture, test } from '../support/test.ts';
 
@@ -9,7 +11,7 @@ const press = (page: Page, name: string) => page.getByRole('button', { name, exa
 const dialog = (page: Page) => page.getByRole('dialog');
 const servers = (page: Page) => page.getByRole('table', { name: 'Servers' }).locator('tbody tr');
 
-/** Chooses an action in the menu of a server's row. */
+/** Chooses an action in the menu of a server's row or page. */
 async function choose(page: Page, action: string, server: string): Promise<void> {
   await press(page, `More about ${server}`);
   await press(page, `${action} ${server}`);
@@ -18,6 +20,13 @@ async function choose(page: Page, action: string, server: string): Promise<void>
 async function submit(page: Page, name: string): Promise<void> {
   await dialog(page).getByRole('button', { name, exact: true }).click();
   await expect(dialog(page)).toBeHidden();
+}
+
+/** Confirms an action for the ticked servers, and closes its progress when that says `tally`. */
+async function runBatch(page: Page, name: string, tally: string): Promise<void> {
+  await dialog(page).getByRole('button', { name, exact: true }).click();
+  await expect(dialog(page).getByRole('status')).toHaveText(tally);
+  await submit(page, 'Close');
 }
 
 /** Waits for the proposed address first, which could otherwise arrive in the middle of typing. */
@@ -81,9 +90,9 @@ test('a MAC conflict names the other server', async ({ watch }) => {
 test('the edit dialog shows the pool of a server and its sizes; its processors and addresses can be changed', async ({
   watch,
 }) => {
-  const page = await watch.open('/vps/pbx1');
+  const page = await watch.open('/vps/pbx1?part=storage');
   const { pool, address: primary } = await read(page, '/vps/pbx1');
-  await press(page, 'Edit pbx1');
+  await choose(page, 'Edit', 'pbx1');
   await expect(dialog(page).getByRole('term')).toHaveText(['Pool', 'Provisioned', 'In use', 'Exclusive']);
   await expect(dialog(page).getByRole('definition')).toContainText([pool, /\d\s[KMGT]iB/, /\d\s[KMGT]iB/]);
   await dialog(page).getByLabel('Processors').fill('1,25');
@@ -93,7 +102,7 @@ test('the edit dialog shows the pool of a server and its sizes; its processors a
   await write(page, 'POST', '/vps/pbx1/addresses', { address: '10.77.0.201' });
   await page.getByRole('link', { name: 'Network', exact: true }).click();
   await press(page, 'Add an address');
-  await expect(dialog(page)).toContainText('The address goes onto the card eth0.');
+  await expect(dialog(page)).toContainText('The address goes onto the interface eth0.');
   await typeAddress(page, '10.77.0.202');
   await submit(page, 'Add');
   await press(page, 'Change 10.77.0.201');
@@ -110,7 +119,7 @@ test('the edit dialog shows the pool of a server and its sizes; its processors a
 });
 
 test('a server keeps its row in the list through a rename and a move', async ({ watch }) => {
-  const page = await watch.open('/vps');
+  const page = await watch.open('/vps?sort=name');
   await expect(servers(page)).toContainText(['pbx1', 'pbx2']);
   await loaded(page);
   // A handle stays with its element, so a row that is built again would fail below.
@@ -140,18 +149,50 @@ test('the search finds a customer, whose ticked servers are stopped and started 
   await loaded(page);
   await page.keyboard.press('Control+k');
   await page.keyboard.type('system');
-  await page.getByRole('option', { name: 'Customer with 2 servers' }).click();
-  await expect(page).toHaveURL(/\/vps\?customer=system$/);
+  await page.getByRole('option', { name: /^system\s*Customer/ }).click();
+  await expect(page).toHaveURL(/\/partitions\/system$/);
   const row = servers(page).filter({ hasText: 'office' });
   const several = page.getByRole('group', { name: /selected$/ });
   await page.getByLabel('Select office').check();
   await several.getByRole('button', { name: 'Stop' }).click();
-  await submit(page, 'Stop');
+  await runBatch(page, 'Stop', '1 of 1 done.');
   await expect(row).toContainText('Stopped');
-  await page.getByLabel('Select all on this page').check();
+  await page.getByLabel('Select office').check();
+  await press(page, 'Select all 2 that match');
   await checkLooks(page, 'selection');
   await several.getByRole('button', { name: 'Start (1)', exact: true }).click();
+  await runBatch(page, 'Start', '1 of 1 done.');
   await expect(row).toContainText('Running');
+});
+
+test('two clicks lead to the servers without a copy, which the host sorts and searches', async ({
+  watch,
+}) => {
+  const page = await watch.open('/');
+  await page
+    .getByRole('navigation', { name: 'Pages', exact: true })
+    .getByRole('link', { name: 'Servers' })
+    .click();
+  await page.getByRole('link', { name: 'No copy 2' }).click();
+  await expect(page).toHaveURL(/\/vps\?only=no_copy$/);
+  await expect(servers(page)).toHaveCount(2);
+
+  const byHost = page.getByRole('columnheader', { name: 'Host' }).getByRole('link');
+  await byHost.click();
+  await expect(servers(page)).toContainText(['pbx1', 'office']);
+  await byHost.click();
+  await expect(servers(page)).toContainText(['office', 'pbx1']);
+  await page.getByRole('searchbox').fill('host2');
+  await expect(servers(page)).toHaveText([/office/]);
+  await expect(page).toHaveURL(/only=no_copy&sort=-host&q=host2$/);
+
+  // No job backs it up.
+  await page.getByLabel('Select all on this page').check();
+  await press(page, 'Back up now');
+  await runBatch(page, 'Back up now', '0 of 1 done, 1 failed.');
+  await page.getByRole('link', { name: 'Show the progress' }).click();
+  await expect(dialog(page).getByRole('listitem')).toHaveText(/office\s+Failed.*job/s);
+  await checkLooks(page, 'progress');
 });
 
 test(
@@ -164,6 +205,7 @@ test(
     );
     await loaded(page);
     await checkLooks(page, 'overview');
+    await openPart(page, 'Settings');
     await press(page, 'Change the check');
     await dialog(page).getByLabel('Check', { exact: true }).selectOption('A command inside');
     await press(page, 'Save');
@@ -192,7 +234,8 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   await expect(dialog(page)).toContainText('Needs a cycle of two hours or more.');
   await dialog(page).getByRole('combobox', { name: 'Cycle' }).selectOption('Every 4 hours');
   // Two hours from now, so that the schedule starts no run during the test.
-  const at = new Date(Date.now() + 7_200_000).toISOString().slice(11, 16);
+  const first = new Date(Date.now() + 7_200_000);
+  const at = first.toISOString().slice(11, 16);
   await dialog(page).getByLabel('Initial replication').fill(at);
   await dialog(page).getByLabel('Time zone').fill('UTC');
   await press(page, 'Measure the link');
@@ -200,10 +243,12 @@ test('a job is measured before it is added, and the panel of its run warns of a 
     /The link from host1 to host2 carries .*The first copy has/s,
   );
   await submit(page, 'Add');
-  await expect(page.getByRole('table', { name: 'Jobs' })).toContainText(`from ${at} UTC`);
+  await expect(page.getByRole('table', { name: 'Jobs' })).toContainText(
+    `from ${first.toLocaleTimeString('en-GB', { timeZone: 'Europe/Berlin', timeStyle: 'short' })}`,
+  );
 
   // The limit makes the first copy slow on every machine.
-  await press(page, 'Edit offsite');
+  await choose(page, 'Edit', 'offsite');
   await dialog(page).getByLabel('Limit in Mbps').fill('3');
   await submit(page, 'Save');
   await press(page, 'Run now: offsite');
@@ -321,7 +366,7 @@ test('a file that is changed in the terminal comes back from a snapshot, by a do
   await expect(page.getByText('The shell has ended with exit code 3.')).toBeVisible();
   await checkLooks(page, 'terminal');
 
-  await page.getByRole('link', { name: 'Files and snapshots' }).click();
+  await openPart(page, 'Recovery', 'Files and snapshots');
   await press(page, 'Download a file: good');
   expect(readFileSync(await (await download(page, '/etc/dialplan')).path(), 'utf8')).toBe('it works');
   await press(page, 'Roll back to good');
@@ -376,7 +421,7 @@ test(
     await expect(page.getByRole('button', { name: 'Reconnect' })).toBeVisible();
     await picture(page, 'terminal-ended');
 
-    await page.getByRole('link', { name: 'Recovery and backups' }).click();
+    await openPart(page, 'Recovery');
     const backups = page.getByRole('table', { name: 'Backups' });
     await backups.getByRole('button', { name: /^More about/ }).click();
     await backups.getByRole('button', { name: /^Download a file/ }).click();
@@ -390,7 +435,7 @@ test(
     await press(page, 'Reconnect');
     await runInTerminal(page, 'cat /etc/dialplan', 'No such file');
 
-    await page.getByRole('link', { name: 'Files and snapshots' }).click();
+    await openPart(page, 'Recovery', 'Files and snapshots');
     await press(page, 'Remove before-rollback-1');
     await submit(page, 'Remove');
     await expect(page.getByRole('table', { name: 'Snapshots' }).getByRole('rowheader')).toHaveText([
@@ -414,7 +459,7 @@ test(
     const archive = `${outputDir}/root.tar`;
     await (await download(page, '/')).saveAs(archive);
 
-    await page.getByRole('link', { name: 'Storage and networks' }).click();
+    await openTab(page, 'Hosts', 'Images');
     await press(page, 'Add an image');
     await dialog(page).getByLabel('Name').fill('own');
     await dialog(page).getByLabel('Source').fill(archive);
@@ -426,6 +471,7 @@ test(
     await dialog(page).getByLabel('Offer it to all customers').check();
     await submit(page, 'Save');
     await expect(images).toContainText('all customers');
+    await openTab(page, 'Hosts', 'Networks');
     await press(page, 'Edit LAN');
     await dialog(page).getByLabel('Name servers').fill('10.77.0.53, 10.77.0.54');
     await submit(page, 'Save');
@@ -443,7 +489,7 @@ test(
     await submit(page, 'Create');
     await expect(servers(page).filter({ hasText: 'pbx3' })).toContainText('Stopped');
     expect((await read(page, '/vps/pbx3')).time_zone).toBe('Europe/Berlin');
-    await page.goBack();
+    await openTab(page, 'Hosts', 'Images');
     await press(page, 'Remove own');
     await submit(page, 'Remove');
     await expect(images).toBeHidden();
@@ -470,6 +516,7 @@ test(
     await page.route('**/api/v1/vps', (route) => route.fulfill({ status: 202, json: created }));
     await press(page, 'Create a server');
     await dialog(page).getByLabel('Name').fill('phones');
+    await expect(dialog(page).getByLabel('Template')).toHaveValue('lxc asterisk');
     await press(page, 'Create');
     const accounts = page.getByRole('dialog', { name: 'SIP accounts of phones' });
     await expect(accounts).toContainText(
@@ -538,7 +585,7 @@ test(
       password: ben.password,
     });
     await write(page, 'POST', '/users', { ...ben, role: 'partition-admin', partitions: ['acme'] });
-    await page.goto('/partitions');
+    await page.goto('/partitions/acme?part=usage');
     await press(page, 'Quotas of acme');
     await dialog(page).getByLabel('Servers').fill('1');
     await checkLooks(page, 'quota-form');
@@ -547,6 +594,7 @@ test(
     await page.getByRole('link', { name: 'Servers', exact: true }).click();
     await press(page, 'Create a server');
     await dialog(page).getByLabel('Name').fill('shop');
+    await dialog(page).getByLabel('Template').selectOption('lxc busybox');
     await dialog(page).getByLabel('Customer', { exact: true }).selectOption('acme');
     await dialog(page).getByLabel('Start it now').uncheck();
     const fold = dialog(page).getByText('Limits and filter');
@@ -559,7 +607,7 @@ test(
     await submit(page, 'Create');
     await expect(servers(page).filter({ hasText: 'shop' })).toContainText('Stopped');
 
-    const customer = await watch.open('/partitions', { storageState: { cookies: [], origins: [] } });
+    const customer = await watch.open('/partitions/acme', { storageState: { cookies: [], origins: [] } });
     await customer.getByLabel('E-mail').fill(ben.email);
     await customer.getByLabel('Password', { exact: true }).fill(ben.password);
     await press(customer, 'Sign in');
@@ -585,14 +633,14 @@ test(
     await dialog(customer).getByLabel('Bandwidth').fill('50');
     await submit(customer, 'Save');
     await expect(customer.getByRole('button', { name: 'Change the filter' })).toBeHidden();
-    await press(customer, 'Clone shop');
+    await choose(customer, 'Clone', 'shop');
     await expect(dialog(customer)).toContainText('only the provider chooses one');
     await press(customer, 'Clone');
     await expect(dialog(customer).getByRole('alert')).toContainText(
       'Over quota: the quota of acme for servers is 1',
     );
 
-    await page.goto('/partitions');
+    await page.goto('/partitions/acme?part=usage');
     await press(page, 'Quotas of acme');
     await dialog(page).getByLabel('Servers').fill('');
     await submit(page, 'Save');
@@ -603,7 +651,7 @@ test(
 test('a network gets a VLAN, a range for its servers, and neighbours', EXTRA, async ({ watch }) => {
   const page = await watch.open('/vps');
   for (const name of ['bank', 'clinic']) await write(page, 'POST', '/partitions', { name });
-  await page.goto('/storage');
+  await page.goto('/networks');
   await press(page, 'Add a network');
   for (const [label, text] of Object.entries({
     Name: 'VOICE',

@@ -3,6 +3,7 @@
 import type { Page } from '@playwright/test';
 import { read, write } from '../support/api.ts';
 import { checkLooks } from '../support/looks.ts';
+import { openPart } from '../support/servers.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, loaded, test } from '../support/test.ts';
 
@@ -31,9 +32,10 @@ test('an account leads to its server, whose blocked office is unblocked there', 
   await page.keyboard.press('Control+k');
   await page.keyboard.type('101');
   await page.getByRole('option', { name: `Account at desk, from ${office}` }).click();
+  await expect(page.getByRole('table', { name: 'Phones' }).getByRole('rowheader')).toHaveText(['101']);
+  await openPart(page, 'Overview');
   await expect(service(page)).toContainText(/Answers\.\s+3 phones at 1 address, 0 calls\./);
   await expect(page.getByRole('region', { name: 'History' })).toBeVisible();
-  await expect(page.getByRole('table', { name: 'Phones' }).getByRole('rowheader')).toHaveText(['101']);
 
   await write(page, 'POST', '/blocks', { address: office, seconds: 3600 });
   const trouble = page.getByRole('listitem').filter({ hasText: `${office} is blocked, with 3 phones.` });
@@ -86,13 +88,13 @@ test('a frozen server leads from the dashboard to the button that restarts it', 
   await page.getByRole('listitem').getByRole('button', { name: 'Restart' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Restart' }).click();
   await expect(service(page)).toContainText('Answers.');
-  await page.goto('/?alerts=ended');
+  await page.goto('/alerts?alerts=ended');
   await expect(page.getByRole('table', { name: 'Ended alerts' })).toContainText('desk does not answer.');
   await checkLooks(page, 'ended-alerts');
 });
 
 test('the alerts of a row are silenced together, and the row says until when', async ({ watch }) => {
-  const page = await watch.open('/');
+  const page = await watch.open('/alerts');
   const silenced = async () =>
     (await read(page, '/alerts')).items.filter(
       (alert: { silenced_until: string | null }) => alert.silenced_until !== null,
@@ -128,7 +130,7 @@ test(
     await expect(history.getByRole('img', { name: 'Phones: at most 3' })).toBeVisible();
     await expect(history.getByRole('img', { name: /^Memory: at most \d/ })).toBeVisible();
     await checkLooks(page, 'history');
-    await page.goto(`/hosts?open=${(await read(page, '/vps/desk')).host.id}`);
+    await page.goto(`/hosts/${(await read(page, '/vps/desk')).host.id}`);
     await expect(page.getByRole('definition').filter({ hasText: /\d\s% of \d+ processors?$/ })).toBeVisible();
     await expect(page.getByRole('table', { name: 'Top processes' }).getByRole('rowheader')).toHaveCount(5);
     await checkLooks(page, 'host-load');

@@ -45,13 +45,14 @@ test(
     await submit('Add');
     const job = page.getByRole('row', { name: /^standby/ });
     await expect(job).toContainText(/Automatic\s+from a recovery point up to 20 min old/);
+    await press('More about standby');
     await press('Edit standby');
     await dialog.getByLabel('Maximal age').fill('');
     await submit('Save');
     await expect(job).toContainText('up to 1 h 2 min old');
 
-    await page.goto(`/hosts?open=${(await read(page, '/vps/depot')).host.id}`);
-    const badge = page.getByRole('rowheader', { name: /host2/ }).getByText('draining');
+    await page.goto(`/hosts/${(await read(page, '/vps/depot')).host.id}`);
+    const badge = page.getByRole('definition').getByText('draining');
     await press('Drain');
     await dialog.getByLabel('Deadline').fill('5s');
     await submit('Drain');
@@ -89,7 +90,7 @@ test('a server is taken over, and its host gets it back', EXTRA, async ({ watch 
   await dialog.getByRole('button', { name: 'Take over', exact: true }).click();
   await runsOn('host1');
 
-  await page.goto(`/hosts?open=${depot.host.id}`);
+  await page.goto(`/hosts/${depot.host.id}`);
   await page.getByRole('button', { name: 'Fail its servers back' }).click({ timeout: 60_000 });
   await checkLooks(page, 'failback');
   await dialog.getByRole('button', { name: 'Fail back', exact: true }).click();

@@ -42,7 +42,7 @@ test('the provider adds a customer with a working telephone system in one form',
   link = /\/set-password#\S+/.exec(await dialog.locator('code').innerText())?.[0] ?? '';
   await checkLooks(page, 'handover');
   await dialog.getByRole('button', { name: 'Done' }).click();
-  await expect(page.getByRole('heading', { level: 1 })).toHaveText('dental-care');
+  await expect(page.getByRole('heading', { level: 1 })).toHaveText('Dental Care');
   // A host asks the template `registrar` only once it has spoken SIP.
   await expect
     .poll(() => read(page, '/vps/dental-care-pbx'))
@@ -52,10 +52,57 @@ test('the provider adds a customer with a working telephone system in one form',
     });
   await expect(page.getByRole('table', { name: 'Servers' })).toContainText('dental-care-pbx');
   await expect(page.getByRole('table', { name: 'Users' })).toContainText('mia@dental.example');
+  await page.getByRole('button', { name: 'Edit dental-care', exact: true }).click();
+  await dialog.getByLabel('Contact').fill('Mia, +49 30 5550100');
+  await dialog.getByLabel('Note').fill('<b>Closed</b> on Fridays');
+  await dialog.getByRole('button', { name: 'Save' }).click();
+  await expect(page.getByRole('definition')).toHaveText(['Mia, +49 30 5550100', '<b>Closed</b> on Fridays']);
   await checkLooks(page, 'customer');
   await page.getByRole('link', { name: 'Usage' }).click();
   await expect(page.getByRole('table', { name: 'Usage' })).toContainText('dental-care-pbx');
   await checkLooks(page, 'customer-usage');
+});
+
+test('two clicks lead to a customer’s bad calls of today', async ({ watch }) => {
+  const page = await watch.open('/', { timezoneId: 'Asia/Tokyo' });
+  const asked = page.waitForResponse(/\/api\/v1\/calls\?/);
+  await page
+    .getByRole('navigation', { name: 'Pages', exact: true })
+    .getByRole('link', { name: 'Customers' })
+    .click();
+  await page.getByRole('link', { name: 'Bad calls today: Dental Care' }).click();
+  const answer = await asked;
+  expect(answer.status()).toBe(200);
+  expect(Object.fromEntries(new URL(answer.url()).searchParams)).toEqual({
+    partition: 'dental-care',
+    bad: 'true',
+    since: expect.stringMatching(/T15:00:00.000Z$/),
+  });
+  await expect(page.getByRole('heading', { level: 1 })).toHaveText('Dental Care');
+});
+
+test('an office can be unblocked with one click, and an attacker only after a warning', async ({ watch }) => {
+  const page = await watch.open('/partitions/dental-care');
+  const cause = { kind: 'attack', rule: 'bad-registrations', count: 10, victim: '10.77.0.9' };
+  const block = { port: null, country: null, until: null, cause, outcome: 'blocked', can_unblock: true };
+  for (const [offices, address] of [
+    [true, OFFICE],
+    [false, '192.0.2.66'],
+  ])
+    await page.route(new RegExp(`/blocks\\?offices=${offices}`), (route) =>
+      route.fulfill({ json: { items: [{ ...block, address }], total: 1 } }),
+    );
+  await page.getByRole('link', { name: 'Protection', exact: true }).click();
+  const offices = page.getByRole('region', { name: 'Your offices' });
+  const attackers = page.getByRole('region', { name: 'Attackers' });
+  await expect(offices).toContainText('check the passwords');
+  await expect(offices.getByRole('button', { name: `Unblock ${OFFICE}` })).toBeVisible();
+  await expect(attackers).toContainText('It tried 10 wrong passwords at 10.77.0.9.');
+  await expect(attackers.getByRole('button', { name: 'Unblock' })).toBeHidden();
+  await checkLooks(page, 'offices-and-attackers');
+  await attackers.getByRole('cell').getByRole('button').click();
+  await attackers.getByRole('button', { name: 'Unblock anyway' }).click();
+  await expect(page.getByRole('dialog')).toContainText('can make calls at your cost');
 });
 
 test('the customer unblocks the office on a phone, for the own systems only', async ({ watch, baseURL }) => {
@@ -82,18 +129,7 @@ test('the customer unblocks the office on a phone, for the own systems only', as
 
   await page.getByRole('button', { name: 'Menu' }).click();
   const menu = page.getByRole('navigation', { name: 'Menu' }).getByRole('link');
-  await expect(menu).toHaveText([
-    'Servers',
-    'Calls',
-    'Protection',
-    'Backups',
-    'Users',
-    'Roles',
-    'Quota and usage',
-    'API tokens',
-    'Sessions',
-    'Audit log',
-  ]);
+  await expect(menu).toHaveText(['Servers', 'Calls', 'Protection', 'Backups', 'Account']);
   await picture(page, 'own-menu');
   await menu.filter({ hasText: 'Protection' }).click();
   await page.getByRole('button', { name: 'Deny addresses' }).click();
@@ -133,6 +169,7 @@ test('the customer unblocks the office on a phone, for the own systems only', as
   await page.getByLabel('Alerts about this customer’s servers').check();
   await expect.poll(() => read(page, '/me/notifications')).toMatchObject({ alerts: true });
   await page.goto('/vps');
+  await page.getByRole('button', { name: 'More about Servers' }).click();
   await page.getByRole('button', { name: 'Create a server' }).click();
   await expect(page.getByRole('dialog').getByLabel('Network')).toHaveValue('LAN');
 });
@@ -156,6 +193,8 @@ test('the provider suspends, resumes and removes the customer', EXTRA, async ({ 
 
   const state = async () => (await read(page, '/vps/dental-care-pbx')).state;
   await page.goto('/partitions/dental-care');
+  const menu = page.getByRole('button', { name: 'More about dental-care', exact: true });
+  await menu.click();
   await page.getByRole('button', { name: 'Suspend' }).click();
   await dialog.getByLabel('Reason').fill('invoice 1042');
   await dialog.getByRole('button', { name: 'Suspend' }).click();
@@ -164,10 +203,11 @@ test('the provider suspends, resumes and removes the customer', EXTRA, async ({ 
   await checkLooks(page, 'suspended');
   await page.getByRole('button', { name: 'Resume' }).click();
   await expect.poll(state).toBe('running');
+  await menu.click();
   await page.getByRole('button', { name: 'Remove dental-care', exact: true }).click();
   await expect(dialog).toContainText('Servers: dental-care-pbx.');
   await dialog.getByRole('textbox').fill('dental-care');
   await checkLooks(page, 'remove-customer');
   await dialog.getByRole('button', { name: 'Remove' }).click();
-  await expect(page.getByRole('table', { name: 'Customers' })).not.toContainText('dental-care');
+  await expect(page.getByRole('table', { name: 'Customers' })).not.toContainText('Dental Care');
 });

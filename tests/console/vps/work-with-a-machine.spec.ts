@@ -125,11 +125,15 @@ test('a machine boots from an ISO, and its screen takes keys', EXTRA, async ({ w
   await expect(page.getByRole('button', { name: 'Send Ctrl+Alt+Del' })).toBeFocused();
   expect(JSON.stringify(await read(page, '/audit'))).toContain('The screen of');
 
+  const menu = page.getByRole('button', { name: 'More about installed' });
+  await menu.click();
   await page.getByRole('button', { name: /^Move/ }).click();
   await expect(dialog.getByLabel(/Move it live/)).toBeChecked();
   await checkLooks(page, 'machine-move');
   await page.keyboard.press('Escape');
+  await menu.click();
   await page.getByRole('button', { name: /^Eject the ISO/ }).click();
+  await menu.click();
   await expect(page.getByRole('button', { name: /^Eject the ISO/ })).toBeHidden();
   await write(page, 'POST', '/vps/installed/stop', { grace_seconds: 0 });
   await expect(page.getByText('The connection to installed was lost.')).toBeVisible();

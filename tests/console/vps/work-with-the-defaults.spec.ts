@@ -1,13 +1,15 @@
 /** The defaults, and a server's own settings. Runs last, because it has the cluster copy every server. */
 
 import { read, write } from '../support/api.ts';
+import { englishOn } from '../support/english.ts';
 import { checkLooks } from '../support/looks.ts';
+import { EXTRA } from '../support/share.ts';
 import { expect, loaded, test } from '../support/test.ts';
 
-test('the dashboard switches copies on, and a server then says what the death of its host would mean', async ({
+test('the page Failover switches copies on, and a server then says what the death of its host would mean', async ({
   watch,
 }) => {
-  const page = await watch.open('/');
+  const page = await watch.open('/recovery');
   const dialog = page.getByRole('dialog');
   const submit = async (name: string) => {
     await dialog.getByRole('button', { name, exact: true }).click();
@@ -16,8 +18,8 @@ test('the dashboard switches copies on, and a server then says what the death of
   await loaded(page);
   const answer = page.getByRole('region', { name: 'Would we survive?' });
   await expect(answer.getByRole('list', { name: 'Gaps' })).toContainText('not copied to another host');
-  await checkLooks(page, 'dashboard-with-gaps');
-  await answer.getByRole('button', { name: 'Change the defaults' }).click();
+  await checkLooks(page, 'failover-with-gaps');
+  await page.getByRole('button', { name: 'Change the defaults' }).first().click();
   await dialog.getByLabel('Copies to another host').selectOption('Every 15 minutes');
   await expect(dialog.getByRole('status')).toContainText('copied from now on:');
   await submit('Save');
@@ -39,11 +41,31 @@ test('the dashboard switches copies on, and a server then says what the death of
   await checkLooks(page, 'server-safety');
   await submit('Save');
   await expect(own).toContainText(/is down until a person starts it.*By a person \(own setting\)/s);
+  await own.getByRole('switch', { name: 'Automatic failover', checked: false }).click();
+  await expect(own.getByRole('switch')).toBeChecked();
+  await expect(own).toContainText('starts by itself');
 
   await page.goto('/replication');
   const job = page.getByRole('table', { name: 'Jobs' }).getByRole('row', { name: /^default_copies/ });
   await expect(job).toContainText(/the cluster’s own job.*host chosen by the cluster/s);
-  await expect(job.getByRole('button')).toHaveText(['Run now', 'Pause']);
+  await job.getByRole('button', { name: /^More about/ }).click();
+  await expect(job.getByRole('button')).toHaveText(['Run now', '', 'Pause']);
   await checkLooks(page, 'default-job');
   await write(page, 'PUT', '/readiness/defaults', { copy_every: 'off' });
+});
+
+test('the German pages of servers and customers have no English sentence', EXTRA, async ({ watch }) => {
+  const page = await watch.open('/vps', { locale: 'de-DE' });
+  const parts = 'overview attacks tasks phones calls recovery snapshots settings network limits'.split(' ');
+  for (const path of [
+    '/vps',
+    ...parts.map((part) => `/vps/desk?part=${part}`),
+    '/partitions',
+    '/partitions/system',
+  ]) {
+    await page.goto(path);
+    await loaded(page);
+    await expect(page.locator('html')).toHaveAttribute('lang', /^de/);
+    expect(await englishOn(page), path).toEqual([]);
+  }
 });
