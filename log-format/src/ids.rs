@@ -180,6 +180,10 @@ bytes16!(
     RunId
 );
 bytes16!(
+    /// The identity of a batch: the same work for many servers.
+    BatchId
+);
+bytes16!(
     /// Random bytes beside an erasable payload, so that a hash of the erased payload cannot be
     /// reversed by guessing.
     Salt

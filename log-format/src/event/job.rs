@@ -492,6 +492,20 @@ pub enum LeftoverKind {
     Attachment(Epoch),
     /// The volume that a move of this epoch has left in another pool of the server's own host.
     SecondVolume(Epoch),
+    /// An image in a shared pool whose host was removed, unless it is claimed in a later epoch. Its
+    /// volume is removed, after this snapshot of it if there is one. Its snapshots stay.
+    Image(Epoch, Option<PointId>),
+}
+
+impl LeftoverKind {
+    /// The snapshot in which the volume's data is kept for a person.
+    pub const fn kept_as(self) -> Option<PointId> {
+        match self {
+            Self::Diverged(_, point) => Some(point),
+            Self::Image(_, point) => point,
+            Self::Volume(_) | Self::Snapshot(_) | Self::Attachment(_) | Self::SecondVolume(_) => None,
+        }
+    }
 }
 
 /// A volume or snapshot that a host has to remove if it exists. Hosts remove nothing else.
@@ -513,6 +527,7 @@ impl Leftover {
             LeftoverKind::Volume(epoch)
             | LeftoverKind::Diverged(epoch, _)
             | LeftoverKind::Attachment(epoch)
+            | LeftoverKind::Image(epoch, _)
             | LeftoverKind::SecondVolume(epoch) => out.word("epoch", epoch),
             LeftoverKind::Snapshot(point) => out.word("point", point),
         }

@@ -158,3 +158,26 @@ impl PartitionResumed {
         out.string("partition", &self.partition);
     }
 }
+
+/// The provider has changed what he has written about a customer. An empty text is none.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionDescribed {
+    /// The customer.
+    pub partition: String,
+    /// His name as people write it.
+    pub display_name: String,
+    /// Whom to call or write to.
+    pub contact: String,
+    /// A note that only the provider sees.
+    pub note: String,
+}
+
+impl PartitionDescribed {
+    /// Contact and note name people, so they stay out of all that shows or exports fields.
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("partition", &self.partition);
+        out.string("display_name", &self.display_name);
+        out.word("contact_characters", self.contact.chars().count());
+        out.word("note_characters", self.note.chars().count());
+    }
+}

@@ -547,5 +547,13 @@ events! {
         0x0c5a CallRecordsSet(CallRecordsSet), schema 1, Audit, level 16;
         /// A user reads the calls of a telephone system.
         0x0c5b CallsRead(CallsRead), schema 1, Audit, level 16;
+        /// A customer has another display name, contact or note.
+        0x0c5c PartitionDescribed(PartitionDescribed), schema 1, Audit, level 16;
+        /// A person has asked for the same work on many servers.
+        0x0c5d BatchOrdered(BatchOrdered), schema 1, Audit, level 16;
+        /// Turns of a batch have begun or ended.
+        0x0c5e BatchAdvanced(BatchAdvanced), schema 1, Control, level 16;
+        /// The servers that still wait in a batch get no turn.
+        0x0c5f BatchCancelled(BatchCancelled), schema 1, Audit, level 16;
     }
 }

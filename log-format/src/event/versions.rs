@@ -248,7 +248,7 @@ impl LeftoverKind {
     const fn level(self) -> Option<Level> {
         match self {
             Self::Volume(_) | Self::Diverged(..) | Self::Snapshot(_) => None,
-            Self::Attachment(_) | Self::SecondVolume(_) => Some(Level::new(16)),
+            Self::Attachment(_) | Self::SecondVolume(_) | Self::Image(..) => Some(Level::new(16)),
         }
     }
 }

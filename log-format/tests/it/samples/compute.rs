@@ -1,7 +1,9 @@
 //! One event of every kind about virtual servers, and of every variant inside.
 
 use log_format::event::*;
-use log_format::ids::{ClusterId, Epoch, HostId, ImageId, JobId, PairingId, PointId, RunId, SecretId, VpsId};
+use log_format::ids::{
+    BatchId, ClusterId, Epoch, HostId, ImageId, JobId, PairingId, PointId, RunId, SecretId, UserId, VpsId,
+};
 use log_format::time::Timestamp;
 
 const VPS: VpsId = VpsId::new([0xe1; 16]);
@@ -33,6 +35,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         machines(),
         sequences(),
         shared_pools(),
+        batches(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -652,8 +655,37 @@ fn safety() -> Vec<Event> {
         }
         .into(),
         CallsRead { system: "pbx1".to_owned(), partition: "acme".to_owned(), has_messages: true }.into(),
+        PartitionDescribed {
+            partition: "acme".to_owned(),
+            display_name: "Acme Ltd".to_owned(),
+            contact: "ana@example.net".to_owned(),
+            note: "Pays yearly".to_owned(),
+        }
+        .into(),
     ];
     [&changes[..], &others, &repository_checks(), &routing(), &CpuModel::ALL.map(with_model)].concat()
+}
+
+fn batches() -> Vec<Event> {
+    let (batch, by) = (BatchId::new([0xe5; 16]), Actor::Administrator(Text::new(b"ana")));
+    let ordered = |action| {
+        let is_move = action == BatchAction::Move;
+        let work =
+            BatchWork { action, to: is_move.then_some(HostId::new(2)), idle_seconds: is_move.then_some(60) };
+        let (user, token) =
+            (Some(UserId::new([0xe6; 16])), ApiTokenId::parse("abcd1234").filter(|_| is_move));
+        BatchOrdered { batch, work, servers: vec![VPS], by: by.clone(), user, token }.into()
+    };
+    let states = [
+        TurnState::Running(vec![RUN]),
+        TurnState::Done,
+        TurnState::Refused("no_job".to_owned(), "no job copies pbx1".to_owned()),
+        TurnState::Failed(Problem::new(ProblemCode::Missing, "no pool")),
+        TurnState::Cancelled,
+    ];
+    let turns = states.map(|state| Turn { vps: VPS, job: Some(JOB), state }).into();
+    let later = [BatchAdvanced { batch, turns, by: by.clone() }.into(), BatchCancelled { batch }.into()];
+    BatchAction::ALL.into_iter().map(ordered).chain(later).collect()
 }
 
 fn shared_pools() -> Vec<Event> {
@@ -685,6 +717,7 @@ fn shared_pools() -> Vec<Event> {
         LeftoversNoted { job: Some(JOB), leftovers: vec![left(LeftoverKind::Attachment(Epoch::new(2)))] }
             .into(),
         LeftoverRemoved { leftover: left(LeftoverKind::SecondVolume(Epoch::new(2))) }.into(),
+        LeftoverRemoved { leftover: left(LeftoverKind::Image(Epoch::new(2), Some(POINT))) }.into(),
     ]
 }
 

@@ -1,0 +1,123 @@
+//! Batches: the same work for many servers, which the leader begins for a few at a time.
+
+use serde::{Deserialize, Serialize};
+
+use super::named::named;
+use super::{Actor, ApiTokenId, Fields, Problem};
+use crate::ids::{BatchId, HostId, JobId, RunId, UserId, VpsId};
+
+named! {
+    /// What a batch does with each of its servers.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum BatchAction {
+        /// Starts it.
+        Start = "start",
+        /// Stops it.
+        Stop = "stop",
+        /// Restarts it.
+        Restart = "restart",
+        /// Moves it to another host.
+        Move = "move",
+        /// Copies it with each of its replication jobs.
+        Replicate = "replicate",
+        /// Backs it up with each of its backup jobs.
+        Backup = "backup",
+    }
+}
+
+/// An action with its settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BatchWork {
+    /// The action.
+    pub action: BatchAction,
+    /// The target of a move; `None`: the cluster chooses one for each server.
+    pub to: Option<HostId>,
+    /// How long each server waits for a moment without a call; `None`: it does not.
+    pub idle_seconds: Option<u32>,
+}
+
+/// A person has asked for the same work on many servers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BatchOrdered {
+    /// The batch.
+    pub batch: BatchId,
+    /// The work.
+    pub work: BatchWork,
+    /// The servers, in the order of their turns.
+    pub servers: Vec<VpsId>,
+    /// Who has asked.
+    pub by: Actor,
+    /// The user whose rights each turn has; `None`: a host's own administrator.
+    pub user: Option<UserId>,
+    /// The token that narrows these rights.
+    pub token: Option<ApiTokenId>,
+}
+
+impl BatchOrdered {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("batch", self.batch);
+        out.word("work", self.work.action.name());
+        self.work.to.iter().for_each(|host| out.word("to", host));
+        self.work.idle_seconds.iter().for_each(|seconds| out.word("deadline_seconds", seconds));
+        out.word("servers", self.servers.len());
+        out.actor(&self.by);
+    }
+}
+
+/// How far a server is whose turn has come.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TurnState {
+    /// Its work has begun; for a copy, in these runs.
+    Running(Vec<RunId>),
+    /// Its work is done.
+    Done,
+    /// A rule has refused its work, with this code and this sentence.
+    Refused(String, String),
+    /// Its work has failed.
+    Failed(Problem),
+    /// Its work was cancelled, or a later order has overruled it.
+    Cancelled,
+}
+
+/// The turn of one server in a batch.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Turn {
+    /// The server.
+    pub vps: VpsId,
+    /// The job that does its work, if one does.
+    pub job: Option<JobId>,
+    /// How far it is.
+    pub state: TurnState,
+}
+
+/// Turns of a batch have begun or ended.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BatchAdvanced {
+    /// The batch.
+    pub batch: BatchId,
+    /// The turns, as they are now.
+    pub turns: Vec<Turn>,
+    /// Who has asked for the batch, and so is the author of the entry's other events.
+    pub by: Actor,
+}
+
+impl BatchAdvanced {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("batch", self.batch);
+        out.word("servers", self.turns.len());
+        out.actor(&self.by);
+    }
+}
+
+/// The servers that still wait in a batch get no turn.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BatchCancelled {
+    /// The batch.
+    pub batch: BatchId,
+}
+
+impl BatchCancelled {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("batch", self.batch);
+    }
+}
