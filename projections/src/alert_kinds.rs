@@ -7,6 +7,8 @@ use log_format::outcomes::Part;
 
 /// The most bytes of the alerts in one event, well below the limit of a payload.
 const MAX_EVENT_BYTES: usize = 48_000;
+/// How long the alert about toll fraud outlasts the calls, unless a person dismisses it.
+pub(crate) const FRAUD_LASTS: Duration = Duration::from_secs(86_400);
 /// The patience for a matter of set-up, which is a setting of the host.
 const SET_UP: Option<u64> = None;
 
@@ -71,6 +73,7 @@ kinds! {
     PhonesBlocked = "phones-blocked", Critical, Some(5), "Phones Blocked";
     TrunkUnregistered = "trunk-unregistered", Critical, Some(15), "Trunk Not Registered";
     CarrierFailing = "carrier-failing", Critical, Some(10), "Carrier Failing";
+    TollFraud = "toll-fraud", Critical, Some(0), "Possible Toll Fraud";
     FirewallFailing = "firewall-failing", Critical, Some(10), "Firewall Failing";
     Unprotected = "unprotected", Critical, Some(0), "Telephone System Unprotected";
     Twin = "twin", Critical, SET_UP, "Copied Host";
@@ -162,6 +165,11 @@ impl AlertKind {
     /// remembers such failures until the part works, so a person may dismiss them.
     pub fn part(self) -> Option<Part> {
         PARTS.iter().find_map(|(kind, part)| (*kind == self).then_some(*part))
+    }
+
+    /// Whether a person can end it, since it rests on what is remembered of traffic.
+    pub fn is_dismissible(self) -> bool {
+        self.part().is_some() || self == Self::TollFraud
     }
 
     /// The place of an alert in a list: by severity, and then in the order of the table.

@@ -13,6 +13,7 @@ mod copies;
 mod direct;
 mod failover;
 mod faults;
+mod fraud;
 mod hosts;
 mod list;
 mod own;

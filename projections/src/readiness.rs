@@ -247,7 +247,7 @@ pub fn gap_of_fate(
 ) -> Option<GapKind> {
     let compute = shown.compute;
     let is_copied = || {
-        compute.plans().any(|plan| {
+        compute.plans_of(vps).any(|plan| {
             plan.schedule.destination.is_host() && plan.schedule.is_enabled && compute.copies(plan, vps)
         })
     };
@@ -313,20 +313,25 @@ fn gaps_of_forwards<'a>(shown: Hosting<'a>, hosts: &[HostForecast<'a>]) -> Vec<(
 }
 
 fn has_backup_job(shown: Hosting<'_>, vps: &Vps) -> bool {
-    shown.compute.plans().any(|plan| !plan.is_replication() && plan.schedule.is_enabled && plan.selects(vps))
+    shown.compute.plans_of(vps).any(|plan| !plan.is_replication() && plan.schedule.is_enabled)
 }
 
-fn backed_up<'a>(shown: Hosting<'a>, vps: &'a Vps) -> BackedUp<'a> {
-    let state = match shown.backups(vps).next() {
+/// Whether a server's backups are fresh.
+pub fn backup_state(shown: Hosting<'_>, vps: &Vps) -> BackupState {
+    match shown.backups(vps).next() {
         None => BackupState::None,
         Some(_) if shown.has_late_backup(vps) || !has_backup_job(shown, vps) => BackupState::Late,
         Some(_) => BackupState::Fresh,
-    };
+    }
+}
+
+fn backed_up<'a>(shown: Hosting<'a>, vps: &'a Vps) -> BackedUp<'a> {
+    let state = backup_state(shown, vps);
     let is_outside = |point: &&Point| {
         shown.compute.repository_of(point).is_some() || matches!(point.keeper, SnapshotPurpose::SentToSite(_))
     };
     let is_kept_up = |point: &Point| {
-        let mut plans = shown.compute.plans().filter(|plan| plan.schedule.is_enabled && plan.selects(vps));
+        let mut plans = shown.compute.plans_of(vps).filter(|plan| plan.schedule.is_enabled);
         plans.any(|plan| plan.purpose() == point.keeper && !shown.is_late(point, plan.goal(vps, shown.now)))
     };
     BackedUp {

@@ -176,7 +176,7 @@ fn was_away(shown: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
 
 fn of_server(shown: Hosting<'_>, vps: &Vps, findings: &mut Findings) {
     let (about, name) = (About::server(vps), &vps.profile.name);
-    let remedy = format!("`palisade vps show {name}` names its jobs and copies");
+    let remedy = format!("`palisade server show {name}` names its jobs and copies");
     let alert = |kind, trouble: &str| about.alert(kind, &format!("{name}: {trouble}"), &remedy);
     let is_hindered = |plan: &ScheduleState| {
         plan.failing.contains(&vps.id)
@@ -185,7 +185,7 @@ fn of_server(shown: Hosting<'_>, vps: &Vps, findings: &mut Findings) {
     };
     let is_explained = !is_working(shown, vps.place.host)
         || awaits_copy_after_takeover(shown, vps)
-        || shown.compute.plans().filter(|plan| shown.compute.copies(plan, vps)).any(is_hindered);
+        || shown.compute.plans_of(vps).filter(|plan| shown.compute.copies(plan, vps)).any(is_hindered);
     let gap = shown.compute.protection_gap(vps);
     if let Some(failed @ ProtectionGap::CheckFailed(..)) = shown.compute.failed_check(vps) {
         findings.found.push(alert(AlertKind::CheckFailed, &shown.gap_in_words(&failed)));
@@ -222,7 +222,7 @@ fn has_never_been_copied(shown: Hosting<'_>, vps: &Vps) -> bool {
 }
 
 fn site_with_late_copy<'a>(shown: Hosting<'a>, vps: &Vps) -> Option<&'a String> {
-    shown.compute.plans().filter(|plan| shown.compute.copies(plan, vps)).find_map(|plan| {
+    shown.compute.plans_of(vps).filter(|plan| shown.compute.copies(plan, vps)).find_map(|plan| {
         let site = site_of(plan)?;
         shown.is_late(shown.compute.last_sent_to(site, vps.id)?, plan.goal(vps, shown.now)).then_some(site)
     })

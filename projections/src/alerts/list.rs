@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 
 use super::own::{FailingTask, failing_tasks};
 use super::{
-    AlertKind, Findings, cluster, copies, failover, faults, hosts, keeper, readiness, remotes, routes,
+    AlertKind, Findings, cluster, copies, failover, faults, fraud, hosts, keeper, readiness, remotes, routes,
     servers,
 };
 use crate::cluster_view::ClusterView;
@@ -28,6 +28,7 @@ pub fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Fi
     remotes::find(shown, &mut findings);
     copies::find(shown, cluster, &mut findings);
     faults::find(shown, &mut findings);
+    fraud::find(shown, &mut findings);
     routes::find(shown, &mut findings);
     readiness::find(shown, cluster, &mut findings);
     findings

@@ -226,11 +226,18 @@ pub(super) fn partitions(main: &Event, author: &Author<'_>) -> Vec<String> {
     {
         return user.partitions.clone();
     }
+    // A customer does not learn that the provider keeps a note about him.
+    if main.kind() == Kind::PartitionDescribed {
+        return Vec::new();
+    }
     if let Some(partition) = partition_of_vps(main) {
         return vec![partition.clone()];
     }
     let Some(event) = account(main) else {
-        let is_personal = matches!(main.kind(), Kind::ChangeRequested | Kind::SessionsEnded);
+        let is_personal = matches!(
+            main.kind(),
+            Kind::ChangeRequested | Kind::SessionsEnded | Kind::BatchOrdered | Kind::BatchCancelled
+        );
         return if is_personal { of_author() } else { vec![SYSTEM.to_owned()] };
     };
     match event {

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use log_format::envelope::Envelope;
 use log_format::event::{
     AccessEvent, AccountEvent, Actor, AddressBlocked, AddressReleased, ApiTokenId, BlockReason,
-    CallerIdentified, ChangeRequested, CredentialKind, DenylistEvent, Event, Person, ReleaseCause, Text,
-    Value,
+    CallerIdentified, ChangeRequested, CredentialKind, DenylistEvent, Event, Kind, Person, ReleaseCause,
+    Text, Value,
 };
 
 use super::action::{account, events};
@@ -84,6 +84,8 @@ impl<'a> Author<'a> {
                     noted.requested.iter().for_each(|requested| author.show(requested));
                     author.identify(&noted.caller);
                 }
+                // The leader writes the entry, for the person who has asked for the batch.
+                _ if event.kind() == Kind::BatchAdvanced => author = Self::of_event(event),
                 _ => {}
             }
         }

@@ -27,7 +27,7 @@ pub const LACKS: [&str; 8] = [
 ];
 
 /// The kinds whose whole history is part of the state.
-const KEPT: [Kind; 44] = [
+const KEPT: [Kind; 45] = [
     Kind::AddressDenied,
     Kind::AddressAllowed,
     Kind::AddressDelisted,
@@ -41,6 +41,7 @@ const KEPT: [Kind; 44] = [
     Kind::PartitionRemoved,
     Kind::PartitionSuspended,
     Kind::PartitionResumed,
+    Kind::PartitionDescribed,
     Kind::PartitionListed,
     Kind::PartitionDelisted,
     Kind::PartitionCountriesSet,

@@ -38,7 +38,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The network {} has {servers} of its own, and {nat}.", named(&set.name))
         }
         ComputeEvent::NetworkPolicySet(set) => {
-            let others = counted(set.policy.open_to.len() as u64, "other partition");
+            let others = counted(set.policy.open_to.len() as u64, "other customer");
             let vlan = set.policy.vlan.map(|vlan| format!(" in VLAN {vlan}")).unwrap_or_default();
             let gives = set.policy.give.map_or("any address".to_owned(), |give| give.to_string());
             format!("The network {}{vlan} gives {gives}, and is open to {others}.", named(&set.name))
@@ -55,7 +55,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("{} was unblocked at the systems of {}.", unblocked.source, named(&unblocked.partition))
         }
         ComputeEvent::UnblockEnded(ended) => {
-            let partition = ended.partition.as_deref().map_or("every partition".to_owned(), named);
+            let partition = ended.partition.as_deref().map_or("every customer".to_owned(), named);
             format!("The unblock of {} has ended for {partition}.", ended.source)
         }
         ComputeEvent::PartitionCountriesSet(set) => {
@@ -80,7 +80,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The hook {did} {} to {}.", routed.address, host(routed.host))
         }
         ComputeEvent::NetworkOffered(offered) => {
-            let partition = offered.partition.as_deref().map_or("all partitions".to_owned(), named);
+            let partition = offered.partition.as_deref().map_or("all customers".to_owned(), named);
             let is = if offered.is_offered { "is" } else { "is no longer" };
             format!("The network {} {is} offered to {partition}.", named(&offered.name))
         }
@@ -94,7 +94,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The provider set limits for {which} of {}.", named(&imposed.partition))
         }
         ComputeEvent::JobCharged(charged) => {
-            format!("The task {:.8} counts for its partition's quotas.", charged.job.to_string())
+            format!("The task {:.8} counts for its customer's quotas.", charged.job.to_string())
         }
         ComputeEvent::PhonesCounted(counted) if counted.count.phones == 0 => {
             format!("{} had no phones that were awaited.", named(&counted.subject.name))
@@ -114,6 +114,17 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             set.retention.summary_days,
             set.retention.message_days
         ),
+        ComputeEvent::PartitionDescribed(new) => {
+            format!("The display name, the contact or the note of {} was changed.", named(&new.partition))
+        }
+        ComputeEvent::BatchOrdered(order) => {
+            let servers = counted(order.servers.len() as u64, "server");
+            did(&order.by, &format!("began a batch ({}) of {servers}", order.work.action.name()))
+        }
+        ComputeEvent::BatchAdvanced(advanced) => {
+            format!("A batch has gone on with {}.", counted(advanced.turns.len() as u64, "server"))
+        }
+        ComputeEvent::BatchCancelled(_) => "The rest of a batch was cancelled.".to_owned(),
         ComputeEvent::CallsRead(read) => {
             let what = if read.has_messages { "SIP messages" } else { "calls" };
             format!("The {what} of {} were read.", named(&read.system))
@@ -157,7 +168,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 format!("{} {amount}", resource.name())
             };
             let quotas = Vec::from_iter(set.quotas.iter().map(words)).join(", ");
-            format!("The partition {} has new quotas: {quotas}.", named(&set.partition))
+            format!("The customer {} has new quotas: {quotas}.", named(&set.partition))
         }
         ComputeEvent::CapacityMeasured(measured) => {
             let free =
@@ -301,8 +312,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         }
         ComputeEvent::ImageDefined(defined) => {
             let offered = match &defined.image.offer {
-                ImageOffer::All => "all partitions".to_owned(),
-                ImageOffer::Partitions(names) => counted(names.len() as u64, "partition"),
+                ImageOffer::All => "all customers".to_owned(),
+                ImageOffer::Partitions(names) => counted(names.len() as u64, "customer"),
             };
             format!("The image {} is offered to {offered}.", named(&defined.image.name))
         }

@@ -75,8 +75,10 @@ impl<'a> Hosting<'a> {
 
     /// Whether a server's newest backup is older than its jobs allow.
     pub fn has_late_backup(self, vps: &Vps) -> bool {
-        let plans =
-            self.compute.plans().filter(|plan| !plan.is_replication() && self.compute.copies(plan, vps));
+        let plans = self
+            .compute
+            .plans_of(vps)
+            .filter(|plan| !plan.is_replication() && self.compute.copies(plan, vps));
         let (goal, newest) =
             (plans.map(|plan| plan.goal(vps, self.now)).min(), self.backups(vps).next_back());
         goal.zip(newest).is_some_and(|(goal, point)| goal < self.now.since(point.taken_at))
@@ -86,8 +88,10 @@ impl<'a> Hosting<'a> {
     /// one, and without a job that would make one, its newest point at a site counts.
     pub fn has_late_recovery_point(self, vps: &Vps) -> bool {
         let plans = |is_to_site: bool| {
-            let own =
-                self.compute.plans().filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
+            let own = self
+                .compute
+                .plans_of(vps)
+                .filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
             own.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
         let replica = self.compute.replicas(vps).next_back();

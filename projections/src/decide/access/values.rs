@@ -81,6 +81,11 @@ fn is_written(text: &str) -> bool {
         && words.all(|word| word.split_inclusive(|_| true).take(1).all(is_visible))
 }
 
+/// Whether a text of any length is visible but for joiners.
+pub(in crate::decide) fn is_visible_line(text: &str) -> bool {
+    text.split_inclusive(|_| true).all(|letter| Text::new(letter.as_bytes()).as_note() == letter)
+}
+
 fn is_visible(text: &str) -> bool {
     Text::new(text.as_bytes()).visible() == text
 }

@@ -2,6 +2,7 @@
 //! inside them travel as they are, so their variants are only ever added at the end, and their
 //! fields never change: see docs/internals/versions.md.
 
+mod batch;
 mod calls;
 mod partition;
 mod remote;
@@ -20,8 +21,9 @@ use log_format::ids::{HostId, JobId, PointId, RunId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub use self::batch::BatchCommand;
 pub use self::calls::{RecordedSystem, RetentionChange};
-pub use self::partition::{NetworkOffer, PartitionCommand, UsageReport};
+pub use self::partition::{DescriptionChange, NetworkOffer, PartitionCommand, UsageReport};
 pub use self::remote::{
     FoundCopy, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,
     SourceChange, ToldServer, Trusted,
@@ -455,6 +457,8 @@ pub enum ComputeCommand {
     KeepCalls(RetentionChange),
     /// Records that the caller reads the calls of these systems, and whether their messages too.
     ReadCalls(Vec<RecordedSystem>, bool),
+    /// A command about the same work for many servers.
+    Batch(BatchCommand),
 }
 
 impl ComputeCommand {

@@ -8,7 +8,7 @@ use super::command::{
 };
 use super::rules::{Decided, Rules};
 use crate::decide::access::reach::allow;
-use crate::decide::{Command, Model, Refused, Rejection, Rights, Times};
+use crate::decide::{Command, Model, Rejection, Rights, Times};
 
 pub(in crate::decide) fn decide(
     model: &Model,
@@ -28,11 +28,8 @@ pub(in crate::decide) fn decide(
         // A takeover or a failback ends, and leaves the server of a suspended partition stopped.
         let is_start = |event: &Event| event.kind() == log_format::event::Kind::VpsPowerSet;
         events.retain(|event| !is_start(event) || rules.suspension_against(event).is_none());
-    } else if let Some(partition) = events.iter().find_map(|event| rules.suspension_against(event))
-        && !is_resumption
-    {
-        let detail = format!("{partition} is suspended; run `palisade partition resume {partition}` first");
-        return Err(Refused::Conflict("partition_suspended", detail).into());
+    } else if !is_resumption {
+        rules.refuse_start_while_suspended(&events)?;
     }
     // A report tells what has happened, so no quota can refuse it.
     if !is_report {
@@ -99,6 +96,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Drill(vps, host) => rules.drill(vps, host),
         ComputeCommand::Check(point) => rules.check(point),
         ComputeCommand::RemovePoint(point) => rules.remove_point(point),
+        ComputeCommand::Batch(asked) => rules.decide_for_batch(asked),
         ComputeCommand::Cancel(job) => rules.cancel(job),
         ComputeCommand::DefineSchedule(definition) => rules.define_schedule(definition),
         ComputeCommand::WhenIdle(vps, work, seconds) => rules.when_idle(vps, work, seconds),

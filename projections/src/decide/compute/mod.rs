@@ -19,13 +19,13 @@ mod state;
 mod values;
 
 pub use command::{
+    BatchCommand, DefaultsChange, DescriptionChange, NetworkOffer, NewRestore, NewRouting, PartitionCommand,
+    RecordedSystem, RetentionChange, RoutineResult, RoutingCommand, Trusted, UsageReport,
+};
+pub use command::{
     ComputeCommand, FoundCopy, IdleWork, NetworkChange, NewClone, NewImage, NewImport, NewInvitation, NewVps,
     Newcomer, NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition,
     SealedSetup, SourceChange, ToldServer, VpsChange,
-};
-pub use command::{
-    DefaultsChange, NetworkOffer, NewRestore, NewRouting, PartitionCommand, RecordedSystem, RetentionChange,
-    RoutineResult, RoutingCommand, Trusted, UsageReport,
 };
 pub use copies::defaults::DEFAULT_POINTS_KEPT;
 pub use copies::protection::ProtectionGap;
@@ -43,6 +43,7 @@ pub use failover::drain::DrainState;
 pub use failover::faults::Outage;
 pub use failover::forecast::{Need, Survival};
 pub use failover::removal::HostTies;
+pub use jobs::batches::MAX_BATCH_SERVERS;
 pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use networks::following::{Follows, MoveWarning, Unreachable};
 pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
@@ -52,6 +53,7 @@ pub use sites::guards::dropped_settings;
 pub use sites::pairing::INVITATION_LASTS;
 pub use sites::points::{MAX_OFFERS, quota_in_words};
 pub use sites::takeover::{SITE_FEED_SCHEME, site_feed_name};
+pub use state::batches::Batch;
 pub use state::copies::RepositoryState;
 pub use state::copies::{Check, PointFacts};
 pub use state::defaults::{DEFAULT_BACKUPS, DEFAULT_COPIES, Safety};

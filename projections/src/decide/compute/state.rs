@@ -1,5 +1,6 @@
 //! The state of virtual servers and their jobs, used both to decide commands and to answer queries.
 
+pub(super) mod batches;
 pub(super) mod capacity;
 pub(super) mod copies;
 pub(super) mod defaults;
@@ -16,19 +17,21 @@ pub(super) mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
     AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
     FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac,
-    NetworkPolicy, NetworkServices, Point, Pool, PoolRef, PoolSite, Resource, Schedule, Selection, Skip,
-    SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
+    NetworkPolicy, NetworkServices, PartitionDescribed, Point, Pool, PoolRef, PoolSite, Resource, Schedule,
+    Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use self::batches::Batch;
 use self::capacity::Capacities;
 use self::copies::{Deleted, History, PointFacts, RepositoryState};
 use self::defaults::Safety;
@@ -110,6 +113,8 @@ pub struct Vps {
     pub(super) former_addresses: Vec<AllowedAddress>,
     /// What the defaults and its own settings make of it.
     pub safety: Safety,
+    /// The names of the schedules that select it, in order.
+    pub(super) schedules: Vec<String>,
 }
 
 impl Vps {
@@ -311,6 +316,10 @@ pub struct Compute {
     pub(super) removals: BTreeSet<String>,
     pub(super) usage: UsageBook,
     pub(super) terms: Terms,
+    /// What the provider has written about customers.
+    pub(super) descriptions: BTreeMap<String, PartitionDescribed>,
+    /// The open batches and the last ended ones, in the order of their start.
+    batches: Vec<Batch>,
     pub(super) defaults: Option<Defaults>,
     /// What the cluster, under `None`, and each customer have chosen for their calls.
     pub(super) call_records: BTreeMap<Option<String>, CallRecordsSet>,
@@ -321,6 +330,10 @@ pub struct Compute {
     /// Until when each host rests after a test boot.
     pub(super) rests_until: BTreeMap<HostId, Timestamp>,
     pub(super) routines: Routines,
+    /// The memory that is booked on each host, once a reader has needed it since the last event.
+    /// The alert about a dead host asks for it for each of that host's servers.
+    #[serde(skip)]
+    pub(super) booked: OnceLock<BTreeMap<HostId, u64>>,
     /// The log's level, for the features that the fold asks for.
     level: Level,
     /// The number of events applied to this state.
@@ -455,7 +468,7 @@ impl Compute {
         let (vps, host) = (job.vps()?, other.host);
         let is_in_the_way = |leftover: &Leftover| {
             (leftover.vps, leftover.place.host) == (vps, host)
-                && !matches!(leftover.remains, LeftoverKind::Snapshot(_))
+                && !matches!(leftover.remains, LeftoverKind::Snapshot(_) | LeftoverKind::Image(..))
         };
         self.leftovers.keys().any(is_in_the_way).then_some(host)
     }
@@ -497,6 +510,12 @@ impl Compute {
     /// Every schedule, in order of name.
     pub fn plans(&self) -> impl Iterator<Item = &ScheduleState> {
         self.plans.values()
+    }
+
+    /// The schedules that select a server, in order of name. It does not walk those of other
+    /// customers.
+    pub fn plans_of<'a>(&'a self, vps: &Vps) -> impl Iterator<Item = &'a ScheduleState> {
+        vps.schedules.iter().filter_map(|name| self.plan(name))
     }
 
     /// Finds a schedule by its name.

@@ -11,7 +11,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::alert_kinds::{AlertKind, fits_an_event};
+use crate::alert_kinds::{AlertKind, FRAUD_LASTS, fits_an_event};
 use crate::decide::{Model, Refused, SYSTEM};
 
 /// The most open alerts. Each host may open a quarter of them, so that it cannot crowd out others.
@@ -82,6 +82,11 @@ impl Alerts {
         self.dismissals.get(id).copied().filter(|at| now.since(*at) < DISMISSAL_LASTS)
     }
 
+    /// Whether an alert was dismissed after this time, which is at most [`FRAUD_LASTS`] ago.
+    pub(crate) fn is_dismissed_since(&self, id: &str, since: Timestamp) -> bool {
+        self.dismissals.get(id).is_some_and(|at| since <= *at)
+    }
+
     /// Whether raising the alert with this id changes something: it is not open, or what kept its
     /// beginning from being told is over.
     pub fn is_news(&self, id: &str, now: Timestamp) -> bool {
@@ -100,7 +105,10 @@ impl Alerts {
     }
 
     fn is_held_back(&self, alert: &Alert, now: Timestamp) -> bool {
-        self.silenced_until(&alert.id, now).is_some()
+        // Toll fraud has a mail and an incident of its own, and the end of its alert resolves
+        // nothing.
+        AlertKind::of(alert) == Some(AlertKind::TollFraud)
+            || self.silenced_until(&alert.id, now).is_some()
             || customer_of(alert).is_some_and(|own| self.is_rationed(own, now))
     }
 
@@ -132,7 +140,7 @@ impl Alerts {
     }
 
     pub(super) fn apply_dismissed(&mut self, dismissed: &AlertDismissed, at: Timestamp) {
-        self.dismissals.retain(|_, then| at.since(*then) < DISMISSAL_LASTS);
+        self.dismissals.retain(|_, then| at.since(*then) < FRAUD_LASTS.max(DISMISSAL_LASTS));
         self.dismissals.insert(dismissed.alert.clone(), at);
     }
 
@@ -204,7 +212,7 @@ pub(super) fn dismiss(
 ) -> Result<Vec<Event>, Refused> {
     let open = model.mail.alerts.get(&dismissed.alert).map(|open| &open.alert);
     let alert = open.ok_or_else(|| Refused::NotFound("open alert", dismissed.alert.clone()))?;
-    if AlertKind::of(alert).and_then(AlertKind::part).is_none() {
+    if !AlertKind::of(alert).is_some_and(AlertKind::is_dismissible) {
         let detail = format!(
             "an alert {} ends when its cause does; `palisade alerts silence {} --for 1d` stops its messages",
             alert.kind, alert.id

@@ -248,13 +248,18 @@ impl<'a> PartitionView<'a> {
         Ruling { address, outcome: self.outcome(address, &rows, here), cause }
     }
 
+    /// The addresses from which phones or a trunk of the partition have worked.
+    pub fn offices(&self) -> BTreeSet<IpAddr> {
+        let pairs =
+            self.views.standing.pairs(self.now).filter(|pair| self.systems().had(pair.system, pair.seen_at));
+        pairs.map(|pair| pair.source).collect()
+    }
+
     /// The blocks that came from attacks on the partition's systems, those of addresses from which
     /// its phones have worked, and those that it has unblocked; its phones first, then the newest.
     pub fn blocks(&self) -> Vec<PartitionBlock<'a>> {
         let (denylist, now) = (&self.views.denylist, self.now);
-        let pairs =
-            self.views.standing.pairs(now).filter(|pair| self.systems().had(pair.system, pair.seen_at));
-        let offices: BTreeSet<IpAddr> = pairs.map(|pair| pair.source).collect();
+        let offices = self.offices();
         let is_own = |row: &DenylistRow<'_>| matches!(self.cause(row), Cause::Attack { .. });
         let mut seen = BTreeSet::new();
         let known = offices.iter().copied().chain(self.lists.unblocks(now).map(|(address, _)| address));

@@ -365,6 +365,7 @@ fn partition_commands() -> Vec<ComputeCommand> {
         PartitionCommand::TakeServer(VPS),
         PartitionCommand::OfferNetwork(text("lan")),
         PartitionCommand::SetLimits(vec![VpsOption::Io(5)]),
+        PartitionCommand::Describe(DescriptionChange { note: Some(text("a")), ..Default::default() }),
     ];
     commands.map(|command| ComputeCommand::Partition(text("acme"), command)).into()
 }
@@ -414,9 +415,15 @@ fn commands() -> Vec<ComputeCommand> {
                 PoolRef { host: HostId::new(2), pool: "shared".to_owned() },
                 Some(60),
             ),
+            move_batch(),
         ],
     ]
     .concat()
+}
+
+fn move_batch() -> ComputeCommand {
+    let work = BatchWork { action: BatchAction::Move, to: Some(TWO), idle_seconds: Some(60) };
+    ComputeCommand::Batch(BatchCommand::Order(work, vec![VPS]))
 }
 
 fn further_routing_commands() -> [ComputeCommand; 3] {
@@ -448,6 +455,7 @@ fn no_command_changes_its_bytes() {
         .chain(remote)
         .chain(learnt)
         .chain(further_routing_commands())
+        .chain([ComputeCommand::Batch(BatchCommand::Cancel(BatchId::new([1; 16])))])
         .chain(partition_commands().into_iter().skip(1))
         .map(line)
         .collect();

@@ -38,6 +38,8 @@ commands! {
     "Create": Asked::Create(..) => DRAWN;
     "CreateAnywhere": Asked::CreateAnywhere(..) => DRAWN;
     "SetDefaults": Asked::SetDefaults(_) => DRAWN;
+    "Batch": Asked::Batch(_) => DRAWN;
+    "Describe": Asked::Partition(_, PartitionCommand::Describe(_)) => NO_SERVER;
     "KeepCalls": Asked::KeepCalls(_) => NO_SERVER;
     "ReadCalls": Asked::ReadCalls(..) => NO_SERVER;
     "AddFollowingJob": Asked::AddFollowingJob(_) => DRAWN;

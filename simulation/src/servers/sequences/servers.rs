@@ -3,12 +3,13 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AllowedAddress, AllowedAddresses, EngineKind, GuestAccess, ImageOffer, Mac, Point, PoolRef,
-    SnapshotPurpose, Source, VpsOption,
+    AllowedAddress, AllowedAddresses, BatchAction, BatchWork, EngineKind, GuestAccess, ImageOffer, Mac,
+    Point, PoolRef, SnapshotPurpose, Source, VpsOption,
 };
 use log_format::ids::{HostId, PointId, VpsId};
 use projections::decide::{
-    ComputeCommand, IdleWork, NewImage, NewVps, Newcomer, NicRequest, PartitionCommand, SYSTEM, VpsChange,
+    BatchCommand, ComputeCommand, IdleWork, NewImage, NewVps, Newcomer, NicRequest, PartitionCommand, SYSTEM,
+    VpsChange,
 };
 use projections::plan::manifests::Manifests;
 
@@ -254,6 +255,35 @@ impl World {
         if !matches!(work, IdleWork::Move(_)) {
             self.wish((side, vps.id), Wish::Unknown);
         }
+        Some(())
+    }
+
+    /// The same work for all servers. Now and then a person stops one of them before its turn.
+    pub(super) fn batch(&mut self, choice: &mut Choice) -> Option<()> {
+        let (side, action) = (Side::Source, *choice.prng.pick(&BatchAction::ALL)?);
+        let (one, state) = (choice.server(self, side, |_| true)?, self.state(side));
+        let servers = Vec::from_iter(state.servers().map(|vps| vps.id));
+        // A batch can start none of the others, and their stop says nothing about later.
+        let is_free = |id: &VpsId| {
+            !self.is_suspended((side, *id))
+                && !self.is_deleted((side, *id))
+                && state.taken_over_by(*id).is_none()
+        };
+        let free = Vec::from_iter(servers.iter().copied().filter(is_free));
+        let order = BatchCommand::Order(BatchWork { action, to: None, idle_seconds: None }, servers);
+        self.ask(side, &format!("batch: {} all", action.name()), ComputeCommand::Batch(order)).ok()?;
+        if matches!(action, BatchAction::Start | BatchAction::Stop | BatchAction::Restart) {
+            free.iter().for_each(|id| self.wish((side, *id), Wish::Unknown));
+        }
+        let line = format!("vps stop {}", one.profile.name);
+        if choice.chance(500)
+            && free.contains(&one.id)
+            && self.ask(side, &line, ComputeCommand::Stop(one.id, None)).is_ok()
+        {
+            self.wish((side, one.id), Wish::Off);
+        }
+        // The leader begins the turns within a second.
+        (0..2).for_each(|_| self.pass());
         Some(())
     }
 

@@ -48,6 +48,9 @@ const SHARED_KINDS: &[(&str, u64, Play)] = &[
     ("stall_ceph", 3, World::stall_ceph),
 ];
 
+/// The same for the seeds that end in 600 to 699.
+const BATCH_KINDS: &[(&str, u64, Play)] = &[("batch", 20, World::batch)];
+
 /// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
 const SET_UP: [&str; 11] = [
     "create",
@@ -84,6 +87,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let mut prng = Prng::new(seed);
     let is_shared = 700 <= seed % 1_000;
     let all = KINDS.iter().chain(SHARED_KINDS.iter().filter(|_| is_shared));
+    let all = all.chain(BATCH_KINDS.iter().filter(|_| (600..700).contains(&(seed % 1_000))));
     let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance(650)));
     let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
     let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
@@ -124,7 +128,7 @@ pub fn in_order(kinds: &[&'static str], seed: u64) -> Vec<Step> {
 
 /// For each kind of step, a sequence that plays it a few times where it has something to do.
 pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
-    KINDS.iter().chain(SHARED_KINDS).map(|(kind, ..)| {
+    KINDS.iter().chain(SHARED_KINDS).chain(BATCH_KINDS).map(|(kind, ..)| {
         let before: &[&str] = match *kind {
             "move_live" => &["create_machine"],
             "move_to_pool" | "interrupt" | "stall_ceph" => &["share_pool", "create", "create"],
@@ -218,7 +222,12 @@ impl Choice {
 impl World {
     pub(super) fn play(&mut self, Step { kind, seed, pause }: Step) {
         let mut choice = Choice { prng: Prng::new(seed), salt: seed >> 1 };
-        let play = KINDS.iter().chain(SHARED_KINDS).find(|(name, ..)| *name == kind).map(|(.., play)| play);
+        let play = KINDS
+            .iter()
+            .chain(SHARED_KINDS)
+            .chain(BATCH_KINDS)
+            .find(|(name, ..)| *name == kind)
+            .map(|(.., play)| play);
         let lines = self.judge.verdict.lines.len();
         play.map(|play| play(self, &mut choice));
         match pause {

@@ -39,6 +39,19 @@ pub enum PartitionCommand {
     OfferNetwork(String),
     /// Set limits for all its servers. One with its default value is lifted.
     SetLimits(Vec<VpsOption>),
+    /// Change its display name, its contact or its note.
+    Describe(DescriptionChange),
+}
+
+/// New texts about a customer. `None` keeps one, and an empty text removes it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DescriptionChange {
+    /// His name as people write it.
+    pub display_name: Option<String>,
+    /// The person to call or write to.
+    pub contact: Option<String>,
+    /// A note that only the provider sees.
+    pub note: Option<String>,
 }
 
 /// The partitions to which the network with this name is offered.

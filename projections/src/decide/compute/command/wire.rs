@@ -11,8 +11,8 @@ use log_format::ids::{HostId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ComputeCommand, DefaultsChange, IdleWork, NetworkChange, NetworkOffer, NewClone, NewImage, NewVps,
-    NicRequest, PartitionCommand, PolicyChange, RecordedSystem, RemoteCommand, RemoteReport, Report,
+    BatchCommand, ComputeCommand, DefaultsChange, IdleWork, NetworkChange, NetworkOffer, NewClone, NewImage,
+    NewVps, NicRequest, PartitionCommand, PolicyChange, RecordedSystem, RemoteCommand, RemoteReport, Report,
     RetentionChange, RoutingCommand, ScheduleDefinition, SealedSetup, VpsChange,
 };
 
@@ -121,6 +121,7 @@ pub(super) enum WireCommand {
     KeepCalls(RetentionChange),
     ReadCalls(Vec<RecordedSystem>, bool),
     MoveToPool(VpsId, PoolRef, Option<u32>),
+    Batch(BatchCommand),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -164,7 +165,7 @@ macro_rules! convert {
             SetQuotas(a, b), SetOverbooking(a), ChangePool(a, b), WhenIdle(a, b, c), Drain(a, b),
             Undrain(a, b), Remote(a), RemoteReport(a), Partition(a, b), OfferNetwork(a), MoveLive(a, b),
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
-            BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c),
+            BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

@@ -33,14 +33,32 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(super) fn run_for(&self, plan: &ScheduleState, servers: Vec<VpsId>) -> Event {
-        let schedule = plan.schedule.name.clone();
-        let run = RunId::new(self.unique_bytes(&[b"run ", schedule.as_bytes()].concat()));
+    /// The id of the run that a job begins in this log entry.
+    pub(in crate::decide::compute) fn new_run_id(&self, plan: &ScheduleState) -> RunId {
+        RunId::new(self.unique_bytes(&[b"run ", plan.schedule.name.as_bytes()].concat()))
+    }
+
+    pub(in crate::decide::compute) fn run_for(&self, plan: &ScheduleState, servers: Vec<VpsId>) -> Event {
+        let (run, schedule) = (self.new_run_id(plan), plan.schedule.name.clone());
         RunClaimed { run, schedule, slot: None, missed: 0, skip: None, servers }.into()
     }
 
     /// Begins a run for one server in each of its replication jobs, or each of its backup jobs.
     pub(in crate::decide::compute) fn copy_now(&self, id: VpsId, is_backup: bool) -> Decided {
+        let plans = self.jobs_that_copy(id, is_backup)?;
+        if plans.iter().any(|plan| MAX_OPEN_RUNS <= plan.open_runs().count()) {
+            let name = &self.vps(id, Privilege::ReplicationEdit)?.profile.name;
+            return Err(Refused::Conflict("run_at_work", format!("{name} is being copied; wait for that")));
+        }
+        Ok(plans.iter().map(|plan| self.run_for(plan, vec![id])).collect())
+    }
+
+    /// A server's replication jobs or its backup jobs, or why it has none.
+    pub(in crate::decide::compute) fn jobs_that_copy(
+        &self,
+        id: VpsId,
+        is_backup: bool,
+    ) -> Result<Vec<&ScheduleState>, Refused> {
         let vps = self.vps(id, Privilege::ReplicationEdit)?;
         self.refuse_if_at_site(vps)?;
         let name = &vps.profile.name;
@@ -49,20 +67,17 @@ impl Rules<'_> {
             .plans()
             .filter(|plan| plan.is_replication() != is_backup && self.compute.copies(plan, vps));
         let plans = Vec::from_iter(plans);
-        if plans.iter().any(|plan| MAX_OPEN_RUNS <= plan.open_runs().count()) {
-            return Err(Refused::Conflict("run_at_work", format!("{name} is being copied; wait for that")));
-        }
         let why = match (is_backup, vps.safety.copies.is_some()) {
-            _ if !plans.is_empty() => {
-                return Ok(plans.iter().map(|plan| self.run_for(plan, vec![id])).collect());
-            }
+            _ if !plans.is_empty() => return Ok(plans),
             (true, _) => format!(
-                "no job backs {name} up; run `palisade vps set {name} --backup DATASET --exclude-from-backup never`"
+                "no job backs {name} up; run `palisade server set {name} --backup DATASET --exclude-from-backup never`"
             ),
             (false, true) => {
                 format!("no other host has a pool for {name}; run `palisade storage init` on one")
             }
-            (false, false) => format!("no job copies {name}; run `palisade vps set {name} --copy-every 5m`"),
+            (false, false) => {
+                format!("no job copies {name}; run `palisade server set {name} --copy-every 5m`")
+            }
         };
         Err(Refused::Conflict("no_job", why))
     }

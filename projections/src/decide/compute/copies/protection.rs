@@ -50,7 +50,7 @@ impl Compute {
             return None;
         }
         let job = |suits: &dyn Fn(&ScheduleState) -> bool| {
-            self.plans().find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
+            self.plans_of(vps).find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
         };
         let replicating = job(&|plan| plan.is_replication() && self.copies(plan, vps));
         let backing_up = job(&|plan| !plan.is_replication() && plan.selects(vps));

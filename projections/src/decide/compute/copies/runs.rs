@@ -51,6 +51,7 @@ impl Compute {
                 || self.awaiting_first_copy(plan).next().is_some()
         };
         !self.open.is_empty()
+            || self.open_batches().next().is_some()
             || self.plans().any(is_due)
             || self.has_queued_moves()
             || !self.removals.is_empty()

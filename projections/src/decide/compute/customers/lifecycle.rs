@@ -122,6 +122,7 @@ impl Compute {
             self.terms.remembered.retain(|_, spec| spec.partition != *partition);
             self.withdraw_offers(partition);
             self.quotas.remove(partition);
+            self.descriptions.remove(partition);
             self.call_records.remove(&Some(partition.clone()));
             self.abandoned.retain(|_, (_, spec)| spec.partition != *partition);
             self.policies.values_mut().for_each(|policy| policy.open_to.retain(|name| name != partition));
@@ -154,6 +155,7 @@ impl Rules<'_> {
             PartitionCommand::Suspend(reason) => self.suspend(partition, Some(reason)),
             PartitionCommand::Resume => self.resume(partition),
             PartitionCommand::SetLimits(limits) => self.set_limits(partition, limits),
+            PartitionCommand::Describe(change) => self.describe(partition, change),
             PartitionCommand::Remove => self.begin_removal(partition),
             PartitionCommand::TakeServer(vps) => self.give_server(partition, vps),
             PartitionCommand::OfferNetwork(network) => self.offer_network_to(partition, &network),
@@ -163,15 +165,11 @@ impl Rules<'_> {
     /// Refuses a partition that is no customer's, or in which the caller lacks a privilege.
     pub(super) fn need_customer(&self, partition: &str, privilege: Privilege) -> Result<(), Refused> {
         if !self.model.accounts.has_partition(partition) {
-            return Err(Refused::NotFound("partition", partition.to_owned()));
+            return Err(Refused::NotFound("customer", partition.to_owned()));
         }
         self.rights.need_in(partition, privilege)?;
         if partition == SYSTEM {
-            return Err(Refused::invalid(
-                "partition",
-                SYSTEM,
-                "is the provider's; name a customer's partition",
-            ));
+            return Err(Refused::invalid("partition", SYSTEM, "is the provider's; name a customer"));
         }
         Ok(())
     }
@@ -239,6 +237,17 @@ impl Rules<'_> {
         let ran = suspension.running.iter().filter_map(|id| self.compute.vps(*id)).filter(may_start);
         let started = Vec::from_iter(ran.map(|vps| self.power(vps, true)));
         Ok([vec![PartitionResumed { partition }.into()], started].concat())
+    }
+
+    pub(in crate::decide::compute) fn refuse_start_while_suspended(
+        &self,
+        events: &[Event],
+    ) -> Result<(), Refused> {
+        let Some(partition) = events.iter().find_map(|event| self.suspension_against(event)) else {
+            return Ok(());
+        };
+        let detail = format!("{partition} is suspended; run `palisade customer resume {partition}` first");
+        Err(Refused::Conflict("partition_suspended", detail))
     }
 
     /// The suspended partition in which an event would start a server.
@@ -317,7 +326,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn need_right_to_hand_over(&self, to: &str) -> Result<(), Refused> {
         if self.rights.need(Privilege::PartitionEdit).is_err() {
             return Err(Refused::Forbidden(
-                "only the provider moves a server to another partition".to_owned(),
+                "only the provider moves a server to another customer".to_owned(),
             ));
         }
         self.check_partition(to)
@@ -353,8 +362,7 @@ impl Rules<'_> {
         })?;
         self.refuse_if_at_site(vps)?;
         let mut after = VpsSpec { partition, ..vps.profile.clone() };
-        let advice =
-            "first give it one in a network of the partition system, with `palisade vps address change`";
+        let advice = "first give it one in a network of the provider, with `palisade server address set`";
         self.refuse_foreign_network(&after, advice)?;
         self.compute.add_limits_for_quotas(&mut after);
         self.add_customers_limits(&mut after, &vps.place, None);

@@ -1,6 +1,7 @@
 //! Partitions as customers: their quotas, usage, own lists, suspension and removal.
 
 mod calls;
+mod description;
 pub(super) mod lifecycle;
 mod limits;
 pub(super) mod partition_lists;

@@ -1,5 +1,6 @@
 //! When the cluster takes a server over by itself, and from which recovery point.
 
+use std::cell::OnceCell;
 use std::cmp::Reverse;
 use std::time::Duration;
 
@@ -94,6 +95,8 @@ pub(super) struct Failure<'a> {
     pub(super) heard: Option<Timestamp>,
     /// The memory that the servers of each other host have.
     pub(super) booked: &'a dyn Fn(HostId) -> u64,
+    /// The servers that name others to stay apart from or together with, once they were needed.
+    pub(super) naming: &'a OnceCell<Vec<VpsId>>,
 }
 
 impl Vps {
@@ -131,8 +134,13 @@ impl Compute {
                     || matches!(job.work, JobKind::Takeover { .. } | JobKind::Delete))
         };
         let (heard, booked) = (self.silent.get(&vps.place.host).copied(), |host| self.booked_memory(host));
-        (!self.open_jobs().any(is_busy))
-            .then(|| self.failover_after(vps, Failure { outage, since, heard, booked: &booked }, now))?
+        (!self.open_jobs().any(is_busy)).then(|| {
+            self.failover_after(
+                vps,
+                Failure { outage, since, heard, booked: &booked, naming: &OnceCell::new() },
+                now,
+            )
+        })?
     }
 
     /// What a failure means for a server; `None`: its failover is not automatic.
@@ -156,7 +164,8 @@ impl Compute {
         });
         let points = Vec::from_iter(points);
         let would_copy = |plan: &ScheduleState| plan.schedule.destination.is_host() && self.copies(plan, vps);
-        let is_chosen = !points.is_empty() || self.plans().any(|plan| is_automatic(plan) && would_copy(plan));
+        let is_chosen =
+            !points.is_empty() || self.plans_of(vps).any(|plan| is_automatic(plan) && would_copy(plan));
         is_chosen.then(|| match (self.reason_to_hold(vps, failure, now), failure.outage) {
             (Some(hold), _) => Err(hold),
             (None, Outage::Uplink) => {
@@ -275,11 +284,16 @@ impl Compute {
         let host_of = |other: &Vps| {
             self.takeover_of(other).and_then(|job| job.work.target()).unwrap_or(&other.place).host
         };
+        let naming = failure.naming.get_or_init(|| {
+            let names_others =
+                |own: &&Vps| !(own.profile.apart_from().is_empty() && own.profile.together_with().is_empty());
+            self.servers().filter(names_others).map(|own| own.id).collect()
+        });
         let hosts = |named: fn(&VpsSpec) -> &[VpsId]| {
-            let is_related = |other: &&Vps| {
-                named(&vps.profile).contains(&other.id) || named(&other.profile).contains(&vps.id)
-            };
-            Vec::from_iter(self.servers().filter(is_related).map(host_of))
+            let server = |id: &VpsId| self.vps(*id);
+            let others =
+                naming.iter().filter_map(server).filter(|other| named(&other.profile).contains(&vps.id));
+            Vec::from_iter(named(&vps.profile).iter().filter_map(server).chain(others).map(host_of))
         };
         let (apart, together) = (hosts(VpsSpec::apart_from), hosts(VpsSpec::together_with));
         let rank = |&Recovery { host, .. }: &Recovery<'_>| {

@@ -100,6 +100,11 @@ impl Compute {
         })
     }
 
+    /// The host to which a drain of its own would move a server.
+    pub(in crate::decide::compute) fn best_other_host(&self, vps: &Vps) -> Option<HostId> {
+        self.drain_target(vps.place.host, vps, &Loads::of(self))
+    }
+
     /// Whether a drain has a server whose move could begin.
     pub(in crate::decide::compute) fn has_queued_moves(&self) -> bool {
         let has_queued =
@@ -164,7 +169,7 @@ impl Rules<'_> {
         self.rights.need(Privilege::VpsTakeover)?;
         allow(
             self.rights.reaches_all(),
-            "a drain moves servers of all partitions; ask an administrator of all",
+            "a drain moves servers of all customers; ask an administrator of all",
         )?;
         self.model.host_is_active(host).ok_or_else(|| Refused::NotFound("host", host.to_string()))?;
         check_range("deadline_seconds", deadline_seconds, 0, MAX_DEADLINE_SECONDS).map(drop)

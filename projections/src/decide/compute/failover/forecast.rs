@@ -1,5 +1,6 @@
 //! What would become of a host's servers if it died now, by the rules of the failover itself.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use log_format::ids::HostId;
@@ -61,12 +62,13 @@ impl Compute {
     pub fn forecast(&self, host: HostId, keeps_majority: bool, now: Timestamp) -> Vec<(&Vps, Survival<'_>)> {
         let mut memory = BTreeMap::from_iter(self.engine_hosts().map(|own| (own, self.booked_memory(own))));
         let since = self.down_since(host).unwrap_or(now);
-        let mut fates = Vec::new();
+        let (mut fates, naming) = (Vec::new(), OnceCell::new());
         for vps in
             self.servers_by_priority(host).into_iter().filter(|vps| self.taken_over_by(vps.id).is_none())
         {
             let booked = |own| memory.get(&own).copied().unwrap_or_default();
-            let failure = Failure { outage: Outage::Host, since, heard: Some(since), booked: &booked };
+            let failure =
+                Failure { outage: Outage::Host, since, heard: Some(since), booked: &booked, naming: &naming };
             let usable = self.recoveries(vps).filter(|own| self.could_take_over(vps, *own));
             let fate = match (
                 usable.min_by_key(|own| own.point.map(|point| self.is_outdated(point))),

@@ -1,5 +1,6 @@
 //! How a job goes from step to step, and what follows from its end. See docs/internals/jobs.md.
 
+pub(super) mod batches;
 mod endings;
 pub(super) mod idle;
 mod live;

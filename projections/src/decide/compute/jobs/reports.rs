@@ -65,6 +65,7 @@ impl Rules<'_> {
                 .or_else(|| self.drop_routines())
                 .or_else(|| self.advance_drains())
                 .or_else(|| self.advance_removals())
+                .or_else(|| self.advance_batches())
                 .or_else(|| self.advance_runs())
                 .or_else(|| self.tidy_repository())
                 .or_else(|| self.prove_backup()),
@@ -189,8 +190,11 @@ impl Rules<'_> {
             .get(&leftover)
             .filter(|_| leftover.place.host == self.command.origin.host)?;
         let mut events = vec![LeftoverRemoved { leftover: leftover.clone() }.into()];
-        if let LeftoverKind::Diverged(epoch, id) = leftover.remains {
-            let mut rest = vec![LeftoverKind::Volume(epoch)];
+        if let Some(id) = leftover.remains.kept_as() {
+            let mut rest = Vec::new();
+            if let LeftoverKind::Diverged(epoch, _) = leftover.remains {
+                rest.push(LeftoverKind::Volume(epoch));
+            }
             match self.keep_left_behind(&leftover, id, job).filter(|_| is_kept) {
                 Some(kept) => events.push(kept),
                 None => rest.push(LeftoverKind::Snapshot(id)),

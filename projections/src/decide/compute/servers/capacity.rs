@@ -1,5 +1,7 @@
 //! The memory of each host and the room in its pools, and whether a server fits there.
 
+use std::collections::BTreeMap;
+
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     Capacity, CapacityMeasured, Event, OverbookingSet, PoolJudged, PoolRef, PoolRoom, Privilege, StoreKind,
@@ -11,7 +13,6 @@ use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::capacity::room_of;
-use crate::decide::compute::state::job::Job;
 use crate::decide::compute::values::check_range;
 
 /// The memory that a host's servers may have together, in percent of its own, unless set. A
@@ -44,10 +45,17 @@ impl Compute {
 
     /// The bytes of memory of a host's servers, running or not, and of those on their way there.
     pub fn booked_memory(&self, host: HostId) -> u64 {
-        let comes = |job: &&Job| job.changes_host() && job.work.target().is_some_and(|to| to.host == host);
-        let coming = self.open_jobs().filter(comes).filter_map(|job| self.vps(job.vps()?));
-        let there = self.servers().filter(|vps| vps.place.host == host);
-        there.chain(coming.filter(|vps| vps.place.host != host)).map(|vps| vps.profile.memory_bytes).sum()
+        let booked = self.booked.get_or_init(|| {
+            let moves = self.open_jobs().filter(|job| job.changes_host());
+            let coming = moves.filter_map(|job| Some((job.work.target()?.host, self.vps(job.vps()?)?)));
+            let there = self.servers().map(|vps| (vps.place.host, vps));
+            let mut booked = BTreeMap::<HostId, u64>::new();
+            for (host, vps) in there.chain(coming.filter(|(to, vps)| vps.place.host != *to)) {
+                *booked.entry(host).or_default() += vps.profile.memory_bytes;
+            }
+            booked
+        });
+        booked.get(&host).copied().unwrap_or_default()
     }
 
     /// Whether a pool's host has reported that it is nearly full.

@@ -150,7 +150,7 @@ impl<'a> Rules<'a> {
                 return Err(Refused::invalid(
                     "replicate",
                     name,
-                    "is for another partition; choose another job",
+                    "is for another customer; choose another job",
                 ));
             }
         }
@@ -353,7 +353,8 @@ impl<'a> Rules<'a> {
         if state == VpsState::Deleting {
             self.refuse_if_busy(vps, Job::controls_start_and_stop)?;
         }
-        let is_so = state == if is_on { VpsState::Running } else { VpsState::Stopped };
+        let wanted = if is_on { VpsState::Running } else { VpsState::Stopped };
+        let is_so = state == wanted && !self.compute.awaits_power_from_batch(id, !is_on);
         // The newer order counts, so a start ends a stop that waits for a moment without a call.
         let is_overruled =
             |job: &&Job| is_on && job.vps() == Some(id) && matches!(job.work, JobKind::Stop { .. });

@@ -107,7 +107,11 @@ impl Compute {
     pub(super) fn update_safety(&mut self, id: VpsId) {
         let Some(vps) = self.vps(id) else { return };
         let safety = self.safety_under(&self.defaults.clone().unwrap_or_default(), vps);
-        self.servers.entry(id).and_modify(|vps| vps.safety = safety);
+        self.servers.entry(id).and_modify(|vps| {
+            vps.safety = safety;
+            let selecting = self.plans.values().filter(|plan| plan.selects(vps));
+            vps.schedules = selecting.map(|plan| plan.schedule.name.clone()).collect();
+        });
     }
 
     /// What these defaults would make of a server. Its own settings come first, then the jobs that

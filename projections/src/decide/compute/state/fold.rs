@@ -63,6 +63,7 @@ impl Compute {
             self.revision += u64::from(is_news);
             self.evolve_partition(event);
         }
+        self.booked.take();
     }
 
     /// Follows a change on which it depends what the defaults make of servers.
@@ -202,7 +203,10 @@ impl Compute {
                     self.take_limits_as_imposed(changed.vps);
                 }
             }
-            ComputeEvent::VpsPowerSet(set) => self.apply_power_set(set),
+            ComputeEvent::VpsPowerSet(set) => {
+                self.overrule_batches(&[set.subject.id], set.is_on);
+                self.apply_power_set(set);
+            }
             ComputeEvent::VpsObserved(observed) => self.apply_vps_observed(observed, at),
             ComputeEvent::VpsMoved(moved) => self.apply_vps_moved(moved, at),
             ComputeEvent::VpsRemoved(removed) => self.apply_vps_removed(removed.subject.id, at),
@@ -262,6 +266,14 @@ impl Compute {
                 drop(self.call_records.insert(set.partition.clone(), set.clone()))
             }
             ComputeEvent::CallsRead(_) => {}
+            ComputeEvent::PartitionDescribed(new) => {
+                self.descriptions.insert(new.partition.clone(), new.clone());
+            }
+            ComputeEvent::BatchOrdered(order) => self.apply_batch_ordered(order, command, at),
+            ComputeEvent::BatchAdvanced(advanced) => self.apply_batch_advanced(advanced, at),
+            ComputeEvent::BatchCancelled(cancelled) => {
+                self.change_batch(cancelled.batch, at, |batch| batch.is_cancelled = true)
+            }
             ComputeEvent::DefaultsFollowed(followed) => self.apply_defaults_followed(followed),
             ComputeEvent::RoundClaimed(round) => self.apply_round_claimed(round, command, at),
             ComputeEvent::RoutinesBegun(begun) => self.apply_routines_begun(begun),
@@ -362,6 +374,7 @@ impl Compute {
             failovers: Vec::new(),
             former_addresses: Vec::new(),
             safety: Safety::default(),
+            schedules: Vec::new(),
         };
         vps.history.had_job = self.plans().any(|plan| plan.copies_to_destination(&vps));
         self.retired.retain(|address| !profile.has_address(*address));
@@ -411,10 +424,8 @@ impl Compute {
 
     fn apply_vps_moved(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
         self.note_move_in_drains(subject.id, to.host);
-        let from = self.vps(subject.id).map(|vps| vps.place.clone());
         self.move_image(subject.id, to);
         self.set_new_host(subject.id, to, at);
-        from.iter().for_each(|from| self.forget_orphaned_image(subject.id, from));
         // Only a takeover sets `mac_held_by`, and its job has just ended, so it is the last ended
         // job.
         if let Some(job) =
@@ -478,7 +489,7 @@ impl Compute {
         self.service_facts.remove(&id);
         self.drains.values_mut().for_each(|drain| drain.forget_server(id));
         let gone = self.servers.remove(&id);
-        gone.iter().for_each(|vps| self.forget_orphaned_image(id, &vps.place));
+        gone.iter().for_each(|vps| self.pass_image_on(id, &vps.place));
         gone.iter().for_each(|vps| self.forget_server_in_sites(id, vps.epoch));
         self.retire_addresses(gone.iter().flat_map(|vps| vps.profile.addresses()).map(|own| own.address));
         for plan in self.plans.values_mut() {
@@ -497,6 +508,9 @@ impl Compute {
         self.count_failover(&job);
         self.note_copy_target(&job);
         self.note_attempt_in_drains(&job);
+        if matches!(job.work, JobKind::Stop { .. }) {
+            self.overrule_batches(job.vps().as_slice(), false);
+        }
         self.note_job_in_repository(&job);
         self.note_copy_to_site(&job);
         if let (JobKind::Restore { of, .. }, Some(vps)) = (&job.work, job.vps()) {
@@ -643,7 +657,7 @@ impl Compute {
             }
             self.note_abandoned(leftover, *job);
             self.leftovers.insert(leftover.clone(), *job);
-            self.forget_orphaned_image(leftover.vps, &leftover.place);
+            self.pass_image_on(leftover.vps, &leftover.place);
         }
     }
 

@@ -7,6 +7,7 @@ const SITE: &str = "other";
 const SLOW: Rate = Rate { bytes: 19_000_000, millis: 8_000, busy_millis: 8_000, limiter: Limiter::Link };
 
 pub(super) const ROWS: &[Row] = &[
+    (AlertKind::TollFraud, call_new_countries, |scene| scene.cluster.world.pass(24 * HOUR)),
     (
         AlertKind::ServerFailed,
         |scene| _ = scene.cluster.observe("pbx", Condition::Failed(problem())),
@@ -174,4 +175,21 @@ fn set_quota(scene: &mut Scene, percent: u64) {
     let quota_bytes = Some(scene.cluster.state().bytes_of_source(SITE) * 100 / percent);
     let change = SourceChange { quota_bytes, keep_days: None };
     scene.cluster.ask_remote(RemoteCommand::ChangeSource(SITE.to_owned(), change)).unwrap();
+}
+
+fn call_new_countries(scene: &mut Scene) {
+    let noted = NoteObserved {
+        kind: NoteKind::RuleObserved,
+        source: [192, 0, 2, 33].into(),
+        source_port: 5060,
+        victim: scene.cluster.nic("pbx").addresses[0].address,
+        victim_port: 5060,
+        attack: AttackKind::Invite,
+        rule: Some(Rule::AccountFraud),
+        account: Text::new(b"101@pbx"),
+        user_agent: Text::default(),
+        count: 10,
+        line: Text::default(),
+    };
+    scene.cluster.world.observe(1, CommandBody::Observe(noted.into()));
 }

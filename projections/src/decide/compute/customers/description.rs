@@ -1,0 +1,66 @@
+//! What the provider writes about a customer: a display name, a contact and a note.
+
+use log_format::event::{PartitionDescribed, Privilege};
+
+use crate::decide::Refused;
+use crate::decide::access::values::is_visible_line;
+use crate::decide::compute::command::DescriptionChange;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+
+/// The most characters of each text.
+const MAX_DISPLAY_NAME: usize = 100;
+const MAX_CONTACT: usize = 200;
+const MAX_NOTE: usize = 2_000;
+
+impl DescriptionChange {
+    /// Refuses a text that is too long, or that has characters which could deceive a reader.
+    pub fn check(&self) -> Result<(), Refused> {
+        let lines = [
+            ("display_name", &self.display_name, MAX_DISPLAY_NAME, "City Bank"),
+            ("contact", &self.contact, MAX_CONTACT, "Ana Ruiz, ana@example.net"),
+        ];
+        for (field, text, most, example) in lines {
+            if let Some(text) =
+                text.as_ref().filter(|text| most < text.chars().count() || !is_visible_line(text))
+            {
+                let advice =
+                    format!("is not one line of up to {most} visible characters, such as '{example}'");
+                return Err(Refused::invalid(field, text, advice));
+            }
+        }
+        let is_wrong =
+            |note: &&String| MAX_NOTE < note.chars().count() || !note.split('\n').all(is_visible_line);
+        self.note.as_ref().filter(is_wrong).map_or(Ok(()), |note| {
+            Err(Refused::invalid(
+                "note",
+                note,
+                format!("is not a text of up to {MAX_NOTE} visible characters"),
+            ))
+        })
+    }
+}
+
+impl Compute {
+    /// What the provider has written about a customer.
+    pub fn description_of(&self, partition: &str) -> Option<&PartitionDescribed> {
+        self.descriptions.get(partition)
+    }
+}
+
+impl Rules<'_> {
+    pub(super) fn describe(&self, partition: String, change: DescriptionChange) -> Decided {
+        self.rights.need(Privilege::PartitionEdit)?;
+        self.need_customer(&partition, Privilege::PartitionEdit)?;
+        change.check()?;
+        let before = self.compute.description_of(&partition).cloned().unwrap_or_default();
+        let before = PartitionDescribed { partition, ..before };
+        let after = PartitionDescribed {
+            partition: before.partition.clone(),
+            display_name: change.display_name.unwrap_or_else(|| before.display_name.clone()),
+            contact: change.contact.unwrap_or_else(|| before.contact.clone()),
+            note: change.note.unwrap_or_else(|| before.note.clone()),
+        };
+        Ok(Vec::from_iter((after != before).then(|| after.into())))
+    }
+}

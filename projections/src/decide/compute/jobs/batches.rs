@@ -1,0 +1,275 @@
+//! The rules for batches. Each server's turn is decided by the rule for that server alone, with the
+//! rights that the batch's author has by then.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use log_format::event::{
+    BatchAction, BatchAdvanced, BatchCancelled, BatchOrdered, BatchWork, Condition, Event, JobOutcome, Kind,
+    Privilege, Problem, ProblemCode, Turn, TurnState,
+};
+use log_format::ids::{BatchId, RunId, VpsId};
+
+use super::idle::MAX_DEADLINE_SECONDS;
+use crate::decide::compute::command::{BatchCommand, IdleWork};
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::batches::Batch;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, ScheduleState, VpsState};
+use crate::decide::compute::values::check_range;
+use crate::decide::{Caller, Command, Refused, Rights, SYSTEM};
+
+/// The most servers of a batch. Their ids fit into one event.
+pub const MAX_BATCH_SERVERS: usize = 3_000;
+/// The most open batches. Customers get none once half of them are taken.
+const MAX_OPEN_BATCHES: usize = 64;
+/// The most open batches with servers of one customer, for him to get another.
+const MAX_BATCHES_OF_CUSTOMER: usize = 2;
+/// The most turns of a batch at once, with those that wait for a moment without a call.
+const MAX_TURNS: usize = 64;
+/// Of those, the most that start or stop, and the most that move.
+const MAX_POWER_TURNS: usize = 16;
+const MAX_MOVING_TURNS: usize = 4;
+/// The most turns that one log entry begins or ends.
+const MAX_TURNS_PER_ENTRY: usize = 16;
+/// A batch adds no run to a job with so many open ones. The rest is for the job's own times.
+const MAX_RUNS_BESIDE: usize = 8;
+/// The most characters that the log keeps of a refusal.
+const MAX_REFUSAL_CHARACTERS: usize = 500;
+
+const fn privilege_for(action: BatchAction) -> Privilege {
+    match action {
+        BatchAction::Start | BatchAction::Stop | BatchAction::Restart => Privilege::VpsOperate,
+        BatchAction::Move => Privilege::VpsTakeover,
+        BatchAction::Replicate | BatchAction::Backup => Privilege::ReplicationEdit,
+    }
+}
+
+fn refused_turn(vps: VpsId, why: &Refused) -> Turn {
+    let detail = why.to_string().chars().take(MAX_REFUSAL_CHARACTERS).collect();
+    Turn { vps, job: None, state: TurnState::Refused(why.code().to_owned(), detail) }
+}
+
+/// `None` while the job is at work.
+fn end_of(job: &Job) -> Option<TurnState> {
+    Some(match &job.end.as_ref()?.1 {
+        JobOutcome::Completed => TurnState::Done,
+        JobOutcome::Failed(problem) => TurnState::Failed(problem.clone()),
+        JobOutcome::Cancelled(_) => TurnState::Cancelled,
+    })
+}
+
+impl Batch {
+    /// Whether a caller may know of it. Its refusals are worded for its author, so a customer sees
+    /// only his own batches.
+    pub fn is_shown_to(&self, rights: &Rights) -> bool {
+        (rights.reaches(SYSTEM) || rights.user == self.order.user)
+            && self.subjects.iter().all(|subject| rights.reaches(&subject.partition))
+    }
+}
+
+impl Compute {
+    /// The end of a server's copies in these runs: the first that has not completed, or else the
+    /// last.
+    fn end_of_copies(&self, vps: VpsId, runs: &[RunId]) -> Option<Turn> {
+        let end_in = |id: &RunId| {
+            let run = self.run(*id).map(|(_, run)| run);
+            let mut jobs = run.iter().flat_map(|run| &run.jobs).filter_map(|id| self.job(*id));
+            match jobs.find(|job| job.vps() == Some(vps)) {
+                Some(job) => Some(Turn { vps, job: Some(job.id), state: end_of(job)? }),
+                None if run.is_some_and(|run| run.waiting.contains(&vps)) => None,
+                None => Some(Turn { vps, job: None, state: TurnState::Cancelled }),
+            }
+        };
+        let ends: Vec<Turn> = runs.iter().map(end_in).collect::<Option<_>>()?;
+        ends.iter().find(|turn| turn.state != TurnState::Done).or(ends.last()).cloned()
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn decide_for_batch(&self, asked: BatchCommand) -> Decided {
+        match asked {
+            BatchCommand::Cancel(batch) => self.cancel_batch(batch),
+            BatchCommand::Order(work, servers) => self.order_batch(work, servers),
+        }
+    }
+
+    fn order_batch(&self, work: BatchWork, mut servers: Vec<VpsId>) -> Decided {
+        let mut seen = BTreeSet::new();
+        servers.retain(|id| seen.insert(*id));
+        if !(1..=MAX_BATCH_SERVERS).contains(&servers.len()) {
+            let advice = format!("is no number of servers for a batch; name 1 to {MAX_BATCH_SERVERS}");
+            return Err(Refused::invalid("vps", &servers.len().to_string(), advice));
+        }
+        servers.iter().try_for_each(|id| self.vps(*id, privilege_for(work.action)).map(drop))?;
+        self.check_batch_work(work)?;
+        let is_own = |batch: &&Batch| batch.subjects.iter().all(|own| self.rights.reaches(&own.partition));
+        let open = || self.compute.open_batches();
+        let has_room = match self.is_provider() {
+            true => open().count() < MAX_OPEN_BATCHES,
+            false => {
+                open().count() < MAX_OPEN_BATCHES / 2
+                    && open().filter(is_own).count() < MAX_BATCHES_OF_CUSTOMER
+            }
+        };
+        if !has_room {
+            let detail = "too many batches are at work; wait for the end of one, or cancel it";
+            return Err(Refused::Conflict("list_full", detail.to_owned()));
+        }
+        let (batch, Rights { user, token, .. }) = (BatchId::new(self.unique_bytes(b"batch")), &self.rights);
+        Ok(vec![BatchOrdered { batch, work, servers, by: self.actor(), user: *user, token: *token }.into()])
+    }
+
+    fn check_batch_work(&self, BatchWork { action, to, idle_seconds }: BatchWork) -> Result<(), Refused> {
+        if let Some(host) = to.filter(|_| action != BatchAction::Move) {
+            return Err(Refused::invalid("to", &self.host_name(host), "is only for a move; leave it out"));
+        }
+        if idle_seconds.is_some()
+            && !matches!(action, BatchAction::Move | BatchAction::Stop | BatchAction::Restart)
+        {
+            return Err(Refused::invalid("when_idle", action.name(), "cuts no call; leave when_idle out"));
+        }
+        check_range("deadline_seconds", idle_seconds.unwrap_or(0), 0, MAX_DEADLINE_SECONDS)?;
+        to.map_or(Ok(()), |host| self.need_active_host(host))
+    }
+
+    fn cancel_batch(&self, id: BatchId) -> Decided {
+        let batch = self.compute.batch(id).filter(|batch| batch.is_shown_to(&self.rights));
+        let batch = batch.ok_or_else(|| Refused::NotFound("batch", id.to_string()))?;
+        self.rights.need(privilege_for(batch.order.work.action))?;
+        Ok(Vec::from_iter(batch.waiting().next().map(|_| BatchCancelled { batch: id }.into())))
+    }
+
+    /// Ends the turns of a batch that are over, or else begins its next ones.
+    pub(super) fn advance_batches(&self) -> Option<Vec<Event>> {
+        self.compute.open_batches().find_map(|batch| {
+            let BatchOrdered { batch: id, work, by, .. } = &batch.order;
+            let ended = batch.running().filter_map(|turn| self.end_of_turn(work.action, turn));
+            let (mut events, mut turns) = (Vec::new(), Vec::from_iter(ended.take(MAX_TURNS_PER_ENTRY)));
+            if turns.is_empty() && batch.waiting().next().is_some() {
+                let Some(rights) = self.rights_of_author(&batch.order) else {
+                    return Some(vec![BatchCancelled { batch: *id }.into()]);
+                };
+                let command =
+                    Command { by: Caller { actor: by.clone(), ..Caller::SYSTEM }, ..self.command.clone() };
+                (events, turns) = Rules { rights, command: &command, ..*self }.next_turns(batch)?;
+            }
+            turns.first()?;
+            events.push(BatchAdvanced { batch: *id, turns, by: by.clone() }.into());
+            Some(events)
+        })
+    }
+
+    /// `None` once the user is suspended or removed, or the token has ended.
+    fn rights_of_author(&self, order: &BatchOrdered) -> Option<Rights> {
+        let (Some(user), accounts) = (order.user, &self.model.accounts) else { return Some(Rights::all()) };
+        let token = match order.token {
+            Some(id) => Some(accounts.token(id).filter(|token| token.is_active(self.now.clock))?),
+            None => None,
+        };
+        Some(accounts.rights_of(accounts.user(user).filter(|user| user.is_active())?, token))
+    }
+
+    /// An entry begins the work of one server, so that its audit record is of one customer.
+    fn next_turns(&self, batch: &Batch) -> Option<(Vec<Event>, Vec<Turn>)> {
+        let (work, vps) = (batch.order.work, batch.waiting().next()?);
+        if batch.overruled.contains(&vps) {
+            return Some((Vec::new(), vec![Turn { vps, job: None, state: TurnState::Cancelled }]));
+        }
+        let is_busy =
+            |turn: &&Turn| !turn.job.and_then(|id| self.compute.job(id)).is_some_and(Job::awaits_idle);
+        let most = if work.action == BatchAction::Move { MAX_MOVING_TURNS } else { MAX_POWER_TURNS };
+        (batch.running().count() < MAX_TURNS && batch.running().filter(is_busy).count() < most)
+            .then_some(())?;
+        let begun = match (work.action, work.idle_seconds) {
+            (BatchAction::Replicate | BatchAction::Backup, _) => return Some(self.next_copies(batch)),
+            (BatchAction::Start, _) => self.set_power(vps, true, None),
+            (BatchAction::Stop, None) => self.set_power(vps, false, None),
+            (BatchAction::Stop, Some(seconds)) => self.when_idle(vps, IdleWork::Stop(None), seconds),
+            (BatchAction::Restart, None) => self.restart(vps),
+            (BatchAction::Restart, Some(seconds)) => self.when_idle(vps, IdleWork::Restart, seconds),
+            (BatchAction::Move, _) => self.move_in_batch(vps, work),
+        };
+        match begun.and_then(|events| self.refuse_start_while_suspended(&events).map(|()| events)) {
+            Ok(events) => {
+                let job =
+                    events.iter().any(|event| event.kind() == Kind::JobStarted).then(|| self.new_job_id());
+                let state = if events.is_empty() { TurnState::Done } else { TurnState::Running(Vec::new()) };
+                Some((events, vec![Turn { vps, job, state }]))
+            }
+            // The cluster or the customer has all tasks that it may have, until one ends.
+            Err(Refused::Full(..) | Refused::Conflict("quota_exceeded", _))
+                if !self.compute.open.is_empty() =>
+            {
+                None
+            }
+            Err(why) => Some((Vec::new(), vec![refused_turn(vps, &why)])),
+        }
+    }
+
+    fn move_in_batch(&self, id: VpsId, work: BatchWork) -> Decided {
+        let vps = self.vps(id, Privilege::VpsTakeover)?;
+        if work.to == Some(vps.place.host) {
+            return Ok(Vec::new());
+        }
+        self.need_active_host(vps.place.host)?;
+        let to = work.to.or_else(|| self.compute.best_other_host(vps)).ok_or_else(|| {
+            let detail = format!("no other host can take {}; see `palisade capacity show`", vps.profile.name);
+            Refused::Conflict("no_capacity", detail)
+        })?;
+        match work.idle_seconds {
+            Some(seconds) => self.when_idle(id, IdleWork::Move(Some(to)), seconds),
+            None => self.move_vps(id, Some(to)),
+        }
+    }
+
+    /// Several servers share a run of each job, which keeps to the hosts' bounds on copies.
+    fn next_copies(&self, batch: &Batch) -> (Vec<Event>, Vec<Turn>) {
+        let (mut by_job, mut turns) = (BTreeMap::<&String, (&ScheduleState, Vec<VpsId>)>::new(), Vec::new());
+        for vps in batch.waiting().take(MAX_TURNS_PER_ENTRY) {
+            match self.jobs_that_copy(vps, batch.order.work.action == BatchAction::Backup) {
+                Ok(plans) if plans.iter().any(|plan| MAX_RUNS_BESIDE <= plan.open_runs().count()) => break,
+                Ok(plans) => {
+                    let runs = plans.iter().map(|plan| self.new_run_id(plan)).collect();
+                    turns.push(Turn { vps, job: None, state: TurnState::Running(runs) });
+                    for plan in plans {
+                        by_job.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(vps);
+                    }
+                }
+                Err(why) => turns.push(refused_turn(vps, &why)),
+            }
+            // Each turn names its runs, and all must fit into one event.
+            if MAX_TURNS <= by_job.len() {
+                break;
+            }
+        }
+        (by_job.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect(), turns)
+    }
+
+    /// `None` while the turn lasts.
+    fn end_of_turn(&self, action: BatchAction, turn: &Turn) -> Option<Turn> {
+        if let TurnState::Running(runs) = &turn.state
+            && !runs.is_empty()
+        {
+            return self.compute.end_of_copies(turn.vps, runs);
+        }
+        let mut state = turn.job.and_then(|id| self.compute.job(id)).map_or(Some(TurnState::Done), end_of)?;
+        if state == TurnState::Done && action != BatchAction::Move {
+            state = self.end_of_power(turn.vps, action != BatchAction::Stop)?;
+        }
+        Some(Turn { state, ..*turn })
+    }
+
+    /// A start or a stop is over when the server's host has answered it, or cannot.
+    fn end_of_power(&self, id: VpsId, is_on: bool) -> Option<TurnState> {
+        let Some(vps) = self.compute.vps(id).filter(|vps| vps.is_on == is_on) else {
+            return Some(TurnState::Cancelled);
+        };
+        if let Err(why) = self.survey_of_active_host(vps.place.host) {
+            return Some(TurnState::Failed(Problem::new(ProblemCode::HostInactive, why.to_string())));
+        }
+        match (self.compute.state_of(vps), &vps.condition.0) {
+            (VpsState::Failed, Condition::Failed(problem)) => Some(TurnState::Failed(problem.clone())),
+            (state, _) => matches!(state, VpsState::Running | VpsState::Stopped).then_some(TurnState::Done),
+        }
+    }
+}

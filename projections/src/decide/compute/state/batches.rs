@@ -1,0 +1,131 @@
+//! The state of batches: which servers wait, which are at work, and how the others have ended.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use log_format::event::{BatchAction, BatchAdvanced, BatchOrdered, Subject, Turn, TurnState};
+use log_format::ids::{BatchId, CommandId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::Compute;
+
+/// The most ended batches that the state keeps, and the most servers in all of them.
+const MAX_ENDED_BATCHES: usize = 64;
+const MAX_ENDED_TURNS: usize = 9_000;
+
+/// The same work for many servers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Batch {
+    /// The work, its servers and its author.
+    pub order: BatchOrdered,
+    /// The command that asked.
+    pub command: CommandId,
+    /// The servers, with the names and partitions that they had then.
+    pub subjects: Vec<Subject>,
+    /// The turns that have come.
+    pub turns: BTreeMap<VpsId, Turn>,
+    /// Whether the other servers get none.
+    pub is_cancelled: bool,
+    /// The waiting servers that a later order has switched the other way.
+    pub(in crate::decide::compute) overruled: BTreeSet<VpsId>,
+    /// When it was asked for.
+    pub started_at: Timestamp,
+    /// When its last turn ended.
+    pub ended_at: Option<Timestamp>,
+}
+
+/// Whether an action switches its servers on or off, if it does either.
+const fn power_of(action: BatchAction) -> Option<bool> {
+    match action {
+        BatchAction::Start | BatchAction::Restart => Some(true),
+        BatchAction::Stop => Some(false),
+        BatchAction::Move | BatchAction::Replicate | BatchAction::Backup => None,
+    }
+}
+
+impl Batch {
+    /// The servers whose turns are still to come, the next one first.
+    pub(in crate::decide::compute) fn waiting(&self) -> impl Iterator<Item = VpsId> {
+        self.order.servers.iter().copied().skip(self.turns.len()).take_while(|_| !self.is_cancelled)
+    }
+
+    pub(in crate::decide::compute) fn running(&self) -> impl Iterator<Item = &Turn> {
+        self.turns.values().filter(|turn| matches!(turn.state, TurnState::Running(_)))
+    }
+}
+
+impl Compute {
+    /// The open batches and the last ended ones, the oldest first.
+    pub fn batches(&self) -> impl DoubleEndedIterator<Item = &Batch> {
+        self.batches.iter()
+    }
+
+    /// Finds a batch by its id.
+    pub fn batch(&self, id: BatchId) -> Option<&Batch> {
+        self.batches().find(|batch| batch.order.batch == id)
+    }
+
+    pub(in crate::decide::compute) fn open_batches(&self) -> impl Iterator<Item = &Batch> {
+        self.batches().filter(|batch| batch.ended_at.is_none())
+    }
+
+    /// Whether a batch has yet to switch a server on, or off.
+    pub(in crate::decide::compute) fn awaits_power_from_batch(&self, id: VpsId, is_on: bool) -> bool {
+        let mut alike = self.open_batches().filter(|batch| power_of(batch.order.work.action) == Some(is_on));
+        alike.any(|batch| !batch.overruled.contains(&id) && batch.waiting().any(|own| own == id))
+    }
+
+    /// The newer order counts, so no earlier batch switches these servers the other way.
+    pub(super) fn overrule_batches(&mut self, servers: &[VpsId], is_on: bool) {
+        for batch in self.batches.iter_mut().filter(|batch| power_of(batch.order.work.action) == Some(!is_on))
+        {
+            let servers = BTreeSet::from_iter(servers.iter().copied());
+            let own = Vec::from_iter(batch.waiting().filter(|id| servers.contains(id)));
+            batch.overruled.extend(own);
+        }
+    }
+
+    pub(super) fn apply_batch_ordered(&mut self, order: &BatchOrdered, command: CommandId, at: Timestamp) {
+        if let Some(is_on) = power_of(order.work.action) {
+            self.overrule_batches(&order.servers, is_on);
+        }
+        let subjects = order.servers.iter().filter_map(|id| Some(self.vps(*id)?.subject())).collect();
+        self.batches.push(Batch {
+            order: order.clone(),
+            command,
+            subjects,
+            turns: BTreeMap::new(),
+            is_cancelled: false,
+            overruled: BTreeSet::new(),
+            started_at: at,
+            ended_at: None,
+        });
+    }
+
+    pub(super) fn apply_batch_advanced(&mut self, advanced: &BatchAdvanced, at: Timestamp) {
+        let turns = advanced.turns.iter().map(|turn| (turn.vps, turn.clone()));
+        self.change_batch(advanced.batch, at, |batch| batch.turns.extend(turns));
+    }
+
+    pub(super) fn change_batch(&mut self, id: BatchId, at: Timestamp, change: impl FnOnce(&mut Batch)) {
+        let Some(batch) = self.batches.iter_mut().find(|batch| batch.order.batch == id) else { return };
+        change(batch);
+        if batch.waiting().next().is_none() && batch.running().next().is_none() {
+            batch.ended_at = Some(at);
+            self.forget_old_batches();
+        }
+    }
+
+    fn forget_old_batches(&mut self) {
+        let ended = BTreeMap::from_iter(
+            self.batches().filter_map(|batch| Some((batch.ended_at?, batch.subjects.len()))),
+        );
+        let mut turns = 0;
+        let kept = ended.into_iter().rev().take(MAX_ENDED_BATCHES).take_while(|(_, own)| {
+            turns += own;
+            turns <= MAX_ENDED_TURNS
+        });
+        let oldest = kept.map(|(at, _)| at).min();
+        self.batches.retain(|batch| batch.ended_at.is_none() || oldest <= batch.ended_at);
+    }
+}
