@@ -78,7 +78,7 @@ codes! {
     /// The caller's role or token does not allow it.
     Forbidden = "forbidden", FORBIDDEN, "You may not do that";
     /// The partition of the caller, or of the server that is to start, is suspended.
-    PartitionSuspended = "partition_suspended", FORBIDDEN, "This partition is suspended";
+    PartitionSuspended = "partition_suspended", FORBIDDEN, "This customer is suspended";
     /// The caller's role needs a second factor.
     SecondFactorMissing = "second_factor_missing", FORBIDDEN, "Set up a second factor first";
     /// A repeated request cannot get the secret of the first.

@@ -95,6 +95,11 @@ impl Body {
         Self { stream, largest: limits.body_bytes, within: limits.body_time }
     }
 
+    /// Allows so many bytes.
+    pub(crate) const fn allow(&mut self, bytes: usize) {
+        self.largest = bytes;
+    }
+
     /// Allows the size and time of a file.
     pub(crate) fn expect_file(&mut self, limits: &Limits) {
         (self.largest, self.within) = (limits.file_bytes, limits.file_time);

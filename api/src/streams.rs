@@ -88,7 +88,7 @@ mod tests {
             held.len() - before
         };
         assert_eq!(fill(0..10, &["bank"]), 64);
-        assert_eq!(fill(10..11, &["bank", "shop"]), 16, "as many as a user of one partition");
+        assert_eq!(fill(10..11, &["bank", "shop"]), 16, "as many as a user of one customer");
         let others: Vec<usize> =
             (2..16).map(|number| fill(10 * number..10 * number + 10, &[&number.to_string()])).collect();
         assert_eq!(others, [64, 64, 64, 64, 32, 16, 8, 4, 2, 1, 1, 0, 0, 0]);

@@ -124,6 +124,7 @@ impl Viewer<'_> {
         let partition = |name: &String| self.sees_partition(name, at);
         let subject = |subject: &Subject| partition(&subject.partition);
         let job = |id: JobId| compute.job(id).is_some_and(|job| self.sees_job(job));
+        let batch = |id| compute.batch(id).is_some_and(|batch| batch.is_shown_to(self.rights));
         let server = |id: VpsId| compute.vps(id).is_some_and(|vps| partition(&vps.profile.partition));
         let network = |name: &str| compute.network(name).is_some_and(|found| partition(&found.partition));
         let offered = |offer: &ImageOffer| match offer {
@@ -141,6 +142,10 @@ impl Viewer<'_> {
             E::VpsRemoved(event) => subject(&event.subject),
             E::VpsEntered(event) => subject(&event.subject),
             E::CallRecordsSet(set) => set.partition.as_ref().is_none_or(partition),
+            E::PartitionDescribed(new) => partition(&new.partition),
+            E::BatchOrdered(event) => batch(event.batch),
+            E::BatchAdvanced(event) => batch(event.batch),
+            E::BatchCancelled(event) => batch(event.batch),
             E::CallsRead(read) => partition(&read.partition),
             E::PacketsFiltered(event) => subject(&event.subject),
             E::SipAnswered(event) => subject(&event.subject),

@@ -1,5 +1,6 @@
 //! Requests and answers about virtual servers and customers.
 
+mod batch;
 mod calls;
 mod customer;
 mod dataset;
@@ -10,7 +11,9 @@ mod forward;
 mod holding;
 mod host_servers;
 mod image;
+mod lists;
 mod network;
+mod overview;
 mod partition_protection;
 mod point;
 mod problem;
@@ -27,6 +30,7 @@ mod vps_changes;
 
 use serde::{Deserialize, Deserializer};
 
+pub use self::batch::*;
 pub use self::calls::*;
 pub use self::customer::*;
 pub use self::dataset::*;
@@ -37,7 +41,9 @@ pub use self::forward::*;
 pub use self::holding::*;
 pub use self::host_servers::*;
 pub use self::image::*;
+pub use self::lists::*;
 pub use self::network::*;
+pub use self::overview::*;
 pub use self::partition_protection::*;
 pub use self::point::*;
 pub use self::problem::*;

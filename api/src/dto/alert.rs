@@ -68,7 +68,7 @@ impl ComputeView<'_> {
         if is_of_provider {
             return Some(shown());
         }
-        let remedy = "your provider has to mend this".to_owned();
+        let remedy = "your provider has to fix this".to_owned();
         (is_concerned && alert.severity == Severity::Critical).then(|| ClusterAlert { remedy, ..shown() })
     }
 
@@ -87,7 +87,7 @@ impl ComputeView<'_> {
             silenced_until: until.map(Time::from),
             headline: escape_for_display(&headline(alert, &rows)),
             affected: rows.iter().map(|row| self.affected_server(row)).collect(),
-            dismissible: is_recorded && AlertKind::of(alert).and_then(AlertKind::part).is_some(),
+            dismissible: is_recorded && AlertKind::of(alert).is_some_and(AlertKind::is_dismissible),
             ..for_reader(alert, host, ended_at, sees)
         }
     }

@@ -1,11 +1,14 @@
 //! Builds the answers about virtual servers, their tasks and their copies from the read models.
 
+mod batch;
 mod customer;
 mod failover;
 mod filter;
+mod health;
 mod host_servers;
 mod image;
 mod network;
+mod overview;
 mod point;
 mod quota;
 mod readiness;
@@ -29,6 +32,7 @@ pub(crate) use self::customer::{
     forgotten_line, partition_address, partition_block, partition_countries, partition_list_entry,
 };
 
+pub(crate) use self::health::{ServerRow, health_of_rows};
 pub(crate) use self::readiness::sees;
 pub(crate) use self::site::takeover_change;
 pub(crate) use self::task::{transfer_rate, vps_created};

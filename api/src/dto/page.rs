@@ -3,6 +3,7 @@
 pub(crate) use api_types::List;
 pub(crate) use api_types::cluster::Behind;
 use log_format::event::AttackKind;
+use projections::decide::{composed, quoted};
 use projections::read::{Page, SortOrder};
 
 use crate::error::ApiError;
@@ -11,6 +12,8 @@ use crate::error::ApiError;
 const USUAL_PER_PAGE: usize = 50;
 /// Rows of a page at most: an answer stays below a quarter of a megabyte.
 const MOST_PER_PAGE: usize = 200;
+/// Every row, for a list that has a bound of its own.
+pub(crate) const ALL: Page = Page { skip: 0, take: usize::MAX };
 
 /// Which rows the caller wants. Pages count from 1.
 pub(crate) fn parse(page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
@@ -23,6 +26,52 @@ pub(crate) fn parse(page: Option<usize>, per: Option<usize>) -> Result<Page, Api
         return Err(ApiError::invalid_parameter("per", reason));
     }
     Ok(Page { skip: (page - 1).saturating_mul(per), take: per })
+}
+
+/// The same for a list that is whole unless the caller asks for a page.
+pub(crate) fn parse_or_all(page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
+    if page.or(per).is_some() { parse(page, per) } else { Ok(ALL) }
+}
+
+/// Reads a parameter that is one of these words; empty means that it is not given.
+pub(crate) fn parse_word<'a>(
+    parameter: &str,
+    typed: Option<&'a str>,
+    words: &[&str],
+) -> Result<Option<&'a str>, ApiError> {
+    match typed.filter(|typed| !typed.is_empty()) {
+        Some(typed) if !words.contains(&typed) => Err(ApiError::invalid_parameter(
+            parameter,
+            format!("{} is not known; use one of {}", quoted(typed), words.join(", ")),
+        )),
+        word => Ok(word),
+    }
+}
+
+/// A part of a name to look for. Case does not count, and a blank is the same as a hyphen.
+pub(crate) struct NameSearch(String);
+
+impl NameSearch {
+    pub(crate) fn new(typed: &str) -> Self {
+        Self(Self::plain(typed.trim()))
+    }
+
+    fn plain(text: &str) -> String {
+        composed(&text.to_lowercase()).replace(' ', "-")
+    }
+
+    /// An empty search finds everything.
+    pub(crate) fn finds(&self, text: &str) -> bool {
+        self.0.is_empty() || Self::plain(text).contains(&self.0)
+    }
+}
+
+/// Sorts rows by a key. Those with the same key keep their order, in both directions.
+pub(crate) fn sort_rows<T, K: Ord>(rows: &mut [T], order: SortOrder, key: impl Fn(&T) -> K) {
+    match order {
+        SortOrder::Ascending => rows.sort_by_cached_key(key),
+        SortOrder::Descending => rows.sort_by_cached_key(|row| std::cmp::Reverse(key(row))),
+    }
 }
 
 /// Reads a sort order, such as `-since`: one of these names, with `-` in front for the largest

@@ -48,6 +48,13 @@ pub trait Figures: Send + Sync + 'static {
     /// The history that a host keeps of a server, the oldest first; `None` if it does not answer.
     fn history(&self, host: HostId, vps: VpsId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>>;
 
+    /// The same of the host itself.
+    fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>>;
+
+    /// A host's load without its processes, for which it need not take a sample; `None` if it does
+    /// not answer.
+    fn recent_load(&self, host: HostId) -> BoxFuture<'_, Option<HostLoad>>;
+
     /// The usage that the log lacks, as far as a host knows it: its own, and that of hosts whose
     /// copies it keeps; `None` if it does not answer.
     fn open_usage(&self, host: HostId) -> BoxFuture<'_, Option<Vec<(HostId, OpenDays)>>>;

@@ -43,7 +43,7 @@ impl AttackQuery {
         if call.rights()?.reaches(projections::decide::SYSTEM) {
             return ReadContext::of(call).await;
         }
-        ReadContext::of_present(call, "a partition's attacks are shown as they are now; use since and until")
+        ReadContext::of_present(call, "a customer's attacks are shown as they are now; use since and until")
             .await
     }
 

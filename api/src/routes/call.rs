@@ -104,7 +104,7 @@ impl Call {
         if rationed.is_none_or(|user| self.app.take(Act::Record, user, &rights.customer_partitions())) {
             return Ok(());
         }
-        let advice = "too many changes and exports of this user or partition; send one a second";
+        let advice = "too many changes and exports of this user or customer; send one a second";
         Err(ApiError::new(Code::TooManyAttempts, advice).retry_soon())
     }
 
@@ -127,7 +127,7 @@ impl Call {
             let name = projections::decide::plain_name(&typed);
             let exists = self.app.ports.reads.views().accounts.has_partition(&name);
             let rights = self.rights()?.within(&name).filter(|_| exists);
-            let rights = rights.ok_or(projections::decide::Refused::NotFound("partition", name))?;
+            let rights = rights.ok_or(projections::decide::Refused::NotFound("customer", name))?;
             self.caller = self.caller.take().map(|caller| Principal { rights, ..caller });
         }
         Ok(())

@@ -5,9 +5,10 @@ pub(super) mod addresses;
 pub(super) mod adoption;
 pub(super) mod archives;
 pub(super) mod backups;
-mod batch;
+pub(super) mod batches;
 pub(super) mod calls;
 pub(super) mod customers;
+mod each_server;
 mod entering;
 pub(super) mod exec;
 pub(super) mod figures;
@@ -19,6 +20,7 @@ pub(super) mod images;
 pub(super) mod networks;
 pub(super) mod new_customer;
 mod options;
+pub(super) mod overview;
 pub(super) mod partition_protection;
 pub(super) mod phones;
 pub(super) mod quotas;
@@ -27,6 +29,7 @@ pub(super) mod repositories;
 pub(super) mod root_password;
 pub(super) mod schedules;
 pub(super) mod screen;
+pub(super) mod server_list;
 mod setup;
 pub(super) mod sites;
 pub(super) mod snapshots;
@@ -149,7 +152,7 @@ fn is_name(text: &str) -> bool {
 
 /// Refuses a caller who does not reach every partition, before anything outside the log is asked.
 fn need_all_partitions(rights: &Rights) -> Result<(), Refused> {
-    let advice = "that concerns all partitions; ask an administrator of all";
+    let advice = "that concerns all customers; ask an administrator of all";
     rights.reaches_all().then_some(()).ok_or_else(|| Refused::Forbidden(advice.to_owned()))
 }
 

@@ -1,5 +1,7 @@
 //! The names of telephone systems.
 
+use std::collections::BTreeSet;
+
 use api_types::compute::ServiceState;
 use api_types::protection::PutEndpoint;
 use http::StatusCode;
@@ -39,6 +41,8 @@ const SORTS: [(&str, EndpointSort); 4] = [
 #[serde(deny_unknown_fields)]
 struct Query {
     q: Option<String>,
+    #[serde(default)]
+    external: bool,
     sort: Option<String>,
     page: Option<usize>,
     per: Option<usize>,
@@ -47,7 +51,7 @@ struct Query {
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
-    let Query { q, sort, page, per, as_of } = call.query()?;
+    let Query { q, external, sort, page, per, as_of } = call.query()?;
     let (page, text) = (page::parse(page, per)?, q.as_deref().and_then(TextFilter::new));
     let (sort, order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
     context.catch_up(as_of.map(LogIndex::new)).await?;
@@ -55,7 +59,15 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let health = fetch_health(&call.app, |_| is_present).await;
     context.json(&context.view(|views| {
         let as_of = as_of.map_or_else(|| views.applied(), LogIndex::new);
-        let found = views.endpoints.find(&EndpointQuery { text: text.as_ref(), sort, order, as_of, page });
+        let mut found = views
+            .endpoints
+            .find(&EndpointQuery { text: text.as_ref(), sort, order, as_of, page: page::ALL })
+            .items;
+        if external {
+            let hosted =
+                BTreeSet::from_iter(views.compute.servers_with_address().map(|(own, _)| IpNet::from(own)));
+            found.retain(|(network, _)| !hosted.contains(network));
+        }
         let row = |(network, named): (IpNet, _)| {
             let mut row = endpoint((network, named));
             let seen = health.iter().filter_map(|(_, report)| report.systems.get(&network));
@@ -71,8 +83,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             row
         };
         List {
-            items: found.items.into_iter().map(row).collect(),
-            total: found.total,
+            total: found.len(),
+            items: found.into_iter().skip(page.skip).take(page.take).map(row).collect(),
             as_of: as_of.get(),
             now: now.to_string(),
         }

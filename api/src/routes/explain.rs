@@ -48,11 +48,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let settings = views.settings.current();
         let deciding = views.partitions_deciding(address, now).filter(|name| rights.reaches(name));
         let ruled = deciding.take(MAX_PARTITIONS_SHOWN).map(|name| {
-            partition_address(
-                name,
-                &PartitionView::new(views, name, now).ruling(address, &here),
-                here.country,
-            )
+            let own = PartitionView::new(views, name, now);
+            let ruling = own.ruling(address, &here);
+            partition_address(name, &ruling, here.country, own.offices().contains(&ruling.address))
         });
         let partitions = ruled.collect();
         let around = Surroundings { threshold: settings.block_threshold, view: &cluster };

@@ -75,7 +75,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 67] = [
+const RESOURCES: [&[Route]; 70] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -100,6 +100,7 @@ const RESOURCES: [&[Route]; 67] = [
     partners::ROUTES,
     explain::ROUTES,
     feeds::ROUTES,
+    compute::server_list::ROUTES,
     compute::vps::ROUTES,
     compute::addresses::ROUTES,
     compute::forwards::ROUTES,
@@ -115,6 +116,8 @@ const RESOURCES: [&[Route]; 67] = [
     compute::switch::ROUTES,
     compute::host_servers::ROUTES,
     compute::readiness::ROUTES,
+    compute::overview::ROUTES,
+    compute::batches::ROUTES,
     compute::tasks::ROUTES,
     compute::storage::ROUTES,
     compute::quotas::ROUTES,

@@ -1,38 +1,140 @@
 //! The list of partitions. The routes about one customer are in `compute`.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use api_types::compute::Partition;
+use api_types::compute::{Health, HealthState, Partition, PartitionCounts, PartitionList};
+use log_format::event::Privilege;
+use projections::decide::Rights;
+use projections::read::SortOrder;
+use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
+use super::compute::phones::Seen;
 use super::read_context::ReadContext;
 use super::route::Route;
 use crate::authorize::Permission;
-use crate::dto::compute::ComputeView;
-use crate::dto::page::List;
+use crate::dto::compute::{ComputeView, ServerRow, health_of_rows};
+use crate::dto::page::{self, NameSearch, sort_rows};
 use crate::error::ApiError;
+use crate::ports::ClusterView;
 
 pub(super) const ROUTES: &[Route] =
     &[Route::get("/partitions", |call| Box::pin(list(call))).needs(Permission::SignedIn)];
 
+type Filter = fn(&Health) -> bool;
+type Sort = fn(&mut [Partition], SortOrder);
+
+/// The values of `only`, in the order of their counts.
+const FILTERS: [(&str, Filter); 2] = [("trouble", has_trouble), ("unsafe", |health| !health.safe)];
+
+/// Each with whether it needs the health. The rows come in the order of their names.
+const SORTS: [(&str, (bool, Sort)); 8] = [
+    (
+        "name",
+        (false, |rows, order| {
+            if order == SortOrder::Descending {
+                rows.reverse()
+            }
+        }),
+    ),
+    ("state", (false, |rows, order| sort_rows(rows, order, |row| row.state.clone()))),
+    ("servers", (false, |rows, order| sort_rows(rows, order, |row| row.servers))),
+    ("users", (false, |rows, order| sort_rows(rows, order, |row| row.users))),
+    ("trouble", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(rank)))),
+    ("phones", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|own| own.phones)))),
+    ("calls", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|own| own.calls)))),
+    ("alerts", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|own| own.alerts)))),
+];
+
+fn has_trouble(health: &Health) -> bool {
+    health.state < HealthState::Ok || 0 < health.alerts || 0 < health.bad_calls
+}
+
+fn rank(health: &Health) -> impl Ord + use<> {
+    (
+        Reverse((health.down, health.failing, health.alerts, health.bad_calls)),
+        health.safe,
+        health.state.clone(),
+    )
+}
+
+/// This route has always ignored parameters that it does not know.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Query {
+    q: String,
+    state: Option<String>,
+    only: Option<String>,
+    sort: Option<String>,
+    health: bool,
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (rights, now) = (call.rights()?, context.now());
-    context.json(&context.view(|views| {
-        let mut servers = BTreeMap::<&str, usize>::new();
-        views.compute.servers().for_each(|vps| *servers.entry(&vps.profile.partition).or_default() += 1);
-        let own = views.accounts.partitions().filter(|name| rights.reaches(name));
-        let items = own.map(|name| {
-            let (users, state) =
-                (views.accounts.member_count(name), ComputeView::new(views, now).partition_state(name));
-            Partition {
-                name: name.to_owned(),
-                users,
-                servers: servers.get(name).copied().unwrap_or(0),
-                state,
-            }
+    let Query { q, state, only, sort, health, page, per } = call.query()?;
+    let (rights, page, search) = (call.rights()?, page::parse_or_all(page, per)?, NameSearch::new(&q));
+    let is_sorted = sort.is_some();
+    let ((sorts_by_health, sort), order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
+    let only = page::parse_word("only", only.as_deref(), &FILTERS.map(|(name, _)| name))?;
+    let state = page::parse_word("state", state.as_deref(), &["active", "suspended", "removing"])?;
+    let has_health = (health || sorts_by_health || only.is_some()) && rights.has(Privilege::VpsRead);
+    let seen =
+        Seen::of(&call.app, &context, |vps| has_health && rights.reaches(&vps.profile.partition)).await;
+    let cluster = context.cluster();
+    context.json(&seen.view(&context, |shown| {
+        let mut rows = partitions(shown, rights);
+        rows.retain(|row| {
+            state.is_none_or(|state| row.state.as_str() == state)
+                && (shown.finds_customer(&search, &row.name)
+                    || row.contact.iter().any(|contact| search.finds(contact)))
         });
-        List::whole(items.collect(), views.applied(), now)
+        let counts = has_health.then(|| add_health(shown, &cluster, &mut rows));
+        for (_, keeps) in FILTERS.iter().filter(|(name, _)| only == Some(*name)) {
+            rows.retain(|row| row.health.as_ref().is_some_and(keeps));
+        }
+        if is_sorted {
+            rows.sort_by_cached_key(|row| shown.sorting_name(&row.name));
+            sort(&mut rows, order);
+        }
+        let (total, items) = (rows.len(), rows.into_iter().skip(page.skip).take(page.take).collect());
+        PartitionList { items, total, as_of: shown.views.applied().get(), now: shown.now.into(), counts }
     }))
+}
+
+fn partitions(shown: ComputeView<'_>, rights: &Rights) -> Vec<Partition> {
+    let mut servers = BTreeMap::<&str, usize>::new();
+    shown.compute.servers().for_each(|vps| *servers.entry(&vps.profile.partition).or_default() += 1);
+    let row = |name: &str| Partition {
+        name: name.to_owned(),
+        display_name: shown.display_name(name),
+        contact: shown.text_about(name, |own| &own.contact),
+        health: None,
+        users: shown.views.accounts.member_count(name),
+        servers: servers.get(name).copied().unwrap_or(0),
+        state: shown.partition_state(name),
+    };
+    shown.views.accounts.partitions().filter(|name| rights.reaches(name)).map(row).collect()
+}
+
+fn add_health(shown: ComputeView<'_>, cluster: &ClusterView, rows: &mut [Partition]) -> PartitionCounts {
+    let mut owned: BTreeMap<String, Vec<ServerRow<'_>>> =
+        rows.iter().map(|row| (row.name.clone(), Vec::new())).collect();
+    let servers =
+        shown.rows(shown.compute.servers().filter(|vps| owned.contains_key(&vps.profile.partition)));
+    let failing_over = shown.failing_over(&servers, cluster);
+    for server in servers {
+        if let Some(own) = owned.get_mut(&server.vps.profile.partition) {
+            own.push(server);
+        }
+    }
+    for row in rows.iter_mut() {
+        row.health = owned.get(&row.name).map(|own| health_of_rows(own, &failing_over));
+    }
+    let [trouble, not_safe] =
+        FILTERS.map(|(_, keeps)| rows.iter().filter(|row| row.health.as_ref().is_some_and(keeps)).count());
+    PartitionCounts { all: rows.len(), trouble, not_safe }
 }

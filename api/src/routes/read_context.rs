@@ -73,7 +73,7 @@ impl ReadContext {
         match call.rights()?.reaches_all() {
             true => Self::of(call).await,
             false => {
-                Self::of_present(call, "the past of this is shown only for all partitions together").await
+                Self::of_present(call, "the past of this is shown only for all customers together").await
             }
         }
     }

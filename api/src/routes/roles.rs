@@ -119,7 +119,7 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
     if partition != SYSTEM
         && !(rights.reaches(&partition) && context.view(|views| views.accounts.has_partition(&partition)))
     {
-        return Err(Refused::NotFound("partition", partition).into());
+        return Err(Refused::NotFound("customer", partition).into());
     }
     let token = token.map(|id| call.find_token(&id, Some(&user))).transpose()?.map(|(token, _)| token);
     let question = AccessQuestion { user: &user, token: token.as_ref(), privilege, partition: &partition };

@@ -207,7 +207,7 @@ async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
         assert!(others.contains("pbx1") && !others.contains("bank"), "{path}: {others}");
     }
     assert_eq!(customer.get("/api/v1/alerts").await.ok()["total"], 2);
-    assert_eq!(alerts_of(&customer, "pool-gone").await[0]["remedy"], "your provider has to mend this");
+    assert_eq!(alerts_of(&customer, "pool-gone").await[0]["remedy"], "your provider has to fix this");
     assert_eq!(customer.get("/api/v1/vps/pbx1/phones").await.status, StatusCode::NOT_FOUND);
     assert_eq!(customer.get("/api/v1/vps/bank1/phones").await.ok()["items"][0]["account"], "bank1");
     for path in ["log?per=200", "outbox"] {

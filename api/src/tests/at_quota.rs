@@ -91,6 +91,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         "POST /vps/{vps}/addresses" => (Refused, json!({ "network": "LAN" })),
         "POST /vps/{vps}/snapshots" => (Refused, json!({ "label": "more" })),
         "POST /vps/{vps}/rollback" => (Refused, json!({ "to": "one" })),
+        "POST /vps-batches" => (Free, json!({ "action": "restart", "vps": ["bank1"] })),
         "POST /vps/{vps}/start"
         | "POST /vps/{vps}/stop"
         | "POST /vps/{vps}/restart"
@@ -101,6 +102,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "PUT /vps/{vps}/addresses/{address}"
         | "PUT /vps/{vps}/mac"
         | "POST /vps-tasks/{task}/cancel"
+        | "POST /vps-batches/{batch}/cancel"
         | "PUT /partitions/{partition}/countries"
         | "PATCH /partitions/{partition}/calls"
         | "POST /partitions/{partition}/blocks/remove"

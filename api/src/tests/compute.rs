@@ -158,7 +158,7 @@ async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
     let shown = tenant.get("/api/v1/vps/bank1").await.ok();
     assert_eq!([&shown["processes"], &shown["swap_bytes"]], [4_096, 0]);
     assert_eq!(shown["allowed_addresses"], json!(["10.1.0.77", "10.1.9.0/24"]));
-    assert_eq!(shown["filtered"][0]["remedy"], "palisade vps set bank1 --allow-address 10.1.0.78");
+    assert_eq!(shown["filtered"][0]["remedy"], "palisade server set bank1 --allow-address 10.1.0.78");
 
     provider.patch("/api/v1/partitions/bank", &json!({ "servers": 1, "cpus": 1.5 })).await.ok();
     provider.patch("/api/v1/partitions/bank", &json!({ "cpus": null })).await.ok();

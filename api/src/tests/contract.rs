@@ -84,8 +84,15 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 68] = [
+const READS: [(&str, &str); 75] = [
     ("/vps", "VpsList"),
+    ("/vps-names", "VpsNameList"),
+    ("/vps-batches", "BatchList"),
+    ("/overview", "Overview"),
+    ("/host-usage", "HostUsageList"),
+    ("/hosts/pbx-a/history", "VpsHistory"),
+    ("/partitions?health=true", "PartitionList"),
+    ("/partitions/bank", "PartitionQuotas"),
     ("/vps/pbx1", "VpsWithUsage"),
     ("/vps/pbx1/points", "PointList"),
     ("/vps/pbx1/history", "VpsHistory"),

@@ -17,20 +17,20 @@ use super::contract::check_answer;
 use super::host::{Client, Host};
 use crate::ports::Reads;
 
-const A: HostId = HostId::new(1);
-const B: HostId = HostId::new(2);
+pub(super) const A: HostId = HostId::new(1);
+pub(super) const B: HostId = HostId::new(2);
 const MAX_STEPS: usize = 500;
 const UNPLUGS: LeaseTerms = LeaseTerms { seconds: 20, unplugs: true, absence: None };
 
 /// On `pbx-b`: `busy` and `bank2` (in `bank`), which fail over to `pbx-a`; `slow`, which a person
 /// takes over; `bare`, which has no copy; and `off`, which is switched off.
-struct Site {
-    host: Host,
+pub(super) struct Site {
+    pub(super) host: Host,
     tracker: Tracker,
 }
 
 impl Site {
-    async fn start() -> Self {
+    pub(super) async fn start() -> Self {
         let site =
             Self { host: Host::with_partitions().await, tracker: Tracker::new(None, Duration::from_secs(2)) };
         for host in [A, B] {
@@ -58,7 +58,7 @@ impl Site {
         site
     }
 
-    fn report(&self, host: HostId, report: Report) {
+    pub(super) fn report(&self, host: HostId, report: Report) {
         self.host.world.submit_as(host, CommandBody::compute(ComputeCommand::Report(report)));
     }
 
@@ -68,7 +68,7 @@ impl Site {
     }
 
     /// The hosts that answer do every step that is due, but end no wait for calls.
-    fn work(&self) {
+    pub(super) fn work(&self) {
         for _ in 0..MAX_STEPS {
             let jobs_count = || self.host.world.views().compute.jobs().count();
             let before = jobs_count();
@@ -103,7 +103,7 @@ impl Site {
     }
 
     /// Ends the current step of a server's task.
-    fn end_step(&self, name: &str, result: Result<Output, Problem>) {
+    pub(super) fn end_step(&self, name: &str, result: Result<Output, Problem>) {
         let (host, job, step) = {
             let compute = &self.host.world.views().compute;
             let job =
@@ -114,7 +114,7 @@ impl Site {
     }
 
     /// `pbx-b` falls silent after so many seconds, and the log has that 15 s later.
-    fn lose_host(&self, seconds: u64) {
+    pub(super) fn lose_host(&self, seconds: u64) {
         let world = &self.host.world;
         world.advance(Duration::from_secs(seconds));
         let last_heard = world.now();
@@ -136,7 +136,7 @@ impl Site {
     }
 
     /// After some seconds, the leader records the alerts. Returns the number of mails so far.
-    fn look(&mut self, seconds: u64) -> usize {
+    pub(super) fn look(&mut self, seconds: u64) -> usize {
         let world = &self.host.world;
         world.advance(Duration::from_secs(seconds));
         let (cluster, now) = (world.cluster(), world.now());
@@ -147,15 +147,15 @@ impl Site {
         world.views().mail.outbox.queue(Channel::Mail).waiting().len()
     }
 
-    async fn get(&self, path: &str) -> Value {
+    pub(super) async fn get(&self, path: &str) -> Value {
         self.host.local().get(&format!("/api/v1/{path}")).await.ok()
     }
 
-    async fn post(&self, path: &str, form: Value) -> Value {
+    pub(super) async fn post(&self, path: &str, form: Value) -> Value {
         self.host.local().post(&format!("/api/v1/{path}"), &form).await.ok()
     }
 
-    async fn refusal(&self, path: &str, form: Value) -> String {
+    pub(super) async fn refusal(&self, path: &str, form: Value) -> String {
         let answer = self.host.local().post(&format!("/api/v1/{path}"), &form).await;
         assert!(answer.status.is_client_error(), "{path}: {}", answer.body);
         text(&answer.json()["detail"]).to_owned()
@@ -167,7 +167,7 @@ impl Site {
         task
     }
 
-    async fn alert(&self, kind: &str) -> Value {
+    pub(super) async fn alert(&self, kind: &str) -> Value {
         alert_for(&self.host.local(), kind).await
     }
 }
@@ -335,7 +335,7 @@ async fn one_mail_says_what_becomes_of_each_server_of_a_dead_host() {
     let fates = "pbx-b does not answer: busy (recovery point 1 min 29 s old), bank2 (recovery point 1 min 29 s old) \
                  fail over to pbx-a automatically; slow (recovery point 1 min 29 s old) waits for a person; bare has no";
     assert!(text(&alert["text"]).starts_with(fates), "{alert}");
-    assert!(text(&alert["remedy"]).contains("`palisade vps takeover --all-of pbx-b`"), "{alert}");
+    assert!(text(&alert["remedy"]).contains("`palisade server takeover --all-of pbx-b`"), "{alert}");
     let shown = site.get("vps/busy").await;
     check_answer("VpsWithUsage", &shown);
     assert_eq!(shown["failover"]["state"], "waiting");
@@ -351,7 +351,7 @@ async fn one_mail_says_what_becomes_of_each_server_of_a_dead_host() {
     assert_eq!([2, 100, 100, 3_600].map(|seconds| site.look(seconds)), [mails; 4]);
     let alert = site.alert("host-inactive").await;
     assert!(text(&alert["text"]).contains(" were taken over by pbx-a; slow"), "{alert}");
-    assert!(text(&alert["remedy"]).contains("`palisade vps failback --all-of pbx-b`"), "{alert}");
+    assert!(text(&alert["remedy"]).contains("`palisade server failback --all-of pbx-b`"), "{alert}");
 }
 
 #[tokio::test]

@@ -42,6 +42,14 @@ impl Figures for Meters {
         std::future::ready(Some(vec![self.figures()])).boxed()
     }
 
+    fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>> {
+        self.history(host, VpsId::default(), step)
+    }
+
+    fn recent_load(&self, _: HostId) -> BoxFuture<'_, Option<HostLoad>> {
+        std::future::ready(Some(HostLoad { cpu_percent: Some(12.5), ..HostLoad::default() })).boxed()
+    }
+
     fn open_usage(
         &self,
         _: HostId,
@@ -64,7 +72,7 @@ async fn a_customer_sees_only_the_history_of_own_servers_and_no_host() {
     let own = customer.get("/api/v1/vps/bank1/history?step=hour").await.ok();
     assert_eq!((&own["step_seconds"], &own["complete"]), (&json!(3_600), &json!(true)));
     assert_eq!((&own["items"][0]["cpu_percent"], &own["items"][0]["phones"]), (&json!(7.0), &Value::Null));
-    for path in ["/api/v1/vps/pbx1/history", "/api/v1/hosts/pbx-b/load"] {
+    for path in ["/api/v1/vps/pbx1/history", "/api/v1/hosts/pbx-b/load", "/api/v1/hosts/pbx-b/history"] {
         assert_eq!(customer.get(path).await.status, StatusCode::NOT_FOUND, "{path}");
         host.local().get(path).await.ok();
     }

@@ -29,7 +29,9 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "session" | "sessions" | "password" | "me" | "openapi.json" | "access" => (ALL, false),
         "one-time-passwords" => ("", false),
         "alerts" => (by_method(ALL, OPERATE), !is_read),
-        "phones" => (VIEW, false),
+        "phones" | "vps-names" => (VIEW, false),
+        // The action in the body says which further privilege a batch needs: see `batches.rs`.
+        "vps-batches" => (VIEW, false),
         "calls" if route.path.ends_with("/settings") => (by_method(VIEW, "A"), true),
         "calls" => (OPERATE, false),
         "partitions" if route.path.ends_with("/calls") => (by_method(VIEW, "AP"), false),
@@ -58,7 +60,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "networks" | "storage" | "capacity" | "schedules" | "links" | "datasets" | "images" => {
             (by_method(VIEW, "A"), true)
         }
-        "license" | "readiness" | "balance" => (by_method(VIEW, "A"), true),
+        "license" | "readiness" | "balance" | "overview" | "host-usage" => (by_method(VIEW, "A"), true),
         "setup" | "join-tokens" | "authorities" => ("A", true),
         "blocks" | "lists" | "partners" | "cluster" | "projections" | "selftest" => {
             (by_method(VIEW, OPERATE), true)
@@ -140,8 +142,8 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         Some(403)
     } else {
         // These paths name nothing of the caller.
-        let of_servers = ["{vps}", "{task}", "{point}", "{schedule}", "{dataset}", "/holdings"];
-        let of_hosts = ["load", "servers", "drain", "undrain", "takeover", "failback"];
+        let of_servers = ["{vps}", "{task}", "{batch}", "{point}", "{schedule}", "{dataset}", "/holdings"];
+        let of_hosts = ["load", "history", "servers", "drain", "undrain", "takeover", "failback"];
         let removed = ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence"];
         (is_foreign_token
             || (is_outside && ["/partitions/{partition}", "/partitions/{partition}/calls"].contains(&path))

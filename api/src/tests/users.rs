@@ -170,8 +170,8 @@ async fn each_step_of_an_explanation_has_a_code_and_the_values_of_its_sentence()
     let told = steps.map(|one| json!([one["step"], one["code"], one["passed"], one["sentence"]]));
     let expected = [
         json!(["status", "user_active", true, "ana@a.net is active."]),
-        json!(["partition", "only_in_system", false, "host.edit applies only in the partition system."]),
-        json!(["partition", "in_partition", true, "ana@a.net is in the partition bank."]),
+        json!(["partition", "only_in_system", false, "host.edit applies only to the provider, system."]),
+        json!(["partition", "in_partition", true, "ana@a.net has access to bank."]),
         json!(["role", "role_lacks", false, "The role viewer lacks host.edit."]),
         json!(["token", "token_read_only", false, format!("The token {id} is read-only.")]),
         json!(["token", "token_network", true, "It works from 192.0.2.0/24."]),

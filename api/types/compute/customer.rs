@@ -10,6 +10,10 @@ use super::{Cause, PatchPartition, VpsCreated};
 #[serde(default)]
 pub struct Partition {
     pub name: String,
+    pub display_name: Option<String>,
+    pub contact: Option<String>,
+    /// Null unless the request needs it, and without the privilege vps.read.
+    pub health: Option<super::Health>,
     /// Users who name it.
     pub users: usize,
     pub servers: usize,
@@ -94,6 +98,16 @@ pub struct PostSuspension {
 pub struct PostPartition {
     /// Lower-case letters, digits and hyphens. Blanks become hyphens.
     pub name: String,
+    /// The customer's name as people write it, in up to 100 characters. An empty text is none, as
+    /// for the next two.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<String>,
+    /// The person to call or write to, in one line of up to 200 characters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub contact: Option<String>,
+    /// Up to 2,000 characters that only the provider sees.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quota: Option<PatchPartition>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::VpsName;
 use crate::Time;
 
-/// The history of a virtual server.
+/// The history of a virtual server, or of a host.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -24,7 +24,7 @@ pub struct VpsHistory {
 pub struct VpsFigures {
     /// The beginning of the minute or hour.
     pub at: Time,
-    /// 100 is one processor.
+    /// 100 is one processor; in a host's history, all of them.
     pub cpu_percent: Option<f64>,
     pub memory_bytes: Option<u64>,
     /// The data in its volume.

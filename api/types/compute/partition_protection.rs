@@ -13,6 +13,8 @@ pub struct PartitionAddress {
     pub address: String,
     pub country: Option<String>,
     pub outcome: PartitionOutcome,
+    /// Whether phones or a trunk of the partition have worked from the address.
+    pub has_phones: bool,
     /// Whether some of its packets are dropped there.
     pub dropped: bool,
     /// Whether the partition's unblock would let it through.

@@ -12,6 +12,11 @@ use crate::cluster::HostName;
 #[serde(default)]
 pub struct PartitionQuotas {
     pub name: String,
+    pub display_name: Option<String>,
+    pub contact: Option<String>,
+    /// The provider's note. Null for the customer himself.
+    pub note: Option<String>,
+    pub health: super::Health,
     /// A later partition of the same name has another one. 0 is the partition system.
     pub id: u32,
     /// The limits that every server gets which the customer makes.
@@ -81,11 +86,22 @@ pub struct HostCapacity {
     pub bookable_memory_bytes: Option<u64>,
 }
 
-/// New quotas and limits of a partition. Null gives one its default; those left out stay.
+/// New texts, quotas and limits of a partition. Null gives a quota or a limit its default; those
+/// left out stay.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PatchPartition {
+    /// The customer's name as people write it, in up to 100 characters. An empty text is none, as
+    /// for the next two.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<String>,
+    /// The person to call or write to, in one line of up to 200 characters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub contact: Option<String>,
+    /// Up to 2,000 characters that only the provider sees.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
     #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
     pub servers: Option<Option<u64>>,
     #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]

@@ -190,7 +190,7 @@ pub struct VpsSafety {
     pub together_with: Vec<String>,
     /// The minutes between its copies to another host, by any job. Null: there are none.
     pub copied_every_minutes: Option<u16>,
-    /// Who takes it over from these copies. Null: there are none.
+    /// Who takes it over from these copies, or within its shared pool. Null: it has neither.
     pub taken_over: Option<FailoverMode>,
     /// The datasets in which it is backed up.
     pub backed_up_in: Vec<String>,

@@ -20,6 +20,10 @@ pub struct Vps {
     pub id: String,
     pub name: String,
     pub partition: String,
+    pub partition_display_name: Option<String>,
+    /// What is wrong with it, the worst first. `bad_calls` is about the last hour. A pool that
+    /// another host shares counts as a copy.
+    pub troubles: Vec<super::ServerTrouble>,
     /// The server's state. `unknown` means that its host or the host's engine service does not
     /// answer. A server whose service is checked is `starting` until its first answer.
     pub state: ServerState,

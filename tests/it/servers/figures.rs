@@ -7,7 +7,7 @@ use serde_json::Value;
 use traffic::namespaces::Place::{self, Host1, Host2, Host3};
 
 use super::Lab;
-use crate::support::wait_until;
+use crate::support::{thread_in, wait_until};
 
 const TEST: &str = "a_history_fills_survives_a_restart_and_follows_its_server";
 const MEASURED: [&str; 5] =
@@ -20,7 +20,14 @@ fn history(lab: &Lab, step: &str) -> Vec<Value> {
 }
 
 fn files(lab: &Lab, place: Place) -> usize {
-    fs::read_dir(lab.cluster.data(place).join("figures")).map_or(0, Iterator::count)
+    let files = fs::read_dir(lab.cluster.data(place).join("figures")).into_iter().flatten().flatten();
+    files.filter(|file| file.file_name() != "host").count()
+}
+
+fn answer(lab: &Lab, path: &'static str) -> Value {
+    let api = lab.cluster.api(Host3);
+    let answer = thread_in(&lab.cluster.network, Host3, move || api.call("GET", path)).join().unwrap();
+    answer.map(|answer| answer.body).unwrap_or_default()
 }
 
 fn load(lab: &Lab) -> Value {
@@ -41,6 +48,13 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
         assert!(metrics.contains(series), "{series} is not in\n{metrics}");
     }
     a_busy_process_is_shown_with_its_server(&lab);
+    let of_host = || answer(&lab, "/hosts/host1/history")["items"].as_array().cloned().unwrap_or_default();
+    wait_until("the host has a history", || {
+        of_host().iter().any(|row| row["memory_bytes"].is_number() && row["disk_bytes"].is_number())
+    });
+    wait_until("the host tells its load", || {
+        answer(&lab, "/host-usage")["items"][0]["cpu_percent"].is_number()
+    });
 
     // A server that stands still has no new processor time, so these can only be the old figures.
     lab.run("vps stop pbx");

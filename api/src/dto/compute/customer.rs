@@ -31,6 +31,7 @@ pub(crate) fn partition_address(
     partition: &str,
     ruling: &read::PartitionRuling,
     country: Option<log_format::event::Country>,
+    has_phones: bool,
 ) -> PartitionAddress {
     PartitionAddress {
         partition: partition.to_owned(),
@@ -38,6 +39,7 @@ pub(crate) fn partition_address(
         country: country.map(|country| country.to_string()),
         outcome: ruling.outcome.name().into(),
         dropped: ruling.outcome.drops(),
+        has_phones,
         can_unblock: ruling.outcome.yields_to_unblock(),
         until: ruling.outcome.until().map(Time::from),
         cause: ruling.cause.map(block_cause),

@@ -24,10 +24,10 @@ impl ComputeView<'_> {
         let (name, partition) = (&vps.profile.name, &vps.profile.partition);
         Some(match packet {
             Filtered::Mac(_) | Filtered::Address(_) => {
-                format!("palisade vps set {name} --allow-address {}", packet.value()?)
+                format!("palisade server set {name} --allow-address {}", packet.value()?)
             }
             Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => {
-                format!("palisade vps set {name} --address-filter off")
+                format!("palisade server set {name} --address-filter off")
             }
             Filtered::ConsolePort(_) => {
                 let network = &vps.profile.addresses().next()?.network;

@@ -3,11 +3,12 @@
 use api_types::compute::{
     Amounts, ClusterCapacity, HostCapacity, PartitionLimits, PartitionQuotas, PartitionState,
 };
-use log_format::event::{Resource, VpsOption};
+use log_format::event::{PartitionDescribed, Resource, VpsOption};
 use log_format::ids::HostId;
 
 use super::customer::partition_contents;
 use super::{ComputeView, hosts_for_servers};
+use crate::dto::page::NameSearch;
 
 fn amounts(amount: impl Fn(Resource) -> Option<u64>) -> Option<Amounts> {
     Some(Amounts {
@@ -46,8 +47,9 @@ impl ComputeView<'_> {
                 .accounts
                 .suspension(partition)
                 .map(|suspension| suspension.since.into()),
-            reason: None,
-            contents: None,
+            display_name: self.display_name(partition),
+            contact: self.text_about(partition, |own| &own.contact),
+            ..PartitionQuotas::default()
         }
     }
 
@@ -59,6 +61,29 @@ impl ComputeView<'_> {
             contents: Some(partition_contents(&self.compute.contents(accounts, partition, self.now))),
             ..self.quotas(partition)
         }
+    }
+
+    /// One of the texts that the provider has written about a customer.
+    pub(crate) fn text_about(
+        self,
+        partition: &str,
+        text: fn(&PartitionDescribed) -> &String,
+    ) -> Option<String> {
+        self.compute.description_of(partition).map(text).filter(|text| !text.is_empty()).cloned()
+    }
+
+    pub(crate) fn display_name(self, partition: &str) -> Option<String> {
+        self.text_about(partition, |own| &own.display_name)
+    }
+
+    /// What a customer is sorted by: the name that lists show.
+    pub(crate) fn sorting_name(self, partition: &str) -> String {
+        self.display_name(partition).as_deref().unwrap_or(partition).to_lowercase()
+    }
+
+    pub(crate) fn finds_customer(self, search: &NameSearch, partition: &str) -> bool {
+        search.finds(partition)
+            || self.compute.description_of(partition).is_some_and(|own| search.finds(&own.display_name))
     }
 
     pub(crate) fn partition_state(self, partition: &str) -> PartitionState {

@@ -36,8 +36,20 @@ fn shown_defaults(defaults: &Defaults, chosen: bool) -> SafetyDefaults {
 
 impl ComputeView<'_> {
     pub(crate) fn readiness(self, cluster: &ClusterView, rights: &Rights) -> Readiness {
-        let readiness::Readiness { hosts, backups, alerts, gaps } =
-            readiness::Readiness::of(self.hosting, cluster, |vps| sees(rights, vps));
+        self.shown_readiness(
+            readiness::Readiness::of(self.hosting, cluster, |vps| sees(rights, vps)),
+            cluster,
+            rights,
+        )
+    }
+
+    pub(super) fn shown_readiness(
+        self,
+        found: readiness::Readiness<'_>,
+        cluster: &ClusterView,
+        rights: &Rights,
+    ) -> Readiness {
+        let readiness::Readiness { hosts, backups, alerts, gaps } = found;
         let those = |is_so: fn(&BackedUp<'_>) -> bool| {
             names(backups.iter().filter(|own| is_so(own)).map(|own| own.vps))
         };
@@ -81,7 +93,7 @@ impl ComputeView<'_> {
         }
     }
 
-    fn host_readiness(self, host: &HostForecast<'_>, cluster: &ClusterView) -> HostReadiness {
+    pub(super) fn host_readiness(self, host: &HostForecast<'_>, cluster: &ClusterView) -> HostReadiness {
         let servers = Vec::from_iter(host.fates.iter().map(|(vps, fate)| self.survival(vps, *fate, cluster)));
         let those = |fate: SurvivalFate| {
             let with_fate = host.fates.iter().zip(&servers).filter(|(_, own)| own.fate == fate);
@@ -173,7 +185,9 @@ impl ComputeView<'_> {
         let others =
             |ids: &[VpsId]| names(ids.iter().filter_map(|id| self.compute.vps(*id)).filter(is_known));
         let plans = Vec::from_iter(
-            self.compute.plans().filter(|plan| plan.schedule.is_enabled && self.compute.copies(plan, vps)),
+            self.compute
+                .plans_of(vps)
+                .filter(|plan| plan.schedule.is_enabled && self.compute.copies(plan, vps)),
         );
         let to_hosts = || plans.iter().filter(|plan| plan.schedule.destination.is_host());
         let mode =
@@ -187,7 +201,12 @@ impl ComputeView<'_> {
             apart_from: others(vps.profile.apart_from()),
             together_with: others(vps.profile.together_with()),
             copied_every_minutes: to_hosts().map(|plan| plan.cycle_of(vps)).min(),
-            taken_over: mode.map(|mode| mode.name().into()),
+            taken_over: self
+                .compute
+                .is_shared(&vps.place)
+                .then(|| vps.shared_failover())
+                .or(mode)
+                .map(|mode| mode.name().into()),
             backed_up_in: plans.iter().filter_map(|plan| dataset(&plan.schedule.destination)).collect(),
             backup_proven_at: vps.proven_at().map(Time::from),
         }

@@ -105,7 +105,7 @@ impl ComputeView<'_> {
         let others = self
             .compute
             .plans()
-            .filter(|other| is_listed(other) && other.schedule.name != plan.schedule.name);
+            .filter(|other| is_listed(plan) && is_listed(other) && other.schedule.name != plan.schedule.name);
         let others: Vec<_> = others
             .map(|other| {
                 let last = other.runs.iter().rfind(|run| run.state() == RunState::Completed);

@@ -29,6 +29,15 @@ fn firmware(options: &[VpsOption]) -> Firmware {
 
 impl ComputeView<'_> {
     pub(crate) fn vps(self, vps: &decide::Vps) -> Vps {
+        Vps {
+            partition_display_name: self.display_name(&vps.profile.partition),
+            troubles: self.rows(std::iter::once(vps)).into_iter().flat_map(|row| row.troubles).collect(),
+            safety: self.safety(vps, false),
+            ..self.settings_and_state(vps)
+        }
+    }
+
+    fn settings_and_state(self, vps: &decide::Vps) -> Vps {
         let (profile, primary, state) = (&vps.profile, vps.profile.addresses().next(), self.true_state(vps));
         let off_network = self.off_network(vps).filter(|_| state == ServerState::OffNetwork);
         let (options, is_container) = (&profile.options, profile.engine == event::EngineKind::Lxc);
@@ -87,7 +96,6 @@ impl ComputeView<'_> {
             rules: own_rules(profile),
             bad_registrations_per_minute: profile.rules.bad_registrations_per_minute,
             exclude_from_backup: profile.exclusion.name().into(),
-            safety: self.safety(vps, false),
             replication_jobs: self.job_names(vps, decide::ScheduleState::is_replication),
             backup_jobs: self.job_names(vps, |plan| !plan.is_replication()),
             recovery: self.recovery_status(vps),
@@ -96,6 +104,7 @@ impl ComputeView<'_> {
             drilled_at: vps.drilled_at.map(Time::from),
             task: self.newest_task(vps),
             created_at: vps.created_at.into(),
+            ..Vps::default()
         }
     }
 
@@ -134,7 +143,7 @@ impl ComputeView<'_> {
 
     /// The names of the scheduled jobs of one kind (replication or backup) that include a server.
     fn job_names(self, vps: &decide::Vps, is_of_kind: fn(&decide::ScheduleState) -> bool) -> Vec<String> {
-        let own = self.compute.plans().filter(|plan| is_of_kind(plan) && plan.selects(vps));
+        let own = self.compute.plans_of(vps).filter(|plan| is_of_kind(plan));
         own.map(|plan| plan.schedule.name.clone()).collect()
     }
 
@@ -142,8 +151,10 @@ impl ComputeView<'_> {
     /// A point at a site counts only without one in the cluster, since no failover can use it.
     pub(crate) fn recovery_status(self, vps: &decide::Vps) -> Option<VpsRecovery> {
         let plans = |is_to_site: bool| {
-            let own =
-                self.compute.plans().filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
+            let own = self
+                .compute
+                .plans_of(vps)
+                .filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
             own.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
         let targets = BTreeSet::from_iter(plans(false).filter_map(|plan| self.compute.copy_host(plan, vps)));

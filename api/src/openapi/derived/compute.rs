@@ -6,7 +6,11 @@ use schemars::SchemaGenerator;
 use super::AddSchema;
 
 pub(super) const ANSWERS: &[AddSchema] = &[
-    SchemaGenerator::subschema_for::<List<compute::Vps>>,
+    SchemaGenerator::subschema_for::<compute::VpsList>,
+    SchemaGenerator::subschema_for::<List<compute::VpsName>>,
+    SchemaGenerator::subschema_for::<List<compute::Batch>>,
+    SchemaGenerator::subschema_for::<compute::Overview>,
+    SchemaGenerator::subschema_for::<List<compute::HostUsage>>,
     SchemaGenerator::subschema_for::<compute::VpsWithUsage>,
     SchemaGenerator::subschema_for::<List<compute::VpsTask>>,
     SchemaGenerator::subschema_for::<compute::VpsTaskStarted>,
@@ -54,11 +58,12 @@ pub(super) const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<compute::SiteInvitation>,
     SchemaGenerator::subschema_for::<compute::SiteRemoval>,
     SchemaGenerator::subschema_for::<compute::SiteTasksStarted>,
-    SchemaGenerator::subschema_for::<List<compute::Partition>>,
+    SchemaGenerator::subschema_for::<compute::PartitionList>,
 ];
 
 pub(super) const REQUESTS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<compute::PostVps>,
+    SchemaGenerator::subschema_for::<compute::PostVpsBatch>,
     SchemaGenerator::subschema_for::<compute::PatchVps>,
     SchemaGenerator::subschema_for::<compute::PutVpsMac>,
     SchemaGenerator::subschema_for::<compute::PostVpsStop>,

@@ -94,7 +94,7 @@ fn parse_last_id(text: &str) -> Result<LogIndex, ApiError> {
 
 fn proof(call: &Call, query: Query, asked: &ExportQuery) -> Result<Pieces, ApiError> {
     if !call.rights()?.reaches_all() {
-        let advice = "a proof has the records of all partitions; ask for format=jsonl to get those of yours";
+        let advice = "a proof has the records of all customers; ask for format=jsonl to get those of yours";
         return Err(ApiError::new(Code::Forbidden, advice));
     }
     let Filter { user, sought, result, is_without_automatic, .. } = &query.filter;

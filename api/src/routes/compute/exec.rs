@@ -31,7 +31,7 @@ const MAX_COMMAND_BYTES: usize = 128 << 10;
 
 async fn open_websocket(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
-    websocket::accept(call, "use `palisade vps exec`", async move |socket| serve(&visit, socket).await)
+    websocket::accept(call, "use `palisade server exec`", async move |socket| serve(&visit, socket).await)
 }
 
 async fn serve(visit: &ServerAccess, socket: Socket) {

@@ -1,7 +1,8 @@
-//! Routes that show the history of a virtual server and the load of a host.
+//! Routes that show the history of a virtual server and the load and history of a host.
 
 use api_types::compute::VpsHistory;
 use log_format::event::Privilege;
+use log_format::ids::HostId;
 use projections::decide::Refused;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -17,6 +18,7 @@ use crate::routes::users::present;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps/{vps}/history", |call| Box::pin(show_history(call))).may(Privilege::VpsRead),
     Route::get("/hosts/{host}/load", |call| Box::pin(show_load(call))).may(Privilege::HostRead),
+    Route::get("/hosts/{host}/history", |call| Box::pin(show_host_history(call))).may(Privilege::HostRead),
 ];
 
 #[derive(Deserialize)]
@@ -41,10 +43,22 @@ async fn show_history(mut call: Call) -> Result<Response, ApiError> {
     context.json(&VpsHistory { step_seconds: step.seconds(), items: items.unwrap_or_default(), complete })
 }
 
+fn host_from_path(call: &Call) -> Result<HostId, Refused> {
+    let typed = call.path_value("host");
+    find_host(&call.app, "host", typed).map_err(|_| Refused::NotFound("host", typed.to_owned()))
+}
+
 async fn show_load(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let typed = call.path_value("host");
-    let host =
-        find_host(&call.app, "host", typed).map_err(|_| Refused::NotFound("host", typed.to_owned()))?;
+    let host = host_from_path(&call)?;
     context.json(&call.app.ports.figures.load(host).await)
+}
+
+async fn show_host_history(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (host, HistoryQuery { step }) = (host_from_path(&call)?, call.query()?);
+    let answers = answering_hosts(&call.app).contains(&host);
+    let items = if answers { call.app.ports.figures.host_history(host, step).await } else { None };
+    let complete = items.is_some();
+    context.json(&VpsHistory { step_seconds: step.seconds(), items: items.unwrap_or_default(), complete })
 }

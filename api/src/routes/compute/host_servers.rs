@@ -9,7 +9,7 @@ use log_format::ids::{HostId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Job, Vps};
 use warp::reply::Response;
 
-use super::batch::{Batch, Next};
+use super::each_server::{EachServer, Next};
 use super::idle::{command_for, fetch_calls, idle_deadline};
 use super::switch::takeover_target;
 use super::{find_host, quoted, request_missing_bridge_reports};
@@ -131,7 +131,7 @@ async fn start_for_each(
     next: impl Fn(ComputeView<'_>, &Vps) -> Result<Next, ApiError>,
 ) -> Result<Response, ApiError> {
     let (write, app, rights) = (call.write()?, call.app.clone(), call.rights()?.clone());
-    let mut batch = Batch::begin(app.clone(), write).await;
+    let mut each = EachServer::begin(app.clone(), write).await;
     let mut servers: Vec<(Reverse<u32>, String, VpsId)> = {
         let views = app.ports.reads.views();
         let own =
@@ -145,7 +145,7 @@ async fn start_for_each(
             let Some(vps) = views.compute.vps(id).filter(|vps| is_chosen(vps)) else { continue };
             next(ComputeView::new(&views, now), vps)
         };
-        batch.start_or_skip(id, &name, next).await?;
+        each.start_or_skip(id, &name, next).await?;
     }
-    respond::json(StatusCode::ACCEPTED, &batch.finish())
+    respond::json(StatusCode::ACCEPTED, &each.finish())
 }

@@ -54,7 +54,7 @@ fn parse_offer(is_for_all: bool, partitions: Vec<String>) -> Result<ImageOffer, 
     match (is_for_all, partitions.is_empty()) {
         (true, true) => Ok(ImageOffer::All),
         (true, false) => {
-            Err(ApiError::invalid_field("offered_to", "name partitions or offer it to all, not both"))
+            Err(ApiError::invalid_field("offered_to", "name customers or offer it to all, not both"))
         }
         (false, _) => Ok(ImageOffer::Partitions(partitions.iter().map(|name| plain_name(name)).collect())),
     }
@@ -70,7 +70,7 @@ async fn add_image(mut call: Call) -> Result<Response, ApiError> {
 async fn offer_image(mut call: Call) -> Result<Response, ApiError> {
     let PatchImage { offered_to_all, offered_to } = call.json().await?;
     if offered_to_all.is_none() && offered_to.is_none() {
-        return Err(ApiError::invalid_field("offered_to", "send a list of partitions, or offered_to_all"));
+        return Err(ApiError::invalid_field("offered_to", "send a list of customers, or offered_to_all"));
     }
     let offer = parse_offer(offered_to_all.unwrap_or_default(), offered_to.unwrap_or_default())?;
     let name = call.path_value("image").to_owned();

@@ -81,14 +81,11 @@ fn offer_command(call: &Call, network: &VpsNetwork, typed: Vec<String>) -> Resul
     if let ImageOffer::Partitions(names) = &offer
         && let Some(unknown) = names.iter().find(is_unknown)
     {
-        let advice = format!("{} is no partition; `palisade partition list` shows them", quoted(unknown));
+        let advice = format!("{} is no customer; `palisade customer list` shows them", quoted(unknown));
         return Err(ApiError::invalid_field("offered_to", advice));
     }
     if network.partition != SYSTEM {
-        return Err(ApiError::invalid_field(
-            "offered_to",
-            "only networks of the partition system are offered",
-        ));
+        return Err(ApiError::invalid_field("offered_to", "only networks of the provider are offered"));
     }
     Ok(ComputeCommand::OfferNetwork(NetworkOffer(network.name.clone(), offer)))
 }

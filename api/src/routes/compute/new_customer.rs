@@ -1,7 +1,7 @@
 //! The route that adds a partition, and with it a whole customer: quotas, first user, server and
 //! jobs.
 //!
-//! Each is a command of its own. If one of the first four is refused, the earlier ones are taken
+//! Each is a command of its own. If one of the first five is refused, the earlier ones are taken
 //! back. The jobs and the mail only add to a customer who works, so their refusals become notes.
 
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use projections::decide::{
 use projections::read::ReadModels;
 use warp::reply::Response;
 
-use super::quotas::{limits_command, parse_quotas};
+use super::quotas::{description_command, limits_command, parse_quotas};
 
 use super::setup::{new_accounts, seal_setup};
 use super::{LONGEST_NAME, anywhere, await_task, find_host, is_auto, start_task};
@@ -65,13 +65,18 @@ impl Steps {
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
-    let PostPartition { name, quota, admin, server } = call.json().await?;
-    let limits = quota.as_ref().and_then(|form| limits_command(&plain_name(&name), form));
-    let quotas = quota.map(parse_quotas).transpose()?.unwrap_or_default();
+    let PostPartition { name, display_name, contact, note, quota, admin, server } = call.json().await?;
+    let mut form = quota.unwrap_or_default();
+    (form.display_name, form.contact, form.note) =
+        (display_name.or(form.display_name), contact.or(form.contact), note.or(form.note));
+    let (texts, limits) =
+        (description_command(&plain_name(&name), &form)?, limits_command(&plain_name(&name), &form));
+    let quotas = parse_quotas(form)?;
     let steps = Steps { app: call.app.clone(), write: call.write()?, partition: plain_name(&name) };
     let created = || CommandBody::account(PartitionCreated { partition: steps.partition.clone() });
     let mut index = steps.write.submit(&steps.app.ports, created()).await?;
-    let is_more = !quotas.is_empty() || limits.is_some() || admin.is_some() || server.is_some();
+    let is_more =
+        !quotas.is_empty() || limits.is_some() || texts.is_some() || admin.is_some() || server.is_some();
     if is_more && !steps.app.ports.reads.views().accounts.has_partition(&steps.partition) {
         let applied = steps.app.ports.reads.views().applied();
         index = steps.submit(&format!("again {applied}"), created()).await?;
@@ -90,6 +95,9 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         }
         if let Some(limits) = limits {
             steps.submit("limits", CommandBody::compute(limits)).await?;
+        }
+        if let Some(texts) = texts {
+            steps.submit("texts", CommandBody::compute(texts)).await?;
         }
         if let Some(admin) = admin {
             added.admin = Some(add_user(&steps, admin).await.map_err(|error| error.within("admin"))?);
@@ -171,7 +179,7 @@ async fn take_back(steps: &Steps) {
     drop(
         steps
             .submit(
-                "no partition",
+                "no customer",
                 CommandBody::account(PartitionRemoved { partition: steps.partition.clone() }),
             )
             .await,
@@ -242,7 +250,7 @@ fn further_commands(
         )
     });
     if network.is_none() {
-        let advice = "add a network, and then run `palisade vps address add`";
+        let advice = "add a network, and then run `palisade server address add`";
         add_note(added, NoteCode::NoAddress, "the server has no address", advice);
     }
     let jobs = [false, true].into_iter().filter(|_| wants_jobs);

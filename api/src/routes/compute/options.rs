@@ -84,7 +84,7 @@ impl TypedSafety {
         let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
         let others = |field, names: Option<Vec<String>>| {
             let advice = |typed: &str| {
-                format!("{} is no virtual server; `palisade vps list` shows them", quoted(typed))
+                format!("{} is no virtual server; `palisade server list` shows them", quoted(typed))
             };
             let ids = names.iter().flatten().map(|typed| {
                 find_vps(&views, rights, typed).map_err(|_| ApiError::invalid_field(field, advice(typed)))

@@ -6,7 +6,8 @@ use api_types::compute::{
 use http::StatusCode;
 use log_format::event::{AddressList, GeoPolicy, GeoProtection, Privilege, Text};
 use projections::decide::{ComputeCommand, PartitionCommand, Refused, SYSTEM, plain_name, quoted};
-use projections::read::{PartitionView, ReadModels};
+use projections::read::PartitionView;
+use serde::Deserialize;
 use warp::reply::Response;
 
 use super::{paginate, parse_choice, parse_field, requested_page};
@@ -14,6 +15,7 @@ use crate::dto::compute::{
     ComputeView, forgotten_line, partition_address, partition_block, partition_countries,
     partition_list_entry,
 };
+use crate::dto::page;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
 use crate::routes::explain::local_facts;
@@ -47,10 +49,11 @@ const AN_ADDRESS: &str = "an address such as 203.0.113.7";
 fn partition_of(call: &Call) -> Result<String, ApiError> {
     let name = plain_name(call.path_value("partition"));
     if !call.rights()?.reaches(&name) || !call.app.ports.reads.views().accounts.has_partition(&name) {
-        return Err(Refused::NotFound("partition", name).into());
+        return Err(Refused::NotFound("customer", name).into());
     }
     if name == SYSTEM {
-        let advice = "the partition system has the cluster's own blocks and lists; leave the partition out";
+        let advice =
+            "system is the provider, who has the cluster's own blocks and lists; leave the customer out";
         return Err(ApiError::new(Code::NotFound, advice));
     }
     Ok(name)
@@ -58,7 +61,7 @@ fn partition_of(call: &Call) -> Result<String, ApiError> {
 
 /// The past of a partition may be that of a removed one with the same name.
 async fn begin_read(call: &mut Call) -> Result<(ReadContext, String), ApiError> {
-    let instead = "a partition's protection is shown as it is now; its attacks have since and until";
+    let instead = "a customer's protection is shown as it is now; its attacks have since and until";
     let context = ReadContext::of_present(call, instead).await?;
     Ok((context, partition_of(call)?))
 }
@@ -76,11 +79,21 @@ fn list_of(call: &Call) -> Result<AddressList, ApiError> {
     found.ok_or_else(|| ApiError::new(Code::NotFound, "the lists are allow and deny"))
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct BlockQuery {
+    offices: Option<bool>,
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
 async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
     let (context, partition) = begin_read(&mut call).await?;
-    let (page, now) = (requested_page(&call)?, context.now());
+    let BlockQuery { offices, page, per } = call.query()?;
+    let (page, now) = (page::parse(page, per)?, context.now());
     context.json(&context.view(|views| {
-        let blocks = PartitionView::new(views, &partition, now).blocks();
+        let mut blocks = PartitionView::new(views, &partition, now).blocks();
+        blocks.retain(|block| offices.is_none_or(|wanted| block.has_phones == wanted));
         let show = |block| partition_block(&block, context.country_of(block.row.address));
         paginate(ComputeView::new(views, now), blocks, page, show)
     }))
@@ -102,9 +115,12 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
         typed => parse_field("address", typed, AN_ADDRESS)?,
     };
     let here = local_facts(&call.app, address);
-    let rule =
-        |views: &ReadModels| PartitionView::new(views, &partition, context.now()).ruling(address, &here);
-    context.json(&partition_address(&partition, &context.view(rule), here.country))
+    let now = context.now();
+    context.json(&context.view(|views| {
+        let own = PartitionView::new(views, &partition, now);
+        let ruling = own.ruling(address, &here);
+        partition_address(&partition, &ruling, here.country, own.offices().contains(&ruling.address))
+    }))
 }
 
 async fn unblock(mut call: Call) -> Result<Response, ApiError> {

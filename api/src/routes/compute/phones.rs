@@ -1,7 +1,8 @@
 //! Routes that list phones, and the reports of hosts that other routes add to their answers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use api_types::compute::{FailingAccount, Phone, PhoneList};
 use futures_util::future::join_all;
@@ -14,11 +15,13 @@ use warp::reply::Response;
 
 use super::{find_vps, requested_page};
 use crate::app::App;
+use crate::dto::compute::ComputeView;
 use crate::dto::list_entry::parse_network;
 use crate::dto::page;
 use crate::error::ApiError;
 use crate::ports::{HostHealth, PhoneQuery};
 use crate::routes::call::Call;
+use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 use crate::routes::users::present;
 
@@ -49,6 +52,41 @@ pub(in crate::routes) async fn fetch_health(
     let hosts = Vec::from_iter(answering_hosts(app).into_iter().filter(is_wanted));
     let reports = join_all(hosts.iter().map(|host| app.ports.health.report(*host))).await;
     hosts.into_iter().zip(reports).filter_map(|(host, report)| Some((host, report?))).collect()
+}
+
+/// What the hosts of some servers have last seen of them. The past has none of it.
+#[derive(Default)]
+pub(in crate::routes) struct Seen {
+    health: Vec<(HostId, Arc<HostHealth>)>,
+    staleness: Duration,
+}
+
+impl Seen {
+    pub(in crate::routes) async fn of(
+        app: &App,
+        context: &ReadContext,
+        is_wanted: impl Fn(&Vps) -> bool,
+    ) -> Self {
+        let hosts: BTreeSet<HostId> = context.view(|views| {
+            views.compute.servers().filter(|vps| is_wanted(vps)).map(|vps| vps.place.host).collect()
+        });
+        let asking = async {
+            let health = fetch_health(app, |host| hosts.contains(host)).await;
+            Self { health, staleness: app.ports.reads.cluster().staleness }
+        };
+        context.live(asking).await
+    }
+
+    /// Runs `read` on the read models together with these reports.
+    pub(in crate::routes) fn view<T>(
+        &self,
+        context: &ReadContext,
+        read: impl FnOnce(ComputeView<'_>) -> T,
+    ) -> T {
+        let (now, Self { health, staleness }) = (context.now(), self);
+        context
+            .view(|views| read(ComputeView { health, staleness: *staleness, ..context.compute(views, now) }))
+    }
 }
 
 async fn list_of_server(mut call: Call) -> Result<Response, ApiError> {

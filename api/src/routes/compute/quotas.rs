@@ -1,12 +1,15 @@
-//! Routes that show and set the quotas of a partition, and the capacity of the hosts.
+//! Routes that show and set the texts and quotas of a partition, and the capacity of the hosts.
 
-use api_types::compute::{PatchPartition, PutCapacity};
+use api_types::compute::{PartitionQuotas, PatchPartition, PutCapacity};
 use http::StatusCode;
 use log_format::event::{Privilege, Resource, Swap, VpsOption};
-use projections::decide::{CommandBody, ComputeCommand, PartitionCommand, Refused, plain_name};
+use projections::decide::{
+    CommandBody, ComputeCommand, DescriptionChange, PartitionCommand, Refused, SYSTEM, Vps, plain_name,
+};
 use warp::reply::Response;
 
-use crate::dto::compute::ComputeView;
+use super::phones::Seen;
+use crate::dto::compute::{ComputeView, health_of_rows};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
@@ -24,15 +27,22 @@ const MAX_CPUS: f64 = 1_000_000.0;
 
 async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (rights, name, now) = (call.rights()?, plain_name(call.path_value("partition")), context.now());
-    let shown = context.view(|views| {
-        let is_own = views.accounts.has_partition(&name) && rights.reaches(&name);
-        let shown = ComputeView::new(views, now);
+    let (rights, name, cluster) =
+        (call.rights()?, plain_name(call.path_value("partition")), context.cluster());
+    let is_own = |vps: &Vps| vps.profile.partition == name && rights.reaches(&name);
+    let seen = Seen::of(&call.app, &context, is_own).await;
+    let shown = seen.view(&context, |shown| {
+        (shown.views.accounts.has_partition(&name) && rights.reaches(&name)).then_some(())?;
         let is_provider =
             rights.has(Privilege::PartitionEdit) || (rights.reaches_all() && rights.has(Privilege::UserRead));
-        is_own.then(|| if is_provider { shown.customer(&name) } else { shown.quotas(&name) })
+        let rows = shown.rows(shown.compute.servers().filter(|vps| is_own(vps)));
+        Some(PartitionQuotas {
+            health: health_of_rows(&rows, &shown.failing_over(&rows, &cluster)),
+            note: shown.text_about(&name, |own| &own.note).filter(|_| rights.reaches(SYSTEM)),
+            ..if is_provider { shown.customer(&name) } else { shown.quotas(&name) }
+        })
     });
-    context.json(&shown.ok_or(Refused::NotFound("partition", name))?)
+    context.json(&shown.ok_or(Refused::NotFound("customer", name))?)
 }
 
 /// The quotas that are given.
@@ -58,12 +68,32 @@ pub(super) fn parse_quotas(form: PatchPartition) -> Result<Vec<(Resource, Option
 async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
     let (form, partition): (PatchPartition, _) =
         (call.json().await?, plain_name(call.path_value("partition")));
+    let texts = description_command(&partition, &form)?;
     let (limits, quotas) = (limits_command(&partition, &form), parse_quotas(form)?);
-    // The limits come first, since only they can have a wrong value.
+    // The limits come first, since only they can still have a wrong value.
     if let Some(limits) = limits {
         call.write()?.part(1).submit(&call.app.ports, CommandBody::compute(limits)).await?;
     }
+    if let Some(texts) = texts {
+        if quotas.is_empty() {
+            return call.submit_compute(StatusCode::OK, texts).await;
+        }
+        call.write()?.part(2).submit(&call.app.ports, CommandBody::compute(texts)).await?;
+    }
     call.submit_compute(StatusCode::OK, ComputeCommand::SetQuotas(partition, quotas)).await
+}
+
+/// The command for the texts that are given, if any is.
+pub(super) fn description_command(
+    partition: &str,
+    form: &PatchPartition,
+) -> Result<Option<ComputeCommand>, Refused> {
+    let [display_name, contact, note] = [&form.display_name, &form.contact, &form.note]
+        .map(|text| text.as_ref().map(|text| text.trim().replace("\r\n", "\n").replace('\t', " ")));
+    let change = DescriptionChange { display_name, contact, note };
+    change.check()?;
+    Ok((change != DescriptionChange::default())
+        .then(|| ComputeCommand::Partition(partition.to_owned(), PartitionCommand::Describe(change))))
 }
 
 /// The command for the limits that are given, if any is.

@@ -9,7 +9,7 @@ use projections::decide::{
 };
 use warp::reply::Response;
 
-use super::batch::{Batch, Next};
+use super::each_server::{EachServer, Next};
 use super::options::parse_copy_every;
 use super::{need_all_partitions, parse_choice};
 use crate::dto::compute::{ComputeView, sees};
@@ -52,7 +52,7 @@ fn parse_change(
 }
 
 /// The error about a field of the change, for a request that has it in its query.
-fn as_parameter(error: ApiError) -> ApiError {
+pub(super) fn as_parameter(error: ApiError) -> ApiError {
     let of = |field: &str| {
         ApiError::invalid_parameter(field, error.detail().trim_start_matches(&format!("{field}: ")))
     };
@@ -102,7 +102,7 @@ async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
     let PostBalance { deadline_seconds } = call.optional_json().await?;
     call.catch_up_with_log().await;
     let (write, app, rights) = (call.write()?, call.app.clone(), call.rights()?.clone());
-    let mut batch = Batch::begin(app.clone(), write).await;
+    let mut each = EachServer::begin(app.clone(), write).await;
     let moves: Vec<(VpsId, String, HostId)> = {
         let views = app.ports.reads.views();
         let moves = views.compute.balance().into_iter().filter(|(vps, ..)| sees(&rights, vps));
@@ -111,7 +111,7 @@ async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
     for (id, name, to) in moves {
         let seconds = deadline_seconds.unwrap_or(MAX_DEADLINE_SECONDS);
         let command = ComputeCommand::WhenIdle(id, IdleWork::Move(Some(to)), seconds);
-        batch.start_or_skip(id, &name, Ok(Next::Submit(Box::new(command)))).await?;
+        each.start_or_skip(id, &name, Ok(Next::Submit(Box::new(command)))).await?;
     }
-    respond::json(StatusCode::ACCEPTED, &batch.finish())
+    respond::json(StatusCode::ACCEPTED, &each.finish())
 }

@@ -1,6 +1,6 @@
 //! Routes for replication and backup jobs, their runs, and measuring the rate between two hosts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api_types::access::ProblemCode;
 use api_types::cluster::HostName;
@@ -17,7 +17,7 @@ use projections::decide::{
     ScheduleDefinition, ScheduleState, link_mbps, plain_name,
 };
 use projections::read::ReadModels;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use warp::reply::Response;
 
 use super::sites::{find_site, site_error};
@@ -27,7 +27,7 @@ use super::{
 };
 use crate::app::App;
 use crate::dto::compute::{ComputeView, transfer_rate};
-use crate::dto::page::List;
+use crate::dto::page::{self, NameSearch};
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
@@ -78,11 +78,36 @@ async fn respond_with_progress<T: Serialize>(
     )
 }
 
+/// This route has always ignored parameters that it does not know.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ListQuery {
+    q: String,
+    kind: Option<String>,
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
 async fn list_schedules(call: Call) -> Result<Response, ApiError> {
     respond_with_progress(call, |shown, call| {
         let rights = call.rights()?;
-        let items = shown.compute.plans().map(|plan| shown.schedule(plan, rights));
-        Ok(List::whole(items.collect(), shown.views.applied(), shown.now))
+        let ListQuery { q, kind, page, per } = call.query()?;
+        let (search, kind) =
+            (NameSearch::new(&q), page::parse_word("kind", kind.as_deref(), &["replication", "backup"])?);
+        let servers = shown.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition));
+        let found = servers.filter(|vps| {
+            search.finds(&vps.profile.name) || shown.finds_customer(&search, &vps.profile.partition)
+        });
+        let of_servers = BTreeSet::from_iter(
+            found.flat_map(|vps| shown.compute.plans_of(vps)).map(|plan| &plan.schedule.name),
+        );
+        let plans = shown.compute.plans().filter(|plan| {
+            kind.is_none_or(|kind| plan.is_replication() == (kind == "replication"))
+                && (search.finds(&plan.schedule.name) || of_servers.contains(&plan.schedule.name))
+        });
+        Ok(paginate(shown, plans.collect(), page::parse_or_all(page, per)?, |plan| {
+            shown.schedule(plan, rights)
+        }))
     })
     .await
 }
@@ -184,7 +209,7 @@ fn parse_server_selection(
 ) -> Result<Option<Selection>, ApiError> {
     let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
     let find = |typed: &String| {
-        let advice = format!("{} is no virtual server; `palisade vps list` shows them", quoted(typed));
+        let advice = format!("{} is no virtual server; `palisade server list` shows them", quoted(typed));
         find_vps(&views, rights, typed).map_err(|_| ApiError::invalid_field("vps", advice))
     };
     Ok(match (vps.as_deref(), partition) {
@@ -193,7 +218,7 @@ fn parse_server_selection(
         (None | Some([]), Some(partition)) => Some(Selection::Partition(plain_name(&partition))),
         (Some(names), None) => Some(Selection::Listed(names.iter().map(find).collect::<Result<_, _>>()?)),
         (Some(_), Some(_)) => {
-            return Err(ApiError::invalid_field("partition", "give servers or a partition, not both"));
+            return Err(ApiError::invalid_field("partition", "give servers or a customer, not both"));
         }
     })
 }

@@ -54,7 +54,7 @@ pub(super) async fn seal_setup(call: &mut Call, setup: &GuestSetup) -> Result<Op
         let (field, advice) = match setup.user_data.is_empty() {
             true => (
                 "env",
-                "keys and variables may have 32 KiB together; copy the rest in with `palisade vps cp`",
+                "keys and variables may have 32 KiB together; copy the rest in with `palisade server cp`",
             ),
             false => {
                 ("user_data", "keys and user data may have 32 KiB together; fetch the rest with #include")

@@ -108,7 +108,7 @@ pub(super) fn takeover_target(
     };
     let (name, which) = (&vps.profile.name, if point.is_some() { "this" } else { "a" });
     let detail =
-        || format!("no other host has {which} recovery point of {name}; see `palisade vps points {name}`");
+        || format!("no other host has {which} recovery point of {name}; see `palisade server points {name}`");
     Ok(chosen.ok_or_else(|| Refused::Conflict("no_recovery_point", detail()))?.host)
 }
 

@@ -1,6 +1,7 @@
 //! Routes for the tasks that create, copy and move virtual servers. The separate route `/tasks`
 //! lists the background tasks of the host process.
 
+use api_types::compute::TaskState;
 use http::StatusCode;
 use log_format::event::Privilege;
 use log_format::ids::JobId;
@@ -12,7 +13,7 @@ use warp::reply::Response;
 use super::idle::fetch_calls;
 use super::{fetch_task_progress, find_by_prefix, find_vps, paginate};
 use crate::dto::compute::ComputeView;
-use crate::dto::page;
+use crate::dto::page::{self, NameSearch};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
@@ -36,13 +37,18 @@ fn task_from_path(call: &Call, views: &ReadModels) -> Result<JobId, ApiError> {
 #[serde(deny_unknown_fields)]
 struct TaskListQuery {
     vps: Option<String>,
+    #[serde(default)]
+    q: String,
+    state: Option<String>,
     page: Option<usize>,
     per: Option<usize>,
 }
 
 async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let TaskListQuery { vps, page, per } = call.query()?;
+    let TaskListQuery { vps, q, state, page, per } = call.query()?;
+    let (search, state) =
+        (NameSearch::new(&q), page::parse_word("state", state.as_deref(), TaskState::WORDS)?);
     let (page, rights, app) = (page::parse(page, per)?, call.rights()?.clone(), call.app.clone());
     let vps = vps.map(|typed| context.view(|views| find_vps(views, &rights, &typed))).transpose()?;
     let is_asked = |job: &Job| vps.is_none() || [job.vps(), job.reads()].contains(&vps);
@@ -54,7 +60,17 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let shown = ComputeView { progress: &progress, health: &health, ..ComputeView::new(views, now) };
         let viewer = Viewer { rights: &rights, views };
-        let jobs = views.compute.jobs().filter(|job| is_asked(job) && viewer.sees_job(job));
+        let is_found = |job: &Job| match &job.subject {
+            Some(own) => search.finds(&own.name) || shown.finds_customer(&search, &own.partition),
+            None => search.finds(job.image_name().unwrap_or(&job.at.pool)),
+        };
+        let has_state = |job: &Job| {
+            state.is_none_or(|state| job.end.as_ref().map_or("running", |(_, end)| end.name()) == state)
+        };
+        let jobs = views
+            .compute
+            .jobs()
+            .filter(|job| is_asked(job) && viewer.sees_job(job) && has_state(job) && is_found(job));
         paginate(shown, jobs.collect(), page, |job| shown.task(job))
     }))
 }

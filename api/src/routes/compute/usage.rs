@@ -87,7 +87,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
             .clone()
             .filter(|name| rows.is_empty() && !(accounts.has_partition(name) && rights.reaches(name)))
         {
-            return Err(projections::decide::Refused::NotFound("partition", name).into());
+            return Err(projections::decide::Refused::NotFound("customer", name).into());
         }
         let closed = month < book.first_open(now);
         let mut hosts = views

@@ -1,7 +1,5 @@
 //! Routes that create, show, change, start, stop, clone and delete a virtual server.
 
-use std::collections::BTreeSet;
-
 use api_types::compute::{
     self as dto, PatchVps, PostVps, PostVpsClone, PostVpsStop, PostWhenIdle, PutVpsMac, VpsProtection,
 };
@@ -23,10 +21,7 @@ use super::images::find_source;
 use super::options::{TypedOptions, TypedSafety};
 use super::phones::fetch_health;
 use super::setup::{new_accounts, seal_root_password, seal_setup};
-use super::{
-    anywhere, find_host, find_vps, is_auto, named_or_local_host, paginate, parse_choice, parse_field,
-    requested_page,
-};
+use super::{anywhere, find_host, find_vps, is_auto, named_or_local_host, parse_choice, parse_field};
 use crate::dto::compute::{ComputeView, vps_created};
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -35,7 +30,6 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps", |call| Box::pin(list_vps(call))).may(Privilege::VpsRead).by_partition(),
     Route::post("/vps", |call| Box::pin(create_vps(call))).may(Privilege::VpsEdit).waits(),
     Route::get("/vps/{vps}", |call| Box::pin(show_vps(call))).may(Privilege::VpsRead),
     Route::patch("/vps/{vps}", |call| Box::pin(change_vps(call))).may(Privilege::VpsEdit),
@@ -51,31 +45,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 /// The template for a new server if the request names neither a template nor an image.
 const DEFAULT_TEMPLATE: &str = "busybox";
 
-async fn list_vps(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
-    let (rights, page) = (call.rights()?, requested_page(&call)?);
-    let hosts = context.view(|views| {
-        let own = views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition));
-        BTreeSet::from_iter(own.map(|vps| vps.place.host))
-    });
-    let (now, health) =
-        (context.now(), context.live(fetch_health(&call.app, |host| hosts.contains(host))).await);
-    let staleness = context.live(async { call.app.ports.reads.cluster().staleness }).await;
-    context.json(&context.view(|views| {
-        let shown = ComputeView { health: &health, staleness, ..context.compute(views, now) };
-        let mut own: Vec<_> =
-            views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition)).collect();
-        own.sort_by_key(|vps| &vps.profile.name);
-        paginate(shown, own, page, |vps| dto::Vps {
-            check: check_for(rights, vps),
-            safety: shown.safety(vps, rights.reaches_all()),
-            ..shown.vps(vps)
-        })
-    }))
-}
-
 /// A server's check. The line of a command may hold a password.
-fn check_for(rights: &Rights, vps: &Vps) -> String {
+pub(super) fn check_for(rights: &Rights, vps: &Vps) -> String {
     let check = VpsOption::check(&vps.profile.options).cloned().unwrap_or_default();
     if rights.has(Privilege::VpsEnter) { check.with_line() } else { check.to_string() }
 }

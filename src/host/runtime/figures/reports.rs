@@ -22,8 +22,9 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::load;
+use super::machine::Machine;
 use super::ring::History;
-use super::store::Store;
+use super::store::{HOST, Store};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
 
@@ -31,6 +32,8 @@ use crate::runtime::locks::lock;
 const PEER_REQUEST_PREFIX: &[u8] = b"figures:";
 /// How long a history or a load is waited for.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long the list of hosts waits for a load that needs no sample.
+const RECENT_LOAD_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long a host may take to fetch and store a history that it is offered.
 const OFFER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the figures of a minute are shown when no newer ones come.
@@ -47,12 +50,16 @@ enum PeerRequest {
     Offer(VpsId),
     Fetch(VpsId),
     Usage,
+    HostHistory(HistoryStep),
+    RecentLoad,
 }
 
 pub(crate) struct FigureReports {
     pub(super) host: Arc<HostHandle>,
     pub(super) engines: Client,
     store: Arc<Mutex<Store>>,
+    /// The machine at the start, for the use of its processors until a minute has turned.
+    at_start: Machine,
     /// With its time by the monotonic clock.
     latest: Mutex<(Duration, Arc<LatestFigures>)>,
     /// The last load of each member that was asked, this host too.
@@ -67,6 +74,7 @@ impl FigureReports {
             host,
             engines: Client::at(config.engines.clone()),
             store: Arc::new(Mutex::new(Store::new(&config.data))),
+            at_start: Machine::read(),
             latest: Mutex::default(),
             loads: Mutex::default(),
             usage: Mutex::default(),
@@ -90,6 +98,13 @@ impl FigureReports {
         spawn_blocking(move || work(&mut lock(&store))).await.ok()
     }
 
+    async fn stored_history(&self, owner: String, step: HistoryStep) -> Option<Vec<VpsFigures>> {
+        let now = self.host.clocks.now().wall;
+        let reading = self.with_store(move |store| store.read(owner).points(step, now));
+        let points = timeout(ANSWER_TIMEOUT, reading).await.ok()??;
+        Some(points.into_iter().map(|point| point.shown(step)).collect())
+    }
+
     /// Answers another host's request; `None` if the request lacks this module's prefix.
     pub(crate) async fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
         let request = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
@@ -100,6 +115,8 @@ impl FigureReports {
         let json = match request {
             Err(_) => return Some(Err("this version does not know the question".to_owned())),
             Ok(PeerRequest::History(vps, step)) => serde_json::to_vec(&self.history(this, vps, step).await),
+            Ok(PeerRequest::HostHistory(step)) => serde_json::to_vec(&self.host_history(this, step).await),
+            Ok(PeerRequest::RecentLoad) => serde_json::to_vec(&self.recent_load(this).await),
             Ok(PeerRequest::Usage) => serde_json::to_vec(&self.open_usage(this).await),
             Ok(PeerRequest::Load) => serde_json::to_vec(&self.load(this).await),
             Ok(PeerRequest::Offer(vps)) => serde_json::to_vec(&self.take(from, vps).await.is_some()),
@@ -170,10 +187,28 @@ impl Figures for FigureReports {
             if host != self.host.identity.host {
                 return self.ask(host, PeerRequest::History(vps, step), ANSWER_TIMEOUT).await;
             }
-            let now = self.host.clocks.now().wall;
-            let reading = self.with_store(move |store| store.read(vps).points(step, now));
-            let points = timeout(ANSWER_TIMEOUT, reading).await.ok()??;
-            Some(points.into_iter().map(|point| point.shown(step)).collect())
+            self.stored_history(vps.to_string(), step).await
+        }
+        .boxed()
+    }
+
+    fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>> {
+        async move {
+            if host != self.host.identity.host {
+                return self.ask(host, PeerRequest::HostHistory(step), ANSWER_TIMEOUT).await;
+            }
+            self.stored_history(HOST.to_owned(), step).await
+        }
+        .boxed()
+    }
+
+    fn recent_load(&self, host: HostId) -> BoxFuture<'_, Option<HostLoad>> {
+        async move {
+            if host != self.host.identity.host {
+                return self.ask(host, PeerRequest::RecentLoad, RECENT_LOAD_TIMEOUT).await;
+            }
+            let load = Machine::read().load_since(&self.at_start);
+            Some(HostLoad { cpu_percent: self.latest().host.cpu_percent.or(load.cpu_percent), ..load })
         }
         .boxed()
     }

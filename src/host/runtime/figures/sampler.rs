@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::ports::{Health, HistoryStep, LatestFigures};
+use api_types::compute::VpsFigures;
 use engine_protocol::{Counters, EngineRequest, EngineResponse};
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
@@ -17,6 +18,7 @@ use super::machine::Machine;
 use super::rates::{Rates, Reading};
 use super::reports::FigureReports;
 use super::ring::{Point, Values, number_at};
+use super::store::HOST;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -63,6 +65,7 @@ impl BackgroundTask for SamplerTask {
             let samples = self.sample(due).await;
             self.shared.publish(self.latest.clone());
             self.store(samples).await;
+            self.store_host(minute).await;
         }
         let next = Next::OnLogOrAfter(self.time_to_next_sample());
         self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
@@ -132,6 +135,29 @@ impl SamplerTask {
         let failed = writing.await.flatten();
         self.problem =
             failed.map(|error| format!("write a history into the data directory's `figures`: {error}"));
+    }
+
+    /// Processor and memory are the machine's; the other figures are the sums over its servers.
+    async fn store_host(&self, number: u32) {
+        let LatestFigures { host, servers } = &self.latest;
+        let sum = |figure: fn(&VpsFigures) -> Option<u64>| {
+            servers.values().filter_map(figure).reduce(u64::saturating_add)
+        };
+        let values = Values {
+            cpu: host.cpu_percent.map(|percent| (percent * 100.0).round() as u64),
+            memory_bytes: host.memory_used_bytes,
+            disk_bytes: sum(|own| own.disk_bytes),
+            received: sum(|own| own.received_bits_per_second),
+            sent: sum(|own| own.sent_bits_per_second),
+            phones: sum(|own| own.phones),
+            calls: sum(|own| own.calls),
+        };
+        // A full disk has an alert of its own, and leaves only a gap here.
+        if let Some(Err(error)) =
+            self.shared.with_store(move |store| store.record(HOST, Point { number, values })).await
+        {
+            tracing::debug!(%error, "write the history of this host");
+        }
     }
 
     fn time_to_next_sample(&self) -> Duration {

@@ -1,6 +1,8 @@
-//! The files of the histories: one ring for each server, in the folder `figures` of the data
-//! directory. Samples are not synced, since a power failure may cost the last ones.
+//! The files of the histories: one ring for each server and one for the host, in the folder
+//! `figures` of the data directory. Samples are not synced, since a power failure may cost the last
+//! ones.
 
+use std::fmt::Display;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
@@ -14,6 +16,8 @@ use log_format::time::Timestamp;
 use super::ring::{self, History, Point, RING_BYTES, Ring};
 
 const FOLDER: &str = "figures";
+/// The name of the host's own ring. Those of servers have their ids.
+pub(super) const HOST: &str = "host";
 /// The most files that are listed.
 const MAX_FILES: usize = 65_536;
 
@@ -28,8 +32,8 @@ impl Store {
         Self { folder: data.join(FOLDER), scratch: Ring::empty() }
     }
 
-    fn path(&self, vps: VpsId) -> PathBuf {
-        self.folder.join(vps.to_string())
+    fn path(&self, owner: impl Display) -> PathBuf {
+        self.folder.join(owner.to_string())
     }
 
     /// The servers that have a file.
@@ -38,19 +42,19 @@ impl Store {
         entries.filter_map(|entry| VpsId::parse(entry.file_name().to_str()?)).collect()
     }
 
-    /// A server's ring. What cannot be read of it is a gap.
-    pub(super) fn read(&self, vps: VpsId) -> Ring {
+    /// A ring. What cannot be read of it is a gap.
+    pub(super) fn read(&self, owner: impl Display) -> Ring {
         let mut bytes = Vec::with_capacity(RING_BYTES);
-        if let Ok(file) = OpenOptions::new().read(true).custom_flags(NO_LINK).open(self.path(vps)) {
+        if let Ok(file) = OpenOptions::new().read(true).custom_flags(NO_LINK).open(self.path(owner)) {
             let _as_far_as_it_goes = file.take(RING_BYTES as u64).read_to_end(&mut bytes);
         }
         bytes.resize(RING_BYTES, 0);
         Ring(bytes)
     }
 
-    /// Opens a server's file for writing, and makes it if there is none.
-    fn open(&self, vps: VpsId) -> io::Result<File> {
-        let (path, mut options) = (self.path(vps), OpenOptions::new());
+    /// Opens a ring's file for writing, and makes it if there is none.
+    fn open(&self, owner: impl Display) -> io::Result<File> {
+        let (path, mut options) = (self.path(owner), OpenOptions::new());
         options.read(true).write(true).mode(0o600).custom_flags(NO_LINK);
         let file = match options.open(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
@@ -69,8 +73,8 @@ impl Store {
         Ok(file)
     }
 
-    pub(super) fn record(&mut self, vps: VpsId, sample: Point) -> io::Result<()> {
-        let (file, hour) = (self.open(vps)?, ring::read_for(sample.number));
+    pub(super) fn record(&mut self, owner: impl Display, sample: Point) -> io::Result<()> {
+        let (file, hour) = (self.open(owner)?, ring::read_for(sample.number));
         file.read_exact_at(self.scratch.0.get_mut(hour.clone()).unwrap_or_default(), hour.start as u64)?;
         self.scratch.record(sample);
         let write = |slot: Range<usize>| {

@@ -25,7 +25,7 @@ pub(super) struct Head {
 
 fn no_export(why: &str) -> String {
     let why = escape_for_display(&format!("{why:.200}"));
-    format!("this file is no whole export: {why}; `palisade vps export` makes one")
+    format!("this file is no whole export: {why}; `palisade server export` makes one")
 }
 
 impl Head {

@@ -18,7 +18,7 @@ fn shown(call: &Call) -> Result<CallSettings, ApiError> {
         Some(name) if views.accounts.has_partition(name) && rights.reaches(name) => {
             views.compute.call_retention(None)
         }
-        Some(name) => return Err(Refused::NotFound("partition", name.clone()).into()),
+        Some(name) => return Err(Refused::NotFound("customer", name.clone()).into()),
     };
     let CallRetention { message_days, summary_days } = views.compute.call_retention(partition.as_deref());
     Ok(CallSettings {

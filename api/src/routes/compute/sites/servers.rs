@@ -17,7 +17,7 @@ use crate::app::App;
 use crate::dto::compute::{ComputeView, takeover_change};
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::compute::batch::{Batch, Next};
+use crate::routes::compute::each_server::{EachServer, Next};
 use crate::routes::compute::{find_by_prefix, find_host};
 use crate::routes::respond;
 use crate::routes::route::Route;
@@ -79,16 +79,16 @@ async fn start_for_each(
     chosen: &Chosen,
     next: impl Fn(&Compute, VpsId) -> Result<Next, ApiError>,
 ) -> Result<SiteTasksStarted, ApiError> {
-    let mut batch = Batch::begin(Arc::clone(&app), write).await;
+    let mut each = EachServer::begin(Arc::clone(&app), write).await;
     for (name, id) in &chosen.servers {
         let next = next(&app.ports.reads.views().compute, *id);
         if chosen.is_single {
-            batch.start(*id, name, next?).await?;
+            each.start(*id, name, next?).await?;
         } else {
-            batch.start_or_skip(*id, name, next).await?;
+            each.start_or_skip(*id, name, next).await?;
         }
     }
-    Ok(SiteTasksStarted { started: batch.finish(), ..SiteTasksStarted::default() })
+    Ok(SiteTasksStarted { started: each.finish(), ..SiteTasksStarted::default() })
 }
 
 /// Follows the server's open task that `does_it` selects, or else submits the command.

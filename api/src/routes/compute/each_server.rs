@@ -24,14 +24,14 @@ pub(super) enum Next {
 }
 
 /// The tasks that a request has started so far, and the servers that got none.
-pub(super) struct Batch {
+pub(super) struct EachServer {
     app: Arc<App>,
     write: IdempotentWrite,
     jobs: Vec<JobId>,
     skipped: Vec<SkippedVps>,
 }
 
-impl Batch {
+impl EachServer {
     pub(super) async fn begin(app: Arc<App>, write: IdempotentWrite) -> Self {
         request_missing_bridge_reports(&app).await;
         Self { app, write, jobs: Vec::new(), skipped: Vec::new() }

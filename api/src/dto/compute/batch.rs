@@ -1,0 +1,64 @@
+//! A batch with its progress.
+
+use api_types::Time;
+use api_types::compute::{Batch, BatchRefusal, BatchRow, BatchRowState, TaskState, VpsName};
+use log_format::event::{Subject, TurnState};
+use projections::decide;
+use projections::read::{Page, actor_name};
+
+use super::{ComputeView, escape_for_display, vps_problem};
+use crate::brief::without_shell_advice;
+
+fn state_of(batch: &decide::Batch, subject: &Subject) -> BatchRowState {
+    match batch.turns.get(&subject.id).map(|turn| &turn.state) {
+        None if !batch.is_cancelled => BatchRowState::Waiting,
+        None | Some(TurnState::Cancelled) => BatchRowState::Cancelled,
+        Some(TurnState::Running(_)) => BatchRowState::Running,
+        Some(TurnState::Done) => BatchRowState::Done,
+        Some(TurnState::Refused(..) | TurnState::Failed(_)) => BatchRowState::Failed,
+    }
+}
+
+fn row(batch: &decide::Batch, (state, subject): (BatchRowState, &Subject)) -> BatchRow {
+    let mut row = BatchRow { vps: VpsName::new(subject.id, &subject.name), state, ..BatchRow::default() };
+    let Some(turn) = batch.turns.get(&subject.id) else { return row };
+    row.task = turn.job.map(|job| job.to_string());
+    if let TurnState::Refused(code, detail) = &turn.state {
+        let detail = escape_for_display(detail);
+        row.refusal = Some(BatchRefusal { code: code.clone(), brief: without_shell_advice(&detail), detail });
+    } else if let TurnState::Failed(problem) = &turn.state {
+        row.problem = Some(vps_problem(problem));
+    }
+    row
+}
+
+impl ComputeView<'_> {
+    pub(crate) fn batch(self, batch: &decide::Batch, page: Page) -> Batch {
+        let mut all =
+            Vec::from_iter(batch.subjects.iter().map(|subject| (state_of(batch, subject), subject)));
+        all.sort_by(|(one, _), (other, _)| one.cmp(other));
+        let count = |wanted| all.iter().filter(|(state, _)| *state == wanted).count();
+        let (failed, cancelled) = (count(BatchRowState::Failed), count(BatchRowState::Cancelled));
+        Batch {
+            id: batch.order.batch.to_string(),
+            action: batch.order.work.action.name().into(),
+            to: batch.order.work.to.map(|host| self.host(host)),
+            state: match (batch.ended_at, failed, cancelled) {
+                (None, ..) => TaskState::Running,
+                (_, 0, 0) => TaskState::Completed,
+                (_, 0, _) => TaskState::Cancelled,
+                _ => TaskState::Failed,
+            },
+            by: actor_name(&batch.order.by),
+            started_at: batch.started_at.into(),
+            ended_at: batch.ended_at.map(Time::from),
+            total: all.len(),
+            waiting: count(BatchRowState::Waiting),
+            running: count(BatchRowState::Running),
+            done: count(BatchRowState::Done),
+            failed,
+            cancelled,
+            rows: all.into_iter().skip(page.skip).take(page.take).map(|own| row(batch, own)).collect(),
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! What is wrong with each server, cheaply enough to sort all of them by it, and the sums of that.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api_types::compute::{Health, HealthState, ServerState, ServerTrouble, Service, ServiceState};
+use log_format::event::{Alert, BackupExclusion, Severity, SnapshotPurpose, SubjectKind};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+use projections::alerts::AlertKind;
+use projections::decide::{Survival, Vps};
+use projections::readiness::{BackupState, backup_state, forecast, gap_of_fate};
+
+use super::ComputeView;
+use crate::ports::ClusterView;
+
+/// What lists filter, sort and count a server by.
+pub(crate) struct ServerRow<'a> {
+    pub(crate) vps: &'a Vps,
+    pub(crate) state: ServerState,
+    pub(crate) service: Option<&'a Service>,
+    /// The worst first.
+    pub(crate) troubles: Vec<ServerTrouble>,
+    /// The time of the newest data that another host or a site has.
+    pub(crate) copied_at: Option<Timestamp>,
+    alerts: Vec<&'a Alert>,
+}
+
+impl ServerRow<'_> {
+    pub(crate) fn has(&self, trouble: &ServerTrouble) -> bool {
+        self.troubles.contains(trouble)
+    }
+
+    pub(crate) fn phones(&self) -> Option<u32> {
+        self.service.and_then(|service| service.phones.or(service.at_least_phones))
+    }
+}
+
+impl<'a> ComputeView<'a> {
+    /// A row for each of these servers.
+    pub(crate) fn rows(self, servers: impl Iterator<Item = &'a Vps>) -> Vec<ServerRow<'a>> {
+        let mut found = BTreeMap::from_iter(servers.map(|vps| (vps.id, (vps, Vec::new()))));
+        // These are the alerts that a customer sees, too.
+        let counts = |alert: &&Alert| {
+            alert.severity == Severity::Critical
+                || (alert.severity == Severity::Warning && alert.subject.kind == SubjectKind::Server)
+        };
+        for alert in self.views.mail.alerts.open().map(|open| &open.alert).filter(counts) {
+            for server in &alert.servers {
+                // What a dead host has reported may be over.
+                let own = found
+                    .get_mut(&server.id)
+                    .filter(|(vps, _)| alert.reporter.is_none() || self.is_active(vps.place.host));
+                own.into_iter().for_each(|(_, alerts)| alerts.push(alert));
+            }
+        }
+        found.into_values().map(|(vps, alerts)| self.row(vps, alerts)).collect()
+    }
+
+    fn row(self, vps: &'a Vps, alerts: Vec<&'a Alert>) -> ServerRow<'a> {
+        use ServerState::{Failed, KeepsEnding, Moving, NotAnswering, OffNetwork, Paused, Unknown};
+        let (state, copied_at) = (self.true_state(vps), self.copied_at(vps));
+        let service = self.health_of(vps).filter(|_| vps.is_on).map(|seen| &seen.service);
+        let is_down = vps.is_on
+            && (matches!(state, Failed | KeepsEnding | NotAnswering | OffNetwork | Paused | Unknown)
+                || (state == Moving && !self.is_active(vps.place.host)));
+        let has_no_other_word = |alert: &&Alert| {
+            alert.subject.kind == SubjectKind::Server
+                && !matches!(AlertKind::of(alert), Some(AlertKind::NoCopy | AlertKind::LateCopy))
+        };
+        let is_here = self.compute.taken_over_by(vps.id).is_none();
+        let needs_backups = is_here
+            && vps.profile.exclusion != BackupExclusion::Always
+            && self.compute.source_server(vps.id).is_none();
+        let backups = needs_backups.then(|| backup_state(self.hosting, vps));
+        let troubles = [
+            (ServerTrouble::Down, is_down),
+            (
+                ServerTrouble::Failing,
+                !is_down && service.is_some_and(|own| own.state == ServiceState::Failing),
+            ),
+            (ServerTrouble::Alert, alerts.iter().any(has_no_other_word)),
+            (
+                ServerTrouble::BadCalls,
+                service.and_then(|own| own.recent_calls.as_ref()).is_some_and(|own| 0 < own.bad),
+            ),
+            (ServerTrouble::NoCopy, is_here && copied_at.is_none()),
+            (ServerTrouble::LateCopy, self.has_late_recovery_point(vps)),
+            (ServerTrouble::NoBackup, backups == Some(BackupState::None)),
+            (ServerTrouble::LateBackup, backups == Some(BackupState::Late)),
+        ];
+        let troubles = troubles.into_iter().filter_map(|(trouble, is_so)| is_so.then_some(trouble)).collect();
+        ServerRow { vps, state, service, troubles, copied_at, alerts }
+    }
+
+    /// A shared pool has every write.
+    fn copied_at(self, vps: &Vps) -> Option<Timestamp> {
+        let newest =
+            self.compute.recoveries(vps).next().map(|at| at.point.map_or(self.now, |point| point.taken_at));
+        newest.or_else(|| {
+            let mut points = self.compute.points_of(vps.id).iter();
+            Some(points.rfind(|point| matches!(point.keeper, SnapshotPurpose::SentToSite(_)))?.taken_at)
+        })
+    }
+
+    /// The servers on the hosts of these that would be back by themselves, and be reached.
+    pub(crate) fn failing_over(self, rows: &[ServerRow<'_>], cluster: &ClusterView) -> BTreeSet<VpsId> {
+        let hosts = BTreeSet::from_iter(rows.iter().map(|row| row.vps.place.host));
+        let fates = hosts.into_iter().flat_map(|host| forecast(self.hosting, cluster, host).fates);
+        self.surviving(fates, cluster)
+    }
+
+    pub(super) fn surviving(
+        self,
+        fates: impl Iterator<Item = (&'a Vps, Survival<'a>)>,
+        cluster: &ClusterView,
+    ) -> BTreeSet<VpsId> {
+        let back = fates.filter(|(vps, fate)| {
+            matches!(fate, Survival::FailsOver(_)) && gap_of_fate(self.hosting, cluster, vps, *fate).is_none()
+        });
+        back.map(|(vps, _)| vps.id).collect()
+    }
+}
+
+/// The sum of these rows.
+pub(crate) fn health_of_rows<'a>(
+    rows: impl IntoIterator<Item = &'a ServerRow<'a>>,
+    failing_over: &BTreeSet<VpsId>,
+) -> Health {
+    let (mut sum, mut alerts) = (Health { safe: true, ..Health::default() }, BTreeSet::new());
+    for row in rows {
+        let (is_on, is_down) = (row.vps.is_on, row.has(&ServerTrouble::Down));
+        let stays_down = is_on && !failing_over.contains(&row.vps.id);
+        sum.servers += 1;
+        sum.running += usize::from(is_on && !is_down);
+        sum.down += usize::from(is_down);
+        sum.failing += usize::from(row.has(&ServerTrouble::Failing));
+        sum.stopped += usize::from(!is_on);
+        sum.unknown += usize::from(is_on && row.service.is_none_or(|service| service.phones.is_none()));
+        sum.no_copy += usize::from(row.has(&ServerTrouble::NoCopy));
+        sum.no_backup += usize::from(row.has(&ServerTrouble::NoBackup));
+        sum.not_failing_over += usize::from(stays_down);
+        sum.safe &= !stays_down && row.troubles.iter().all(|trouble| *trouble < ServerTrouble::NoCopy);
+        alerts.extend(row.alerts.iter().map(|alert| &alert.id));
+        let Some(service) = row.service else { continue };
+        sum.answering += usize::from(!is_down && service.state == ServiceState::Answering);
+        sum.phones += row.phones().filter(|_| !is_down).map_or(0, u64::from);
+        sum.calls += service.calls.filter(|_| !is_down).map_or(0, u64::from);
+        sum.failing_accounts += u64::from(service.failing_accounts);
+        sum.failed_calls += service.recent_calls.as_ref().map_or(0, |recent| u64::from(recent.failed));
+        sum.bad_calls += service.recent_calls.as_ref().map_or(0, |recent| u64::from(recent.bad));
+    }
+    let state = match sum {
+        Health { down: 1.., .. } => HealthState::Down,
+        Health { failing: 1.., .. } => HealthState::Failing,
+        Health { running: 1.., .. } => HealthState::Ok,
+        Health { stopped: 1.., .. } => HealthState::Stopped,
+        Health { .. } => HealthState::Empty,
+    };
+    Health { state, alerts: alerts.len(), ..sum }
+}

@@ -1,0 +1,94 @@
+//! The overview's four answers, and what each host carries.
+
+use std::collections::BTreeSet;
+
+use api_types::compute::{
+    BackupCounts, GapCount, HostLoad, HostOutlook, HostReadiness, HostUsage, Overview, Readiness,
+    ServerTrouble,
+};
+use engine_protocol::Space;
+use log_format::ids::HostId;
+use projections::decide::{Rights, SYSTEM};
+use projections::readiness::{self, GapKind, forecast};
+
+use super::{ComputeView, health_of_rows, sees};
+use crate::ports::ClusterView;
+
+fn outlook(host: HostReadiness) -> HostOutlook {
+    HostOutlook {
+        id: host.id,
+        name: host.name,
+        keeps_majority: host.keeps_majority,
+        fail_over: host.fail_over.len(),
+        need_a_person: host.need_a_person.len(),
+        no_copy: host.no_copy.len(),
+        switched_off: host.switched_off.len(),
+        loss_seconds: host.loss_seconds,
+    }
+}
+
+impl ComputeView<'_> {
+    pub(crate) fn overview(self, cluster: &ClusterView, rights: &Rights) -> Overview {
+        let found = readiness::Readiness::of(self.hosting, cluster, |vps| sees(rights, vps));
+        let failing_over = self.surviving(found.hosts.iter().flat_map(|host| &host.fates).copied(), cluster);
+        // The gaps about the death of a host come first.
+        let survives = found.gaps.iter().all(|gap| GapKind::Misplaced <= gap.kind);
+        let Readiness { hosts, backups, alerts, gaps, defaults, .. } =
+            self.shown_readiness(found, cluster, rights);
+        let rows = self.rows(self.compute.servers().filter(|vps| sees(rights, vps)));
+        let down =
+            rows.iter().filter(|row| row.has(&ServerTrouble::Down)).map(|row| &row.vps.profile.partition);
+        Overview {
+            health: health_of_rows(&rows, &failing_over),
+            customers: self
+                .views
+                .accounts
+                .partitions()
+                .filter(|name| *name != SYSTEM && rights.reaches(name))
+                .count(),
+            customers_down: BTreeSet::from_iter(down.filter(|name| *name != SYSTEM)).len(),
+            hosts: hosts.into_iter().map(outlook).collect(),
+            survives,
+            backups: BackupCounts {
+                ok: backups.ok,
+                fresh: backups.fresh.len(),
+                late: backups.late.len(),
+                no_backup: backups.no_backup.len(),
+                outside: backups.outside.len(),
+                proven: backups.proofs.iter().filter(|proof| proof.proven_at.is_some()).count(),
+            },
+            alerts,
+            gaps: gaps
+                .into_iter()
+                .map(|gap| GapCount { kind: gap.kind, servers: gap.servers.len() })
+                .collect(),
+            defaults,
+        }
+    }
+
+    pub(crate) fn host_usage(
+        self,
+        (host, load, spaces): (HostId, HostLoad, Vec<Space>),
+        cluster: &ClusterView,
+        rights: &Rights,
+    ) -> HostUsage {
+        let (mut death, capacity) = (forecast(self.hosting, cluster, host), self.compute.capacity_of(host));
+        death.fates.retain(|(vps, _)| sees(rights, vps));
+        let rows =
+            self.rows(self.compute.servers().filter(|vps| vps.place.host == host && sees(rights, vps)));
+        HostUsage {
+            host: self.host(host),
+            active: self.is_active(host),
+            draining: self.compute.is_draining(host),
+            health: health_of_rows(&rows, &self.surviving(death.fates.iter().copied(), cluster)),
+            processors: load.processors.or(capacity.map(|own| own.processors)),
+            cpu_percent: load.cpu_percent,
+            memory_bytes: load.memory_bytes.or(capacity.map(|own| own.memory_bytes)),
+            memory_used_bytes: load.memory_used_bytes,
+            booked_memory_bytes: self.compute.booked_memory(host),
+            bookable_memory_bytes: self.compute.bookable_memory(host),
+            pools: self.storage(host, &spaces).pools,
+            if_it_dies: outlook(self.host_readiness(&death, cluster)),
+        }
+    }
+}

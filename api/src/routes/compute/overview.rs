@@ -1,0 +1,55 @@
+//! Routes for the overview's four answers, and for what each host carries.
+
+use futures_util::future::{join, join_all};
+use log_format::event::Privilege;
+use log_format::ids::HostId;
+use projections::decide::HostState;
+use warp::reply::Response;
+
+use super::phones::{Seen, answering_hosts};
+use crate::dto::compute::sees;
+use crate::dto::page::List;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/overview", |call| Box::pin(show_overview(call))).may(Privilege::HostRead),
+    Route::get("/host-usage", |call| Box::pin(list_hosts(call))).may(Privilege::HostRead),
+];
+
+async fn show_overview(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, cluster) = (call.rights()?, context.cluster());
+    let seen = Seen::of(&call.app, &context, |vps| sees(rights, vps)).await;
+    context.json(&seen.view(&context, |shown| shown.overview(&cluster, rights)))
+}
+
+async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, cluster, answering, ports) =
+        (call.rights()?, context.cluster(), answering_hosts(&call.app), &call.app.ports);
+    let hosts: Vec<(HostId, bool)> = context.view(|views| {
+        let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
+        members.map(|row| (row.host, views.compute.survey_of(row.host).is_ok())).collect()
+    });
+    let measure = |(host, has_engines): (HostId, bool)| {
+        let answers = answering.contains(&host);
+        async move {
+            let load = async { if answers { ports.figures.recent_load(host).await } else { None } };
+            let spaces =
+                async { if answers && has_engines { ports.engines.space(host).await } else { Vec::new() } };
+            let (load, spaces) = join(load, spaces).await;
+            (host, load.unwrap_or_default(), spaces)
+        }
+    };
+    let seen = Seen::of(&call.app, &context, |vps| sees(rights, vps));
+    let (seen, measured) = join(seen, join_all(hosts.into_iter().map(measure))).await;
+    context.json(&seen.view(&context, |shown| {
+        let mut rows =
+            Vec::from_iter(measured.into_iter().map(|own| shown.host_usage(own, &cluster, rights)));
+        rows.sort_by(|one, other| one.host.name.cmp(&other.host.name));
+        List::whole(rows, shown.views.applied(), shown.now)
+    }))
+}

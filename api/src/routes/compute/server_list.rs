@@ -1,0 +1,156 @@
+//! The list of servers: searched, filtered, sorted and counted here, so that a client needs one
+//! page.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use api_types::compute::{self as dto, ServerCounts, ServerState, ServerTrouble, VpsList, VpsName};
+use log_format::event::Privilege;
+use log_format::ids::VpsId;
+use projections::alerts::{self, AlertKind};
+use projections::decide::{Rights, Vps, quoted};
+use projections::read::{Page, SortOrder};
+use serde::{Deserialize, Serialize};
+use warp::reply::Response;
+
+use super::phones::Seen;
+use super::readiness::as_parameter;
+use super::vps::check_for;
+use super::{find_host, paginate};
+use crate::dto::compute::{ComputeView, ServerRow};
+use crate::dto::page::{self, List, NameSearch, sort_rows};
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::read_context::ReadContext;
+use crate::routes::route::Route;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/vps", |call| Box::pin(list(call, page_of_servers))).may(Privilege::VpsRead).by_partition(),
+    Route::get("/vps-names", |call| Box::pin(list(call, all_names))).may(Privilege::VpsRead).by_partition(),
+];
+
+type Filter = fn(&ServerRow<'_>) -> bool;
+type Sort = fn(ComputeView<'_>, &mut [ServerRow<'_>], SortOrder);
+
+/// The values of `only`, in the order of their counts.
+const FILTERS: [(&str, Filter); 5] = [
+    ("trouble", |row| row.troubles.iter().any(|trouble| *trouble < ServerTrouble::NoCopy)),
+    ("down", |row| row.has(&ServerTrouble::Down)),
+    ("no_copy", |row| row.has(&ServerTrouble::NoCopy)),
+    ("no_backup", |row| row.has(&ServerTrouble::NoBackup)),
+    ("stopped", |row| !row.vps.is_on),
+];
+
+const SORTS: [(&str, Sort); 11] = [
+    ("name", |_, rows, order| sort_rows(rows, order, |row| &row.vps.profile.name)),
+    ("trouble", |_, rows, order| {
+        sort_rows(rows, order, |row| (row.troubles.is_empty(), row.troubles.first().cloned(), !row.vps.is_on))
+    }),
+    ("state", |_, rows, order| {
+        sort_rows(rows, order, |row| (!row.has(&ServerTrouble::Down), row.state.clone()))
+    }),
+    ("partition", |shown, rows, order| {
+        sort_rows(rows, order, |row| shown.sorting_name(&row.vps.profile.partition))
+    }),
+    ("host", |shown, rows, order| sort_rows(rows, order, |row| shown.host_name(row.vps.place.host))),
+    ("address", |_, rows, order| {
+        sort_rows(rows, order, |row| row.vps.profile.addresses().next().map(|own| own.address))
+    }),
+    ("phones", |_, rows, order| sort_rows(rows, order, ServerRow::phones)),
+    ("calls", |_, rows, order| sort_rows(rows, order, |row| row.service.and_then(|service| service.calls))),
+    ("memory", |_, rows, order| sort_rows(rows, order, |row| row.vps.profile.memory_bytes)),
+    ("copy", |_, rows, order| sort_rows(rows, order, |row| Reverse(row.copied_at))),
+    ("backup", |shown, rows, order| {
+        sort_rows(rows, order, |row| Reverse(shown.backups(row.vps).next_back().map(|point| point.taken_at)))
+    }),
+];
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Query {
+    q: String,
+    host: Option<String>,
+    state: Option<String>,
+    alert: Option<String>,
+    only: Option<String>,
+    sort: Option<String>,
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
+/// The servers that a request asks for, in its order.
+struct Found<'a> {
+    shown: ComputeView<'a>,
+    rows: Vec<ServerRow<'a>>,
+    counts: ServerCounts,
+    page: Page,
+}
+
+async fn list<T: Serialize>(
+    mut call: Call,
+    answer: fn(Found<'_>, &Rights) -> T,
+) -> Result<Response, ApiError> {
+    let context = ReadContext::of_provider(&mut call).await?;
+    let Query { q, host, state, alert, only, sort, page, per } = call.query()?;
+    let (rights, page, search) = (call.rights()?, page::parse(page, per)?, NameSearch::new(&q));
+    let (sort, order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
+    let only = page::parse_word("only", only.as_deref(), &FILTERS.map(|(name, _)| name))?;
+    let state = page::parse_word("state", state.as_deref(), ServerState::WORDS)?;
+    let host = host.filter(|typed| !typed.is_empty()).map(|typed| find_host(&call.app, "host", &typed));
+    let host = host.transpose().map_err(as_parameter)?;
+    let alerted =
+        alert.filter(|kind| !kind.is_empty()).map(|kind| with_alert(&context, rights, &kind)).transpose()?;
+    let is_asked = |vps: &Vps| {
+        rights.reaches(&vps.profile.partition)
+            && host.is_none_or(|host| vps.place.host == host)
+            && alerted.as_ref().is_none_or(|ids| ids.contains(&vps.id))
+    };
+    let seen = Seen::of(&call.app, &context, is_asked).await;
+    context.json(&seen.view(&context, |shown| {
+        let mut rows =
+            shown.rows(shown.compute.servers().filter(|vps| is_asked(vps) && is_found(shown, &search, vps)));
+        rows.retain(|row| state.is_none_or(|state| row.state.as_str() == state));
+        let [trouble, down, no_copy, no_backup, stopped] =
+            FILTERS.map(|(_, keeps)| rows.iter().filter(|row| keeps(row)).count());
+        let counts = ServerCounts { all: rows.len(), trouble, down, no_copy, no_backup, stopped };
+        FILTERS.iter().filter(|(name, _)| only == Some(*name)).for_each(|(_, keeps)| rows.retain(keeps));
+        rows.sort_by_key(|row| &row.vps.profile.name);
+        sort(shown, &mut rows, order);
+        answer(Found { shown, rows, counts, page }, rights)
+    }))
+}
+
+fn is_found(shown: ComputeView<'_>, search: &NameSearch, Vps { profile, place, .. }: &Vps) -> bool {
+    search.finds(&profile.name)
+        || shown.finds_customer(search, &profile.partition)
+        || search.finds(&shown.host_name(place.host))
+        || profile.addresses().any(|own| search.finds(&own.network) || search.finds(&own.address.to_string()))
+        || profile.nics.iter().any(|card| search.finds(&card.mac.to_string()))
+}
+
+/// The servers that the caller's open alerts of a kind name.
+fn with_alert(context: &ReadContext, rights: &Rights, kind: &str) -> Result<BTreeSet<VpsId>, ApiError> {
+    let advice = || format!("{} is no kind of alert; use one such as server-silent", quoted(kind));
+    AlertKind::from_name(kind).ok_or_else(|| ApiError::invalid_parameter("alert", advice()))?;
+    let (cluster, now) = (context.cluster(), context.now());
+    Ok(context.view(|views| {
+        let open = context.past().map_or_else(|| alerts::open(views, &cluster, &[], now), alerts::recorded);
+        let seen = open.iter().filter(|alert| {
+            alert.kind == kind && context.compute(views, now).alert(alert, None, rights).is_some()
+        });
+        seen.flat_map(|alert| &alert.servers).map(|server| server.id).collect()
+    }))
+}
+
+fn page_of_servers(Found { shown, rows, counts, page }: Found<'_>, rights: &Rights) -> VpsList {
+    let List { items, total, as_of, .. } = paginate(shown, rows, page, |ServerRow { vps, .. }| dto::Vps {
+        check: check_for(rights, vps),
+        safety: shown.safety(vps, rights.reaches_all()),
+        ..shown.vps(vps)
+    });
+    VpsList { items, total, as_of, now: shown.now.into(), counts }
+}
+
+fn all_names(Found { shown, rows, .. }: Found<'_>, _: &Rights) -> List<VpsName> {
+    paginate(shown, rows, page::ALL, |row| VpsName::new(row.vps.id, &row.vps.profile.name))
+}

@@ -1,0 +1,234 @@
+//! Batches: their turns, their bounds, and whose rights they have.
+
+use http::StatusCode;
+use log_format::event::{BatchOrdered, Condition, Problem, ProblemCode};
+use projections::decide::{MAX_BATCH_SERVERS, Report};
+use serde_json::{Value, json};
+
+use super::contract::check_answer;
+use super::failover::{A, B, Site};
+use crate::ports::Reads;
+
+const PATH: &str = "/api/v1/vps-batches";
+
+impl Site {
+    /// The leader does all that is due, while no host answers anything.
+    fn lead(&self) {
+        let revision = || self.host.world.views().compute.revision();
+        let mut before = None;
+        while before.replace(revision()) != Some(revision()) {
+            self.report(A, Report::Due);
+        }
+    }
+
+    fn finish(&self) {
+        for _ in 0..8 {
+            self.lead();
+            self.work();
+        }
+    }
+
+    fn observe(&self, name: &str, condition: Condition) {
+        let vps = self.host.world.views().compute.named(name).unwrap().clone();
+        self.report(vps.place.host, Report::Condition { vps: vps.id, turn: vps.generation, condition });
+    }
+
+    async fn order(&self, form: Value) -> Value {
+        self.post("vps-batches", form).await
+    }
+
+    /// The batch's state, and then each row with the code of its failure.
+    async fn progress(&self, batch: &Value) -> String {
+        self.lead();
+        let batch = self.get(&format!("vps-batches/{}", batch["id"].as_str().unwrap())).await;
+        check_answer("Batch", &batch);
+        let line = |row: &Value| {
+            let words =
+                [&row["vps"]["name"], &row["state"], &row["refusal"]["code"], &row["problem"]["code"]];
+            Vec::from_iter(words.into_iter().filter_map(Value::as_str)).join(" ")
+        };
+        let rows = Vec::from_iter(batch["rows"].as_array().unwrap().iter().map(line));
+        format!("{}: {}", batch["state"].as_str().unwrap(), rows.join(", "))
+    }
+}
+
+#[tokio::test]
+async fn a_stop_or_a_start_is_done_only_when_the_host_says_so() {
+    let site = Site::start().await;
+    let stop = site.order(json!({ "action": "stop", "vps": ["slow", "bare", "busy", "slow"] })).await;
+    assert_eq!([&stop["total"], &stop["waiting"]], [3, 3]);
+    assert_eq!(site.progress(&stop).await, "running: slow running, bare running, busy running");
+    site.observe("slow", Condition::Stopped(None));
+    site.observe("bare", Condition::Stopped(None));
+    site.post("vps/busy/start", json!({})).await;
+    assert_eq!(site.progress(&stop).await, "cancelled: busy cancelled, slow done, bare done");
+
+    let start = site.order(json!({ "action": "start", "vps": ["bank2", "slow", "bare"] })).await;
+    site.lead();
+    site.observe("slow", Condition::Failed(Problem::new(ProblemCode::EngineFailed, "no init")));
+    assert_eq!(site.progress(&start).await, "running: slow failed engine_failed, bare running, bank2 done");
+    site.lose_host(1);
+    assert_eq!(
+        site.progress(&start).await,
+        "failed: slow failed engine_failed, bare failed host_inactive, bank2 done"
+    );
+}
+
+#[tokio::test]
+async fn a_later_order_overrules_a_turn_that_waits() {
+    let site = Site::start().await;
+    site.observe("off", Condition::Stopped(None));
+    let start =
+        site.order(json!({ "action": "start", "vps": ["off", "bare", "slow", "busy", "bank2"] })).await;
+    for name in ["off", "bare"] {
+        site.post(&format!("vps/{name}/stop"), json!({})).await;
+    }
+    site.post("vps/busy/stop", json!({ "when_idle": true })).await;
+    site.order(json!({ "action": "stop", "vps": ["slow"] })).await;
+    assert_eq!(
+        site.progress(&start).await,
+        "cancelled: off cancelled, bare cancelled, slow cancelled, busy cancelled, bank2 done"
+    );
+    assert_eq!(site.get("vps").await["counts"]["stopped"], 3);
+}
+
+#[tokio::test]
+async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
+    let site = Site::start().await;
+    let batch =
+        site.order(json!({ "action": "move", "vps": ["busy", "slow", "bare", "off", "bank2"] })).await;
+    assert_eq!(
+        site.progress(&batch).await,
+        "running: busy running, slow running, bare running, off running, bank2 waiting"
+    );
+    site.post(&format!("vps-batches/{}/cancel", batch["id"].as_str().unwrap()), json!({})).await;
+    site.finish();
+    assert_eq!(
+        site.progress(&batch).await,
+        "cancelled: bank2 cancelled, busy done, slow done, bare done, off done"
+    );
+    let host_of = |name| site.host.world.views().compute.named(name).unwrap().place.host;
+    assert_eq!(["busy", "off", "bank2"].map(host_of), [A, A, B]);
+    let again = site.order(json!({ "action": "move", "to": "pbx-a", "vps": ["busy", "bank2"] })).await;
+    site.finish();
+    assert_eq!(site.progress(&again).await, "completed: busy done, bank2 done");
+    assert_eq!(["busy", "bank2"].map(host_of), [A, A]);
+}
+
+#[tokio::test]
+async fn a_move_that_waits_for_a_call_holds_up_no_other() {
+    let site = Site::start().await;
+    site.order(
+        json!({ "action": "move", "when_idle": true, "vps": ["busy", "slow", "bare", "off", "bank2"] }),
+    )
+    .await;
+    site.finish();
+    assert_eq!(site.host.world.views().compute.open_jobs().filter(|job| job.awaits_idle()).count(), 5);
+}
+
+#[tokio::test]
+async fn copies_share_a_run_and_each_server_has_its_own_result() {
+    let site = Site::start().await;
+    let runs = || site.host.world.views().compute.plan("fast").unwrap().runs.len();
+    let before = runs();
+    let batch = site.order(json!({ "action": "replicate", "vps": ["busy", "bank2", "slow", "bare"] })).await;
+    assert_eq!(
+        site.progress(&batch).await,
+        "running: bare failed no_job, busy running, bank2 running, slow running"
+    );
+    site.end_step("slow", Err(Problem::new(ProblemCode::Missing, "no volume")));
+    site.finish();
+    assert_eq!(
+        site.progress(&batch).await,
+        "failed: slow failed missing, bare failed no_job, busy done, bank2 done"
+    );
+    assert_eq!(runs(), before + 1);
+
+    site.post("datasets", json!({ "name": "vault", "pool": "second" })).await;
+    site.post("schedules", json!({ "name": "nightly", "dataset": "vault", "every_minutes": 1_440 })).await;
+    let backup = site.order(json!({ "action": "backup", "vps": ["busy", "bare"] })).await;
+    site.finish();
+    assert_eq!(site.progress(&backup).await, "completed: busy done, bare done");
+    assert_eq!(site.get("vps").await["counts"]["no_backup"], 3);
+}
+
+#[tokio::test]
+async fn a_customer_orders_and_sees_only_what_is_his() {
+    let site = Site::start().await;
+    let customer = site.host.user("bo@bank.net", "partition-admin", &["bank"]).await;
+    let viewer = site.host.user("vi@bank.net", "viewer", &[]).await;
+    for (client, action, name, status) in [
+        (&customer, "stop", "busy", 404),
+        (&customer, "move", "bank2", 404),
+        (&customer, "backup", "bank2", 404),
+        (&viewer, "stop", "bank2", 403),
+        (&viewer, "move", "bank2", 403),
+        (&viewer, "replicate", "bank2", 403),
+    ] {
+        assert_eq!(
+            client.post(PATH, &json!({ "action": action, "vps": ["bank2", name] })).await.status,
+            status,
+            "{action} {name}"
+        );
+    }
+    let stop = json!({ "action": "stop", "vps": ["bank2"] });
+    let repeating = customer.clone().with("idempotency-key", "once");
+    let own = repeating.post(PATH, &stop).await.ok();
+    assert_eq!(repeating.post(PATH, &stop).await.ok()["id"], own["id"]);
+    site.lead();
+    let record = &customer.get("/api/v1/audit").await.ok()["items"][0];
+    assert_eq!([&record["action"], &record["actor"]["name"]], [&json!("vps.stop"), &own["by"]]);
+
+    let other = format!("{PATH}/{}", site.order(stop.clone()).await["id"].as_str().unwrap());
+    assert_eq!(customer.post(PATH, &stop).await.code(), "list_full");
+    assert_eq!([&customer.get(PATH).await.ok()["total"], &viewer.get(PATH).await.ok()["total"]], [1, 2]);
+    assert_eq!(customer.get(&other).await.status, StatusCode::NOT_FOUND);
+    for (client, status) in [(&customer, 404), (&viewer, 403)] {
+        assert_eq!(client.post(&format!("{other}/cancel"), &json!({})).await.status, status);
+    }
+}
+
+#[tokio::test]
+async fn a_turn_has_the_rights_of_its_own_time() {
+    let site = Site::start().await;
+    let customer = site.host.user("bo@bank.net", "partition-admin", &["bank"]).await;
+    let stop = json!({ "action": "stop", "vps": ["bank2"] });
+    let by_token = site.host.token(&customer, json!({})).await.post(PATH, &stop).await.ok();
+    customer.delete("/api/v1/me/tokens").await.ok();
+    assert_eq!(site.progress(&by_token).await, "cancelled: bank2 cancelled");
+    let late = customer.post(PATH, &stop).await.ok();
+    site.host.local().patch("/api/v1/vps/bank2", &json!({ "partition": "shop" })).await.ok();
+    assert_eq!(site.progress(&late).await, "failed: bank2 failed not_found");
+    assert_eq!(site.get("vps/bank2").await["wanted"], "running");
+    site.post("partitions/shop/suspend", json!({})).await;
+    let start = site.order(json!({ "action": "start", "vps": ["bank2"] })).await;
+    assert_eq!(site.progress(&start).await, "failed: bank2 failed partition_suspended");
+}
+
+#[tokio::test]
+async fn wrong_orders_are_refused_and_the_largest_fits_a_request_and_an_event() {
+    let site = Site::start().await;
+    let id = site.get("vps/busy").await["id"].take();
+    for (form, words) in [
+        (json!({ "action": "explode", "vps": ["busy"] }), "'explode' is not known; use one of start"),
+        (json!({ "action": "stop", "vps": [] }), "name 1 to 3000"),
+        (json!({ "action": "stop", "vps": vec![&id; MAX_BATCH_SERVERS + 1] }), "it has 3001 servers"),
+        (json!({ "action": "stop", "vps": ["busy", "nobody"] }), "'nobody'"),
+        (json!({ "action": "stop", "vps": ["busy"], "to": "pbx-a" }), "only for a move"),
+        (json!({ "action": "backup", "vps": ["busy"], "when_idle": true }), "cuts no call"),
+    ] {
+        let said = site.refusal("vps-batches", form).await;
+        assert!(said.contains(words), "{said}");
+    }
+    site.order(json!({ "action": "start", "vps": vec![&id; MAX_BATCH_SERVERS] })).await;
+    let order = site.host.world.views().compute.batches().next().unwrap().order.clone();
+    log_format::codec::encode(
+        &BatchOrdered { servers: order.servers.repeat(MAX_BATCH_SERVERS), ..order }.into(),
+    )
+    .unwrap();
+    for _ in 0..70 {
+        site.order(json!({ "action": "start", "vps": ["busy"] })).await;
+        site.lead();
+    }
+    assert_eq!(site.get("vps-batches").await["total"], 64);
+}

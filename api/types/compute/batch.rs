@@ -1,0 +1,94 @@
+//! Batches: the same work for many servers.
+
+use serde::{Deserialize, Serialize};
+
+use super::{TaskState, VpsName, VpsProblem, is_false};
+use crate::Time;
+use crate::cluster::HostName;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostVpsBatch {
+    pub action: BatchAction,
+    /// The names or ids of 1 to 3,000 servers, in the order of their turns.
+    pub vps: Vec<String>,
+    /// The target of a move. Without it the cluster chooses another host for each server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+    /// Whether each move, stop or restart waits for a moment without a call.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub when_idle: bool,
+    /// The seconds after which each goes on even if its server has calls. Defaults to 1800.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deadline_seconds: Option<u32>,
+}
+
+/// The same work for many servers, which the cluster does for a few at a time.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Batch {
+    pub id: String,
+    pub action: BatchAction,
+    pub to: Option<HostName>,
+    /// Once it has ended: failed if any server has, or else cancelled if any was.
+    pub state: TaskState,
+    pub by: String,
+    pub started_at: Time,
+    pub ended_at: Option<Time>,
+    /// Its servers: the sum of the next five.
+    pub total: usize,
+    pub waiting: usize,
+    pub running: usize,
+    pub done: usize,
+    pub failed: usize,
+    pub cancelled: usize,
+    /// One page of its servers: failed, running, waiting, cancelled, done. Empty in a list of
+    /// batches.
+    pub rows: Vec<BatchRow>,
+}
+
+/// One server of a batch.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct BatchRow {
+    pub vps: VpsName,
+    pub state: BatchRowState,
+    /// The id of its task. That of a copy is known once it has ended.
+    pub task: Option<String>,
+    pub refusal: Option<BatchRefusal>,
+    /// Why its task, its start or its stop has failed.
+    pub problem: Option<VpsProblem>,
+}
+
+/// The error that a request for this server alone would have got.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct BatchRefusal {
+    pub code: String,
+    pub detail: String,
+    /// `detail` without its advice for the command line; absent if it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub brief: Option<String>,
+}
+
+words! {
+    /// What a batch does with each server.
+    BatchAction {
+        Start = "start",
+        Stop = "stop",
+        Restart = "restart",
+        Move = "move",
+        Replicate = "replicate",
+        Backup = "backup",
+    }
+}
+
+words! {
+    /// How far a batch is with one server, in the order of its rows.
+    BatchRowState { Failed = "failed", Running = "running", Waiting = "waiting", Cancelled = "cancelled", Done = "done" }
+}
