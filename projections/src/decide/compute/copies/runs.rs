@@ -1,6 +1,7 @@
 //! The rules for runs of schedules: each scheduled time (slot) starts at most one run, which copies
 //! a few of its servers at a time. A server whose copy is slow holds up only itself.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -259,10 +260,11 @@ impl Rules<'_> {
         (to_site.len() < MAX_COPIES_PER_SITE).then_some(())?;
         let mut free =
             waiting.iter().filter_map(|id| self.compute.vps(*id)).filter(is_free).filter(fits_limit);
+        let loads = OnceCell::new();
         let (vps, (to, problem)) = free.find_map(|vps| {
             (has_share(&to_site, vps) && self.has_turn(|job| Some(job.at.host), vps.place.host, vps))
                 .then_some(())?;
-            let target = self.target_of(plan, vps, destination)?;
+            let target = self.target_of(plan, vps, destination, &loads)?;
             self.has_turn(|job| Some(job.work.target()?.host), target.0.host, vps).then_some((vps, target))
         })?;
         let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
@@ -311,12 +313,14 @@ impl Rules<'_> {
         plan: &ScheduleState,
         vps: &Vps,
         destination: &Destination,
+        loads: &OnceCell<Loads>,
     ) -> Option<(PoolRef, Option<Problem>)> {
         let kind = self.compute.store_of(vps);
         let missing = |detail: String| Some(Problem::new(ProblemCode::Missing, detail));
         let host = || {
             let is_chosen = matches!(plan.schedule.destination, Destination::AnyHost(_));
-            let best = is_chosen.then(|| self.compute.best_target(plan, vps, &Loads::of(self.compute)));
+            let best = is_chosen
+                .then(|| self.compute.best_target(plan, vps, loads.get_or_init(|| Loads::of(self.compute))));
             best.flatten().or_else(|| self.compute.copy_host(plan, vps))
         };
         Some(match (destination, kind) {
