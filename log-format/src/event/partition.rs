@@ -166,7 +166,7 @@ pub struct PartitionDescribed {
     pub partition: String,
     /// His name as people write it.
     pub display_name: String,
-    /// Whom to call or write to.
+    /// The person to call or write to.
     pub contact: String,
     /// A note that only the provider sees.
     pub note: String,
