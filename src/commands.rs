@@ -25,9 +25,11 @@ mod released;
 mod replay;
 mod serve;
 mod support;
+mod vocabulary;
 #[cfg(test)]
 mod walk;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use ::bench::{bench, demo};
@@ -91,8 +93,11 @@ enum Command {
     /// Show who did what, export the audit log, or verify an export
     #[command(subcommand)]
     Audit(audit::Command),
-    /// Create a cluster, show its hosts, or add, drain and remove hosts
+    /// Show the hosts' load and room and what their death would mean, or drain one
     #[command(subcommand)]
+    Host(cluster::hosts::Command),
+    /// Create a cluster, let hosts join it, or show whether they agree
+    #[command(subcommand, mut_subcommands(cluster::hide_if_of_host))]
     Cluster(cluster::Command),
     /// Show the state that a host keeps in memory, or rebuild it from the log
     #[command(subcommand)]
@@ -118,9 +123,9 @@ enum Command {
     Partners(partners::Command),
     /// Explain why an address is blocked, or why not
     Explain(explain::Arguments),
-    /// Create, run, clone, move and export virtual servers
+    /// Add, run, clone, move and export virtual servers
     #[command(subcommand)]
-    Vps(compute::vps::Command),
+    Server(compute::vps::Command),
     /// Prepare a host for virtual servers, and list, grow, adopt and remove pools
     #[command(subcommand)]
     Storage(compute::storage::Command),
@@ -169,9 +174,9 @@ enum Command {
     /// Manage users and their sessions, or print a one-time password
     #[command(subcommand)]
     User(user::Command),
-    /// Manage customers: add, suspend, resume and remove their partitions
+    /// Manage customers: their health, contacts and quotas, or suspend one
     #[command(subcommand)]
-    Partition(partition::Command),
+    Customer(partition::Command),
     /// Show what the servers of customers have used in a month, for billing
     Usage(compute::usage::Arguments),
     /// Manage roles: what users may do
@@ -212,7 +217,7 @@ fn import_to_allow(import: clap::Command) -> clap::Command {
 /// Runs the command line of this process.
 pub(crate) fn run() -> ExitCode {
     palisade::panics::abort_on_panic();
-    let ended = work().unwrap_or_else(|| dispatch(parse()));
+    let ended = work().unwrap_or_else(|| dispatch(parse()?));
     output::end(ended.is_ok());
     match ended {
         Ok(()) => ExitCode::SUCCESS,
@@ -241,23 +246,31 @@ fn program_with(is_wanted: impl Fn(&clap::Command) -> bool) -> clap::Command {
     fn complete(command: clap::Command, above: &str) -> clap::Command {
         let path = format!("{above} {}", command.get_name());
         let command = help::add_examples(options::add_missing(command, path.trim()), path.trim());
-        command.mut_subcommands(|below| complete(below, &path))
+        vocabulary::add_aliases(command, path.trim()).mut_subcommands(|below| complete(below, &path))
     }
     let program = Arguments::command()
         .mut_subcommands(|command| if is_wanted(&command) { complete(command, "") } else { command });
     help::add_groups(options::add_to_program(program))
 }
 
+/// The program as far as a command line needs it.
+fn program_for(words: &[OsString]) -> clap::Command {
+    program_with(|noun| words.iter().any(|word| vocabulary::means(&word.to_string_lossy(), noun.get_name())))
+}
+
 /// Reads the command and its output format. Ends the process for a help text or a wrong usage.
-fn parse() -> Command {
+fn parse() -> Result<Command, Failure> {
     let mut words = std::env::args_os();
     let (name, words) = (words.next(), Vec::from_iter(words));
-    let is_typed = |name: &str| words.iter().any(|word| word == name);
-    let program = program_with(|command| command.get_all_aliases().chain([command.get_name()]).any(is_typed));
-    let ordered = options::Line::read(&program, &words).ordered();
+    let program = program_for(&words);
+    let line = options::Line::read(&program, &words);
+    if let Some(advice) = line.wrong_verb() {
+        return Err(Failure::Usage(advice));
+    }
+    let ordered = line.ordered();
     let matches = program.get_matches_from(name.into_iter().chain(ordered));
     output::begin(options::chosen_format(&matches));
-    Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command
+    Ok(Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command)
 }
 
 fn dispatch(command: Command) -> Result<(), Failure> {
@@ -281,6 +294,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Backtest(arguments) => backtest::run(&arguments),
         Command::Projections(command) => projections::run(&command),
         Command::Audit(command) => audit::run(&command),
+        Command::Host(command) => cluster::hosts::run(&command),
         Command::Cluster(command) => cluster::run(command),
         Command::Block(arguments) => address::block(&arguments),
         Command::Blocks(arguments) => address::list(&arguments),
@@ -291,7 +305,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Alerts(arguments) => alerts::run(&arguments),
         Command::Partners(command) => partners::run(&command),
         Command::Explain(arguments) => explain::run(&arguments),
-        Command::Vps(command) => compute::vps::run(&command),
+        Command::Server(command) => compute::vps::run(&command),
         Command::Storage(command) => compute::storage::run(&command),
         Command::Capacity(command) => compute::quotas::capacity(&command),
         Command::Network(command) => compute::network::run(&command),
@@ -309,7 +323,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::License(command) => license::run(&command),
         Command::Recover(arguments) => recover::run(&arguments),
         Command::User(command) => user::run(&command),
-        Command::Partition(command) => partition::run(&command),
+        Command::Customer(command) => partition::run(&command),
         Command::Usage(arguments) => compute::usage::run(&arguments),
         Command::Role(command) => role::run(&command),
         Command::Token(command) => token::run(&command),

@@ -20,8 +20,8 @@ pub enum Command {
         /// Privilege to check
         #[arg(long, value_name = "PRIVILEGE", value_parser = privileges())]
         action: String,
-        /// Partition in which the user acts. Hosts, blocks, lists and settings are in system
-        #[arg(long, value_name = "PARTITION", default_value = "system")]
+        /// Customer for which the user acts. Hosts, blocks, lists and settings are in system
+        #[arg(long, value_name = "CUSTOMER", default_value = "system")]
         target: String,
         /// Check one of the user's API tokens, too
         #[arg(long, value_name = "ID")]

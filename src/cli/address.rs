@@ -110,16 +110,16 @@ pub fn block(arguments: &Block) -> Result<(), Failure> {
         confirm: *confirm,
     };
     let items: Vec<PostBlock> = addresses.iter().map(item).collect();
-    let log_index = match items.as_slice() {
-        [item] => ask::send::<Blocked>(host, "POST", "/blocks", item)?.log_index,
-        _ => ask::send::<BatchBlocked>(host, "POST", "/blocks/batch", &PostBatch { items })?.log_index,
-    };
+    match items.as_slice() {
+        [item] => _ = ask::send::<Blocked>(host, "POST", "/blocks", item)?,
+        _ => _ = ask::send::<BatchBlocked>(host, "POST", "/blocks/batch", &PostBatch { items })?,
+    }
     for address in addresses {
         // The sentence also says how long, and whether this host drops at all. The block holds even
         // if it cannot be read.
         let said = explain(*address, host).map(|explained| explained.sentence);
         let said = said.unwrap_or_else(|| format!("{address} is blocked."));
-        println!("{said} (log index {log_index})");
+        println!("{said}");
     }
     Ok(())
 }
@@ -139,8 +139,8 @@ pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
     }
     let allow = allow_for.map(|seconds| format!("?allow_seconds={seconds}")).unwrap_or_default();
     for address in addresses {
-        let answer: Written = ask::send_empty(host, "DELETE", &format!("/blocks/{address}{allow}"))?;
-        say_released(*address, answer.log_index, host);
+        ask::send_empty::<Written>(host, "DELETE", &format!("/blocks/{address}{allow}"))?;
+        say_released(*address, host);
     }
     Ok(())
 }
@@ -151,17 +151,17 @@ fn unblock_all(addresses: &[IpAddr], host: &Host) -> Result<(), Failure> {
     let Unblocked { log_index, missing } = ask::send(host, "POST", "/blocks/remove", &body)?;
     for address in addresses {
         match log_index.filter(|_| !missing.contains(&address.to_string())) {
-            Some(log_index) => say_released(*address, log_index, host),
+            Some(_) => say_released(*address, host),
             None => println!("{address} was not blocked"),
         }
     }
     Ok(())
 }
 
-fn say_released(address: IpAddr, log_index: u64, host: &Host) {
+fn say_released(address: IpAddr, host: &Host) {
     // Its country or a feed may still block it.
     let explained = explain(address, host);
-    println!("{} (log index {log_index})", released(address, explained.as_ref()));
+    println!("{}", released(address, explained.as_ref()));
 }
 
 /// An address in the command's result.

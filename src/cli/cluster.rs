@@ -3,6 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it draws an identity")]
 
 mod authority;
+pub mod hosts;
 mod membership;
 
 use std::net::SocketAddr;
@@ -19,7 +20,6 @@ use projections::read::moment;
 use serde::Serialize;
 
 pub use self::membership::enrol;
-use super::compute::{balance, drain, figures};
 use super::print::{or_dash, or_never};
 use super::table::Table;
 use super::{Failure, Format, Host, Received, ask, output, selftest};
@@ -35,9 +35,8 @@ pub enum Command {
     /// Create a new cluster: certificates, and one folder to copy to each host
     Init(Init),
     /// Show the hosts: role, progress, clock, firewall, sensor
+    #[command(alias = "show")]
     Status(Status),
-    /// Show a host's processors, its memory and its five busiest processes
-    Load(figures::Load),
     /// Manage the tokens with which new hosts join
     #[command(subcommand)]
     Token(membership::Token),
@@ -48,19 +47,8 @@ pub enum Command {
     /// Show or replace the authority that signs the hosts' certificates
     #[command(subcommand)]
     Authority(authority::Authority),
-    /// Exclude a host from protection: it records attacks and drops nothing
-    Exclude(membership::SetMode),
-    /// Protect an excluded host again
-    Include(membership::SetMode),
-    /// Empty a host for maintenance: move each of its virtual servers away at a moment without a
-    /// call, and keep new ones off it
-    Drain(drain::Arguments),
-    /// End the drain of a host, and move its virtual servers back between calls
-    Undrain(drain::Arguments),
-    /// Propose moves that keep virtual servers apart or together and even out the hosts, or make them
-    Balance(balance::Arguments),
-    /// Remove a host from the cluster, even if it does not answer. This cannot be undone
-    Remove(membership::Remove),
+    #[command(flatten)]
+    Host(hosts::Upkeep),
 }
 
 #[derive(Args)]
@@ -93,21 +81,21 @@ pub struct Status {
     format: Format,
 }
 
+/// `cluster drain` and the like are released, but the help shows them only below `host`.
+pub fn hide_if_of_host(command: clap::Command) -> clap::Command {
+    let is_of_host = hosts::Upkeep::has_subcommand(command.get_name());
+    command.hide(is_of_host)
+}
+
 pub fn run(command: Command) -> Result<(), Failure> {
     match command {
         Command::Init(arguments) => init(arguments),
         Command::Status(arguments) => status(&arguments),
-        Command::Load(arguments) => figures::load(&arguments),
         Command::Token(command) => membership::token(&command),
         Command::Join(arguments) => membership::join(&arguments),
         Command::Transfer(arguments) => membership::transfer(&arguments),
         Command::Authority(command) => authority::run(&command),
-        Command::Exclude(arguments) => membership::exclude(&arguments),
-        Command::Include(arguments) => membership::include(&arguments),
-        Command::Drain(arguments) => drain::drain(&arguments),
-        Command::Undrain(arguments) => drain::undrain(&arguments),
-        Command::Balance(arguments) => balance::run(&arguments),
-        Command::Remove(arguments) => membership::remove(&arguments),
+        Command::Host(command) => hosts::upkeep(&command),
     }
 }
 
@@ -215,7 +203,7 @@ pub fn server_notes(cluster: &Cluster) -> Vec<String> {
     let of_host = |host: &cluster::Host| {
         let (name, until) = (&host.name, host.long_lease_until.as_ref());
         let drained =
-            format!("drained, so it takes no new servers; `palisade cluster undrain {name}` ends that");
+            format!("drained, so it takes no new servers; `palisade host undrain {name}` ends that");
         let stopped = match parsed(&cluster.now) < until.and_then(parsed) {
             true => {
                 format!(

@@ -8,6 +8,7 @@ pub mod balance;
 pub mod calls;
 pub mod ceph;
 mod copy;
+pub mod customer_list;
 pub mod customers;
 mod datasets;
 pub mod drain;
@@ -15,9 +16,12 @@ mod exec;
 mod failover;
 pub mod figures;
 mod forwards;
+mod health;
+pub mod host_usage;
 mod idle;
 pub mod image;
 mod limits;
+mod listing;
 mod logs;
 pub mod network;
 pub mod own_protection;
@@ -29,6 +33,7 @@ pub mod replication;
 mod safety;
 mod schedule;
 mod service;
+mod several;
 mod shown;
 pub mod site;
 mod snapshots;
@@ -70,7 +75,7 @@ pub struct List {
 /// The arguments of a command that acts on one named object, such as a server, network or job.
 #[derive(Args)]
 pub struct NameArguments {
-    /// The name of the virtual server, network, image, dataset or job
+    /// The name of the virtual server, network, template, image, dataset or job
     #[arg(value_parser = named)]
     name: String,
     #[command(flatten)]
@@ -85,6 +90,28 @@ fn resource_path(folder: &str, name: &str) -> String {
 fn query_string(parameters: &[(&str, Option<&str>)]) -> String {
     let given = parameters.iter().filter_map(|(name, value)| Some(format!("{name}={}", escaped((*value)?))));
     given.collect::<Vec<_>>().join("&")
+}
+
+/// The same to append to a query: empty, or beginning with `&`.
+fn more_parameters(parameters: &[(&str, Option<&str>)]) -> String {
+    let query = query_string(parameters);
+    if query.is_empty() { query } else { format!("&{query}") }
+}
+
+/// What `--sort` and `--reverse` append to a query.
+fn sort_order(key: Option<&str>, is_reversed: bool) -> String {
+    let reversed = is_reversed.then(|| format!("-{}", key.unwrap_or("name")));
+    more_parameters(&[("sort", reversed.as_deref().or(key))])
+}
+
+/// Joins the lists of the servers in `--servers`, or gets that of all. `get` appends its argument
+/// to its query.
+fn of_servers<T>(names: &[String], get: impl Fn(&str) -> Result<Vec<T>, Failure>) -> Result<Vec<T>, Failure> {
+    if names.is_empty() {
+        return get("");
+    }
+    let lists = names.iter().map(|name| get(&more_parameters(&[("vps", Some(name))])));
+    Ok(lists.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
 }
 
 /// The items of a list that has one page.

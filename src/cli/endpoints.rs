@@ -65,13 +65,13 @@ pub(crate) fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure
         None => show(list),
         Some(Command::Set(Set { network, name, customer, host })) => {
             let body = PutEndpoint { name: name.clone(), customer: customer.clone() };
-            let answer: Written = ask::send(host, "PUT", &path(network), &body)?;
-            println!("{network} is named {name} (log index {})", answer.log_index);
+            ask::send::<Written>(host, "PUT", &path(network), &body)?;
+            println!("{network} is named {name}");
             Ok(())
         }
         Some(Command::Remove(Remove { network, host })) => {
-            let answer: Written = ask::send_empty(host, "DELETE", &path(network))?;
-            println!("{network} has no name any more (log index {})", answer.log_index);
+            ask::send_empty::<Written>(host, "DELETE", &path(network))?;
+            println!("{network} has no name any more");
             Ok(())
         }
     }

@@ -20,6 +20,8 @@ const TABLE: Table<Feed, 4> = Table {
 pub enum Command {
     /// List the feeds with their last file and last error
     List(List),
+    /// Show a feed with its last file and last error
+    Show(Named),
     /// Subscribe to a feed, or change a subscription
     ///
     /// The file may have any form that `deny import` reads. A public server is asked at most once an
@@ -69,6 +71,12 @@ pub struct Named {
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(arguments) => list(arguments),
+        Command::Show(Named { name, host }) => {
+            let feed =
+                TABLE.print_named(ask::get::<api_types::List<_>>(host, "/feeds")?.items, "feeds", name)?;
+            failure(&feed).iter().for_each(|line| println!("{line}"));
+            Ok(())
+        }
         Command::Add(Add { name, url, lasts, mode, host }) => {
             let body = PostFeed {
                 name: name.clone(),
@@ -76,19 +84,19 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 lasts_seconds: Some(*lasts),
                 mode: Some(mode.as_str().into()),
             };
-            let answer: Written = ask::send(host, "POST", "/feeds", &body)?;
-            println!("subscribed to {name}, fetching it now (log index {})", answer.log_index);
+            ask::send::<Written>(host, "POST", "/feeds", &body)?;
+            println!("subscribed to {name}, fetching it now");
             println!("`palisade feeds list` shows the result");
             Ok(())
         }
         Command::Remove(Named { name, host }) => {
-            let answer: Written = ask::send_empty(host, "DELETE", &path(name))?;
-            println!("unsubscribed from {name} (log index {})", answer.log_index);
+            ask::send_empty::<Written>(host, "DELETE", &path(name))?;
+            println!("unsubscribed from {name}");
             Ok(())
         }
         Command::Refresh(Named { name, host }) => {
-            let answer: Written = ask::send_empty(host, "POST", &format!("{}/refresh", path(name)))?;
-            println!("fetching {name} now (log index {})", answer.log_index);
+            ask::send_empty::<Written>(host, "POST", &format!("{}/refresh", path(name)))?;
+            println!("fetching {name} now");
             Ok(())
         }
     }

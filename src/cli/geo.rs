@@ -17,7 +17,8 @@ use super::{Failure, Format, Host, ask, block_on, output};
 #[derive(Subcommand)]
 pub enum Command {
     /// Show the country database of the cluster and of each host
-    Status(Status),
+    #[command(alias = "status")]
+    Show(Status),
     /// Install a newer country database on every host
     Update(Update),
 }
@@ -46,7 +47,7 @@ pub struct Update {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Status(arguments) => status(arguments),
+        Command::Show(arguments) => status(arguments),
         Command::Update(arguments) => update(arguments),
     }
 }

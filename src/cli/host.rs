@@ -20,7 +20,7 @@ const LOOK_TIME: Duration = Duration::from_secs(1);
 pub const REMOTE: &str = "From any machine";
 
 /// The host whose API is asked.
-#[derive(Args)]
+#[derive(Args, Clone)]
 pub struct Host {
     /// Configuration file of a host that runs on this machine
     /// [default: /etc/palisade/palisade.toml]
@@ -117,7 +117,7 @@ impl Host {
         let ca = self.remote.ca.clone().or_else(|| self.variable("PALISADE_CA").map(PathBuf::from));
         let endpoint = Endpoint::remote(&server, ca.as_deref())?;
         let advice = "give an API token with --token-file FILE or PALISADE_TOKEN; the console makes one, and so does \
-                      `palisade token create NAME` on a host";
+                      `palisade token add NAME` on a host";
         Ok(Client::with_token(endpoint, self.token()?.ok_or_else(|| Failure::Usage(advice.to_owned()))?))
     }
 

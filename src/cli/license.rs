@@ -65,8 +65,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Show(arguments) => show(arguments),
         Command::Issue(arguments) => issue::run(arguments),
         Command::Remove(Remove { host }) => {
-            let Written { log_index } = ask::send_empty(host, "DELETE", "/license")?;
-            println!("removed the licence; the cluster has no host limit (log index {log_index})");
+            ask::send_empty::<Written>(host, "DELETE", "/license")?;
+            println!("removed the licence; the cluster has no host limit");
             Ok(())
         }
     }

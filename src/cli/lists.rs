@@ -168,7 +168,7 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
     let item =
         |network: &IpNet| PostItem { network: network.to_string(), seconds: *duration, note: note.clone() };
     let body = PostListed { items: networks.iter().map(item).collect(), confirm: *confirm };
-    let answer: Written = ask::send(host, "POST", &format!("/lists/{}", list.name()), &body)?;
+    ask::send::<Written>(host, "POST", &format!("/lists/{}", list.name()), &body)?;
     if Text::MAX_NOTE < note.chars().count() {
         eprintln!("the note is cut to {} characters", Text::MAX_NOTE);
     }
@@ -177,7 +177,7 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
         AddressList::Deny => "is dropped on every host",
     };
     for network in networks {
-        println!("{network} {becomes} (log index {})", answer.log_index);
+        println!("{network} {becomes}");
     }
     Ok(())
 }
@@ -187,9 +187,9 @@ fn remove(list: AddressList, arguments: &Remove) -> Result<(), Failure> {
     for some in networks.chunks(MAX_BATCH) {
         let items = some.iter().map(|network| PostRemovedItem { network: network.to_string() }).collect();
         let body = PostRemoved { items, confirm: *confirm };
-        let answer: Written = ask::send(host, "POST", &format!("/lists/{}/remove", list.name()), &body)?;
+        ask::send::<Written>(host, "POST", &format!("/lists/{}/remove", list.name()), &body)?;
         for network in some {
-            println!("{network} is removed from the {}list (log index {})", list.name(), answer.log_index);
+            println!("{network} is removed from the {}list", list.name());
         }
     }
     Ok(())

@@ -143,8 +143,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Set(arguments) => set_mail_server(arguments)?,
         Command::Show { host } => show_mail_server(host)?,
         Command::Remove { host } => {
-            let Written { log_index } = ask::send_empty(host, "DELETE", "/mail/server")?;
-            println!("no mail server (log index {log_index})");
+            ask::send_empty::<Written>(host, "DELETE", "/mail/server")?;
+            println!("no mail server");
         }
         Command::Test { to, example, host } => {
             let test = PostMailTest { to: to.clone(), example: example.clone() };
@@ -209,8 +209,8 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
             token_url: set.token_url.clone(),
         }),
     };
-    let Written { log_index } = ask::send(host, "PUT", "/mail/server", &body)?;
-    println!("mail server: {}, port {port}, encryption {encryption} (log index {log_index})", plain(name));
+    ask::send::<Written>(host, "PUT", "/mail/server", &body)?;
+    println!("mail server: {}, port {port}, encryption {encryption}", plain(name));
     eprintln!(
         "Try it with `palisade mail test`; `palisade notifications set --recipients ADDRESS` says where mail goes."
     );

@@ -217,6 +217,12 @@ pub fn print_result_now() {
     result.into_iter().for_each(|result| indented(&Value::Object(result)));
 }
 
+/// Prints the result so far as the next item of a list, and begins another.
+pub fn print_result_as_item() {
+    let result = state().result.take();
+    result.iter().for_each(try_item);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,38 +1,21 @@
-//! `palisade partition`: the customers, to which users and servers belong.
+//! `palisade customer`: the customers, to which users and servers belong.
 
-use api_types::List;
 use clap::{Args, Subcommand};
 
-use super::ask::get;
 use super::client::named;
-use super::compute::customers;
+use super::compute::customer_list;
+use super::compute::customers::{self, Description};
 use super::compute::own_protection::{Countries, Partition};
 use super::compute::quotas::{self, Quotas};
-use super::table::Table;
 use super::{Failure, Format, Host};
-
-const TABLE: Table<api_types::compute::Partition, 4> = Table {
-    headings: ["PARTITION", "USERS", "SERVERS", "STATE"],
-    row: |partition| {
-        let [users, servers] = [partition.users, partition.servers].map(|count| count.to_string());
-        [partition.name.clone(), users, servers, partition.state.to_string()]
-    },
-    empty: "no partitions",
-};
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Add a customer: a partition, and if you name them its quotas, its first user and a server
+    /// Add a customer, and if you name them its quotas, its first user and a server
     Add(Box<customers::Add>),
-    /// List the partitions. The partition system holds the hosts and their protection
-    List {
-        /// Output format
-        #[arg(long, default_value = "text")]
-        format: Format,
-        #[command(flatten)]
-        host: Host,
-    },
-    /// Show the quotas of a partition, what it uses, and what it has
+    /// List the customers with their health. The row system is the provider
+    List(customer_list::Arguments),
+    /// Show a customer's contact, note and health, its quotas, and what it has
     Show {
         #[command(flatten)]
         partition: Named,
@@ -40,22 +23,24 @@ pub enum Command {
         #[arg(long, default_value = "text")]
         format: Format,
     },
-    /// Set quotas of a partition. The value `default` takes one back
-    #[command(mut_group("quotas", |group| group.required(true)))]
+    /// Set a customer's display name, contact, note or quotas. The value `default` takes a quota back
+    #[command(mut_group("quotas", |group| group.required(true).args(["display_name", "contact", "note"])))]
     Set {
         #[command(flatten)]
         partition: Named,
         #[command(flatten)]
-        quotas: Quotas,
+        description: Description,
+        #[command(flatten)]
+        quotas: Box<Quotas>,
     },
-    /// Show or choose the countries that may connect to a partition's systems
+    /// Show or choose the countries that may connect to a customer's systems
     Countries {
         #[command(flatten)]
         partition: Named,
         #[command(flatten)]
         countries: Countries,
     },
-    /// List the accounts that equipment keeps trying with an old password at a partition's systems
+    /// List the accounts that equipment keeps trying with an old password at a customer's systems
     ForgottenLines {
         #[command(flatten)]
         partition: Named,
@@ -63,7 +48,7 @@ pub enum Command {
         #[arg(long, default_value = "text")]
         format: Format,
     },
-    /// Shut out the users and tokens of a partition, and stop its servers
+    /// Shut out the users and tokens of a customer, and stop its servers
     Suspend {
         #[command(flatten)]
         partition: Named,
@@ -73,7 +58,7 @@ pub enum Command {
     },
     /// End a suspension, and start the servers that ran
     Resume(Named),
-    /// Remove a partition. If it has servers, backups or users, this lists them and asks
+    /// Remove a customer. If it has servers, backups or users, this lists them and asks
     Remove {
         #[command(flatten)]
         partition: Named,
@@ -85,7 +70,7 @@ pub enum Command {
 
 #[derive(Args)]
 pub struct Named {
-    /// Name of the partition: lower-case letters, digits and hyphens
+    /// Name of the customer: lower-case letters, digits and hyphens
     #[arg(value_parser = named)]
     name: String,
     #[command(flatten)]
@@ -95,9 +80,11 @@ pub struct Named {
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => customers::add(arguments)?,
-        Command::List { format, host } => TABLE.print(&get::<List<_>>(host, "/partitions")?.items, *format),
+        Command::List(arguments) => customer_list::run(arguments)?,
         Command::Show { partition: Named { name, host }, format } => quotas::show(host, name, *format)?,
-        Command::Set { partition: Named { name, host }, quotas } => quotas::set(host, name, quotas)?,
+        Command::Set { partition: Named { name, host }, description, quotas } => {
+            customers::set(host, name, description, quotas)?
+        }
         Command::Countries { partition: Named { name, host }, countries } => {
             Partition { host, name }.countries(countries)?
         }

@@ -53,11 +53,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(arguments) => list(arguments),
         Command::Remove(Remove { address, host }) => {
-            let answer: Written = ask::send_empty(host, "DELETE", &format!("/partners/{address}"))?;
-            println!(
-                "{address} has no standing any more, and cannot become a business partner for 30 days (log index {})",
-                answer.log_index
-            );
+            ask::send_empty::<Written>(host, "DELETE", &format!("/partners/{address}"))?;
+            println!("{address} has no standing any more, and cannot become a business partner for 30 days");
             Ok(())
         }
     }

@@ -11,7 +11,7 @@ use super::table::{Table, joined};
 use super::{Failure, Format, Host, ask, output};
 
 const TABLE: Table<Role, 6> = Table {
-    headings: ["ROLE", "KIND", "PARTITION", "USERS", "SECOND FACTOR", "PRIVILEGES"],
+    headings: ["ROLE", "KIND", "CUSTOMER", "USERS", "SECOND FACTOR", "PRIVILEGES"],
     row,
     empty: "no roles",
 };
@@ -41,8 +41,8 @@ pub enum Command {
         /// What its users may do, one or more
         #[arg(long = "privilege", value_name = "PRIVILEGE", required = true, num_args = 1.., value_delimiter = ',', value_parser = privileges())]
         privileges: Vec<String>,
-        /// Partition that owns the role. A role of system can be given in every partition
-        #[arg(long, value_name = "NAME", default_value = "system")]
+        /// Customer that owns the role. A role of system can be given for every customer
+        #[arg(long = "customer", alias = "partition", value_name = "NAME", default_value = "system")]
         partition: String,
         /// Its users must sign in with a second factor
         #[arg(long)]
@@ -82,13 +82,12 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 privileges: privileges.iter().cloned().map(Privilege).collect(),
                 needs_second_factor: *require_second_factor,
             };
-            let Written { log_index } = ask::send(host, "POST", "/roles", &body)?;
-            println!("added role {name} (log index {log_index})");
+            ask::send::<Written>(host, "POST", "/roles", &body)?;
+            println!("added role {name}");
         }
         Command::Remove(Named { name, host }) => {
-            let Written { log_index } =
-                ask::send_empty(host, "DELETE", &format!("/roles/{}", escaped(name)))?;
-            println!("removed role {name} (log index {log_index})");
+            ask::send_empty::<Written>(host, "DELETE", &format!("/roles/{}", escaped(name)))?;
+            println!("removed role {name}");
         }
     }
     Ok(())

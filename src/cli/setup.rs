@@ -153,7 +153,7 @@ fn join(mut host: NewHost, folder: &Path) -> Result<(), Failure> {
 }
 
 fn ask_for_token() -> Result<JoinToken, Failure> {
-    eprintln!("`palisade cluster token issue` on that host prints a token.");
+    eprintln!("`palisade cluster token add` on that host prints a token.");
     for _ in 0..MAX_TRIES {
         match JoinToken::parse(&secret::read("join token", None)?) {
             Ok(token) => return Ok(token),

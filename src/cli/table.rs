@@ -81,6 +81,29 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
         }
     }
 
+    /// Prints one item, with a line for each column.
+    pub fn print_one(&self, item: &Received<T>) {
+        if output::is_json() {
+            return output::indented(item);
+        }
+        let width = self.headings.map(str::len).into_iter().max().unwrap_or_default();
+        for (heading, cell) in self.headings.iter().zip((self.row)(item)).filter(|(_, cell)| !cell.is_empty())
+        {
+            println!("{:<width$}  {}", heading.to_lowercase(), plain(&cell));
+        }
+    }
+
+    /// Prints and returns the item with this name in its first column. `noun` is its command.
+    pub fn print_named(&self, items: Vec<Received<T>>, noun: &str, name: &str) -> Result<T, Failure> {
+        let is_meant =
+            |item: &Received<T>| (self.row)(item).first().is_some_and(|own| own.eq_ignore_ascii_case(name));
+        let item = items.into_iter().find(is_meant).ok_or_else(|| {
+            Failure::Refused(format!("there is no '{}'; `palisade {noun} list` shows the names", plain(name)))
+        })?;
+        self.print_one(&item);
+        Ok(item.typed)
+    }
+
     /// Prints items that need no JSON form.
     pub fn print_text(&self, items: &[T]) {
         self.print_rows(items.iter().map(self.row).collect());

@@ -18,7 +18,7 @@ const EVERY: &str = "/tokens";
 const TABLE: Table<ApiToken, 7> = Table {
     headings: ["ID", "NAME", "USER", "RIGHTS", "CREATED", "EXPIRES", "LAST USED"],
     row,
-    empty: "no active tokens; create one with `palisade token create NAME`",
+    empty: "no active tokens; create one with `palisade token add NAME`",
 };
 
 #[derive(Subcommand)]
@@ -27,13 +27,13 @@ pub enum Command {
     ///
     /// The token has the rights of its user, unless options narrow them. A token cannot create
     /// tokens: run this on a host, or use the console.
-    Create(Create),
+    Add(Create),
     /// List the active tokens: with a token those of its user, on a host those of all users
     List {
         /// List the tokens of this user
         #[arg(long, value_name = "EMAIL", value_parser = named)]
         user: Option<String>,
-        /// List the tokens of all users in your partitions
+        /// List the tokens of all users of your customers
         #[arg(long, conflicts_with = "user")]
         all: bool,
         /// Output format
@@ -43,7 +43,8 @@ pub enum Command {
         host: Host,
     },
     /// Revoke a token, or all tokens of one user
-    Revoke {
+    #[command(alias = "revoke")]
+    Remove {
         /// Id of the token, as `palisade token list` shows it
         #[arg(required_unless_present = "all")]
         id: Option<String>,
@@ -73,8 +74,8 @@ pub struct Create {
     /// The token may change nothing
     #[arg(long)]
     read_only: bool,
-    /// The token works only in this partition. Repeat for more
-    #[arg(long = "partition", value_name = "NAME", value_delimiter = ',')]
+    /// The token works only for this customer. Repeat for more
+    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_delimiter = ',')]
     partitions: Vec<String>,
     /// The token works only from this address or network, such as 10.0.0.0/24. Repeat for more
     #[arg(long = "from", value_name = "NETWORK", value_delimiter = ',')]
@@ -88,7 +89,7 @@ pub struct Create {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Create(arguments) => create(arguments)?,
+        Command::Add(arguments) => create(arguments)?,
         Command::List { user, all, format, host } => {
             let path = if *all || (user.is_none() && caller(host)?.is_none()) {
                 EVERY.to_owned()
@@ -97,16 +98,16 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             };
             TABLE.print(&all_pages(host, &path, "")?, *format);
         }
-        Command::Revoke { id: Some(id), host, .. } => {
+        Command::Remove { id: Some(id), host, .. } => {
             let id = id_of(id)?;
             let tokens = if ask::get::<Me>(host, "/me")?.has(Privilege::TokenAdmin) { EVERY } else { OWN };
-            let Written { log_index } = ask::send_empty(host, "DELETE", &format!("{tokens}/{id}"))?;
-            println!("revoked token {id} (log index {log_index})");
+            ask::send_empty::<Written>(host, "DELETE", &format!("{tokens}/{id}"))?;
+            println!("revoked token {id}");
         }
-        Command::Revoke { id: None, all: _, user, host } => {
+        Command::Remove { id: None, all: _, user, host } => {
             let Owner { email, tokens } = Owner::find(host, user.as_deref())?;
-            let Written { log_index } = ask::send_empty(host, "DELETE", &tokens)?;
-            println!("revoked all tokens of {} (log index {log_index})", plain(&email));
+            ask::send_empty::<Written>(host, "DELETE", &tokens)?;
+            println!("revoked all tokens of {}", plain(&email));
         }
         Command::Scan(arguments) => scan::run(arguments)?,
     }

@@ -12,6 +12,7 @@ use cli::Failure;
 use cli::print::Output;
 
 use super::options::{self, Line};
+use super::vocabulary;
 
 /// The exit code with which the scripts let their shell complete the name of a file.
 const WANTS_FILE: u8 = 10;
@@ -90,7 +91,9 @@ fn rejoined(typed: &[OsString]) -> Vec<OsString> {
 }
 
 fn wanted(program: &Command, before: &[OsString], begun: &str) -> Wanted {
-    let Line { command, names, rest, .. } = Line::read(program, before);
+    let line = Line::read(program, before);
+    let wants_verb = line.rest.is_empty() && line.takes_verb();
+    let Line { command, names, rest, .. } = line;
     let (mut open_option, mut filled) = (None, 0);
     for word in rest.iter().map(|word| word.to_string_lossy()) {
         match word.strip_prefix("--") {
@@ -102,12 +105,16 @@ fn wanted(program: &Command, before: &[OsString], begun: &str) -> Wanted {
             None => filled += usize::from(open_option.take().is_none() && !word.starts_with('-')),
         }
     }
+    let implied = vocabulary::implied(&names.join(" "));
     let repeated = || command.get_positionals().last().filter(|last| is_repeated(last));
     match open_option.or_else(|| command.get_positionals().nth(filled).or_else(repeated)) {
         _ if open_option.is_none() && begun.starts_with('-') => Wanted::Words(option_words(command)),
-        _ if rest.is_empty() && command.has_subcommands() => {
+        _ if wants_verb => {
             let listed = command.get_subcommands().filter(|below| !below.is_hide_set());
-            Wanted::Words(listed.map(|below| described(below.get_name(), below.get_about())).collect())
+            let own = implied.iter().map(|verb| described(verb, command.get_about()));
+            Wanted::Words(
+                own.chain(listed.map(|below| described(below.get_name(), below.get_about()))).collect(),
+            )
         }
         Some(argument) => values(argument, &names.join(" ")),
         None => Wanted::Words(Vec::new()),
@@ -151,8 +158,11 @@ mod tests {
         let program = crate::commands::program();
         for (line, kind) in [
             ("vps show", Kind::Servers),
+            ("server stop pbx1", Kind::Servers),
+            ("server list --host", Kind::Hosts),
+            ("customer set", Kind::Partitions),
             ("--config a.toml vps --yes stop --grace 5 --when-idle", Kind::Servers),
-            ("tasks --vps", Kind::Servers),
+            ("tasks --servers", Kind::Servers),
             ("vps move pbx1 --to", Kind::Hosts),
             ("vps create pbx1 --on", Kind::Hosts),
             ("cluster drain", Kind::Hosts),
@@ -160,7 +170,7 @@ mod tests {
             ("vps clone a b --replicate", Kind::ReplicationJobs),
             ("backup job show", Kind::BackupJobs),
             ("tasks wait", Kind::Tasks),
-            ("blocks --partition", Kind::Partitions),
+            ("blocks --customer", Kind::Partitions),
         ] {
             assert_eq!(wanted(&program, &words(line), ""), Wanted::Names(kind), "{line}");
         }
@@ -176,7 +186,8 @@ mod tests {
     fn commands_options_and_values_are_proposed() {
         let program = crate::commands::program();
         for (line, begun, word) in [
-            ("vps", "", "create\t"),
+            ("server", "", "add\t"),
+            ("blocks", "", "list\t"),
             ("allow", "", "list\t"),
             ("block", "-", "--for\t"),
             ("blocks --format", "", "jsonl"),

@@ -22,23 +22,23 @@ pub(super) const GROUPS: [(&str, &[&str]); 10] = [
             "panic-open",
         ],
     ),
-    ("Virtual servers", &["vps", "tasks", "template", "image", "network", "storage", "capacity"]),
+    ("Virtual servers", &["server", "tasks", "template", "image", "network", "storage", "capacity"]),
     ("Second copies", &["replication", "backup", "site"]),
-    ("Customers and users", &["partition", "usage", "user", "role", "token", "access"]),
+    ("Customers and users", &["customer", "usage", "user", "role", "token", "access"]),
     ("Mail", &["mail", "notifications"]),
-    ("Hosts and licence", &["cluster", "license", "update-license", "recover", "support", "engines"]),
+    ("Hosts and licence", &["host", "cluster", "license", "update-license", "recover", "support", "engines"]),
     ("The log and the past", &["audit", "log", "replay", "diff", "backtest", "projections"]),
     ("Tools", &["capture", "bench", "completions", "manual"]),
 ];
 
 /// One example on each line. It belongs to the command that its first words name.
 pub(super) const EXAMPLES: &str = include_str!("examples.txt");
-/// How many examples of its subcommands a command such as `vps` shows.
+/// How many examples of its subcommands a command such as `server` shows.
 const MAX_BORROWED: usize = 3;
 const PROGRAM_EXAMPLES: [&str; 3] = [
     "palisade status",
     "palisade block 203.0.113.7 --for 1h",
-    "palisade --format json vps create pbx1 --template asterisk",
+    "palisade --format json server add pbx1 --template asterisk",
 ];
 
 /// Lists the program's commands in groups, for which clap has no setting.
@@ -54,7 +54,8 @@ pub(super) fn add_groups(program: Command) -> Command {
         }
         list.push('\n');
     }
-    let more = "`palisade COMMAND --help` explains a command. The options may also follow it.";
+    let more = "The usual verbs are list, show, add, set and remove.\n\
+                `palisade COMMAND --help` explains a command. The options may also follow it.";
     program
         .help_template(format!(
             "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{list}Options:\n{{options}}{{after-help}}"
@@ -73,7 +74,7 @@ pub(super) fn add_examples(command: Command, path: &str) -> Command {
     }
 }
 
-/// The examples of the command at a path such as `vps create`.
+/// The examples of the command at a path such as `server add`.
 pub(super) fn examples(command: &Command, path: &str) -> Vec<&'static str> {
     let below = EXAMPLES.lines().filter_map(|line| {
         let rest = line.strip_prefix("palisade ")?.strip_prefix(path)?;

@@ -5,15 +5,17 @@ use std::ffi::OsString;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use cli::Format;
 
+use super::vocabulary;
+
 /// The commands without `--format`, and why they have no result.
 pub(super) const WITHOUT_RESULT: [(&str, &str); 10] = [
     ("demo", "runs until it is stopped"),
     ("serve", "runs until it is stopped; its log has --log-format"),
     ("engines", "runs until it is stopped"),
     ("registrar", "runs until it is stopped"),
-    ("vps exec", "passes a program's output through"),
-    ("vps shell", "is a terminal"),
-    ("vps console", "is a terminal"),
+    ("server exec", "passes a program's output through"),
+    ("server shell", "is a terminal"),
+    ("server console", "is a terminal"),
     ("support note", "prints nothing"),
     ("completions", "prints a script for a shell"),
     ("complete", "prints words for that script"),
@@ -72,13 +74,21 @@ pub(super) struct Line<'a> {
     /// The options in front of the names and between them, with their values.
     pub(super) options: Vec<OsString>,
     pub(super) rest: &'a [OsString],
+    /// Whether a verb was read that the command does not need, as in `alerts list`.
+    has_implied_verb: bool,
 }
 
 impl<'a> Line<'a> {
     /// `words` do not include the program's name.
     pub(super) fn read(program: &'a Command, words: &'a [OsString]) -> Self {
-        let mut line = Self { command: program, names: Vec::new(), options: Vec::new(), rest: words };
-        while let Some((word, after)) = line.rest.split_first().filter(|_| line.command.has_subcommands()) {
+        let mut line = Self {
+            command: program,
+            names: Vec::new(),
+            options: Vec::new(),
+            rest: words,
+            has_implied_verb: false,
+        };
+        while let Some((word, after)) = line.rest.split_first().filter(|_| line.takes_verb()) {
             let text = word.to_string_lossy();
             if let Some(below) = line.command.find_subcommand(word) {
                 line.names.push(below.get_name());
@@ -93,7 +103,26 @@ impl<'a> Line<'a> {
                 break;
             }
         }
+        if let Some((word, after)) = line.rest.split_first()
+            && vocabulary::is_implied(&line.names.join(" "), &word.to_string_lossy())
+        {
+            (line.rest, line.has_implied_verb) = (after, true);
+        }
         line
+    }
+
+    /// Whether the names may go on with a verb.
+    pub(super) fn takes_verb(&self) -> bool {
+        let has_verbs =
+            self.command.has_subcommands() || !vocabulary::implied(&self.names.join(" ")).is_empty();
+        has_verbs && !self.has_implied_verb
+    }
+
+    /// The error for a usual verb that this noun lacks.
+    pub(super) fn wrong_verb(&self) -> Option<String> {
+        let (noun, word) = (self.names.join(" "), self.rest.first()?.to_str()?);
+        let advice = vocabulary::advice(&noun, word).filter(|_| !self.has_implied_verb)?;
+        Some(format!("there is no '{noun} {word}': {advice}"))
     }
 
     /// The words with the options behind the command's name, where the command declares them. They

@@ -47,7 +47,8 @@ pub(super) enum Command {
     /// Let one SSH key sign in on port 2244, for a limited time
     Open(Open),
     /// Show whether remote support is open, and for which key
-    Status,
+    #[command(alias = "status")]
+    Show,
     /// Close remote support now, and end its sessions
     Close,
     /// Record a step in the audit log; OpenSSH and systemd run this
@@ -104,9 +105,9 @@ struct Opening {
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Open(arguments) => open(arguments)?,
-        Command::Status if is_open() => Opening::read()?.print(),
+        Command::Show if is_open() => Opening::read()?.print(),
         Command::Close if is_open() => close()?,
-        Command::Status | Command::Close => {
+        Command::Show | Command::Close => {
             output::set("open", &false);
             println!("remote support is closed");
         }

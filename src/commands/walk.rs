@@ -55,7 +55,7 @@ fn every_command_takes_yes_and_config_in_front_of_its_name_and_behind_it() {
                 (reached, own.get_raw("config").unwrap().next().unwrap()),
                 (path.clone(), "other.toml".as_ref())
             );
-            assert!(own.get_flag(if path == "cluster remove" { "confirm" } else { "yes" }), "{line:?}");
+            assert!(own.get_flag(if path == "host remove" { "confirm" } else { "yes" }), "{line:?}");
         }
     }
 }
@@ -74,7 +74,7 @@ fn other_formats_and_the_words_of_a_guests_program_stay_as_they_are() {
         ("palisade deny import a.csv --format csv", "csv"),
         ("palisade audit export --format cef", "cef"),
         ("palisade audit export", "jsonl"),
-        ("palisade vps exec pbx1 -- ls --format json --config", ""),
+        ("palisade server exec pbx1 -- ls --format json --config", ""),
     ] {
         assert_eq!(chosen_format(&parse(&mut program, &words(line)).1), format, "{line}");
     }
@@ -98,7 +98,7 @@ fn the_programs_help_has_every_command_in_one_group() {
 }
 
 /// All commands that a help lists, with their paths.
-fn commands(above: &Command) -> Vec<(String, &Command)> {
+pub(super) fn commands(above: &Command) -> Vec<(String, &Command)> {
     let mut all = Vec::new();
     for command in above.get_subcommands().filter(|command| !command.is_hide_set()) {
         let name = command.get_name();
@@ -147,7 +147,7 @@ fn words(example: &str) -> Vec<OsString> {
 }
 
 /// Parses as the program does; returns the path of the command that is reached.
-fn parse(program: &mut Command, words: &[OsString]) -> (String, ArgMatches) {
+pub(super) fn parse(program: &mut Command, words: &[OsString]) -> (String, ArgMatches) {
     let ordered = Line::read(program, words).ordered();
     let parsed = program.try_get_matches_from_mut([OsString::from("palisade")].into_iter().chain(ordered));
     let matches = parsed.unwrap_or_else(|error| panic!("{words:?}: {error}"));

@@ -38,6 +38,8 @@ const CHANGES: &[(&str, &str)] = &[
     ("settings endpoints remove 10.1.0.20", "/log_index"),
     ("partition add bank", "/name"),
     ("partition set bank --servers 4", "/log_index"),
+    ("customer set bank --display-name Bank --contact it@example.net --note late", "/log_index"),
+    ("customer add shop --display-name Grocer", "/name"),
     ("partition countries bank", "/policy"),
     ("partition suspend bank", "/state"),
     ("partition resume bank", "/state"),
@@ -111,6 +113,17 @@ const QUESTIONS: &[(&str, &str)] = &[
     ("site points", ""),
     ("partition list", "/1/name"),
     ("partition show bank", "/quota/servers"),
+    ("customer show bank", "/note"),
+    ("customer list --search it@example --sort trouble --reverse", "/0/contact"),
+    ("customer list --search grocer", "/0/health/state"),
+    ("customer list --state suspended", ""),
+    ("server list --host host1 --only no-copy --sort customer --reverse", ""),
+    ("host list", "/0/if_it_dies/fail_over"),
+    ("host show host1", "/host/id"),
+    ("blocks list", "/0/address"),
+    ("feeds show one", "/url"),
+    ("network show lan", "/range"),
+    ("user show ana@example.net", "/role"),
     ("user list", "/0/email"),
     ("user sessions", ""),
     ("role list", "/0/name"),
@@ -216,11 +229,19 @@ fn commands_print_their_results_as_json() {
     shell.check("cluster authority rotate", "/authority", "json");
     shell.check("panic-open", "/open", "json");
 
-    let page = fs::read_to_string(shell.folder.path().join("man/palisade-vps-list.1")).unwrap();
-    assert!(page.contains(".SH EXAMPLES\n.nf\n  palisade vps list"), "{page}");
+    let page = fs::read_to_string(shell.folder.path().join("man/palisade-server-list.1")).unwrap();
+    assert!(page.contains(".SH EXAMPLES\n.nf\n  palisade server list"), "{page}");
     secrets_stay_out_of_standard_error(&shell);
-    let refused = shell.attempt("vps show nothing", "json");
-    assert_eq!((refused.status.code(), refused.stdout.len()), (Some(3), 0));
+    for (line, code, said) in [
+        ("vps show nothing", 3, "nothing"),
+        ("host show nothing", 3, "`palisade host list`"),
+        ("network show nothing", 3, "`palisade network list`"),
+        ("host add host2", 2, "`palisade cluster token add`"),
+    ] {
+        let refused = shell.attempt(line, "json");
+        assert_eq!((refused.status.code(), refused.stdout.len()), (Some(code), 0), "{line}");
+        assert!(String::from_utf8_lossy(&refused.stderr).contains(said), "{refused:?}");
+    }
 }
 
 fn secrets_stay_out_of_standard_error(shell: &Shell) {

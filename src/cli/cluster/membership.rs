@@ -1,5 +1,5 @@
-//! `palisade cluster token`, `join`, `transfer`, `exclude`, `include` and `remove`: the cluster's
-//! hosts and its leader.
+//! `palisade cluster token`, `join` and `transfer`, and `host exclude`, `include` and `remove`: the
+//! cluster's hosts and its leader.
 
 use std::io::{self, IsTerminal};
 use std::net::{IpAddr, SocketAddr};
@@ -31,11 +31,13 @@ const MAX_HOPS: usize = 4;
 #[derive(Subcommand)]
 pub enum Token {
     /// Print a new token for one host. Keep it secret: any machine that has it can join
-    Issue(Issue),
+    #[command(alias = "issue")]
+    Add(Issue),
     /// List the open tokens
     List(List),
     /// Revoke a token
-    Revoke(Revoke),
+    #[command(alias = "revoke")]
+    Remove(Revoke),
 }
 
 #[derive(Args)]
@@ -77,7 +79,7 @@ pub struct Revoke {
 
 #[derive(Args)]
 pub struct Join {
-    /// File with the token from `palisade cluster token issue`. Without it, the token is read from
+    /// File with the token from `palisade cluster token add`. Without it, the token is read from
     /// the terminal or standard input
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
@@ -150,9 +152,9 @@ pub struct Remove {
 
 pub(super) fn token(command: &Token) -> Result<(), Failure> {
     match command {
-        Token::Issue(arguments) => issue(arguments),
+        Token::Add(arguments) => issue(arguments),
         Token::List(arguments) => list(arguments),
-        Token::Revoke(Revoke { id, host }) => {
+        Token::Remove(Revoke { id, host }) => {
             ask::send_empty::<IgnoredAny>(host, "DELETE", &format!("/join-tokens/{id}"))?;
             println!("token {id} is revoked");
             Ok(())
@@ -210,7 +212,7 @@ fn list(arguments: &List) -> Result<(), Failure> {
     let row = |token: &cluster::JoinToken| {
         [token.id.clone(), token.role.to_string(), or_never(Some(&token.expires))]
     };
-    let empty = "no join tokens; `palisade cluster token issue` makes one";
+    let empty = "no join tokens; `palisade cluster token add` makes one";
     Table { headings: ["ID", "ROLE", "EXPIRES"], row, empty }.print(&tokens.items, arguments.format);
     Ok(())
 }
@@ -262,7 +264,7 @@ fn confirm_removal(host: &Host, id: &str, ties: &str) -> Result<(), Failure> {
 
 pub(super) fn exclude(arguments: &SetMode) -> Result<(), Failure> {
     let id = set_mode(arguments, EnforcementMode::Watch)?;
-    println!("host {id} drops nothing any more; `palisade cluster include {id}` ends that");
+    println!("host {id} drops nothing any more; `palisade host include {id}` ends that");
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! `palisade vps address`: the addresses of a virtual server.
+//! `palisade server address`: the addresses of a virtual server.
 
 use std::net::IpAddr;
 
@@ -29,7 +29,8 @@ pub enum Command {
     },
     /// Replace an IP address of a virtual server. Phones that use the old address lose their
     /// connection
-    Change {
+    #[command(alias = "change")]
+    Set {
         #[command(flatten)]
         vps: NameArguments,
         /// The IP address to replace
@@ -57,7 +58,7 @@ fn parse_ip_address(typed: &str) -> Result<IpAddr, &'static str> {
 }
 
 pub(crate) fn run(command: &Command) -> Result<(), Failure> {
-    let (Command::Add { vps, .. } | Command::Change { vps, .. } | Command::Remove { vps, .. }) = command;
+    let (Command::Add { vps, .. } | Command::Set { vps, .. } | Command::Remove { vps, .. }) = command;
     let (NameArguments { name, host }, path) = (vps, resource_path("vps", &vps.name));
     let before: Vps = get(host, &format!("{path}?usage=false"))?;
     match command {
@@ -66,7 +67,7 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
                 PostVpsAddress { network: network.clone(), address: address.clone(), mac: mac.clone() };
             submit(host, "POST", &format!("{path}/addresses"), &form)?;
         }
-        Command::Change { old, new, network, .. } => {
+        Command::Set { old, new, network, .. } => {
             let form = PutVpsAddress { network: network.clone(), address: new.clone() };
             submit(host, "PUT", &format!("{path}/addresses/{old}"), &form)?;
         }

@@ -34,13 +34,13 @@ pub struct Adopt {
     /// this command]
     #[arg(long = "host", value_name = "HOST")]
     on: Option<String>,
-    /// Adopt only this server, by its name or the first digits of its id
-    #[arg(long, value_name = "NAME", value_parser = named)]
-    vps: Option<String>,
-    /// With --vps, the name that the server gets [default: the name that it had]
+    /// Adopt only these servers, each by its name or the first digits of its id
+    #[arg(long = "servers", alias = "vps", value_name = "A,B", value_delimiter = ',', value_parser = named)]
+    vps: Vec<String>,
+    /// With one server in --servers, the name that it gets [default: the name that it had]
     #[arg(long = "as", value_name = "NAME", requires = "vps")]
     new_name: Option<String>,
-    /// The memory of the servers that the pool does not describe, or of the one in --vps [default:
+    /// The memory of the servers that the pool does not describe, or of those in --servers [default:
     /// 512M]
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<u64>,
@@ -50,7 +50,7 @@ pub struct Adopt {
     /// Adopt the servers without a network card
     #[arg(long, conflicts_with = "network")]
     isolated: bool,
-    /// Also keep the servers' partitions, and the settings that loosen a guard, such as an address filter that is off.
+    /// Also keep the servers' customers, and the settings that loosen a guard, such as an address filter that is off.
     /// Use it only for a pool that no customer could change
     #[arg(long)]
     keep_settings: bool,
@@ -70,10 +70,13 @@ struct LeftOut<'a> {
 }
 
 pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
+    if arguments.new_name.is_some() && 1 < arguments.vps.len() {
+        return Err(Failure::Usage("--as names one server, as in --servers pbx1 --as reception".to_owned()));
+    }
     let (host, pool) = (&arguments.host, adopt_pool(arguments)?);
     let path = format!("{}/holdings", resource_path("storage/pools", &pool.pool));
     let listed = get_items(host, &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])))?;
-    let mut new = chosen(listed, arguments.vps.as_deref())?;
+    let mut new = chosen(listed, &arguments.vps)?;
     new.retain(|held| is_new_server(held) || 0 < held.new_copies);
     if new.is_empty() {
         println!("it holds no server and no backup that the cluster lacks");
@@ -138,14 +141,17 @@ fn adopt_pool(Adopt { path, name, on, host, .. }: &Adopt) -> Result<PoolAdoption
     Ok(pool)
 }
 
-/// The server that `--vps` names, or else all.
-fn chosen(all: Vec<Holding>, typed: Option<&str>) -> Result<Vec<Holding>, Failure> {
-    let Some(typed) = typed else { return Ok(all) };
+/// The servers that `--servers` names, or else all.
+fn chosen(all: Vec<Holding>, typed: &[String]) -> Result<Vec<Holding>, Failure> {
+    let ids = typed.iter().map(|typed| id_of(&all, typed)).collect::<Result<Vec<_>, _>>()?;
+    Ok(all.into_iter().filter(|held| ids.is_empty() || ids.contains(&held.id)).collect())
+}
+
+fn id_of(all: &[Holding], typed: &str) -> Result<String, Failure> {
     let has_name = all.iter().any(|held| held.name == typed);
     let is_meant = |held: &&Holding| if has_name { held.name == typed } else { held.id.starts_with(typed) };
-    let found = Vec::from_iter(all.iter().filter(is_meant).cloned());
-    if found.len() == 1 {
-        return Ok(found);
+    if let [found] = Vec::from_iter(all.iter().filter(is_meant)).as_slice() {
+        return Ok(found.id.clone());
     }
     let names =
         Vec::from_iter(all.iter().map(|held| format!("{} ({})", plain(&held.name), short_id(&held.id))));
@@ -168,14 +174,14 @@ impl Adopt {
             isolated: self.isolated,
             start: !self.no_start,
             keep_settings: self.keep_settings,
-            memory_bytes: self.memory.filter(|_| !held.described || self.vps.is_some()),
+            memory_bytes: self.memory.filter(|_| !held.described || !self.vps.is_empty()),
         };
         if held.described || self.network.is_some() || self.isolated {
             return Ok(form);
         }
         if !std::io::stdin().is_terminal() {
             let advice = format!(
-                "the pool does not describe it; add `--vps {} --as NAME --memory SIZE`, and `--network NAME` or `--isolated`",
+                "the pool does not describe it; add `--servers {} --as NAME --memory SIZE`, and `--network NAME` or `--isolated`",
                 short_id(&held.id)
             );
             return if is_new_server(held) { Err(Failure::Refused(advice)) } else { Ok(form) };
@@ -258,7 +264,7 @@ mod tests {
             ..Holding::default()
         };
         let all = Vec::from([("ab01", "pbx1"), ("ab02", "pbx1"), ("cd03", "ab")].map(held));
-        let choose = |typed| chosen(all.clone(), Some(typed)).map(|found| found[0].id.clone());
+        let choose = |typed: &str| chosen(all.clone(), &[typed.to_owned()]).map(|found| found[0].id.clone());
         assert_eq!([choose("ab02").unwrap(), choose("ab").unwrap()], ["ab02", "cd03"]);
         for typed in ["pbx1", "ab0", "other"] {
             assert!(choose(typed).unwrap_err().to_string().ends_with("pbx1 (ab01), pbx1 (ab02), ab (cd03)"));

@@ -1,5 +1,5 @@
-//! `palisade vps export` and `vps import`: a server as one `.tar.zst`. The data travels part by
-//! part, and an export gets its name only once it is whole.
+//! `palisade server export` and `server import`: a server as one `.tar.zst`. The data travels part
+//! by part, and an export gets its name only once it is whole.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads and writes files")]
 
@@ -27,7 +27,7 @@ use crate::{Failure, Host, block_on, checked, output};
 pub enum Command {
     /// Write a virtual server with its settings into one .tar.zst, while it runs
     ///
-    /// `palisade vps export pbx1 --out pbx1.tar.zst` writes a file that `tar` unpacks too. It holds
+    /// `palisade server export pbx1 --out pbx1.tar.zst` writes a file that `tar` unpacks too. It holds
     /// the server's passwords, and is not encrypted.
     Export {
         #[command(flatten)]
@@ -40,7 +40,7 @@ pub enum Command {
     },
     /// Make a virtual server from an export, in any kind of pool, and start it
     ///
-    /// `palisade vps export pbx1 --out - | ssh other palisade vps import -` copies a server to
+    /// `palisade server export pbx1 --out - | ssh other palisade server import -` copies a server to
     /// another cluster.
     Import(Import),
 }
@@ -80,14 +80,14 @@ pub struct Import {
     /// The size of the server's disk, such as 20G [default: the one that it had]
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     disk: Option<u64>,
-    /// The host that runs the server [default: as for `palisade vps create`]
+    /// The host that runs the server [default: as for `palisade server add`]
     #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
     on: Option<String>,
     /// The storage pool for the server's volume [default: the host's first]
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
-    /// The partition that owns the server [default: that of the exported server, if this cluster knows it]
-    #[arg(long, value_name = "NAME")]
+    /// The customer that owns the server [default: that of the exported server, if this cluster knows it]
+    #[arg(long = "customer", alias = "partition", value_name = "NAME")]
     partition: Option<String>,
     /// Do not start the server after importing it
     #[arg(long)]

@@ -9,8 +9,8 @@ use super::archives::Out;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, datasets, format_time, resource_path, short_id, shown, snapshots, submit,
-    submit_empty, switch,
+    List, NameArguments, datasets, format_time, more_parameters, of_servers, resource_path, short_id, shown,
+    snapshots, submit, submit_empty, switch,
 };
 use crate::ask::{send, send_empty};
 use crate::client::{escaped, named};
@@ -31,9 +31,9 @@ pub enum Command {
         /// List only the backups in this dataset
         #[arg(long, value_name = "NAME")]
         dataset: Option<String>,
-        /// List only the backups of this virtual server
-        #[arg(long, value_name = "NAME")]
-        vps: Option<String>,
+        /// List only the backups of these virtual servers
+        #[arg(long = "servers", alias = "vps", value_name = "A,B", value_delimiter = ',')]
+        vps: Vec<String>,
         #[command(flatten)]
         list: List,
     },
@@ -61,8 +61,8 @@ pub enum Command {
         /// guard, such as an address filter that is off
         #[arg(long, conflicts_with = "replace")]
         keep_settings: bool,
-        /// The partition that owns the server [default: that of the backup]
-        #[arg(long, value_name = "NAME", conflicts_with = "replace")]
+        /// The customer that owns the server [default: that of the backup]
+        #[arg(long = "customer", alias = "partition", value_name = "NAME", conflicts_with = "replace")]
         partition: Option<String>,
         /// Make no new server: stop the backup's own server and give it this data. Its present data
         /// is kept as a snapshot
@@ -82,7 +82,7 @@ pub enum Command {
         #[command(flatten)]
         wait: Wait,
     },
-    /// Write a backup with its server's settings into one .tar.zst, for `palisade vps import`
+    /// Write a backup with its server's settings into one .tar.zst, for `palisade server import`
     Export {
         #[command(flatten)]
         backup: Backup,
@@ -141,11 +141,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Job(Job::Other(command)) => schedule::run(command, &ScheduleKind::Backup)?,
         Command::List { dataset, vps, list: List { format, host } } => {
-            let given = [("dataset", dataset), ("vps", vps)].into_iter();
-            let filter: String = given
-                .filter_map(|(key, value)| Some(format!("&{key}={}", escaped(value.as_ref()?))))
-                .collect();
-            shown::POINT_TABLE.print(&all_pages(host, "/backups", &filter)?, *format);
+            let filter = more_parameters(&[("dataset", dataset.as_deref())]);
+            let backups = of_servers(vps, |of| all_pages(host, "/backups", &format!("{filter}{of}")))?;
+            shown::POINT_TABLE.print(&backups, *format);
         }
         Command::Restore { backup, replace: true, yes, wait, .. } => {
             snapshots::confirm_rollback("the backup's server", "the backup", *yes)?;
@@ -219,7 +217,7 @@ impl Backup {
         if let Some(newest) = newest {
             if of_server.iter().any(|other| other.original_vps_id != newest.original_vps_id) {
                 return Err(Failure::Refused(format!(
-                    "several deleted servers were called {backup}; give the id of a backup from `palisade backup list --vps {backup}`"
+                    "several deleted servers were called {backup}; give the id of a backup from `palisade backup list --servers {backup}`"
                 )));
             }
             note(format!(

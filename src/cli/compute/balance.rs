@@ -1,4 +1,4 @@
-//! `palisade cluster balance`: proposes moves, and makes them between calls.
+//! `palisade host balance`: proposes moves, and makes them between calls.
 
 use anyhow::anyhow;
 use api_types::compute::{Balance, BalanceMove, HostTasksStarted, MoveReason, PostBalance};
@@ -48,7 +48,7 @@ pub fn run(Arguments { apply, deadline, wait, host }: &Arguments) -> Result<(), 
         output::merge(&balance);
         MOVES.print_text(&balance.moves);
         if !balance.moves.is_empty() {
-            println!("`palisade cluster balance --apply` makes these moves between calls");
+            println!("`palisade host balance --apply` makes these moves between calls");
         }
         return Ok(());
     }

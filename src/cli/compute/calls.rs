@@ -1,4 +1,4 @@
-//! `palisade calls`, and `vps calls`, `vps trace` and `vps quality`.
+//! `palisade calls`, and `server calls`, `server trace` and `server quality`.
 
 mod trace;
 
@@ -93,7 +93,7 @@ enum Command {
 #[derive(Args)]
 struct Keep {
     /// For this customer, who can choose less than the cluster
-    #[arg(long, value_name = "NAME", value_parser = named)]
+    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
     partition: Option<String>,
     /// The days for SIP messages; 0 keeps none
     #[arg(long, value_name = "DAYS")]

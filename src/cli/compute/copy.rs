@@ -1,5 +1,6 @@
-//! `palisade vps cp`: copies a file or a folder into a container, or out of it or of its snapshots.
-//! The data travels as a tar archive, part by part, and gets its name only once it is whole.
+//! `palisade server cp`: copies a file or a folder into a container, or out of it or of its
+//! snapshots. The data travels as a tar archive, part by part, and gets its name only once it is
+//! whole.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads and writes files")]
 
@@ -83,7 +84,7 @@ pub(super) fn run(Arguments { source, destination, from, host }: &Arguments) -> 
             download(host, &format!("{}{from}", file.url(destination)), file.path, destination)
         }
         (None, Some(_), Some(_)) => Err(Failure::Usage(
-            "--from is for copying out of a server, as in `palisade vps cp pbx1:/etc/hosts . --from monday`"
+            "--from is for copying out of a server, as in `palisade server cp pbx1:/etc/hosts . --from monday`"
                 .to_owned(),
         )),
         _ => Err(Failure::Usage(format!(

@@ -1,4 +1,4 @@
-//! `palisade partition add|suspend|resume|remove`: the life of a customer.
+//! `palisade customer add|set|suspend|resume|remove`: the life of a customer.
 
 use std::io::IsTerminal;
 
@@ -10,38 +10,42 @@ use api_types::compute::{
 use clap::Args;
 
 use super::quotas::Quotas;
-use super::{parse_size, resource_path, shown, tasks, vps};
+use super::{
+    health, parse_size, print_name_value_rows, resource_path, shown, submit, tasks, text_or_empty, vps,
+};
 use crate::ask::{Received, get, send, send_empty};
 use crate::client::named;
 use crate::print::{counted, plain};
 use crate::{Failure, Format, Host, output};
 
-/// How long a command waits for the servers of a partition: the longest grace period, and some.
+/// How long a command waits for the servers of a customer: the longest grace period, and some.
 const WAIT_SECONDS: u32 = 660;
 
-/// The arguments of `partition add`.
+/// The arguments of `customer add`.
 #[derive(Args)]
 pub struct Add {
-    /// Name of the partition: lower-case letters, digits and hyphens
+    /// Name of the customer: lower-case letters, digits and hyphens
     #[arg(value_parser = named)]
     name: String,
+    #[command(flatten)]
+    description: Description,
     /// Add its first user, with the role partition-admin and a link that sets a password
     #[arg(long, value_name = "EMAIL")]
     admin: Option<String>,
     /// Make its first server from this template, such as asterisk
     #[arg(long, value_name = "NAME")]
     template: Option<String>,
-    /// The name of that server [default: the partition's, with -pbx]
+    /// The name of that server [default: the customer's, with -pbx]
     #[arg(long, value_name = "NAME", requires = "template")]
     server_name: Option<String>,
     /// The network of that server, if there are several. One of the provider is then offered to the
-    /// partition
+    /// customer
     #[arg(long, value_name = "NAME", requires = "template")]
     network: Option<String>,
     /// The memory of that server, such as 1G
     #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "template")]
     server_memory: Option<u64>,
-    /// Neither copy that server nor back it up, and add no jobs for the partition
+    /// Neither copy that server nor back it up, and add no jobs for the customer
     #[arg(long, requires = "template")]
     no_jobs: bool,
     #[command(flatten)]
@@ -53,9 +57,33 @@ pub struct Add {
     host: Host,
 }
 
+#[derive(Args, Clone)]
+pub struct Description {
+    /// The customer's name as people write it, such as "City Bank"; '' for none
+    #[arg(long, value_name = "TEXT")]
+    display_name: Option<String>,
+    /// How to reach the customer, in one line; '' for none
+    #[arg(long, value_name = "TEXT")]
+    contact: Option<String>,
+    /// A note that the customer does not see; '' for none
+    #[arg(long, value_name = "TEXT")]
+    note: Option<String>,
+}
+
 pub fn add(arguments: &Add) -> Result<(), Failure> {
-    let Add { name, admin, template, server_name, network, server_memory, no_jobs, quotas, format, host } =
-        arguments;
+    let Add {
+        name,
+        admin,
+        template,
+        server_name,
+        network,
+        server_memory,
+        no_jobs,
+        quotas,
+        format,
+        host,
+        description,
+    } = arguments;
     let server = template.as_ref().map(|template| PostFirstServer {
         template: template.clone(),
         name: server_name.clone(),
@@ -67,7 +95,8 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
     let quota = Some(quotas.form()?).filter(|form| *form != PatchPartition::default());
     let admin =
         admin.as_ref().map(|email| PostFirstUser { email: email.clone(), ..PostFirstUser::default() });
-    let form = PostPartition { name: name.clone(), quota, admin, server };
+    let Description { display_name, contact, note } = description.clone();
+    let form = PostPartition { name: name.clone(), quota, admin, server, display_name, contact, note };
     let added: Received<PartitionAdded> = send(host, "POST", "/partitions", &form)?;
     let task = added.server.as_ref().and_then(|server| server.started.task.as_deref());
     // The secrets are printed before the wait, which may fail.
@@ -85,7 +114,7 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
 fn print_added(typed: &str, added: &PartitionAdded, host: &Host) -> Result<(), Failure> {
     // An older host does not answer with the name.
     let name = if added.name.is_empty() { typed } else { &added.name };
-    println!("added partition {name} (log index {})", added.log_index);
+    println!("added customer {name}");
     if let Some(admin) = &added.admin {
         let mailed = if admin.mailed { ", which is also in a mail" } else { "" };
         println!("{} sets a password within 24 hours at this link{mailed}:", plain(&admin.email));
@@ -106,17 +135,38 @@ fn print_added(typed: &str, added: &PartitionAdded, host: &Host) -> Result<(), F
     Ok(())
 }
 
+pub fn set(host: &Host, name: &str, description: &Description, quotas: &Quotas) -> Result<(), Failure> {
+    let Description { display_name, contact, note } = description.clone();
+    let form = PatchPartition { display_name, contact, note, ..quotas.form()? };
+    submit(host, "PATCH", &resource_path("partitions", name), &form)?;
+    println!("changed {name}");
+    Ok(())
+}
+
+/// The first lines of `customer show`.
+pub(super) fn print_description(customer: &PartitionQuotas) {
+    let mut rows = vec![
+        ("customer", plain(&customer.name)),
+        ("display name", text_or_empty(customer.display_name.as_ref())),
+        ("contact", text_or_empty(customer.contact.as_ref())),
+    ];
+    rows.extend(customer.note.iter().flat_map(|note| note.lines()).map(|line| ("note", plain(line))));
+    rows.extend(health::rows(&customer.health));
+    print_name_value_rows(&rows);
+    println!("");
+}
+
 pub fn suspend(host: &Host, name: &str, reason: Option<&str>) -> Result<(), Failure> {
     let form = PostSuspension { reason: reason.unwrap_or_default().to_owned() };
     let changed: PartitionChanged = send(host, "POST", &waiting_path(name, "suspend"), &form)?;
-    println!("suspended {name}: its users and tokens open nothing (log index {})", changed.log_index);
+    println!("suspended {name}: its users and tokens open nothing");
     need_settled(&changed, "stopped")
 }
 
 pub fn resume(host: &Host, name: &str) -> Result<(), Failure> {
     let changed: PartitionChanged = send_empty(host, "POST", &waiting_path(name, "resume"))?;
     let running = if changed.running.is_empty() { "none".to_owned() } else { changed.running.join(", ") };
-    println!("resumed {name}; servers that run: {} (log index {})", plain(&running), changed.log_index);
+    println!("resumed {name}; servers that run: {}", plain(&running));
     need_settled(&changed, "started")
 }
 
@@ -128,11 +178,14 @@ fn need_settled(changed: &PartitionChanged, wanted: &str) -> Result<(), Failure>
     if changed.pending.is_empty() {
         return Ok(());
     }
-    Err(anyhow::anyhow!("not {wanted}: {}; `palisade vps show` says why", plain(&changed.pending.join(", ")))
-        .into())
+    Err(anyhow::anyhow!(
+        "not {wanted}: {}; `palisade server show` says why",
+        plain(&changed.pending.join(", "))
+    )
+    .into())
 }
 
-/// An empty partition goes at once. Without a terminal and without `is_sure`, another is refused.
+/// An empty customer goes at once. Without a terminal and without `is_sure`, another is refused.
 pub fn remove(host: &Host, name: &str, is_sure: bool) -> Result<(), Failure> {
     let path = resource_path("partitions", name);
     let shown = get::<PartitionQuotas>(host, &path).ok();
@@ -148,8 +201,8 @@ pub fn remove(host: &Host, name: &str, is_sure: bool) -> Result<(), Failure> {
         if is_contents {
             eprintln!("To remove it without a question, add --yes.");
         }
-        let Written { log_index } = send_empty(host, "DELETE", &path)?;
-        println!("removed partition {name} (log index {log_index})");
+        send_empty::<Written>(host, "DELETE", &path)?;
+        println!("removed customer {name}");
         return Ok(());
     }
     if !is_sure {
@@ -164,15 +217,15 @@ pub fn remove(host: &Host, name: &str, is_sure: bool) -> Result<(), Failure> {
         send_empty(host, "DELETE", &format!("{path}?contents=true&wait={WAIT_SECONDS}"))?;
     if changed.state != PartitionState::Removed {
         return Err(anyhow::anyhow!(
-            "{stored} is still being removed; `palisade partition show {stored}` lists what is left"
+            "{stored} is still being removed; `palisade customer show {stored}` lists what is left"
         )
         .into());
     }
-    println!("removed partition {stored} (log index {})", changed.log_index);
+    println!("removed customer {stored}");
     Ok(())
 }
 
-/// A line for each kind of thing that a partition has.
+/// A line for each kind of thing that a customer has.
 pub(super) fn contents_in_words(contents: &PartitionContents) -> Vec<String> {
     let PartitionContents { servers, copies, jobs, networks, users, roles, tokens } = contents;
     let line = |(what, names): (&str, &Vec<String>)| {

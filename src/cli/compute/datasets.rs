@@ -148,6 +148,8 @@ pub enum Command {
     Check(NameArguments),
     /// List the datasets
     List(List),
+    /// Show a dataset: where it is, and which backups it keeps
+    Show(NameArguments),
     /// Remove a dataset that no job uses. The backups in a restic repository stay there
     Remove {
         #[command(flatten)]
@@ -255,6 +257,13 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Check(dataset) => check(dataset)?,
         Command::List(List { format, host }) => list(host, *format)?,
+        Command::Show(NameArguments { name, host }) => {
+            print_problem(&REPOSITORY_TABLE.print_named(
+                get_items(host, "/datasets")?,
+                "backup dataset",
+                name,
+            )?);
+        }
         Command::Remove { dataset: NameArguments { name, host }, with_backups } => {
             let path = format!("{}?with_backups={with_backups}", resource_path("datasets", name));
             submit_empty(host, "DELETE", &path)?;
@@ -344,16 +353,14 @@ fn list(host: &Host, format: Format) -> Result<(), Failure> {
         return Ok(());
     }
     REPOSITORY_TABLE.print(&all, format);
-    for dataset in &all {
-        if let Some(problem) =
-            dataset.repository.as_ref().and_then(|own| own.damage.as_ref().or(own.problem.as_ref()))
-        {
-            println!(
-                "the repository of {} has a problem: {}",
-                plain(&dataset.name),
-                problem_text(Some(problem))
-            );
-        }
-    }
+    all.iter().for_each(|dataset| print_problem(dataset));
     Ok(())
+}
+
+fn print_problem(dataset: &Dataset) {
+    if let Some(problem) =
+        dataset.repository.as_ref().and_then(|own| own.damage.as_ref().or(own.problem.as_ref()))
+    {
+        println!("the repository of {} has a problem: {}", plain(&dataset.name), problem_text(Some(problem)));
+    }
 }

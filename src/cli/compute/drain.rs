@@ -1,4 +1,4 @@
-//! `palisade cluster drain` and `undrain`: empty a host, and bring its servers back.
+//! `palisade host drain` and `undrain`: empty a host, and bring its servers back.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -37,7 +37,7 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     parting::confirm_host(&arguments.host, &arguments.id)?;
     let Some(ended) = run(arguments, "drain", Duration::ZERO)? else { return Ok(()) };
     let name = plain(&ended.name);
-    println!("{name} is drained and takes no new servers; `palisade cluster undrain {name}` ends that");
+    println!("{name} is drained and takes no new servers; `palisade host undrain {name}` ends that");
     let waiting =
         Vec::from_iter(ended.drain.iter().filter(|vps| vps.awaits_copy).map(|vps| plain(&vps.name)));
     if !waiting.is_empty() {

@@ -1,5 +1,5 @@
-//! `palisade vps exec` and `vps shell`: a command in a container, with this program's input, output
-//! and exit code.
+//! `palisade server exec` and `server shell`: a command in a container, with this program's input,
+//! output and exit code.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads its input in a thread")]
 

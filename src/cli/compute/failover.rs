@@ -52,9 +52,11 @@ pub(super) fn describe(job: &Schedule) -> Option<String> {
         FailoverMode::Automatic => {
             format!("automatic; {loss}, and waits for a person if that copy is older than {limit}")
         }
-        FailoverMode::Manual => format!("manual, with `palisade vps takeover`; {loss}"),
+        FailoverMode::Manual => format!("manual, with `palisade server takeover`; {loss}"),
         FailoverMode::Forced => {
-            format!("forced, with `palisade vps takeover --force`, since its servers have no lease; {loss}")
+            format!(
+                "forced, with `palisade server takeover --force`, since its servers have no lease; {loss}"
+            )
         }
         FailoverMode::Other(newer) => plain(newer),
     })

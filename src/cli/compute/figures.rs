@@ -1,4 +1,4 @@
-//! `vps history` and `cluster load`: what hosts measure of their servers and of themselves.
+//! `server history` and `host load`: what hosts measure of their servers and of themselves.
 
 use api_types::compute::{HostLoad, HostProcess, VpsFigures, VpsHistory};
 use clap::Args;
@@ -52,15 +52,15 @@ pub struct History {
 }
 
 #[derive(Args)]
-pub struct Load {
+pub struct OfHost {
     /// The name of the host
     #[arg(value_name = "HOST", value_parser = named)]
-    name: String,
+    pub(super) name: String,
     /// Output format
     #[arg(long, default_value = "text")]
-    format: Format,
+    pub(super) format: Format,
     #[command(flatten)]
-    host: Host,
+    pub(super) host: Host,
 }
 
 pub(super) fn history(History { vps, step, format }: &History) -> Result<(), Failure> {
@@ -74,7 +74,7 @@ pub(super) fn history(History { vps, step, format }: &History) -> Result<(), Fai
     Ok(())
 }
 
-pub fn load(Load { name, format, host }: &Load) -> Result<(), Failure> {
+pub fn load(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
     let load: Received<HostLoad> = get(host, &format!("{}/load", resource_path("hosts", name)))?;
     if *load == HostLoad::default() {
         return Err(anyhow::anyhow!(
@@ -104,11 +104,11 @@ fn print_load(load: &HostLoad) {
     PROCESS_TABLE.print_text(&load.processes);
 }
 
-fn or_unknown(figure: Option<String>) -> String {
+pub(super) fn or_unknown(figure: Option<String>) -> String {
     figure.unwrap_or_else(|| "unknown".to_owned())
 }
 
-fn format_percent(percent: f64) -> String {
+pub(super) fn format_percent(percent: f64) -> String {
     format!("{percent:.1} %")
 }
 

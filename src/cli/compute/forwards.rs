@@ -1,4 +1,4 @@
-//! `palisade vps forward`: ports of an outside address that lead to a virtual server.
+//! `palisade server forward`: ports of an outside address that lead to a virtual server.
 
 use api_types::compute::{PostVpsForward, VpsForward};
 use clap::{Args, Subcommand};
@@ -18,7 +18,7 @@ const TABLE: Table<VpsForward, 6> = Table {
         let follows = if forward.follows { "yes" } else { "no" };
         [forward.protocol.as_str(), &forward.at, &forward.ports, &forward.to_ports, host, follows].map(plain)
     },
-    empty: "no forwards; `palisade vps forward add NAME udp 5060` adds one",
+    empty: "no forwards; `palisade server forward add NAME udp 5060` adds one",
 };
 
 #[derive(Deserialize)]

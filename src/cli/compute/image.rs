@@ -51,7 +51,9 @@ pub enum Command {
     },
     /// List the images
     List(List),
-    /// Choose the partitions that see an image. Without an option, only the partition system does
+    /// Show an image: its source, its pools and who sees it
+    Show(NameArguments),
+    /// Choose the customers that see an image. Without an option, only the provider does
     Offer {
         #[command(flatten)]
         image: NameArguments,
@@ -64,11 +66,11 @@ pub enum Command {
 
 #[derive(Args)]
 pub struct Audience {
-    /// Let these partitions make servers from the image
-    #[arg(long, value_name = "A,B", value_delimiter = ',')]
+    /// Let these customers make servers from the image
+    #[arg(long = "customers", alias = "partitions", value_name = "A,B", value_delimiter = ',')]
     partitions: Vec<String>,
-    /// Let every partition make servers from the image
-    #[arg(long, conflicts_with = "partitions")]
+    /// Let every customer make servers from the image
+    #[arg(long = "all-customers", alias = "all-partitions", conflicts_with = "partitions")]
     all_partitions: bool,
 }
 
@@ -88,10 +90,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                     true => format!("--iso {name} --disk 20G"),
                     false => format!("--image {name} --ssh-key FILE"),
                 };
-                println!("added the image {name}; `palisade vps create NAME {usage}` uses it");
+                println!("added the image {name}; `palisade server add NAME {usage}` uses it");
             }
         }
         Command::List(List { format, host }) => TABLE.print(&all_pages(host, "/images", "")?, *format),
+        Command::Show(NameArguments { name, host }) => {
+            TABLE.print_named(all_pages(host, "/images", "")?, "image", name)?;
+        }
         Command::Offer { image: NameArguments { name, host }, offer } => {
             let form = PatchImage {
                 offered_to_all: Some(offer.all_partitions),
@@ -99,8 +104,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             };
             submit(host, "PATCH", &resource_path("images", name), &form)?;
             match offer.partitions.as_slice() {
-                _ if offer.all_partitions => println!("every partition sees the image {name}"),
-                [] => println!("only the partition system sees the image {name}"),
+                _ if offer.all_partitions => println!("every customer sees the image {name}"),
+                [] => println!("only the provider sees the image {name}"),
                 partitions => println!("the image {name} is offered to {}", partitions.join(", ")),
             }
         }

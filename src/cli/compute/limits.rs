@@ -1,4 +1,4 @@
-//! The options of `vps create` and `vps set` that protect a server's neighbours.
+//! The options of `server add` and `server set` that protect a server's neighbours.
 
 use api_types::compute::{PatchVps, Vps};
 use clap::Args;
@@ -78,7 +78,7 @@ impl Limits {
     }
 }
 
-/// The rows of `vps show` for a server's limits and its filter.
+/// The rows of `server show` for a server's limits and its filter.
 pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     let limits = [
         vps.disk_bytes.map(|bytes| format!("{} of disk", bytes_in_words(bytes))),

@@ -1,4 +1,4 @@
-//! `palisade vps logs`: what a container has printed, as plain text.
+//! `palisade server logs`: what a container has printed, as plain text.
 
 use std::io::{self, Write};
 

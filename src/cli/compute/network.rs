@@ -14,7 +14,7 @@ const TABLE: Table<VpsNetwork, 15> = Table {
         "RANGE",
         "BRIDGE",
         "GATEWAY",
-        "PARTITION",
+        "CUSTOMER",
         "SERVERS",
         "NEXT FREE",
         "DECOYS",
@@ -73,6 +73,8 @@ pub enum Command {
     },
     /// List the networks
     List(List),
+    /// Show a network, and whether its addresses follow their servers
+    Show(NameArguments),
     /// Turn decoys on or off: unused addresses of a network that detect scanners
     Decoys {
         #[command(flatten)]
@@ -99,8 +101,8 @@ pub struct Add {
     /// be fe80::1 [default: the first address of the range]
     #[arg(long, value_name = "ADDRESS")]
     gateway: Option<String>,
-    /// The partition that owns the network [default: system]
-    #[arg(long, value_name = "NAME")]
+    /// The customer that owns the network [default: system]
+    #[arg(long = "customer", alias = "partition", value_name = "NAME")]
     partition: Option<String>,
     /// Use the unused addresses as decoys: a source that calls one counts as a scanner. Only
     /// for a range that contains no other machines
@@ -131,11 +133,11 @@ pub struct Policy {
     /// Give servers only these addresses, such as 192.0.2.20-192.0.2.99; '' for all of the range
     #[arg(long, value_name = "FIRST-LAST")]
     give: Option<String>,
-    /// Let the servers of these other partitions reach the network; '' for none. All may reach a
+    /// Let the servers of these other customers reach the network; '' for none. All may reach a
     /// network of system
     #[arg(long, value_name = "A,B", value_delimiter = ',')]
     open_to: Option<Vec<String>>,
-    /// The partitions whose users may put their servers on this network of the provider, or all; ''
+    /// The customers whose users may put their servers on this network of the provider, or all; ''
     /// for none
     #[arg(long, value_name = "A,B", value_delimiter = ',')]
     offer_to: Option<Vec<String>>,
@@ -175,6 +177,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             if *format == Format::Text {
                 networks.iter().for_each(|network| print_troubles(network));
             }
+        }
+        Command::Show(NameArguments { name, host }) => {
+            let network = TABLE.print_named(all_pages(host, "/networks", "")?, "network", name)?;
+            print_following(&network);
+            print_troubles(&network);
         }
         Command::Set { network: NameArguments { name, host }, dns, nat, span, policy } => {
             let form = PatchVpsNetwork {

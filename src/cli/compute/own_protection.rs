@@ -1,4 +1,4 @@
-//! The commands of protection with `--partition`: they concern only that customer's systems.
+//! The commands of protection with `--customer`: they concern only that customer's systems.
 
 use std::net::IpAddr;
 
@@ -30,7 +30,7 @@ const BLOCK_TABLE: Table<PartitionBlock, 6> = Table {
             block.cause.sentence.clone(),
         ]
     },
-    empty: "no block concerns this partition",
+    empty: "no block concerns this customer",
 };
 
 const LINE_TABLE: Table<ForgottenLine, 5> = Table {
@@ -58,13 +58,13 @@ const ENTRY_TABLE: Table<PartitionListEntry, 3> = Table {
 #[derive(Args)]
 #[group(skip)]
 pub struct Within {
-    /// Only for the systems of this customer's partition
-    #[arg(long, value_name = "NAME", value_parser = named)]
+    /// Only for the systems of this customer
+    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
     partition: Option<String>,
 }
 
 impl Within {
-    /// The partition, if one is named.
+    /// The customer, if one is named.
     pub fn at<'a>(&'a self, host: &'a Host) -> Option<Partition<'a>> {
         self.partition.as_deref().map(|name| Partition { host, name })
     }
@@ -78,14 +78,14 @@ impl Within {
     }
 }
 
-/// A customer's partition at a host.
+/// A customer at a host.
 #[derive(Clone, Copy)]
 pub struct Partition<'a> {
     pub host: &'a Host,
     pub name: &'a str,
 }
 
-/// The arguments of `partition countries`.
+/// The arguments of `customer countries`.
 #[derive(Args)]
 #[group(id = "choice", multiple = false)]
 pub struct Countries {
@@ -118,7 +118,7 @@ impl Partition<'_> {
     }
 
     pub fn unblock(self, addresses: &[IpAddr], allow_for: Option<u64>) -> Result<(), Failure> {
-        let Written { log_index } = match allow_for {
+        let _: Written = match allow_for {
             Some(_) => {
                 let form = PostPartitionEntries {
                     networks: texts(addresses),
@@ -132,7 +132,7 @@ impl Partition<'_> {
                 send(self.host, "POST", &self.path("blocks/remove"), &form)?
             }
         };
-        addresses.iter().for_each(|address| self.say_what_applies(*address, log_index));
+        addresses.iter().for_each(|address| self.say_what_applies(*address));
         Ok(())
     }
 
@@ -143,7 +143,7 @@ impl Partition<'_> {
             Format::Json => output::document(&answer),
             Format::Text if *can_unblock => {
                 println!(
-                    "{}\n\nTo unblock it there: palisade unblock {address} --partition {partition}",
+                    "{}\n\nTo unblock it there: palisade unblock {address} --customer {partition}",
                     plain(sentence)
                 );
             }
@@ -160,17 +160,11 @@ impl Partition<'_> {
         note: &str,
     ) -> Result<(), Failure> {
         let form = PostPartitionEntries { networks: texts(networks), seconds, note: note.to_owned() };
-        let Written { log_index } =
-            send(self.host, "POST", &self.path(&format!("lists/{}", list.name())), &form)?;
+        send::<Written>(self.host, "POST", &self.path(&format!("lists/{}", list.name())), &form)?;
         for network in networks {
             match network.prefix_len() == network.max_prefix_len() {
-                true => self.say_what_applies(network.addr(), log_index),
-                false => println!(
-                    "{} is on the {}list of {} (log index {log_index})",
-                    network.trunc(),
-                    list.name(),
-                    self.name
-                ),
+                true => self.say_what_applies(network.addr()),
+                false => println!("{} is on the {}list of {}", network.trunc(), list.name(), self.name),
             }
         }
         Ok(())
@@ -179,10 +173,10 @@ impl Partition<'_> {
     pub fn remove(self, list: AddressList, networks: &[IpNet]) -> Result<(), Failure> {
         let path = self.path(&format!("lists/{}/remove", list.name()));
         let form = PostPartitionRemoval { networks: texts(networks) };
-        let Written { log_index: index } = send(self.host, "POST", &path, &form)?;
-        networks.iter().for_each(|network| {
-            println!("removed {network} from the {}list of {} (log index {index})", list.name(), self.name)
-        });
+        send::<Written>(self.host, "POST", &path, &form)?;
+        networks
+            .iter()
+            .for_each(|network| println!("removed {network} from the {}list of {}", list.name(), self.name));
         Ok(())
     }
 
@@ -213,20 +207,20 @@ impl Partition<'_> {
         }
         if policy != CountryPolicy::Off && !has_database {
             eprintln!(
-                "the cluster has chosen no database of countries; `palisade geo status` shows whether each host has one"
+                "the cluster has chosen no database of countries; `palisade geo show` shows whether each host has one"
             );
         }
         Ok(())
     }
 
     /// The provider's lists may still decide otherwise. The change holds even if that cannot be read.
-    fn say_what_applies(self, address: IpAddr, log_index: u64) {
+    fn say_what_applies(self, address: IpAddr) {
         let ruled = get::<PartitionAddress>(self.host, &self.path(&format!("ip/{address}")));
         let sentence = ruled.map_or_else(
             |_| format!("{address} is changed for {}.", self.name),
             |ruled| plain(&ruled.sentence),
         );
-        println!("{sentence} (log index {log_index})");
+        println!("{sentence}");
     }
 }
 

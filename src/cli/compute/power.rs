@@ -1,4 +1,4 @@
-//! `palisade vps start`, `stop` and `restart`.
+//! `palisade server start`, `stop` and `restart`.
 
 use api_types::compute::{PostVpsStop, PostWhenIdle, ServerState, VpsTaskStarted};
 

@@ -1,4 +1,4 @@
-//! `palisade partition set|show` and `palisade capacity`: what customers may have, and what hosts
+//! `palisade customer show` and `palisade capacity`: what customers may have, and what hosts
 //! can give.
 
 use api_types::compute::{
@@ -33,7 +33,7 @@ const HOST_TABLE: Table<HostCapacity, 6> = Table {
     empty: "no host can have virtual servers",
 };
 
-/// The quotas of `partition add` and `partition set`.
+/// The quotas of `customer add` and `customer set`.
 #[derive(Args)]
 #[group(id = "quotas", multiple = true)]
 pub struct Quotas {
@@ -55,7 +55,7 @@ pub struct Quotas {
     /// The most users
     #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
     users: Option<Amount<u64>>,
-    /// The most roles of the partition's own
+    /// The most roles of the customer's own
     #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
     roles: Option<Amount<u64>>,
     /// The most processes and threads of each container
@@ -116,14 +116,9 @@ impl Quotas {
             swap_bytes: given(self.swap),
             io_mbps: self.io_mbps.map(|Amount(most)| most),
             bandwidth_mbps: self.bandwidth_mbps.map(|Amount(most)| most),
+            ..PatchPartition::default()
         })
     }
-}
-
-pub fn set(host: &Host, partition: &str, quotas: &Quotas) -> Result<(), Failure> {
-    submit(host, "PATCH", &resource_path("partitions", partition), &quotas.form()?)?;
-    println!("changed the quotas of {partition}");
-    Ok(())
 }
 
 pub fn show(host: &Host, partition: &str, format: Format) -> Result<(), Failure> {
@@ -136,6 +131,7 @@ pub fn show(host: &Host, partition: &str, format: Format) -> Result<(), Failure>
 }
 
 fn print_partition(partition: &PartitionQuotas) {
+    super::customers::print_description(partition);
     QUOTA_TABLE.print_text(&quota_rows(partition));
     let PartitionLimits { processes, swap_bytes, io_mbps, bandwidth_mbps } = partition.limits;
     let limits = [

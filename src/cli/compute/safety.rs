@@ -1,5 +1,5 @@
-//! A server's safety: the options of `vps create` and `vps set`, its rows in `vps show`, and
-//! `vps replicate` and `vps backup`.
+//! A server's safety: the options of `server add` and `server set`, its rows in `server show`, and
+//! `server copy` and `server backup`.
 
 use api_types::compute::{PatchVps, RunsStarted, ServerSurvival, SurvivalFate, Vps, seconds_in_words};
 use clap::Args;
@@ -91,7 +91,7 @@ fn fate_in_words(own: &ServerSurvival) -> String {
     }
 }
 
-/// The rows of `vps show`.
+/// The rows of `server show`.
 pub(super) fn rows(vps: &Vps, survival: Option<&ServerSurvival>) -> Vec<(&'static str, String)> {
     let own = &vps.safety;
     let settings = [

@@ -1,5 +1,5 @@
-//! The service of a virtual server: the options for its check, its rows in `vps show`, and
-//! `vps phones`.
+//! The service of a virtual server: the options for its check, its rows in `server show`, and
+//! `server phones`.
 
 use api_types::compute::{
     FailingAccount, PatchVps, Phone, PhoneList, Service, Trunks, Vps, WantedState, seconds_in_words,
@@ -113,7 +113,7 @@ pub(super) fn list_phones(
     Ok(())
 }
 
-/// The rows of `vps show` for a server's service and its endings.
+/// The rows of `server show` for a server's service and its endings.
 pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     let restarts = if vps.restart_when_silent { ", restarted when silent" } else { "" };
     let check = format!("{}{restarts}", plain(&vps.check));
@@ -126,13 +126,16 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     rows.extend((!vps.forwards.is_empty()).then(|| ("forwards", super::forwards::in_words(&vps.forwards))));
     let (name, failing) = (plain(&vps.name), vps.service.failing_accounts);
     rows.extend((0 < failing).then(|| {
-        ("accounts", format!("{failing} cannot register; see `palisade vps phones {name} --failing`"))
+        ("accounts", format!("{failing} cannot register; see `palisade server phones {name} --failing`"))
     }));
     rows.extend(vps.service.recent_calls.iter().filter(|recent| 0 < recent.calls).map(|recent| {
         let calls = counted(recent.calls.into(), "call", "calls");
         (
             "last hour",
-            format!("{calls}, {} failed, {} bad; see `palisade vps calls {name}`", recent.failed, recent.bad),
+            format!(
+                "{calls}, {} failed, {} bad; see `palisade server calls {name}`",
+                recent.failed, recent.bad
+            ),
         )
     }));
     rows.extend(vps.service.phones_back.as_ref().map(|count| ("since its start", plain(&count.detail))));

@@ -33,7 +33,7 @@ pub(super) const SERVER_TABLE: Table<Vps, 11> = Table {
         "MEMORY",
         "PHONES",
         "CALLS",
-        "PARTITION",
+        "CUSTOMER",
         "RECOVERY POINT",
     ],
     row: |vps| {
@@ -50,10 +50,10 @@ pub(super) const SERVER_TABLE: Table<Vps, 11> = Table {
             super::service::phones_cell(&vps.service),
             vps.service.calls.map(|count| count.to_string()).unwrap_or_default(),
             plain(&vps.partition),
-            vps.recovery.as_ref().map(format_recovery_age).unwrap_or_default(),
+            recovery_cell(vps),
         ]
     },
-    empty: "no virtual servers; `palisade vps create NAME` makes one",
+    empty: "no virtual servers; `palisade server add NAME` makes one",
 };
 
 pub(super) const POINT_TABLE: Table<Point, 9> = Table {
@@ -131,6 +131,14 @@ fn network_rows(vps: &Vps) -> Vec<(&str, String)> {
         ("card", format!("{}: {}, MAC {mac}", plain(&card.name), addresses.collect::<Vec<_>>().join(", ")))
     };
     vps.nics.iter().enumerate().map(row).collect()
+}
+
+/// A server needs no recovery point if another host has its pool, but it may have one too.
+fn recovery_cell(vps: &Vps) -> String {
+    let shared = vps.shared_with.as_ref().map(|hosts| {
+        if hosts.is_empty() { "shared pool, on no other host" } else { "shared pool" }.to_owned()
+    });
+    Vec::from_iter(shared.into_iter().chain(vps.recovery.as_ref().map(format_recovery_age))).join("; ")
 }
 
 /// Formats the age of a server's newest recovery point.
@@ -230,7 +238,7 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load, survival }: &
         ),
         ("task", vps.task.as_deref().map(short_id).unwrap_or_default()),
         ("host", plain(&vps.host.name)),
-        ("partition", plain(&vps.partition)),
+        ("customer", plain(&vps.partition)),
         ("engine", format!("{}, from {}", plain(vps.engine.as_str()), plain(&vps.template))),
         ("memory", format!("{}{in_use}", bytes_in_words(vps.memory_bytes))),
         ("processors", vps.cpus.map(|cpus| format!("{cpus} at most")).unwrap_or_default()),
@@ -344,7 +352,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(),
         && matches!(task.kind, TaskKind::Clone | TaskKind::Restore | TaskKind::Import)
     {
         println!(
-            "its trunks are off, so that it takes no call of its original; `palisade vps set {} --trunks on` ends that",
+            "its trunks are off, so that it takes no call of its original; `palisade server set {} --trunks on` ends that",
             plain(&vps.name)
         );
     }
@@ -364,7 +372,7 @@ pub(super) fn format_location(vps: &Vps) -> String {
         ServerState::NotAnswering => ("runs", "; it does not answer"),
         ServerState::OffNetwork => ("runs", "; it is off the network"),
         ServerState::Paused => ("is paused", ""),
-        ServerState::KeepsEnding => ("keeps ending", "; `palisade vps logs` shows its output"),
+        ServerState::KeepsEnding => ("keeps ending", "; `palisade server logs` shows its output"),
         ServerState::Creating
         | ServerState::Stopping
         | ServerState::Stopped
@@ -395,4 +403,21 @@ pub(super) fn print_vps_list(servers: &[Received<Vps>], lack: Option<&Lack>, for
         return;
     }
     SERVER_TABLE.print(servers, format);
+}
+
+#[cfg(test)]
+mod tests {
+    use api_types::cluster::HostName;
+
+    use super::*;
+
+    #[test]
+    fn a_shared_pool_stands_where_others_have_their_recovery_point() {
+        let cell = |shared_with, recovery| recovery_cell(&Vps { shared_with, recovery, ..Vps::default() });
+        let copy = VpsRecovery { age_seconds: Some(5), ..VpsRecovery::default() };
+        assert_eq!(cell(None, None), "");
+        assert_eq!(cell(Some(vec![HostName::default()]), None), "shared pool");
+        assert_eq!(cell(Some(vec![HostName::default()]), Some(copy)), "shared pool; 5 s old");
+        assert_eq!(cell(Some(Vec::new()), None), "shared pool, on no other host");
+    }
 }

@@ -114,8 +114,8 @@ pub struct Invite {
     site: SiteArguments,
     #[command(flatten)]
     terms: Terms,
-    /// The partition that owns the copies [default: system]
-    #[arg(long, value_name = "NAME")]
+    /// The customer that owns the copies [default: system]
+    #[arg(long = "customer", alias = "partition", value_name = "NAME")]
     partition: Option<String>,
     /// The host that receives the copies [default: the one that has so far, or else the host that
     /// receives this command]

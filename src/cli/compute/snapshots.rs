@@ -1,4 +1,4 @@
-//! The subcommands of `palisade vps` that take snapshots and roll a server back.
+//! The subcommands of `palisade server` that take snapshots and roll a server back.
 
 use std::io::IsTerminal;
 
@@ -12,7 +12,7 @@ use crate::{Failure, Host};
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Take a snapshot of a virtual server. `palisade vps points` lists its snapshots
+    /// Take a snapshot of a virtual server. `palisade server points` lists its snapshots
     Snapshot {
         #[command(flatten)]
         target: VpsWaitArguments,

@@ -21,7 +21,8 @@ use serde::{Deserialize, Serialize};
 use super::adoption::{self, Adopt};
 use super::tasks::Wait;
 use super::{
-    List, WithItems, format_bytes, format_missing_prerequisite, get_items, parse_size, resource_path, word,
+    List, NameArguments, WithItems, format_bytes, format_missing_prerequisite, get_items, parse_size,
+    resource_path, word,
 };
 use crate::ask::{Received, get, send, send_empty};
 use crate::client::{escaped, named};
@@ -119,6 +120,8 @@ pub struct PoolArguments {
 pub enum Templates {
     /// List the templates from which virtual servers are made
     List(List),
+    /// Show a template, and what this host lacks for it
+    Show(NameArguments),
 }
 
 #[derive(Args)]
@@ -175,7 +178,16 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-pub fn templates(Templates::List(List { format, host }): &Templates) -> Result<(), Failure> {
+pub fn templates(command: &Templates) -> Result<(), Failure> {
+    match command {
+        Templates::List(list) => list_templates(list),
+        Templates::Show(NameArguments { name, host }) => {
+            TEMPLATE_TABLE.print_named(get_items(host, "/templates")?, "template", name).map(drop)
+        }
+    }
+}
+
+fn list_templates(List { format, host }: &List) -> Result<(), Failure> {
     let catalogue: WithItems<Template, TemplateList> = get(host, "/templates")?;
     TEMPLATE_TABLE.print(&catalogue.items, *format);
     if *format == Format::Text

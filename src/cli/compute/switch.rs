@@ -1,4 +1,5 @@
-//! The subcommands of `palisade vps` for recovery points and for moving a server to another host.
+//! The subcommands of `palisade server` for recovery points and for moving a server to another
+//! host.
 
 use api_types::compute::{
     HostStorage, PostHostTakeover, PostVpsMove, PostVpsTakeover, PostVpsTarget, PostWhenIdle, Vps, VpsTask,
@@ -8,6 +9,7 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use super::idle::{self, WhenIdle};
+use super::several::Servers;
 use super::tasks::Wait;
 use super::vps::VpsWaitArguments;
 use super::{List, get_items, parting, resource_path, shown, submit_empty, tasks, text_or_empty, whole_host};
@@ -31,11 +33,11 @@ pub enum Command {
         #[command(flatten)]
         list: List,
     },
-    /// Move a virtual server to another host or pool with all its data. It is stopped only while
+    /// Move virtual servers to another host or pool with all their data. Each is stopped only while
     /// the last changes are copied
     Move {
         #[command(flatten)]
-        target: VpsWaitArguments,
+        servers: Servers,
         /// The host to move the server to [default with --pool: its own]
         #[arg(long, value_name = "HOST", required_unless_present = "pool")]
         to: Option<String>,
@@ -125,7 +127,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             }
             Ok(())
         }
-        Command::Move { target: VpsWaitArguments { vps, wait }, to, pool, live, idle } => {
+        Command::Move { servers, to, pool, live, idle } => {
             let PostWhenIdle { when_idle, deadline_seconds } = idle.form();
             let form = PostVpsMove {
                 to: to.clone().unwrap_or_default(),
@@ -134,7 +136,9 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 when_idle,
                 deadline_seconds,
             };
-            move_to_other_host(&vps.host, &vps.name, "move", &form, *wait)
+            servers.each(|VpsWaitArguments { vps, wait }| {
+                move_to_other_host(&vps.host, &vps.name, "move", &form, *wait)
+            })
         }
         Command::Failback { all_of: Some(of), idle, caller: Caller { host, wait }, .. } => {
             whole_host::run(host, of, "failback", &idle.form(), *wait)
@@ -218,12 +222,12 @@ fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Res
     }
     let vps: Vps = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
     let name = plain(&vps.name);
-    println!("to go back with all new data: palisade vps failback {name}");
+    println!("to go back with all new data: palisade server failback {name}");
     if let Some(hosts) = shown::format_copy_hosts(&vps) {
         println!("its next copies go to {hosts}");
     } else if let Some(to) = suggest_replication_target(host, &task) {
         println!(
-            "to protect it meanwhile: palisade replication add {name}-back --to {to} --every 4h --vps {name}"
+            "to protect it meanwhile: palisade replication add {name}-back --to {to} --every 4h --servers {name}"
         );
     }
     Ok(())

@@ -15,11 +15,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    List, format_bytes, format_millis, format_time, get_items, idle, print_name_value_rows, problem_text,
-    resource_path, short_id, submit_empty, text_or_empty, underscores_to_spaces,
+    List, format_bytes, format_millis, format_time, get_items, idle, of_servers, print_name_value_rows,
+    problem_text, resource_path, short_id, submit_empty, text_or_empty, underscores_to_spaces,
 };
 use crate::ask::get;
-use crate::client::{escaped, named};
+use crate::client::named;
 use crate::print::plain;
 use crate::progress::{Extent, Progress, Unit, clear_status_line, show_status_line};
 use crate::table::Table;
@@ -56,10 +56,10 @@ const TABLE: Table<VpsTask, 7> = Table {
 pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// List only the tasks of this virtual server
-    #[arg(long, value_name = "NAME")]
-    vps: Option<String>,
-    /// List at most N tasks: running ones first, then the newest
+    /// List only the tasks of these virtual servers
+    #[arg(long = "servers", alias = "vps", value_name = "A,B", value_delimiter = ',')]
+    vps: Vec<String>,
+    /// List at most N tasks, or N for each of --servers: running ones first, then the newest
     #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u8).range(1..=200))]
     limit: u8,
     #[command(flatten)]
@@ -96,8 +96,8 @@ pub struct Wait {
 pub fn run(Arguments { command, vps, limit, list }: &Arguments) -> Result<(), Failure> {
     match command {
         None => {
-            let of = vps.as_ref().map(|vps| format!("&vps={}", escaped(vps))).unwrap_or_default();
-            TABLE.print(&get_items(&list.host, &format!("/vps-tasks?per={limit}{of}"))?, list.format);
+            let tasks = of_servers(vps, |of| get_items(&list.host, &format!("/vps-tasks?per={limit}{of}")))?;
+            TABLE.print(&tasks, list.format);
         }
         Some(Command::Show(Task { id, host })) => show(&get(host, &resource_path("vps-tasks", id))?),
         Some(Command::Wait(Task { id, host })) => {

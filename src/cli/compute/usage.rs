@@ -14,7 +14,7 @@ use crate::{Failure, Host, output};
 
 const TABLE: Table<UsageRow, 11> = Table {
     headings: [
-        "PARTITION",
+        "CUSTOMER",
         "SERVER",
         "HOURS",
         "CPU HOURS",
@@ -47,8 +47,8 @@ const TABLE: Table<UsageRow, 11> = Table {
 
 #[derive(Args)]
 pub struct Arguments {
-    /// Only this partition, which may have been removed
-    #[arg(long, value_name = "NAME", value_parser = named)]
+    /// Only this customer, which may have been removed
+    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
     partition: Option<String>,
     /// A month, such as 2027-01 [default: the present one]
     #[arg(long, value_name = "YYYY-MM")]
@@ -65,13 +65,13 @@ pub struct Arguments {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Format {
-    /// A table for people, with the sums of each partition
+    /// A table for people, with the sums of each customer
     Text,
     /// A heading, and a line for each server
     Csv,
     /// One JSON object for each server
     Jsonl,
-    /// One JSON document, with the sums of each partition
+    /// One JSON document, with the sums of each customer
     Json,
 }
 

@@ -1,12 +1,12 @@
-//! `palisade vps`: creates, shows, changes, starts, stops, clones and deletes virtual servers.
+//! `palisade server`: creates, shows, changes, starts, stops, clones and deletes virtual servers.
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use api_types::compute::{
-    PatchVps, PostVps, PostVpsClone, PutVpsMac, PutVpsRootPassword, TemplateList, Vps, VpsCreated,
-    VpsProtection, VpsTask, VpsWithUsage,
+    PatchVps, PostVps, PostVpsClone, PutVpsMac, PutVpsRootPassword, Vps, VpsCreated, VpsProtection, VpsTask,
+    VpsWithUsage,
 };
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::{AllowedAddress, Cpus};
@@ -16,16 +16,16 @@ use super::idle::WhenIdle;
 use super::limits::{self, Limits};
 use super::safety::{self, Safety};
 use super::service::{self, Checks};
+use super::several::Servers;
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, addresses, archives, calls, copy, exec, figures, forwards, image, logs, parse_size,
-    parting, power, resource_path, shown, snapshots, submit, submit_empty, switch, word,
+    NameArguments, addresses, archives, calls, copy, exec, figures, forwards, image, listing, logs,
+    parse_size, parting, power, resource_path, shown, snapshots, submit, submit_empty, switch, word,
 };
 use crate::address::seconds;
 use crate::ask::{Received, get, send, send_empty};
 use crate::client::named;
 use crate::print::plain;
-use crate::table::all_pages;
 use crate::{Failure, Format, output, secret};
 
 const BACKUP_EXCLUSION_VALUES: [&str; 3] = ["never", "next", "always"];
@@ -33,15 +33,9 @@ const BACKUP_EXCLUSION_VALUES: [&str; 3] = ["never", "next", "always"];
 #[derive(Subcommand)]
 pub enum Command {
     /// Make a virtual server and start it
-    Create(Box<Create>),
-    /// List the virtual servers
-    List {
-        /// Only the servers of this partition
-        #[arg(long, value_name = "NAME", value_parser = crate::client::named)]
-        partition: Option<String>,
-        #[command(flatten)]
-        list: List,
-    },
+    Add(Box<Create>),
+    /// List, search and sort the virtual servers
+    List(listing::Arguments),
     /// Show a virtual server with its storage and its busiest processes
     Show {
         /// Output format
@@ -50,9 +44,9 @@ pub enum Command {
         #[command(flatten)]
         vps: NameArguments,
     },
-    /// Start a virtual server
-    Start(VpsWaitArguments),
-    /// Ask a virtual server to stop, and kill it after its grace period
+    /// Start virtual servers
+    Start(Servers),
+    /// Ask virtual servers to stop, and kill each after its grace period
     Stop {
         /// Seconds until the server is killed, up to 600 [default: the server's setting, initially
         /// 60]
@@ -61,14 +55,14 @@ pub enum Command {
         #[command(flatten)]
         idle: WhenIdle,
         #[command(flatten)]
-        target: VpsWaitArguments,
+        servers: Servers,
     },
-    /// Stop a virtual server and start it again
+    /// Stop virtual servers and start them again
     Restart {
         #[command(flatten)]
         idle: WhenIdle,
         #[command(flatten)]
-        target: VpsWaitArguments,
+        servers: Servers,
     },
     /// Run a command in a container, or in a virtual machine with a guest agent. Its input, output
     /// and exit code pass through
@@ -135,10 +129,11 @@ pub enum Command {
     Cp(copy::Arguments),
     #[command(flatten)]
     Snapshots(snapshots::Command),
-    /// Copy a virtual server now, with each of its replication jobs
-    Replicate(VpsWaitArguments),
-    /// Back a virtual server up now, with each of its backup jobs
-    Backup(VpsWaitArguments),
+    /// Copy virtual servers to other hosts or sites now, with each of their replication jobs
+    #[command(alias = "replicate")]
+    Copy(Servers),
+    /// Back virtual servers up now, with each of their backup jobs
+    Backup(Servers),
     /// Give a virtual server another name
     Rename {
         #[command(flatten)]
@@ -168,7 +163,7 @@ pub enum Command {
     /// Copy a virtual server on its host, and start the copy with new addresses
     Clone(CloneVps),
     /// Stop a virtual server, and delete it with its data and recovery points. Its backups stay
-    Delete {
+    Remove {
         /// Do not ask for confirmation. The question is only asked on a terminal
         #[arg(long)]
         yes: bool,
@@ -269,8 +264,8 @@ pub struct Create {
     /// The storage pool for the server's volume [default: the host's first]
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
-    /// The partition that owns the server [default: system]
-    #[arg(long, value_name = "NAME")]
+    /// The customer that owns the server [default: system]
+    #[arg(long = "customer", alias = "partition", value_name = "NAME")]
     partition: Option<String>,
     /// lxc for a container, qemu for a virtual machine [default: lxc]
     #[arg(long, value_parser = ["lxc", "qemu"])]
@@ -347,8 +342,8 @@ struct Changes {
     /// beside its original starts with off
     #[arg(long, value_name = "on|off", value_parser = ["on", "off"], hide_possible_values = true)]
     trunks: Option<String>,
-    /// Give the server, with its snapshots and backups, to this partition
-    #[arg(long, value_name = "NAME")]
+    /// Give the server, with its snapshots and backups, to this customer
+    #[arg(long = "customer", alias = "partition", value_name = "NAME")]
     partition: Option<String>,
     /// The server's memory, such as 2G
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
@@ -404,16 +399,8 @@ fn parse_rule_and_mode(typed: &str) -> Result<(String, String), &'static str> {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Create(arguments) => create(arguments),
-        Command::List { partition, list: List { format, host } } => {
-            let filter =
-                partition.as_ref().map(|name| format!("&partition={}", crate::client::escaped(name)));
-            let servers = all_pages(host, "/vps", &filter.unwrap_or_default())?;
-            let lack =
-                if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
-            shown::print_vps_list(&servers, lack.as_ref(), *format);
-            Ok(())
-        }
+        Command::Add(arguments) => create(arguments),
+        Command::List(arguments) => listing::run(arguments),
         Command::Show { format, vps: NameArguments { name, host } } => {
             let vps: Received<VpsWithUsage> = get(host, &resource_path("vps", name))?;
             match format {
@@ -422,8 +409,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             }
             Ok(())
         }
-        Command::Start(target) => power::start(target),
-        Command::Stop { grace, idle, target } => power::stop(target, *grace, *idle),
+        Command::Start(servers) => servers.each(power::start),
+        Command::Stop { grace, idle, servers } => servers.each(|target| power::stop(target, *grace, *idle)),
         Command::Rename { vps: NameArguments { name, host }, new } => {
             let form = PatchVps { name: Some(new.clone()), ..PatchVps::default() };
             submit(host, "PATCH", &resource_path("vps", name), &form)?;
@@ -446,14 +433,14 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             Ok(())
         }
         Command::Clone(arguments) => clone(arguments),
-        Command::Restart { idle, target } => power::restart(target, *idle),
+        Command::Restart { idle, servers } => servers.each(|target| power::restart(target, *idle)),
         Command::Exec { target, command } => exec::run(target, command),
         Command::Shell(target) => exec::run(target, &[]),
         Command::Console(vps) => exec::open(vps, Default::default()),
         Command::Password(vps) => set_password(vps),
         Command::Eject(vps) => eject(vps),
-        Command::Replicate(target) => safety::copy_now(target, "replicate"),
-        Command::Backup(target) => safety::copy_now(target, "backup"),
+        Command::Copy(servers) => servers.each(|target| safety::copy_now(target, "replicate")),
+        Command::Backup(servers) => servers.each(|target| safety::copy_now(target, "backup")),
         Command::Logs { vps, follow } => logs::run(vps, *follow),
         Command::Phones { vps, failing, format } => service::list_phones(vps, *failing, *format),
         Command::Calls { vps, options } => calls::list(calls::of_server(vps), options),
@@ -462,7 +449,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::History(arguments) => figures::history(arguments),
         Command::Cp(arguments) => copy::run(arguments),
         Command::Snapshots(command) => snapshots::run(command),
-        Command::Delete { yes, target } => delete(target, *yes),
+        Command::Remove { yes, target } => delete(target, *yes),
         Command::Archives(command) => archives::run(command),
         Command::Switch(command) => switch::run(command),
     }
@@ -539,7 +526,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
     print_accounts(&created);
     if arguments.iso.is_some() && started.is_ok() {
         println!(
-            "its installer shows in the console's tab Screen; afterwards run `palisade vps eject {name}`"
+            "its installer shows in the console's tab Screen; afterwards run `palisade server eject {name}`"
         );
     }
     started
@@ -682,7 +669,7 @@ fn change_settings(
         later.extend(parts.map(|(_, what)| format!("; {what} at its next start")));
     }
     if safety.names_other_servers() {
-        later += "; `palisade cluster balance` shows the moves that this needs";
+        later += "; `palisade host balance` shows the moves that this needs";
     }
     println!("changed {name}{later}");
     Ok(())

@@ -1,4 +1,5 @@
-//! `palisade vps takeover --all-of` and `vps failback --all-of`: a task for each server of a host.
+//! `palisade server takeover --all-of` and `server failback --all-of`: a task for each server of a
+//! host.
 
 use std::time::Duration;
 
@@ -49,7 +50,7 @@ pub(super) fn run(
     }
     let failed = follow(host, &mut tasks, &skipped, wait)?;
     if is_takeover && !wait.no_wait && tasks.iter().any(|task| task.state == TaskState::Completed) {
-        println!("to go back with all new data: palisade vps failback --all-of {of}");
+        println!("to go back with all new data: palisade server failback --all-of {of}");
     }
     if failed.is_empty() {
         Ok(())

@@ -63,7 +63,7 @@ pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure
     match (found, unread) {
         (0, 0) => eprintln!("no tokens found"),
         (0, _) => return Err(Failure::Usage(format!("paths that could not be read: {unread}"))),
-        _ => return Err(anyhow!("tokens found: {found}; revoke each with `palisade token revoke ID`").into()),
+        _ => return Err(anyhow!("tokens found: {found}; revoke each with `palisade token remove ID`").into()),
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ use crate::table::{Table, all_pages, joined};
 use crate::{Failure, Format, Host, ask, output, secret};
 
 const TABLE: Table<access::User, 8> = Table {
-    headings: ["E-MAIL", "NAME", "STATUS", "ROLE", "PARTITIONS", "SIGN-IN", "TOKENS", "LAST SIGN-IN"],
+    headings: ["E-MAIL", "NAME", "STATUS", "ROLE", "CUSTOMERS", "SIGN-IN", "TOKENS", "LAST SIGN-IN"],
     row,
     empty: "no users; add one with `palisade user add EMAIL --role ROLE`",
 };
@@ -31,8 +31,10 @@ pub enum Command {
         #[command(flatten)]
         host: Host,
     },
-    /// Change a user's role, partitions, names or e-mail address
-    Edit(Edit),
+    /// Show a user's role, customers and sign-in
+    Show(User),
+    /// Change a user's role, customers, names or e-mail address
+    Set(Edit),
     /// Lock a user out: end all sessions and revoke all tokens
     Suspend(User),
     /// Let a suspended user sign in again
@@ -66,9 +68,9 @@ pub struct Add {
     /// role; see `palisade role list`
     #[arg(long)]
     role: String,
-    /// Partitions in which the role applies. Hosts, blocks, lists and settings are in system
+    /// Customers for which the role applies. Hosts, blocks, lists and settings are in system
     /// [default: all, if the role allows that]
-    #[arg(long = "partition", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
+    #[arg(long = "customer", alias = "partition", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
     partitions: Vec<String>,
     #[command(flatten)]
     contact: Contact,
@@ -94,11 +96,11 @@ pub struct Edit {
     /// New role
     #[arg(long)]
     role: Option<String>,
-    /// Partitions that replace the present ones
-    #[arg(long = "partition", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
+    /// Customers that replace the present ones
+    #[arg(long = "customer", alias = "partition", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
     partitions: Vec<String>,
-    /// Let the role apply in all partitions
-    #[arg(long, conflicts_with = "partitions")]
+    /// Let the role apply for all customers
+    #[arg(long = "all-customers", alias = "all-partitions", conflicts_with = "partitions")]
     all_partitions: bool,
     /// New e-mail address
     #[arg(long = "email", value_name = "EMAIL")]
@@ -129,7 +131,8 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => add(arguments)?,
         Command::List { format, host } => TABLE.print(&all_pages(host, "/users", "")?, *format),
-        Command::Edit(arguments) => edit(arguments)?,
+        Command::Show(user) => show(user)?,
+        Command::Set(arguments) => edit(arguments)?,
         Command::Suspend(user) => {
             user.set_status(UserStatus::Suspended, "is suspended, and has no sessions and no tokens")?
         }
@@ -142,6 +145,11 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::ResetSecondFactor(user) => user.delete("/totp", "has no second factor any more")?,
     }
+    Ok(())
+}
+
+fn show(user: &User) -> Result<(), Failure> {
+    TABLE.print_one(&ask::get(&user.host, &user.path(""))?);
     Ok(())
 }
 
@@ -190,19 +198,19 @@ impl User {
     }
 
     fn set_status(&self, status: UserStatus, state: &str) -> Result<(), Failure> {
-        let written = self.change(&PutUser { status: Some(status), ..PutUser::default() })?;
-        self.report(state, written.log_index);
+        self.change(&PutUser { status: Some(status), ..PutUser::default() })?;
+        self.report(state);
         Ok(())
     }
 
     fn delete(&self, below: &str, state: &str) -> Result<(), Failure> {
-        let Written { log_index } = ask::send_empty(&self.host, "DELETE", &self.path(below))?;
-        self.report(state, log_index);
+        ask::send_empty::<Written>(&self.host, "DELETE", &self.path(below))?;
+        self.report(state);
         Ok(())
     }
 
-    fn report(&self, state: &str, log_index: u64) {
-        println!("{} {state} (log index {log_index})", self.email);
+    fn report(&self, state: &str) {
+        println!("{} {state}", self.email);
     }
 
     fn mail_login(&self, link: Option<&PasswordLink>) -> Result<(), Failure> {
@@ -237,9 +245,9 @@ impl Contact {
     }
 }
 
-fn summary(UserWritten { user, log_index, .. }: &UserWritten) -> String {
-    let partitions = joined(&user.partitions, "all partitions");
-    format!("{}: {} in {partitions} (log index {log_index})", plain(&user.email), plain(&user.role))
+fn summary(UserWritten { user, .. }: &UserWritten) -> String {
+    let partitions = joined(&user.partitions, "all customers");
+    format!("{}: {} for {partitions}", plain(&user.email), plain(&user.role))
 }
 
 fn row(user: &access::User) -> [String; 8] {

@@ -85,7 +85,7 @@ fn fetch(arguments: &Arguments) -> Result<(), Failure> {
 fn may_prove(host: &Host) -> Result<bool, Failure> {
     let has_all = ask::get::<Me>(host, "/me")?.all_partitions;
     if !has_all {
-        eprintln!("these are the records of your partitions; their proof needs a user with all partitions");
+        eprintln!("these are the records of your customers; their proof needs a user with all customers");
     }
     Ok(has_all)
 }

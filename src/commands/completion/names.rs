@@ -22,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(1);
 /// The options that say which host is asked.
 const HOST_OPTIONS: [&str; 4] = ["--config", "--server", "--ca", "--token-file"];
 /// The commands whose name is a new one.
-const MAKING: [&str; 3] = ["create", "add", "invite"];
+const MAKING: [&str; 2] = ["add", "invite"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -47,21 +47,22 @@ pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
         (_, _, "JOB") => Kind::ReplicationJobs,
         // These servers and networks are another cluster's.
         ("site" | "storage", "vps", _) | ("site", "network", _) => return None,
-        (_, "vps" | "backup", _) | ("vps address" | "vps forward", "name", _) => Kind::Servers,
+        (_, "vps" | "backup", _) | ("server address" | "server forward", "name", _) => Kind::Servers,
         (_, "dataset", _) => Kind::Datasets,
         (_, "network", "NAME") if group != "settings endpoints" => Kind::Networks,
         (_, "template", _) => Kind::Templates,
         (_, "partition" | "partitions", _) => Kind::Partitions,
         (_, "to_site" | "site", _) => Kind::Sites,
         ("tasks", "id", _) => Kind::Tasks,
-        _ if id != "name" || MAKING.contains(&verb) || path == "vps import" => return None,
-        ("vps", ..) => Kind::Servers,
+        _ if id != "name" || MAKING.contains(&verb) || path == "server import" => return None,
+        ("server", ..) => Kind::Servers,
         ("replication", ..) => Kind::ReplicationJobs,
         ("backup job", ..) => Kind::BackupJobs,
         ("backup dataset", ..) => Kind::Datasets,
         ("network", ..) => Kind::Networks,
         ("image", ..) => Kind::Images,
-        ("partition", ..) => Kind::Partitions,
+        ("customer", ..) => Kind::Partitions,
+        ("template", ..) => Kind::Templates,
         ("site", ..) => Kind::Sites,
         _ => return None,
     })

@@ -53,6 +53,7 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
         a_rename_changes_only_the_name_in_the_list(&lab);
         clones_get_addresses_of_their_own(&lab, address);
         a_new_mac_address_applies_live_or_at_the_next_start(&lab, address);
+        one_command_acts_on_several_servers(&lab, place);
         assert_eq!(lab.containers(place), 2);
         for name in ["main", "copy"] {
             assert_eq!(lab.rows(&format!("vps delete {name}"))[0]["state"], "completed");
@@ -119,6 +120,20 @@ fn a_new_mac_address_applies_live_or_at_the_next_start(lab: &Lab, address: &str)
     assert_eq!(lab.vps("main")["last_stop"]["grace_seconds"], 60);
     assert_eq!(lab.rows("vps start main")[0]["servers"][0]["wanted"], "running");
     assert_eq!(lab.vps("main")["running_mac"], "02:aa:00:00:00:02");
+}
+
+fn one_command_acts_on_several_servers(lab: &Lab, place: Place) {
+    let names = |line: &str| Vec::from_iter(lab.rows(line).iter().map(|row| row["name"].clone()));
+    lab.refused("server stop main typo", 3, "typo");
+    assert_eq!(lab.vps("main")["wanted"], "running");
+    assert_eq!(names("server stop main copy main"), ["main", "copy"]);
+    assert_eq!(
+        names(&format!("server list --host {} --only stopped --reverse", place.name())),
+        ["main", "copy"]
+    );
+    assert_eq!(lab.run("server list --host host3"), "no virtual servers match\n");
+    lab.refused("server copy main copy", 3, "failed for 2 of 2: main copy");
+    lab.run("server start main copy");
 }
 
 #[test]

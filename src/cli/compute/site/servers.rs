@@ -57,7 +57,7 @@ pub struct Chosen {
     #[command(flatten)]
     site: SiteArguments,
     /// The virtual servers, by their names at the source
-    #[arg(value_parser = named, required_unless_present = "all")]
+    #[arg(value_name = "SERVER", value_parser = named, required_unless_present = "all")]
     vps: Vec<String>,
     /// All servers
     #[arg(long, conflicts_with = "vps")]

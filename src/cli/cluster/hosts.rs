@@ -1,0 +1,57 @@
+//! `palisade host`: shows, drains and removes hosts.
+
+use clap::Subcommand;
+
+use super::membership;
+use crate::Failure;
+use crate::compute::{List, balance, drain, figures, host_usage};
+
+#[derive(Subcommand)]
+pub enum Command {
+    /// List the hosts: their load, their room for more servers, and what happens if one dies
+    List(List),
+    /// Show a host: the health of its servers, its load, its pools, and what happens if it dies
+    Show(figures::OfHost),
+    #[command(flatten)]
+    Upkeep(Upkeep),
+}
+
+/// The commands that `palisade cluster` takes too.
+#[derive(Subcommand)]
+pub enum Upkeep {
+    /// Show a host's processors, its memory and its five busiest processes
+    Load(figures::OfHost),
+    /// Exclude a host from protection: it records attacks and drops nothing
+    Exclude(membership::SetMode),
+    /// Protect an excluded host again
+    Include(membership::SetMode),
+    /// Empty a host for maintenance: move each of its virtual servers away at a moment without a
+    /// call, and keep new ones off it
+    Drain(drain::Arguments),
+    /// End the drain of a host, and move its virtual servers back between calls
+    Undrain(drain::Arguments),
+    /// Propose moves that keep virtual servers apart or together and even out the hosts, or make them
+    Balance(balance::Arguments),
+    /// Remove a host from the cluster, even if it does not answer. This cannot be undone
+    Remove(membership::Remove),
+}
+
+pub fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::List(arguments) => host_usage::list(arguments),
+        Command::Show(arguments) => host_usage::show(arguments),
+        Command::Upkeep(command) => upkeep(command),
+    }
+}
+
+pub(super) fn upkeep(command: &Upkeep) -> Result<(), Failure> {
+    match command {
+        Upkeep::Load(arguments) => figures::load(arguments),
+        Upkeep::Exclude(arguments) => membership::exclude(arguments),
+        Upkeep::Include(arguments) => membership::include(arguments),
+        Upkeep::Drain(arguments) => drain::drain(arguments),
+        Upkeep::Undrain(arguments) => drain::undrain(arguments),
+        Upkeep::Balance(arguments) => balance::run(arguments),
+        Upkeep::Remove(arguments) => membership::remove(arguments),
+    }
+}

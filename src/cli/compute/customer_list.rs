@@ -1,0 +1,76 @@
+//! `palisade customer list`: one line for each customer. The host searches, filters and sorts.
+
+use api_types::compute::Partition;
+use clap::Args;
+
+use super::{List, get_items, health, more_parameters, sort_order};
+use crate::Failure;
+use crate::table::Table;
+
+const TABLE: Table<Partition, 10> = Table {
+    headings: [
+        "CUSTOMER",
+        "USERS",
+        "SERVERS",
+        "STATE",
+        "HEALTH",
+        "PHONES",
+        "CALLS",
+        "SAFE",
+        "DISPLAY NAME",
+        "CONTACT",
+    ],
+    row: |own| {
+        let known = own.health.as_ref().filter(|health| 0 < health.servers);
+        let [phones, calls] = known.map(health::phones_and_calls).unwrap_or_default();
+        [
+            own.name.clone(),
+            own.users.to_string(),
+            own.servers.to_string(),
+            own.state.to_string(),
+            known.map(health::troubles).unwrap_or_default(),
+            phones,
+            calls,
+            known.map_or("", |health| if health.safe { "yes" } else { "no" }).to_owned(),
+            own.display_name.clone().unwrap_or_default(),
+            own.contact.clone().unwrap_or_default(),
+        ]
+    },
+    empty: "no customers match",
+};
+
+const SORT_KEYS: [&str; 8] = ["name", "trouble", "state", "servers", "phones", "calls", "alerts", "users"];
+
+#[derive(Args)]
+pub struct Arguments {
+    /// Only the customers with this text in their name, display name or contact
+    #[arg(long, value_name = "TEXT")]
+    search: Option<String>,
+    /// Only the customers in this state
+    #[arg(long, value_parser = ["active", "suspended", "removing"])]
+    state: Option<String>,
+    /// Only the customers with a server that is in trouble, or that lacks failover or a backup
+    #[arg(long, value_name = "WHICH", value_parser = ["trouble", "unsafe"])]
+    only: Option<String>,
+    /// The order: the smallest, or the worst trouble first
+    #[arg(long, value_name = "KEY", value_parser = SORT_KEYS)]
+    sort: Option<String>,
+    /// Turn the order round
+    #[arg(long)]
+    reverse: bool,
+    #[command(flatten)]
+    list: List,
+}
+
+pub fn run(Arguments { search, state, only, sort, reverse, list }: &Arguments) -> Result<(), Failure> {
+    let filter =
+        more_parameters(&[("q", search.as_deref()), ("state", state.as_deref()), ("only", only.as_deref())]);
+    let query = filter + &sort_order(sort.as_deref(), *reverse);
+    let customers = match get_items(&list.host, &format!("/partitions?health=true{query}")) {
+        // An older host refuses the parameter.
+        Err(Failure::Usage(_)) if query.is_empty() => get_items(&list.host, "/partitions"),
+        answer => answer,
+    };
+    TABLE.print(&customers?, list.format);
+    Ok(())
+}

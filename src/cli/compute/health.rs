@@ -1,0 +1,77 @@
+//! How the servers of a customer or of a host are, in words.
+
+use api_types::compute::Health;
+
+use crate::print::counted;
+
+/// The counts that are not 0, each with its words for one and for more.
+pub(super) fn listed(counts: &[(u64, &str, &str)]) -> String {
+    let some = counts.iter().filter(|(count, ..)| 0 < *count);
+    Vec::from_iter(some.map(|(count, one, many)| counted(*count, one, many))).join(", ")
+}
+
+/// What is wrong, the worst first, or else the state.
+pub(super) fn troubles(health: &Health) -> String {
+    let wrong = listed(&[
+        (health.down as u64, "down", "down"),
+        (health.failing as u64, "failing", "failing"),
+        (health.alerts as u64, "alert", "alerts"),
+        (health.bad_calls, "bad call", "bad calls"),
+    ]);
+    if wrong.is_empty() { health.state.to_string() } else { wrong }
+}
+
+/// The phones and the calls. Servers whose figures are unknown may have more.
+pub(super) fn phones_and_calls(health: &Health) -> [String; 2] {
+    [health.phones, health.calls].map(|count| match (health.unknown, count) {
+        (0, _) => count.to_string(),
+        (_, 0) => "unknown".to_owned(),
+        _ => format!("at least {count}"),
+    })
+}
+
+fn safety(health: &Health) -> String {
+    let gaps = listed(&[
+        (health.no_copy as u64, "has no copy", "have no copy"),
+        (health.not_failing_over as u64, "does not fail over", "do not fail over"),
+        (health.no_backup as u64, "has no backup", "have no backup"),
+    ]);
+    match (health.safe, gaps.is_empty()) {
+        (true, _) => "yes".to_owned(),
+        (false, true) => "no: a copy or a backup is late".to_owned(),
+        (false, false) => format!("no: {gaps}"),
+    }
+}
+
+/// The rows of `show`; none without a server.
+pub(super) fn rows(health: &Health) -> Vec<(&'static str, String)> {
+    if health.servers == 0 {
+        return Vec::new();
+    }
+    let [phones, calls] = phones_and_calls(health);
+    vec![
+        ("health", troubles(health)),
+        ("running", format!("{} of {}", health.running, counted(health.servers as u64, "server", "servers"))),
+        ("phones", phones),
+        ("cannot register", listed(&[(health.failing_accounts, "account", "accounts")])),
+        ("calls", calls),
+        ("safe", safety(health)),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use api_types::compute::HealthState;
+
+    use super::*;
+
+    #[test]
+    fn trouble_takes_the_place_of_the_state_and_unknown_is_not_zero() {
+        let well = Health { state: HealthState::Ok, phones: 3, safe: true, ..Health::default() };
+        assert_eq!([troubles(&well), safety(&well)], ["ok", "yes"]);
+        assert_eq!(phones_and_calls(&well), ["3", "0"]);
+        let ill = Health { down: 1, alerts: 2, unknown: 1, no_copy: 2, safe: false, ..well };
+        assert_eq!([troubles(&ill), safety(&ill)], ["1 down, 2 alerts", "no: 2 have no copy"]);
+        assert_eq!(phones_and_calls(&ill), ["at least 3", "unknown"]);
+    }
+}

@@ -1,0 +1,146 @@
+//! `palisade host list` and `show`: what each host carries, its room, and what its death would
+//! mean.
+
+use api_types::compute::{HostOutlook, HostUsage, Pool};
+use engine_protocol::bytes_in_words;
+
+use super::figures::{OfHost, format_percent, or_unknown};
+use super::{List, format_missing_prerequisite, format_seconds, get_items, health, print_name_value_rows};
+use crate::ask::Received;
+use crate::print::plain;
+use crate::table::Table;
+use crate::{Failure, Format, output};
+
+const PATH: &str = "/host-usage";
+
+const TABLE: Table<HostUsage, 8> = Table {
+    headings: ["HOST", "STATE", "SERVERS", "CPU", "MEMORY", "ROOM TO BOOK", "FULLEST POOL", "IF IT DIES"],
+    row: |own| {
+        let fullest = own.pools.iter().filter_map(percent_used).max().map(|percent| format!("{percent} %"));
+        [
+            own.host.name.clone(),
+            state(own),
+            match own.health.down {
+                0 => own.health.servers.to_string(),
+                down => format!("{}, {down} down", own.health.servers),
+            },
+            or_unknown(own.cpu_percent.map(format_percent)),
+            part_of(own.memory_used_bytes, own.memory_bytes),
+            room(own).unwrap_or_default(),
+            if own.pools.is_empty() { String::new() } else { or_unknown(fullest) },
+            outlook(own),
+        ]
+    },
+    empty: "no hosts",
+};
+
+pub fn list(List { format, host }: &List) -> Result<(), Failure> {
+    TABLE.print(&get_items(host, PATH)?, *format);
+    Ok(())
+}
+
+pub fn show(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
+    let all: Vec<Received<HostUsage>> = get_items(host, PATH)?;
+    let found = all.iter().find(|own| own.host.name.eq_ignore_ascii_case(name) || own.host.id == *name);
+    let own = found.ok_or_else(|| {
+        Failure::Refused(format!("there is no host '{}'; `palisade host list` shows the names", plain(name)))
+    })?;
+    match format {
+        Format::Json => output::indented(own),
+        Format::Text => print_host(own),
+    }
+    Ok(())
+}
+
+fn print_host(own: &HostUsage) {
+    let (name, booked) = (plain(&own.host.name), bytes_in_words(own.booked_memory_bytes));
+    let mut rows = vec![("name", name.clone()), ("id", plain(&own.host.id)), ("state", state(own))];
+    rows.extend(health::rows(&own.health));
+    rows.extend([
+        ("processors", or_unknown(own.processors.map(|count| count.to_string()))),
+        ("in use", or_unknown(own.cpu_percent.map(format_percent))),
+        ("memory", part_of(own.memory_used_bytes, own.memory_bytes)),
+        (
+            "room",
+            room(own).map(|room| format!("{room} of memory can be booked, {booked} are")).unwrap_or_default(),
+        ),
+    ]);
+    rows.extend(own.pools.iter().map(|pool| ("pool", pool_in_words(pool))));
+    let oldest = own.if_it_dies.loss_seconds.filter(|seconds| 0 < *seconds);
+    rows.extend([
+        ("if it dies", outlook(own)),
+        ("oldest copy", oldest.map(format_seconds).unwrap_or_default()),
+    ]);
+    print_name_value_rows(&rows);
+    if 0 < own.health.servers {
+        println!(
+            "\n`palisade server list --host {name}` lists its servers, and `palisade readiness` what they lack"
+        );
+    }
+}
+
+fn state(own: &HostUsage) -> String {
+    format!(
+        "{}{}",
+        if own.active { "active" } else { "no answer" },
+        if own.draining { ", drained" } else { "" }
+    )
+}
+
+fn part_of(part: Option<u64>, all: Option<u64>) -> String {
+    or_unknown(part.zip(all).map(|(part, all)| [part, all].map(bytes_in_words).join(" of ")))
+}
+
+/// The memory that further servers may have.
+fn room(own: &HostUsage) -> Option<String> {
+    Some(bytes_in_words(own.bookable_memory_bytes?.saturating_sub(own.booked_memory_bytes)))
+}
+
+fn used_bytes(pool: &Pool) -> Option<u64> {
+    Some(pool.total_bytes?.saturating_sub(pool.free_bytes?))
+}
+
+fn percent_used(pool: &Pool) -> Option<u64> {
+    used_bytes(pool)?.saturating_mul(100).checked_div(pool.total_bytes?)
+}
+
+fn pool_in_words(pool: &Pool) -> String {
+    let space = pool
+        .missing
+        .as_ref()
+        .map_or_else(|| part_of(used_bytes(pool), pool.total_bytes), format_missing_prerequisite);
+    let warning = if pool.nearly_full { ", nearly full" } else { "" };
+    format!("{} ({}): {space}{warning}", plain(&pool.name), plain(pool.kind.as_str()))
+}
+
+fn outlook(own: &HostUsage) -> String {
+    let HostOutlook { keeps_majority, fail_over, need_a_person, no_copy, .. } = own.if_it_dies;
+    let servers = health::listed(&[
+        (fail_over as u64, "fails over", "fail over"),
+        (need_a_person as u64, "needs a person", "need a person"),
+        (no_copy as u64, "has no copy", "have no copy"),
+    ]);
+    match (keeps_majority, servers.is_empty()) {
+        (true, true) => "no server stops".to_owned(),
+        (true, false) => servers,
+        (false, true) => "no majority is left".to_owned(),
+        (false, false) => format!("no majority is left; {servers}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_row_has_the_room_the_fullest_pool_and_the_fate_of_the_servers() {
+        let pool = |free_bytes| Pool { total_bytes: Some(200), free_bytes, ..Pool::default() };
+        let mut own = HostUsage { pools: vec![pool(None)], ..HostUsage::default() };
+        assert_eq!((TABLE.row)(&own).join("|"), "|no answer|0|unknown|unknown||unknown|no majority is left");
+        own.pools = vec![pool(Some(150)), pool(Some(20))];
+        (own.booked_memory_bytes, own.bookable_memory_bytes) = (1 << 30, Some(4 << 30));
+        own.if_it_dies =
+            HostOutlook { keeps_majority: true, fail_over: 27, no_copy: 1, ..HostOutlook::default() };
+        assert_eq!((TABLE.row)(&own)[5..], ["3 GiB", "90 %", "27 fail over, 1 has no copy"]);
+    }
+}

@@ -1,0 +1,63 @@
+//! `palisade server list`. The host searches, filters and sorts.
+
+use api_types::compute::{ServerState, TemplateList};
+use clap::Args;
+use clap::builder::PossibleValuesParser;
+
+use super::{List, more_parameters, shown, sort_order};
+use crate::ask::get;
+use crate::client::named;
+use crate::table::all_pages;
+use crate::{Failure, Format};
+
+const SORT_KEYS: [&str; 11] = [
+    "name", "trouble", "state", "customer", "host", "address", "phones", "calls", "memory", "copy", "backup",
+];
+
+#[derive(Args)]
+pub struct Arguments {
+    /// Only the servers of this customer
+    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
+    partition: Option<String>,
+    /// Only the servers on this host
+    #[arg(long = "host", value_name = "HOST", value_parser = named)]
+    on: Option<String>,
+    /// Only the servers with this text in their name, customer, address or host
+    #[arg(long, value_name = "TEXT")]
+    search: Option<String>,
+    /// Only the servers in this state
+    #[arg(long, value_parser = PossibleValuesParser::new(ServerState::WORDS))]
+    state: Option<String>,
+    /// Only these servers. One is in trouble if it is down, fails, or has an alert or bad calls
+    #[arg(long, value_name = "WHICH", value_parser = ["trouble", "down", "no-copy", "no-backup", "stopped"])]
+    only: Option<String>,
+    /// The order: the smallest, the newest copy or backup, or the worst trouble first
+    #[arg(long, value_name = "KEY", value_parser = SORT_KEYS)]
+    sort: Option<String>,
+    /// Turn the order round
+    #[arg(long)]
+    reverse: bool,
+    #[command(flatten)]
+    list: List,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let Arguments { partition, on, search, state, only, sort, reverse, list: List { format, host } } =
+        arguments;
+    let filter = more_parameters(&[
+        ("partition", partition.as_deref()),
+        ("host", on.as_deref()),
+        ("q", search.as_deref()),
+        ("state", state.as_deref()),
+        ("only", only.as_ref().map(|only| only.replace('-', "_")).as_deref()),
+    ]);
+    let key = sort.as_deref().map(|key| if key == "customer" { "partition" } else { key });
+    let servers = all_pages(host, "/vps", &format!("{filter}{}", sort_order(key, *reverse)))?;
+    if servers.is_empty() && !filter.is_empty() && *format == Format::Text {
+        println!("no virtual servers match");
+        return Ok(());
+    }
+    let lack = if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
+    shown::print_vps_list(&servers, lack.as_ref(), *format);
+    Ok(())
+}

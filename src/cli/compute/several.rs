@@ -1,0 +1,67 @@
+//! Runs a command such as `palisade server stop` for several servers, one after another.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+
+use super::tasks::Wait;
+use super::vps::VpsWaitArguments;
+use super::{NameArguments, resource_path};
+use crate::client::named;
+use crate::print::plain;
+use crate::{Failure, Host, block_on, checked, output};
+
+#[derive(Args)]
+pub struct Servers {
+    /// The virtual servers. Several are done one after another, also if one of them fails
+    #[arg(id = "name", value_name = "NAME", required = true, value_parser = named)]
+    names: Vec<String>,
+    #[command(flatten)]
+    host: Host,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+impl Servers {
+    /// With several names, the JSON is a list of their results, and the exit code is that of the
+    /// first failure.
+    pub(super) fn each(&self, act: impl Fn(&VpsWaitArguments) -> Result<(), Failure>) -> Result<(), Failure> {
+        let act_on = |name: &String| {
+            let vps = NameArguments { name: name.clone(), host: self.host.clone() };
+            act(&VpsWaitArguments { vps, wait: self.wait })
+        };
+        if let [name] = self.names.as_slice() {
+            return act_on(name);
+        }
+        self.need_all()?;
+        let (mut seen, mut failed, mut code) = (BTreeSet::new(), Vec::new(), None);
+        for name in self.names.iter().filter(|name| seen.insert(name.to_lowercase())) {
+            let failure = act_on(name).err();
+            output::set("name", name);
+            output::set("error", &failure.as_ref().map(|failure| format!("{failure:#}")));
+            output::print_result_as_item();
+            if let Some(failure) = failure {
+                eprintln!("palisade: {}: {failure:#}", plain(name));
+                code = code.or(Some(failure.exit_code()));
+                failed.push(plain(name));
+            }
+        }
+        let Some(code) = code else { return Ok(()) };
+        eprintln!("palisade: failed for {} of {}: {}", failed.len(), seen.len(), failed.join(" "));
+        Err(Failure::Command(code))
+    }
+
+    /// A mistyped name ends the command before it has changed anything.
+    fn need_all(&self) -> Result<(), Failure> {
+        for name in &self.names {
+            let path = format!("{}?usage=false", resource_path("vps", name));
+            let answer = block_on(self.host.client()?.ask("GET", &path, None))?;
+            // A role may operate servers without being allowed to read them.
+            if answer.status == 403 {
+                break;
+            }
+            checked(answer)?;
+        }
+        Ok(())
+    }
+}
