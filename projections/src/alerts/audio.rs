@@ -5,7 +5,8 @@ use log_format::outcomes::{AudioOutcomes, Outcome};
 use super::{About, AlertKind, Findings};
 
 pub(super) fn of_server(about: &About, outcomes: &AudioOutcomes, findings: &mut Findings) {
-    let remedy = format!("`palisade vps calls {} --bad` has the calls and the evidence", about.subject.name);
+    let remedy =
+        format!("`palisade server calls {} --bad` has the calls and the evidence", about.subject.name);
     for (kind, outcome, side) in [
         (AlertKind::AudioServer, &outcomes.server, "the server or its host"),
         (AlertKind::AudioCarrier, &outcomes.carriers, "a carrier"),

@@ -49,7 +49,7 @@ pub(super) fn with_fates(shown: Hosting<'_>, mut alert: Alert, host: HostId, sin
     }
     if fates.keys().any(|fate| *fate < Fate::NoPoint) {
         alert.remedy += &format!(
-            "; once it works again, `palisade vps failback --all-of {name}` brings its servers back"
+            "; once it works again, `palisade server failback --all-of {name}` brings its servers back"
         );
     }
     let groups = Vec::from_iter(fates.into_iter().map(|(fate, names)| {
@@ -93,7 +93,7 @@ fn takeover_remedy(host: &str, needs_force: bool) -> String {
     let force =
         "; for those without a lease, switch the machine off and add `--force --i-know-the-source-is-off`";
     let force = if needs_force { force } else { "" };
-    format!("`palisade vps takeover --all-of {host}` takes over the servers that wait{force}")
+    format!("`palisade server takeover --all-of {host}` takes over the servers that wait{force}")
 }
 
 /// Joins groups of servers, each followed by its words, and names as many as fit.
@@ -170,8 +170,8 @@ fn stuck_drain(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     stuck.first()?;
     let name = shown.host_name(host);
     let remedy = format!(
-        "make room on another host; `palisade cluster drain {name}` repeats failed moves, and \
-         `palisade cluster undrain {name}` ends the drain"
+        "make room on another host; `palisade host drain {name}` repeats failed moves, and \
+         `palisade host undrain {name}` ends the drain"
     );
     let text = format!("the drain of {name} cannot move all servers");
     Some(with_reasons(About::host(host, &name).alert(AlertKind::DrainStuck, &text, &remedy), &stuck))

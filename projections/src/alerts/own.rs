@@ -257,7 +257,7 @@ fn of_server(
         Some(OffNetwork::LeaseEnded | OffNetwork::UplinkDown | OffNetwork::NotRouted) | None => None,
     };
     let remedy = format!(
-        "`palisade vps restart {name}` mends that; look for a DHCP client or a network manager inside"
+        "`palisade server restart {name}` fixes that; look for a DHCP client or a network manager inside"
     );
     let alert = |trouble| {
         about.alert(AlertKind::ServerOffNetwork, &format!("{name} is off the network: {trouble}"), &remedy)
@@ -270,8 +270,8 @@ fn of_server(
     audio::of_server(&about, &facts.audio, findings);
     of_limits(shown, (vps, &about), facts.gauges, findings);
     let (listing, advice) = (
-        &format!("`palisade vps phones {name}` lists the phones"),
-        &format!("`palisade vps logs {name}` shows its output"),
+        &format!("`palisade server phones {name}` lists the phones"),
+        &format!("`palisade server logs {name}` shows its output"),
     );
     phones::find(System { about: &about, listing, advice, is_out }, &facts.phones, findings);
 }
@@ -279,8 +279,8 @@ fn of_server(
 fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&ServiceCheck>) -> Option<Alert> {
     let name = about.name();
     let (output, restart) = (
-        format!("`palisade vps logs {name}` shows its output"),
-        format!("`palisade vps restart {name}` restarts it"),
+        format!("`palisade server logs {name}` shows its output"),
+        format!("`palisade server restart {name}` restarts it"),
     );
     Some(match facts.condition? {
         ServerCondition::Starting | ServerCondition::Running => return None,
@@ -321,7 +321,7 @@ fn of_snapshot(about: &About, facts: &ServerFacts, findings: &mut Findings) {
     let (text, remedy) = match facts.gauges.snapshot {
         Some(SnapshotTrouble::HookFails) => (
             "its snapshot hook fails with `after`, so what `before` has locked may still be locked",
-            format!("its host keeps trying; `palisade vps logs {name}` shows what the hook has printed"),
+            format!("its host keeps trying; `palisade server logs {name}` shows what the hook has printed"),
         ),
         Some(SnapshotTrouble::NotFrozen) => (
             "its guest agent has not frozen it in time, so its last snapshot is as after a power cut",
@@ -356,7 +356,7 @@ fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &About), gauges: Gauges, f
         (AlertKind::ServerDiskFull, "its disk is full, so it can store no voicemail"),
     ];
     let remedy = match size {
-        Some(_) => format!("delete files in it, or run `palisade vps set {name} --disk SIZE`"),
+        Some(_) => format!("delete files in it, or run `palisade server set {name} --disk SIZE`"),
         None => format!("delete files in it, or make room in its pool {}", vps.place.pool),
     };
     judge(disk, texts, &remedy);
@@ -365,7 +365,7 @@ fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &About), gauges: Gauges, f
         (AlertKind::ProcessesAtLimit, "it can start no further process or thread"),
     ];
     let remedy = format!(
-        "`palisade vps show {name}` has its busiest processes, and `palisade vps set {name} --processes COUNT` raises the limit"
+        "`palisade server show {name}` has its busiest processes, and `palisade server set {name} --processes COUNT` raises the limit"
     );
     judge(gauges.processes.map(|fill| (fill, fill.reaches(AT_LIMIT_PERCENT))), texts, &remedy);
 }

@@ -84,7 +84,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 }
 
 fn unreachable(vps: &Vps, address: IpAddr, cause: Unreachable) -> Alert {
-    let forwards = format!("`palisade vps forward list {}`", vps.profile.name);
+    let forwards = format!("`palisade server forward list {}`", vps.profile.name);
     let remedy = match cause {
         Unreachable::HookPending | Unreachable::HookFailed => {
             "`palisade network list` has the hook's error; meanwhile switch the address at the provider"
@@ -122,7 +122,7 @@ fn tunnel(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
         about.alert(
             AlertKind::TunnelDown,
             &text,
-            "open UDP port 4789 between the hosts, also in the provider's firewall; if the task vps_routing fails, mend that first",
+            "open UDP port 4789 between the hosts, also in the provider's firewall; if the task vps_routing fails, fix that first",
         )
     })
 }

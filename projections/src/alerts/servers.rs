@@ -21,7 +21,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         if vps.profile.address_filter() == AddressFilter::Observe && !vps.profile.nics.is_empty() {
             let name = about.name();
             let text = format!("{name}: forged addresses are only observed");
-            let remedy = "`palisade vps set NAME --address-filter on` drops them";
+            let remedy = "`palisade server set NAME --address-filter on` drops them";
             findings.found.push(about.alert(AlertKind::FilterObserved, &text, remedy));
         }
     }
@@ -53,7 +53,7 @@ fn failure(shown: Hosting<'_>, vps: &Vps, about: &About, findings: &mut Findings
         return;
     }
     let name = about.name();
-    let remedy = format!("`palisade vps show {name}` has more; its host tries again by itself");
+    let remedy = format!("`palisade server show {name}` has more; its host tries again by itself");
     let alert = about.alert(AlertKind::ServerFailed, &format!("{name} has failed"), &remedy);
     let is_explained = !is_working(shown, vps.place.host) || has_pool_fault(shown, &vps.place);
     findings.add(Alert { since: vps.condition.1, ..with_error(alert, &problem.detail) }, is_explained);
@@ -64,8 +64,8 @@ fn stranded(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Alert> {
     (vps.is_on && shown.compute.is_removed(vps.place.host)).then(|| {
         let (name, host) = (about.name(), shown.host_name(vps.place.host));
         let remedy = match shown.compute.best_recovery(vps) {
-            Some(_) => format!("keep {host} switched off, and run `palisade vps takeover --all-of {host} --force --i-know-the-source-is-off`"),
-            None => format!("it has no recovery point; run `palisade vps delete {name}` and `palisade backup restore {name}`, or take it over at a site"),
+            Some(_) => format!("keep {host} switched off, and run `palisade server takeover --all-of {host} --force --i-know-the-source-is-off`"),
+            None => format!("it has no recovery point; run `palisade server remove {name}` and `palisade backup restore {name}`, or take it over at a site"),
         };
         about.alert(AlertKind::ServerStranded, &format!("{name} runs nowhere, since its host {host} was removed"), &remedy)
     })
@@ -78,7 +78,7 @@ fn trunks_off(vps: &Vps, about: &About) -> Option<Alert> {
             "{name}: its trunks are off, so it registers at no carrier and calls only its own phones"
         );
         let remedy =
-            format!("once no other server uses its accounts, run `palisade vps set {name} --trunks on`");
+            format!("once no other server uses its accounts, run `palisade server set {name} --trunks on`");
         about.alert(AlertKind::TrunksOff, &text, &remedy)
     })
 }
@@ -94,7 +94,7 @@ fn filtered_packets(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Aler
     Some(about.alert(
         AlertKind::PacketsFiltered,
         &text,
-        &format!("`palisade vps show {name}` says what allows them"),
+        &format!("`palisade server show {name}` says what allows them"),
     ))
 }
 

@@ -123,7 +123,7 @@ impl Writer<'_> {
             .fact("Action", "Nothing was blocked: its phones and trunks go on working")
             .note(format!(
                 "Inform the customer, look for programs that do not belong in the server, and change its \
-                 passwords. To stop the server: palisade vps stop {name}"
+                 passwords. To stop the server: palisade server stop {name}"
             ))
     }
 

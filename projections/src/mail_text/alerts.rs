@@ -33,7 +33,7 @@ impl Writer<'_> {
             let mut own = alert.clone();
             own.servers.retain(|server| server.partition == partition);
             if alert.subject.kind != SubjectKind::Server {
-                (own.error, own.remedy) = (String::new(), "your provider has to mend this".to_owned());
+                (own.error, own.remedy) = (String::new(), "your provider has to fix this".to_owned());
             }
             own
         };

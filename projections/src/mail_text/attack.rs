@@ -188,7 +188,7 @@ fn action_texts_without_block(observed: &AttackObserved) -> [String; 2] {
 
 fn server_in_words(vps: &Vps) -> String {
     format!(
-        "Virtual server {} of the partition {}",
+        "Virtual server {} of the customer {}",
         visible(&vps.profile.name),
         visible(&vps.profile.partition)
     )

@@ -157,7 +157,7 @@ fn dead_host(now: Timestamp) -> Alert {
         partition: partition.to_owned(),
     };
     let remedy =
-        "if it stays down, `palisade vps takeover NAME --to HOST` starts a server from its newest copy";
+        "if it stays down, `palisade server takeover NAME --to HOST` starts a server from its newest copy";
     let about = About::named(SubjectKind::Host, "2", "proc2");
     Alert {
         servers: [("pbx1", "acme"), ("pbx2", "city-bank")].map(server).to_vec(),

@@ -11,17 +11,17 @@ use crate::moment::moment;
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
 pub(super) fn describe(event: &AccountEvent) -> String {
     match event {
-        AccountEvent::PartitionCreated(new) => format!("The partition {} was added.", named(&new.partition)),
+        AccountEvent::PartitionCreated(new) => format!("The customer {} was added.", named(&new.partition)),
         AccountEvent::PartitionRemoved(old) => {
-            format!("The partition {} was removed.", named(&old.partition))
+            format!("The customer {} was removed.", named(&old.partition))
         }
         AccountEvent::PartitionSuspended(suspended) => {
             let what =
                 if suspended.is_removed { "is being removed with all that it has" } else { "was suspended" };
-            format!("The partition {} {what}.", named(&suspended.partition))
+            format!("The customer {} {what}.", named(&suspended.partition))
         }
         AccountEvent::PartitionResumed(resumed) => {
-            format!("The partition {} was resumed.", named(&resumed.partition))
+            format!("The customer {} was resumed.", named(&resumed.partition))
         }
         AccountEvent::RoleDefined(new) => {
             format!(

@@ -64,11 +64,11 @@ impl Gap<'_> {
                 format!("replication resume {job}")
             }
             GapKind::NotBackedUp if let Some(job) = paused(true) => format!("backup job resume {job}"),
-            GapKind::NoRoom if compute.balance().is_empty() => "cluster token issue".to_owned(),
+            GapKind::NoRoom if compute.balance().is_empty() => "cluster token add".to_owned(),
             GapKind::NoOtherHost if compute.engine_hosts().nth(1).is_some() => {
                 "storage init --host HOST".to_owned()
             }
-            GapKind::NoOtherHost | GapKind::TooFewHosts => "cluster token issue".to_owned(),
+            GapKind::NoOtherHost | GapKind::TooFewHosts => "cluster token add".to_owned(),
             GapKind::NotCopied
                 if defaults.copy_minutes.is_none()
                     && all(&|vps| {
@@ -77,8 +77,8 @@ impl Gap<'_> {
             {
                 "readiness defaults --copy-every 5m --failover automatic".to_owned()
             }
-            GapKind::NotCopied => format!("vps set {name} --copy-every 5m"),
-            GapKind::NoCopy | GapKind::OldCopy => format!("vps replicate {name}"),
+            GapKind::NotCopied => format!("server set {name} --copy-every 5m"),
+            GapKind::NoCopy | GapKind::OldCopy => format!("server copy {name}"),
             GapKind::NoMajority => "cluster status".to_owned(),
             GapKind::Manual
                 if defaults.failover != FailoverMode::Automatic
@@ -88,19 +88,19 @@ impl Gap<'_> {
             {
                 "readiness defaults --failover automatic".to_owned()
             }
-            GapKind::Manual => format!("vps set {name} --failover automatic"),
+            GapKind::Manual => format!("server set {name} --failover automatic"),
             GapKind::NoLease => "doctor".to_owned(),
             GapKind::PoolNotShared => "storage list".to_owned(),
-            GapKind::NoRoom | GapKind::Misplaced => "cluster balance --apply".to_owned(),
+            GapKind::NoRoom | GapKind::Misplaced => "host balance --apply".to_owned(),
             GapKind::AddressStays => self.make_follow(compute),
             GapKind::ForwardAtHost => "network add PUBLIC ADDRESS/32 --routed --on-move HOOK".to_owned(),
-            GapKind::Held => format!("tasks --vps {name}"),
+            GapKind::Held => format!("tasks --servers {name}"),
             GapKind::NotBackedUp => self.back_up_in(
                 compute,
                 name,
                 outside.or_else(|| compute.datasets().next().map(|own| &own.name)),
             ),
-            GapKind::NoFreshBackup => format!("vps backup {name}"),
+            GapKind::NoFreshBackup => format!("server backup {name}"),
             GapKind::BackupInside => self.back_up_in(compute, name, outside),
             GapKind::NotProven => "readiness defaults --prove-every 30d".to_owned(),
             GapKind::ProofLate | GapKind::ProofFailed => self.prove(compute, name),
@@ -120,7 +120,7 @@ impl Gap<'_> {
             }
             Some(own) => format!("network set {} --span on", own.name),
             // It is shared with a server that would not fail over.
-            None => "vps set NAME --failover automatic".to_owned(),
+            None => "server set NAME --failover automatic".to_owned(),
         }
     }
 
@@ -145,7 +145,7 @@ impl Gap<'_> {
             Some(dataset) if self.servers.iter().all(follows) => {
                 format!("readiness defaults --backup {dataset}")
             }
-            Some(dataset) => format!("vps set {name} --backup {dataset}"),
+            Some(dataset) => format!("server set {name} --backup {dataset}"),
         }
     }
 }

@@ -154,6 +154,6 @@ impl HookOutput {
         let text = String::from_utf8_lossy(&self.tail);
         let lines = format!("\n--- `{HOOK} {phase}` has failed, and printed: ---\n{}\n", text.trim_end());
         let is_kept = !text.trim().is_empty() && console::append(&place.folder, lines.as_bytes()).is_ok();
-        if is_kept { "; `palisade vps logs` shows what it has printed" } else { "" }
+        if is_kept { "; `palisade server logs` shows what it has printed" } else { "" }
     }
 }

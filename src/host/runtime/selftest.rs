@@ -167,7 +167,7 @@ impl SelfTest {
         let members = self.host.peers();
         if members.is_empty() {
             let detail = "a second host must ask the telephone systems, and this cluster has one host; \
-                          `palisade cluster token issue` lets another join";
+                          `palisade cluster token add` lets another join";
             return Err(refused("selftest_alone", detail));
         }
         let picture = self.host.picture();

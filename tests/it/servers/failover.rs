@@ -112,7 +112,7 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
             wait_for(3, "the move waits for the call", || {
                 lab.rows("tasks").iter().any(|task| task["idle"]["calls"] == 1)
             });
-            lab.refused("vps create other --host host1", 3, "palisade cluster undrain host1");
+            lab.refused("vps create other --host host1", 3, "palisade host undrain host1");
             // That takes longer than the gap for which a move waits.
             (0..8).for_each(|_| call.hears_its_echo());
             assert!(lab.newest_task("move")["idle"].is_object());

@@ -50,7 +50,7 @@ fn limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot() {
     let Some(mut lab) = Lab::start(test) else { return };
     lab.run("vps create pbx --address 10.77.0.20 --memory 64M --grace 1");
     assert!(!lab.is_answered_as("pbx", FLOATING));
-    let remedy = format!("palisade vps set pbx --allow-address {FLOATING}");
+    let remedy = format!("palisade server set pbx --allow-address {FLOATING}");
     wait_until("the drop is shown", || lab.run("vps show pbx").contains(&remedy));
     assert!(lab.attempt(Host1, "status").1.contains("pbx: its filter drops packets from the address"));
     lab.run(&format!("vps set pbx --disk 32M --processes 64 --allow-address {FLOATING}"));

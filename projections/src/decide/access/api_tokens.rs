@@ -29,7 +29,7 @@ impl Rules<'_> {
         let (narrowing, owned) = (&mut created.narrowing, self.accounts.rights_of(user, None));
         self.check_partitions(&mut narrowing.partitions)?;
         if let Some(foreign) = narrowing.partitions.iter().find(|name| !owned.reaches(name)) {
-            return Err(Refused::invalid("partitions", foreign, "is not a partition of the token's owner"));
+            return Err(Refused::invalid("partitions", foreign, "is not a customer of the token's owner"));
         }
         if let Some(extra) = narrowing.networks.get(MAX_NETWORKS) {
             let advice = format!("is too many; name {MAX_NETWORKS} at most");

@@ -58,18 +58,18 @@ impl AccessFinding {
         match self {
             Self::UserActive => format!("{email} is active."),
             Self::UserSuspended => format!("{email} is suspended."),
-            Self::PartitionSuspended => format!("The partition {partition} is suspended."),
+            Self::PartitionSuspended => format!("The customer {partition} is suspended."),
             Self::SecondFactorMissing => {
                 format!("The role {role} needs a second factor, which is not set up.")
             }
-            Self::OnlyInSystem => format!("{action} applies only in the partition {SYSTEM}."),
-            Self::InPartition => format!("{email} is in the partition {partition}."),
-            Self::NotInPartition => format!("{email} is not in the partition {partition}."),
+            Self::OnlyInSystem => format!("{action} applies only to the provider, {SYSTEM}."),
+            Self::InPartition => format!("{email} has access to {partition}."),
+            Self::NotInPartition => format!("{email} has no access to {partition}."),
             Self::RoleHas => format!("The role {role} has {action}."),
             Self::RoleLacks => format!("The role {role} lacks {action}."),
             Self::TokenExpired => format!("The token {token} has expired."),
             Self::TokenReadOnly => format!("The token {token} is read-only."),
-            Self::TokenForOtherPartitions => format!("The token {token} is for other partitions."),
+            Self::TokenForOtherPartitions => format!("The token {token} is for other customers."),
             Self::TokenAllows => format!("The token {token} allows it."),
             Self::TokenNetwork(network) => format!("It works from {network}."),
         }

@@ -17,10 +17,10 @@ impl Rules<'_> {
         self.rights.need(Privilege::PartitionEdit)?;
         check_name(&partition)?;
         if self.accounts.has_partition(&partition) {
-            return Err(Refused::Exists("partition", partition));
+            return Err(Refused::Exists("customer", partition));
         }
         if MAX_PARTITIONS <= self.accounts.partitions.len() {
-            return Err(Refused::Full("partitions", MAX_PARTITIONS));
+            return Err(Refused::Full("customers", MAX_PARTITIONS));
         }
         Ok(vec![PartitionCreated { partition }.into()])
     }
@@ -31,7 +31,7 @@ impl Rules<'_> {
             return Err(Refused::BuiltIn(partition));
         }
         if self.check_partition("partition", &partition).is_err() {
-            return Err(Refused::NotFound("partition", partition));
+            return Err(Refused::NotFound("customer", partition));
         }
         let uses = [
             ("users", self.accounts.users().any(|user| user.profile.partitions.contains(&partition))),
@@ -65,7 +65,7 @@ impl Rules<'_> {
         Err(Refused::invalid(
             field,
             name,
-            "is not one of your partitions; `palisade partition list` shows them",
+            "is not one of your customers; `palisade customer list` shows them",
         ))
     }
 }

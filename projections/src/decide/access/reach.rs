@@ -155,7 +155,7 @@ impl Rights {
     /// Refuses a caller who cannot use a privilege for the systems of one partition.
     pub fn need_in(&self, partition: &str, privilege: Privilege) -> Result<(), Refused> {
         if !self.reaches(partition) {
-            return Err(Refused::NotFound("partition", partition.to_owned()));
+            return Err(Refused::NotFound("customer", partition.to_owned()));
         }
         self.need_in_own(privilege)
     }
@@ -222,7 +222,7 @@ impl Rights {
     }
 
     pub(super) fn need_partitions(&self, partitions: &[String]) -> Result<(), Refused> {
-        allow(self.covers(partitions), "this concerns partitions that are not yours; ask an administrator")
+        allow(self.covers(partitions), "this concerns customers that are not yours; ask an administrator")
     }
 
     /// Refuses a caller who needs a second factor to give access under a role that needs none: the

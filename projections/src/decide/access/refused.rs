@@ -12,12 +12,11 @@ pub enum Refused {
     #[error("{0}")]
     Forbidden(String),
     /// The object does not exist, or is outside the caller's partitions.
-    #[error("there is no {0} {name} in your partitions", name = quoted(.1))]
+    #[error("there is no {0} {name} that you can see", name = quoted(.1))]
     NotFound(&'static str, String),
     /// The object is in the partition `system`, which the caller does not reach.
     #[error(
-        "hosts and the cluster's protection are in the partition system, which is not one of yours; name your \
-         own partition for its blocks and lists"
+        "hosts and the cluster's protection are the provider's; name a customer of yours for its blocks and lists"
     )]
     OutsideSystem,
     /// The caller's token opens nothing.
@@ -52,7 +51,7 @@ pub enum Refused {
     #[error("{} is suspended; activate the user first", quoted(.0))]
     Suspended(String),
     /// The user's partition is suspended.
-    #[error("the partition {} is suspended; ask your provider", quoted(.0))]
+    #[error("the customer {} is suspended; ask your provider", quoted(.0))]
     PartitionSuspended(String),
     /// Another change of the user came first.
     #[error("{} was changed in the meantime; try again", quoted(.0))]

@@ -35,7 +35,7 @@ impl Rules<'_> {
         let is_own_token = self.rights.token.is_some() && self.rights.user == Some(user.id);
         allow(
             !(is_own_token && changed.after.differs_in_access(&user.profile)),
-            "an API token cannot change its owner's e-mail address, status, role or partitions; use the console",
+            "an API token cannot change its owner's e-mail address, status, role or customers; use the console",
         )?;
         if *changed.after == user.profile {
             return Ok(Vec::new());
@@ -100,17 +100,13 @@ impl Rules<'_> {
             partitions.clear();
         }
         if partitions.is_empty() && !GLOBAL_ROLES.contains(&name) {
-            return Err(Refused::invalid(
-                "partitions",
-                name,
-                "is a role within partitions; name at least one",
-            ));
+            return Err(Refused::invalid("partitions", name, "is a role for customers; name at least one"));
         }
         if role.partition != SYSTEM && partitions.iter().any(|given| *given != role.partition) {
             return Err(Refused::invalid(
                 "role",
                 name,
-                format!("applies only in the partition {}", role.partition),
+                format!("applies only to the customer {}", role.partition),
             ));
         }
         self.rights.need_privileges_of(role)?;

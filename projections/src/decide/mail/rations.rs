@@ -81,7 +81,7 @@ impl Mail {
         let reason = if today.by_address.get(address).is_some_and(|sent| of_address <= *sent) {
             format!("{} has had its {of_address} mails of today; try again tomorrow", quoted(address))
         } else if of_partition <= count {
-            format!("the partition {partition} has had its {of_partition} mails of today; try again tomorrow")
+            format!("the customer {partition} has had its {of_partition} mails of today; try again tomorrow")
         } else if is_crowded || !today.can_count(address) {
             "customers have caused too many mails; try again later".to_owned()
         } else {

@@ -137,7 +137,7 @@ fn choose_alerts(
     if !rights.is_wholly(user) {
         rights.need_over(&model.accounts, user, Privilege::UserEdit)?;
     }
-    let advice = "mails about alerts need the privilege vps.read, and for the provider's users host.read in all partitions";
+    let advice = "mails about alerts need the privilege vps.read, and for the provider's users host.read for all customers";
     allow(!is_wanted || may_get_alerts(&model.accounts, user), advice)?;
     let is_new = model.mail.alert_choices.get(&user.id) != Some(&is_wanted);
     Ok(is_new.then(|| AlertMailsChosen { user: user.person(), is_wanted }.into()))

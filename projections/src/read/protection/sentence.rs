@@ -57,7 +57,7 @@ impl Explanation<'_> {
             let customer = if vps.profile.partition == SYSTEM {
                 String::new()
             } else {
-                format!(" of the partition {partition}")
+                format!(" of the customer {partition}")
             };
             format!(" It is the address of this cluster's virtual server {name}{customer}.")
         });
@@ -206,7 +206,7 @@ impl Explanation<'_> {
             Scope::AddressPort(_) => ". This applies only at the virtual server that it attacked",
             Scope::Address | Scope::Prefix(_) => {
                 ". This applies only at the virtual servers that it attacked, and at those of other \
-                 partitions with which it has no business; its phones and trunks go on working"
+                 customers with which it has no business; its phones and trunks go on working"
             }
         };
         format!("blocked{on_ports}{whole} {until} because {}{reach}", self.because(row))

@@ -70,7 +70,7 @@ fn a_server_is_dropped_at_its_victims_and_at_strangers_until_it_is_unblocked() {
 
     let sentence = cluster.world.views.explain(source, None, cluster.world.now).sentence();
     assert!(sentence.contains("its phones and trunks go on working"), "{sentence}");
-    assert!(sentence.contains("server \"hacked\" of the partition \"alpha\""), "{sentence}");
+    assert!(sentence.contains("server \"hacked\" of the customer \"alpha\""), "{sentence}");
     cluster.order(CommandBody::UnblockAddress { source, allow_seconds: None });
     assert!(cluster.closed_servers(THIS).is_empty());
 }

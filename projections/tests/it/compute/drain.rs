@@ -79,7 +79,7 @@ fn a_drained_host_takes_no_server_until_it_is_undrained() {
     let mut cluster = Cluster::draining();
     cluster.finish_moves();
     let there = || create(NewVps { host: Some(ONE), ..new("there") });
-    cluster.refuse(there(), "host_draining", "palisade cluster undrain host1");
+    cluster.refuse(there(), "host_draining", "palisade host undrain host1");
     cluster.refuse(ComputeCommand::Move(cluster.pbx, None), "host_draining", "host1");
     cluster.create(new("anywhere"));
     assert_ne!(cluster.vps("anywhere").place.host, ONE);

@@ -80,7 +80,7 @@ fn the_stop_of_a_move_fences_a_start_that_is_still_on_its_way() {
 fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.leases(ONE), (0, 1));
-    cluster.refuse(cluster.takeover(false), "no_recovery_point", "palisade vps points pbx");
+    cluster.refuse(cluster.takeover(false), "no_recovery_point", "palisade server points pbx");
     cluster.replicate();
     let [Action::StartLeased(start)] = &cluster.actions(ONE)[..] else { panic!() };
     assert!(may_start(cluster.state(), start) && cluster.leases(ONE) == (1, 0));

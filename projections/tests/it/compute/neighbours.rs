@@ -248,7 +248,7 @@ fn a_user_of_system_alone_copies_and_removes_nothing_of_customers() {
     for command in
         [ComputeCommand::add_schedule(all.clone()), ComputeCommand::RemoveSchedule("geo".to_owned())]
     {
-        cluster.refuse(command, "forbidden", "outside your partitions");
+        cluster.refuse(command, "forbidden", "of other customers");
     }
     cluster.grant(ComputeCommand::add_schedule(Schedule {
         selection: Selection::Partition(SYSTEM.to_owned()),

@@ -35,7 +35,7 @@ fn a_server_grows_up_to_the_quota_and_may_shrink_beyond_it() {
     let (mut cluster, vps) = with_customer();
     cluster.grant(quota(Resource::Memory, 1 << 30));
     cluster.grant(set_memory(vps, 1 << 30));
-    cluster.refuse(set_memory(vps, 2 << 30), "quota_exceeded", "partition set acme --memory");
+    cluster.refuse(set_memory(vps, 2 << 30), "quota_exceeded", "customer set acme --memory");
     cluster.grant(quota(Resource::Memory, 1 << 20));
     cluster.grant(set_memory(vps, 1 << 29));
 

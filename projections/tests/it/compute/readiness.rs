@@ -34,10 +34,10 @@ fn each_gap_names_the_command_that_closes_it() {
     cluster.choose_safe_defaults();
     assert_eq!(cluster.gaps(), []);
     cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Manual)));
-    cluster.expect_gap(GapKind::Manual, "vps set pbx --failover automatic");
+    cluster.expect_gap(GapKind::Manual, "server set pbx --failover automatic");
     cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Automatic)));
     cluster.world.pass(2 * 3_600);
-    cluster.expect_gap(GapKind::OldCopy, "vps replicate pbx");
+    cluster.expect_gap(GapKind::OldCopy, "server copy pbx");
     cluster.grant(ComputeCommand::Replicate(cluster.pbx));
     cluster.settle_copies();
     assert_eq!(cluster.gaps(), []);

@@ -86,7 +86,7 @@ fn a_network_has_a_range_and_a_name_of_its_own() {
         (dmz("10.1.0.128/25"), "range_in_use", "network lan"),
         (dmz("10.0.0.0/8"), "range_in_use", "network lan"),
         (network("LAN", "10.2.0.0/24", SYSTEM), "already_exists", "LAN"),
-        (network("dmz", "10.2.0.0/24", "acme"), "invalid_value", "palisade partition list"),
+        (network("dmz", "10.2.0.0/24", "acme"), "invalid_value", "palisade customer list"),
         (VpsNetwork { bridge: "br0; ls".to_owned(), ..dmz("10.2.0.0/24") }, "invalid_value", "as in br0"),
         (VpsNetwork { gateway: [10, 2, 0, 255].into(), ..dmz("10.2.0.0/24") }, "invalid_value", "gateway"),
     ] {
@@ -359,18 +359,18 @@ fn a_partition_sees_and_names_only_its_own() {
         restore,
         ComputeCommand::Cancel(foreign.id),
     ] {
-        cluster.refuse(command, "not_found", "in your partitions");
+        cluster.refuse(command, "not_found", "that you can see");
     }
     let image = NewVps::named("a", Source::Image("/etc".to_owned()));
     for command in
         [ComputeCommand::Move(own, Some(TWO)), create(image), ComputeCommand::Run("geo".to_owned())]
     {
-        cluster.refuse(command, "not_found", "partition system");
+        cluster.refuse(command, "not_found", "are the provider's");
     }
-    cluster.refuse(set_mac(own, taken), "mac_in_use", "a virtual server of another partition");
+    cluster.refuse(set_mac(own, taken), "mac_in_use", "a virtual server of another customer");
     cluster.refuse(with_card(at("10.1.0.9")), "invalid_value", "no network that this server can use");
     let elsewhere = NewVps { partition: Some(SYSTEM.to_owned()), ..new("a") };
-    cluster.refuse(create(elsewhere), "invalid_value", "not one of your partitions");
+    cluster.refuse(create(elsewhere), "invalid_value", "not one of your customers");
 }
 
 #[test]

@@ -52,7 +52,7 @@ fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
 fn a_failed_replacement_brings_the_replaced_data_back_and_is_mailed() {
     for (recovery, words) in [
         (Ok(Output::Done), "pbx goes on with the data that it had"),
-        (trouble(ProblemCode::NoSpace), "run `palisade vps rollback pbx before-rollback-1`"),
+        (trouble(ProblemCode::NoSpace), "run `palisade server rollback pbx before-rollback-1`"),
     ] {
         let mut cluster = Cluster::mailing();
         let monday = cluster.snapshot("monday");

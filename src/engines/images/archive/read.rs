@@ -49,7 +49,7 @@ impl<'a> Incoming<'a> {
         input.read_exact(&mut magic).map_err(unreadable)?;
         // `pzstd` begins a file with a frame that decoders skip.
         if !matches!(magic, [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18]) {
-            return Err(invalid("the data is not a .tar.zst; give a file from `palisade vps export`"));
+            return Err(invalid("the data is not a .tar.zst; give a file from `palisade server export`"));
         }
         let decoder = Decoder(zstd::Decoder::new(Cursor::new(magic).chain(input)).doing("start zstd")?);
         let plain: Box<dyn Read> = Box::new(BufReader::with_capacity(BUFFER_BYTES, decoder));

@@ -236,7 +236,7 @@ fn a_snapshot_hook_runs_after_every_before() {
     host.refuses(
         snapshot(2),
         EngineFailed,
-        "snapshot-hook before` ended with code 3; `palisade vps logs` shows",
+        "snapshot-hook before` ended with code 3; `palisade server logs` shows",
     );
     let output = fs::read_to_string(host.client.directory().join(format!("servers/{}/console.log", vps(1))));
     assert!(output.unwrap().contains("the database is busy"));

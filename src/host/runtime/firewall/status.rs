@@ -70,7 +70,7 @@ pub(crate) fn why_watching(terms: &Terms, host: HostId) -> Option<String> {
             Actor::Administrator(name) => name.visible(),
         };
         let why = in_brackets(note);
-        let end = format!("`palisade cluster include {host}` ends that");
+        let end = format!("`palisade host include {host}` ends that");
         return Some(format!("{by} excluded this host from protection{why}; {end}"));
     }
     let setting = || "the cluster's setting is to watch and not to block".to_owned();

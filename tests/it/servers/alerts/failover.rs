@@ -46,7 +46,10 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     {
         assert!(text.contains(words), "{text}");
     }
-    assert!(alert["remedy"].as_str().unwrap().contains("`palisade vps takeover --all-of host2`"), "{alert}");
+    assert!(
+        alert["remedy"].as_str().unwrap().contains("`palisade server takeover --all-of host2`"),
+        "{alert}"
+    );
     site.wait_until_it_runs_on("auto", "host1");
     site.lab.refused(
         "vps takeover --all-of host2",

@@ -58,7 +58,7 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
     let claims = [PBX.to_string(), PBX_IPV6.to_owned(), lab.vps("pbx")["mac"].as_str().unwrap().to_owned()];
     wait("the neighbour's claims are shown", || {
         let shown = lab.run("vps show neighbour");
-        claims.iter().all(|claim| shown.contains(&format!("vps set neighbour --allow-address {claim}")))
+        claims.iter().all(|claim| shown.contains(&format!("server set neighbour --allow-address {claim}")))
     });
     for place in Place::HOSTS {
         assert!(lab.rows_at(place, "blocks").is_empty());

@@ -116,7 +116,7 @@ impl Rules<'_> {
     fn need_room_for_snapshot(&self, vps: &Vps, most: usize) -> Result<(), Refused> {
         let (count, name) = (self.compute.labels_of(vps.id).len(), &vps.profile.name);
         let detail = format!(
-            "{name} has {count} snapshots; remove one with `palisade vps snapshot {name} LABEL --remove`"
+            "{name} has {count} snapshots; remove one with `palisade server snapshot {name} LABEL --remove`"
         );
         if count < most { Ok(()) } else { Err(Refused::Conflict("too_many_snapshots", detail)) }
     }
@@ -159,8 +159,8 @@ pub(in crate::decide::compute) fn failed_rollback(
     let detail = match recovery {
         Ok(()) => format!("{name} goes on with the data that it had, since the rollback failed: {cause}"),
         Err(problem) => format!(
-            "the rollback failed, and {name} may have no data now; if it does not start, mend the cause and \
-             run `palisade vps rollback {name} {label}`. The cause: {problem}"
+            "the rollback failed, and {name} may have no data now; if it does not start, fix the cause and \
+             run `palisade server rollback {name} {label}`. The cause: {problem}"
         ),
     };
     Some(JobOutcome::Failed(Problem::new(cause.code, detail)))

@@ -100,7 +100,7 @@ impl Rules<'_> {
         self.rights.need(Privilege::PartitionEdit)?;
         self.need_customer(&partition, Privilege::PartitionEdit)?;
         if !self.is_provider() || !limits.iter().all(Limits::covers) {
-            return Err(Refused::Forbidden("only the provider sets the limits of a partition".to_owned()));
+            return Err(Refused::Forbidden("only the provider sets the limits of a customer".to_owned()));
         }
         limits.iter().try_for_each(|limit| check_option(limit, EngineKind::Lxc))?;
         let lowered = |vps: &Vps| {

@@ -192,7 +192,7 @@ fn check_network(list: AddressList, network: &IpNet) -> Result<(), Refused> {
     let (v4, v6) = if list == AddressList::Allow { SHORTEST_ALLOWED } else { SHORTEST_DENIED };
     let shortest = if network.addr().is_ipv4() { v4 } else { v6 };
     if network.prefix_len() < shortest {
-        let advice = format!("is too wide for a partition; use /{shortest} or a smaller network");
+        let advice = format!("is too wide for a customer; use /{shortest} or a smaller network");
         return Err(Refused::invalid("network", &shown(network), advice));
     }
     match special_within(network).filter(|_| list == AddressList::Deny) {

@@ -145,7 +145,7 @@ impl Rules<'_> {
         }
         self.check_partition(&partition)?;
         if partition == SYSTEM {
-            return Err(Refused::invalid("partition", SYSTEM, "has no quotas; name a customer's partition"));
+            return Err(Refused::invalid("partition", SYSTEM, "has no quotas; name a customer"));
         }
         let last_of = |resource| wanted.iter().rfind(|(named, _)| *named == resource).copied();
         let mut quotas = Vec::from_iter(Resource::ALL.into_iter().filter_map(last_of));
@@ -225,7 +225,7 @@ fn check_growth(
     let name = resource.name();
     let detail = format!(
         "the quota of {partition} for {name} is {quota}; it uses {used}, and this needs {more} more. \
-         The provider raises it with `palisade partition set {partition} --{name}`"
+         The provider raises it with `palisade customer set {partition} --{name}`"
     );
     Err(Refused::Conflict("quota_exceeded", detail))
 }

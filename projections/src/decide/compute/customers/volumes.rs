@@ -125,7 +125,7 @@ impl Rules<'_> {
                 "quota_exceeded",
                 format!(
                     "disks and snapshots fill the quota of {partition} for disk, {}, and this needs a further \
-                     snapshot. Remove one, or the provider raises it with `palisade partition set {partition} --disk`",
+                     snapshot. Remove one, or the provider raises it with `palisade customer set {partition} --disk`",
                     bytes_in_words(quota)
                 ),
             )),

@@ -16,7 +16,8 @@ impl<'a> Rules<'a> {
         let vps = self.vps(id, Privilege::VpsTakeover)?;
         let former = vps.former_place.as_ref();
         let to = to.or(former.map(|place| place.host)).ok_or_else(|| {
-            let detail = format!("{} has never had another host; use `palisade vps move`", vps.profile.name);
+            let detail =
+                format!("{} has never had another host; use `palisade server move`", vps.profile.name);
             Refused::Conflict("never_moved", detail)
         })?;
         self.need_another_host(vps, to)?;
@@ -51,7 +52,7 @@ impl<'a> Rules<'a> {
         if let Some(own) = self.compute.store_of(vps).filter(|own| Some(*own) != store) {
             let own = own.name();
             return refuse(format!(
-                "takes no snapshots of {own}; use `palisade vps export` and `import` for {name}"
+                "takes no snapshots of {own}; use `palisade server export` and `import` for {name}"
             ));
         }
         let must_fit = (to.host != vps.place.host).then_some(&vps.profile);
@@ -144,8 +145,9 @@ impl<'a> Rules<'a> {
         there.rfind(|point| id.is_none_or(|id| point.id == id)).ok_or_else(|| {
             let (host, name) = (self.host_name(host), &vps.profile.name);
             let which = if id.is_some() { "no such" } else { "no" };
-            let detail =
-                format!("host {host} has {which} recovery point of {name}; see `palisade vps points {name}`");
+            let detail = format!(
+                "host {host} has {which} recovery point of {name}; see `palisade server points {name}`"
+            );
             Refused::Conflict("no_recovery_point", detail)
         })
     }

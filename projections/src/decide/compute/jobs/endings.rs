@@ -197,7 +197,7 @@ impl Rules<'_> {
                 card.mac = mac;
                 mac_held_by = mac_held_by.or(holder.map(|holder| {
                     let is_own = holder.profile.partition == vps.profile.partition;
-                    if is_own { holder.profile.name.clone() } else { "another partition's server".to_owned() }
+                    if is_own { holder.profile.name.clone() } else { "another customer's server".to_owned() }
                 }));
             }
         }

@@ -112,7 +112,7 @@ impl<'a> Rules<'a> {
 fn network_of(vps: &Vps, address: IpAddr) -> Result<&str, Refused> {
     let own = vps.profile.addresses().find(|own| own.address == address);
     let name = &vps.profile.name;
-    let advice = || format!("is no address of {name}; `palisade vps show {name}` lists them");
+    let advice = || format!("is no address of {name}; `palisade server show {name}` lists them");
     own.map(|own| own.network.as_str())
         .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice()))
 }

@@ -212,7 +212,7 @@ impl<'a> Rules<'a> {
         Err(Refused::invalid(
             "partition",
             name,
-            "is not one of your partitions; `palisade partition list` shows them",
+            "is not one of your customers; `palisade customer list` shows them",
         ))
     }
 }

@@ -118,7 +118,7 @@ impl Rules<'_> {
             return Err(Refused::invalid("give", &give.to_string(), advice));
         }
         if let Some(extra) = policy.open_to.get(MAX_OPEN_TO) {
-            let advice = format!("is one too many; name up to {MAX_OPEN_TO} partitions");
+            let advice = format!("is one too many; name up to {MAX_OPEN_TO} customers");
             return Err(Refused::invalid("open_to", extra, advice));
         }
         let before = self.compute.policy_of(network);

@@ -351,7 +351,7 @@ impl Rules<'_> {
     pub(super) fn describe_server_for_caller(&self, vps: &Vps) -> String {
         match self.rights.reaches(&vps.profile.partition) {
             true => format!("the virtual server {}", vps.profile.name),
-            false => "a virtual server of another partition".to_owned(),
+            false => "a virtual server of another customer".to_owned(),
         }
     }
 }

@@ -73,7 +73,7 @@ impl<'a> Rules<'a> {
         let network = self.network(name)?;
         self.rights.need(Privilege::StorageEdit)?;
         if network.partition != SYSTEM {
-            let advice = "belongs to a customer; only networks of the partition system are offered";
+            let advice = "belongs to a customer; only networks of the provider are offered";
             return Err(Refused::invalid("offer", &network.name, advice));
         }
         Ok(network)

@@ -133,7 +133,7 @@ impl<'a> Rules<'a> {
         let ImageOffer::Partitions(mut names) = offer else { return Ok(offer) };
         if let Some(extra) = names.get(MAX_PARTITIONS_PER_IMAGE) {
             let advice = format!(
-                "is one too many; name up to {MAX_PARTITIONS_PER_IMAGE} partitions, or offer it to all"
+                "is one too many; name up to {MAX_PARTITIONS_PER_IMAGE} customers, or offer it to all"
             );
             return Err(Refused::invalid("offered_to", extra, advice));
         }

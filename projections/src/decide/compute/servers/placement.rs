@@ -233,7 +233,7 @@ impl Rules<'_> {
         if needs.must_fit.is_some() && self.compute.is_draining(host) {
             let name = self.host_name(host);
             let detail =
-                format!("host {name} is drained and takes no server; run `palisade cluster undrain {name}`");
+                format!("host {name} is drained and takes no server; run `palisade host undrain {name}`");
             return Err(Refused::Conflict("host_draining", detail));
         }
         if needs.lacks_virtualization(survey) {

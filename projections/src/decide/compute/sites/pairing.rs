@@ -148,7 +148,7 @@ impl Compute {
 impl<'a> Rules<'a> {
     /// Refuses a caller who does not reach every partition.
     pub(in crate::decide::compute) fn need_all_partitions(&self) -> Result<(), Refused> {
-        allow(self.rights.reaches_all(), "that concerns all partitions; ask an administrator of all")
+        allow(self.rights.reaches_all(), "that concerns all customers; ask an administrator of all")
     }
 
     fn need_to_pair(&self) -> Result<(), Refused> {

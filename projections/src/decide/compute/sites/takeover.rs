@@ -254,7 +254,7 @@ impl<'a> Rules<'a> {
         if vps.place.host != terms.host {
             let host = self.host_name(terms.host);
             return refuse(format!(
-                "{server} has moved at the site; run `palisade vps move {server} --to {host}` there"
+                "{server} has moved at the site; run `palisade server move {server} --to {host}` there"
             ));
         }
         if self.compute.is_point_of_another(point, id) || MAX_FOUND_POINTS <= self.compute.points_of(id).len()
