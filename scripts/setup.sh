@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing on a Debian or Ubuntu machine, says what, and asks for root only when it needs it.
 #   scripts/setup.sh build    what `make demo` needs
-#   scripts/setup.sh demo     what the demo needs beside that for its virtual server
+#   scripts/setup.sh demo     what the demo needs beside that for its virtual servers
 #   scripts/setup.sh compile  what scripts/test.sh needs to start its build
 #   scripts/setup.sh test     that, and what `make test` needs
 #   scripts/setup.sh hosting  what `make test-hosting` needs beside that
@@ -181,7 +181,7 @@ build)
     need_countries
     ;;
 demo)
-    # As root the demo has a virtual server; without these it says what is missing, and goes on.
+    # As root the demo has virtual servers; without these it says what is missing, and goes on.
     [ "$(id -u)" -ne 0 ] || need_packages lxc busybox-static btrfs-progs || true
     ;;
 compile)

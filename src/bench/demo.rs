@@ -1,9 +1,9 @@
-//! `palisade demo`: three real hosts on this machine, real attack traffic, the console.
+//! `palisade demo`: three real hosts on this machine, customers with calls, attacks, the console.
 //!
-//! As root each host runs in a network namespace, the attack crosses a wire, and the kernel drops
-//! it. Without root everything runs on loopback: the registrars record the same traffic, and the
-//! hosts play it back and drop nothing. The demo changes nothing else on the machine and cleans up
-//! after itself.
+//! As root each host runs in a network namespace, calls and attacks cross a wire, and a host dies.
+//! Without root everything runs on loopback and there are no servers: the registrars record the
+//! attacks, and the hosts play them back and drop nothing. The demo changes nothing else on the
+//! machine and cleans up after itself.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it makes folders and waits")]
 
@@ -14,7 +14,9 @@ macro_rules! println {
 }
 
 mod countries;
+mod customers;
 mod hosts;
+mod outage;
 mod servers;
 mod stage;
 mod traffic;
@@ -29,7 +31,9 @@ use clap::Args;
 use cli::Failure;
 use cli::address::seconds;
 
+use self::customers::CUSTOMERS;
 use self::hosts::Hosts;
+use self::outage::Outage;
 use self::servers::{STAND_IN, Servers};
 use self::stage::Stage;
 use self::traffic::Traffic;
@@ -48,17 +52,21 @@ pub struct Arguments {
     /// Even as root, run on loopback and drop nothing
     #[arg(long)]
     unprivileged: bool,
-    /// Make no virtual server; as root, the demo has one
+    /// Make no customers and servers, and let no host die
     #[arg(long)]
     no_servers: bool,
-    /// The template of the virtual server. A real telephone system needs root, and is first built
-    /// from Debian's packages, which takes some minutes
+    /// The template of the first customer's server. A real telephone system needs root, and is
+    /// first built from Debian's packages, which takes some minutes
     #[arg(long, value_name = "NAME", default_value = STAND_IN, value_parser = [STAND_IN, "asterisk", "kamailio"])]
     #[arg(conflicts_with_all = ["no_servers", "unprivileged"])]
     template: String,
     /// Keep what was built for --template in this folder, for the next demo
     #[arg(long, value_name = "FOLDER")]
     cache: Option<PathBuf>,
+    /// Wait this long for Enter before a host dies, and again before it returns
+    #[arg(long, value_name = "SECONDS", default_value = "60", conflicts_with_all = ["no_servers", "unprivileged"])]
+    #[arg(value_parser = |text: &str| text.parse().or_else(|_| seconds(text)))]
+    outage_after: u64,
 }
 
 pub fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -93,16 +101,16 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     println!("console            {}", stage.console_address());
     println!("one-time password  {password}");
     println!("                   (good for one sign-in; `{}` prints another)", hosts.password_command());
-    let made = servers.as_ref().map(|servers| servers.make(&hosts));
-    let server = match made {
+    let made = servers.as_ref().map(|servers| servers.make(&hosts).map(|()| servers));
+    let made = match made {
         Some(Err(error)) if arguments.template == STAND_IN => {
-            println!("no virtual server: {error:#}");
+            println!("left out: calls and the death of a host, which need virtual servers: {error:#}");
             None
         }
         made => made.transpose()?,
     };
-    let traffic = Traffic::start(&stage, server, stop)?;
-    watch(arguments, &mut hosts, server.map(|_| &traffic), stop)?;
+    let traffic = Traffic::start(&stage, if made.is_some() { &CUSTOMERS } else { &[] }, stop)?;
+    watch(arguments, &mut hosts, made.zip(Some(&traffic)), stop)?;
     stop.end();
     traffic.end();
     hosts.show_kernel(&stage);
@@ -111,12 +119,11 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     left
 }
 
-/// Prints the progress until a signal or the time limit ends the demo. `calling` is the traffic of
-/// the virtual server, if there is one.
+/// Prints the progress until a signal or the time limit ends the demo.
 fn watch(
     arguments: &Arguments,
     hosts: &mut Hosts,
-    calling: Option<&Traffic>,
+    customers: Option<(&Servers<'_>, &Traffic)>,
     stop: &Stop,
 ) -> anyhow::Result<()> {
     let started = Instant::now();
@@ -124,14 +131,18 @@ fn watch(
     if limit.is_none() {
         println!("Ctrl-C ends the demo.");
     }
-    let mut last = [None, None];
+    let mut outage = Outage::after(Duration::from_secs(arguments.outage_after));
+    let (mut last, mut bad_call) = (Vec::new(), None);
     while !stop.wait(REPORT_EVERY) && limit.is_none_or(|limit| started.elapsed() < limit) {
         hosts.report_ended()?;
-        let lines = [
-            Some(hosts.progress()),
-            calling.and_then(|traffic| servers::progress(hosts, traffic.registered())),
-        ];
-        for line in lines.iter().filter(|line| !last.contains(*line)).flatten() {
+        let mut lines = vec![hosts.progress()];
+        if let Some((servers, traffic)) = customers {
+            bad_call = bad_call.or_else(|| servers::bad_call(hosts));
+            lines.extend(servers::progress(hosts, traffic));
+            lines.extend(bad_call.clone());
+            lines.extend(outage.advance(hosts, servers, traffic)?);
+        }
+        for line in lines.iter().filter(|line| !last.contains(*line)) {
             println!("{:>4} s  {line}", started.elapsed().as_secs());
         }
         last = lines;

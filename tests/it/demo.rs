@@ -6,7 +6,7 @@
     reason = "tests are shells: they start programs and threads and read what is printed"
 )]
 
-use std::io::{BufRead, BufReader, Read};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -63,6 +63,7 @@ fn check_kernel(lines: &[String]) {
 fn without_privileges_the_demo_only_watches() {
     let mut demo = Demo::start(&["--unprivileged"]);
     demo.wait_for_line("drop nothing");
+    demo.wait_for_line("Left out: customers");
     demo.wait_for_line("one-time password");
     // The registrars record traffic of 127.77.0.* with these addresses.
     for attacker in ["198.51.100.66", "198.51.100.67"] {
@@ -126,28 +127,33 @@ fn a_demo_cleans_up_whenever_it_receives_a_signal() {
 }
 
 #[test]
-fn after_a_takeover_in_the_demo_the_phones_come_back_and_the_attackers_stay_out() {
-    if !may_make_namespaces("after_a_takeover_in_the_demo_the_phones_come_back_and_the_attackers_stay_out") {
+fn after_a_death_in_the_demo_the_phones_ring_again_and_the_attackers_stay_out() {
+    if !may_make_namespaces("after_a_death_in_the_demo_the_phones_ring_again_and_the_attackers_stay_out") {
         return;
     }
-    let mut demo = Demo::start(&[]);
-    let hint = demo.wait_for_line("takes it over");
-    demo.wait_for_line("pbx1 is running on host1, 20 phones are registered");
+    let mut demo = Demo::start(&["--outage-after", "1h"]);
+    wait_for(3, "the first copy", || demo.lines().iter().any(|line| line.contains("would fail over")));
+    demo.wait_for_line("city-bank-pbx is running on host3, all 20 phones are registered");
     demo.wait_for_blocked("10.77.0.66", 3);
-    // The first copy needs half a minute on the slow link.
-    wait_for(3, "the first copy", || {
-        demo.lines().iter().any(|line| line.contains("host2 has a recovery point"))
+    // The demo lets no host die at a moment when the cluster is not ready for it.
+    demo.wait_for("Enter kills a host", |demo| {
+        writeln!(demo.process.stdin.as_ref().unwrap()).unwrap();
+        demo.lines().iter().any(|line| line.contains("host3 is dead"))
     });
-    demo.wait_for_line("replication transfer rate low: the link carries less than 25 Mbps");
-    let command = hint.split('`').nth(1).unwrap();
-    let said = output_of(Command::new("/bin/sh").args(["-c", command]));
-    assert!(said.contains("pbx1 runs on host2 at 10.77.0.20"), "{said}");
-    demo.wait_for_line("pbx1 is running on host2, 20 phones are registered");
-    let before = demo.dropped(2);
-    wait_until("the new host drops the attackers", || before < demo.dropped(2));
+    demo.wait_for_line("at Park Hotel sounds bad");
+    wait_for(2, "a ring", || demo.lines().iter().any(|line| line.contains("City Bank ring again")));
+    let new_host = |demo: &Demo| {
+        let printed = demo.lines().concat();
+        (1..=2).find(|host| printed.contains(&format!("city-bank-pbx is running on host{host}, all 20")))
+    };
+    demo.wait_for("all phones are at another host", |demo| new_host(demo).is_some());
+    let host = new_host(&demo).unwrap();
+    let before = demo.dropped(host);
+    wait_until("the new host drops the attackers", || before < demo.dropped(host));
     demo.signal("-TERM");
     assert!(demo.wait_for_exit().success());
-    demo.end();
+    let is_office = |line: &String| line.contains("blocked: ") && line.contains("10.77.0.5");
+    assert_eq!(demo.end().into_iter().find(is_office), None);
 }
 
 /// A running demo; stopped with SIGTERM when dropped, so that it cleans up.
@@ -164,7 +170,7 @@ impl Demo {
         let console = free_address();
         let mut command = Command::new(binary());
         command.arg("demo").args(words).args(["--console", &console.to_string()]);
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = command.spawn().unwrap();
         let printed = Arc::default();
         keep_lines(process.stdout.take().unwrap(), &printed);

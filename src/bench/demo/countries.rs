@@ -12,8 +12,9 @@ use ipnet::IpNet;
 
 /// The first three bytes of senders' addresses: on the wire, and in recordings.
 const SENDERS: [&str; 2] = ["10.77.0", "198.51.100"];
-/// Made-up countries of the office and the attackers, by the last byte.
-const MADE_UP: [(u8, &str); 5] = [(50, "DE"), (66, "NL"), (67, "US"), (68, "FR"), (69, "CA")];
+/// Made-up countries of the offices and the attackers, by the last byte.
+const MADE_UP: [(u8, &str); 7] =
+    [(50, "DE"), (51, "DE"), (52, "DE"), (66, "NL"), (67, "US"), (68, "FR"), (69, "CA")];
 /// A host takes only a database that knows some well-known addresses.
 const WELL_KNOWN: [(&str, &str); 5] = [
     ("8.8.8.0/24", "US"),

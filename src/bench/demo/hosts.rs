@@ -1,5 +1,6 @@
 //! The demo's three host processes.
 
+use std::fs::File;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -9,6 +10,7 @@ use anyhow::{Context, bail};
 use api_types::cluster::{Cluster, Presence};
 use api_types::protection::Block;
 use cli::print::or_dash;
+use serde::de::DeserializeOwned;
 use traffic::stop::Stop;
 
 use super::stage::Stage;
@@ -46,20 +48,44 @@ impl<'a> Hosts<'a> {
         let mut hosts = Self { stage, program, hosts: Vec::new() };
         for (number, provisioned) in stage.hosts().iter().enumerate() {
             let log = folder.join(format!("host{}.log", number + 1));
-            let output = std::fs::File::create(&log).with_context(|| format!("write {}", log.display()))?;
-            let process = stage
-                .command(number, &hosts.program)
-                .args(["serve", "--config"])
-                .arg(&provisioned.configuration)
-                .stdin(Stdio::null())
-                .stdout(Stdio::null())
-                .stderr(output)
-                .spawn()
-                .context("start a host")?;
+            let process = hosts.serve(number, &provisioned.configuration, &log)?;
             let configuration = provisioned.configuration.clone();
             hosts.hosts.push(Host { configuration, log, process, has_ended: false });
         }
         Ok(hosts)
+    }
+
+    fn serve(&self, number: usize, configuration: &Path, log: &Path) -> anyhow::Result<Child> {
+        let output = File::options().create(true).append(true).open(log);
+        self.stage
+            .command(number, &self.program)
+            .args(["serve", "--config"])
+            .arg(configuration)
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(output.with_context(|| format!("write {}", log.display()))?)
+            .spawn()
+            .context("start a host")
+    }
+
+    /// Kills a host. Its cable goes first, so that the others hear as little as after a power cut.
+    pub(super) fn switch_off(&mut self, number: usize) -> anyhow::Result<()> {
+        let (wire, place) = self.stage.wire_of(number)?;
+        wire.unplug(place)?;
+        let host = self.hosts.get_mut(number).context("find the host")?;
+        host.has_ended = true;
+        host.process.kill().and_then(|()| host.process.wait()).map(drop).context("kill a host")
+    }
+
+    /// Starts a host that was switched off.
+    pub(super) fn switch_on(&mut self, number: usize) -> anyhow::Result<()> {
+        let (wire, place) = self.stage.wire_of(number)?;
+        wire.plug(place)?;
+        let host = self.hosts.get(number).context("find the host")?;
+        let process = self.serve(number, &host.configuration, &host.log)?;
+        let host = self.hosts.get_mut(number).context("find the host")?;
+        (host.process, host.has_ended) = (process, false);
+        Ok(())
     }
 
     /// Waits until the hosts have a leader and all of them answer. `false`: the demo was stopped
@@ -108,7 +134,7 @@ impl<'a> Hosts<'a> {
     }
 
     /// The first host that runs.
-    pub(super) fn answering(&self) -> usize {
+    fn answering(&self) -> usize {
         self.hosts.iter().position(|host| !host.has_ended).unwrap_or_default()
     }
 
@@ -116,9 +142,7 @@ impl<'a> Hosts<'a> {
     pub(super) fn progress(&self) -> String {
         let asked = self.answering();
         let Some(cluster) = self.cluster(asked) else { return format!("host{} does not answer", asked + 1) };
-        let messages: u64 =
-            cluster.hosts.iter().filter_map(|host| Some(host.sensor.as_ref()?.sip_messages)).sum();
-        let Some(blocks) = self.blocked(asked) else { return format!("{messages} SIP messages seen") };
+        let blocks: Vec<Block> = self.list(&["blocks", "--limit", &(MAX_SHOWN + 1).to_string()]);
         let list: Vec<String> = blocks
             .iter()
             .take(MAX_SHOWN)
@@ -149,12 +173,11 @@ impl<'a> Hosts<'a> {
         serde_json::from_slice(&output.stdout).ok()
     }
 
-    fn blocked(&self, host: usize) -> Option<Vec<Block>> {
-        let limit = (MAX_SHOWN + 1).to_string();
-        let output =
-            self.palisade(host, &["blocks", "--limit", &limit, "--format", "jsonl"]).output().ok()?;
-        let lines = String::from_utf8(output.stdout).ok()?;
-        Some(lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
+    /// What a command lists at the first host that runs; nothing if it gets no answer.
+    pub(super) fn list<T: DeserializeOwned>(&self, words: &[&str]) -> Vec<T> {
+        let output = self.palisade(self.answering(), words).args(["--format", "jsonl"]).output();
+        let lines = output.map(|output| output.stdout).unwrap_or_default();
+        lines.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
     }
 
     pub(super) fn palisade(&self, host: usize, words: &[&str]) -> Command {

@@ -1,30 +1,23 @@
-//! The demo's virtual server: `pbx1` runs the demo's registrar or a real telephone system on the
-//! first host, and is replicated to the second over a link that is too slow. It is made with the
-//! commands that a user would type.
+//! The customers' virtual servers. They are made with the commands that a user would type, and the
+//! cluster's defaults copy them and fail them over.
 
-use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
-use api_types::compute::{RunState, Schedule, Vps};
+use api_types::compute::{CallRecord, Vps};
 use engines::Client;
 use engines::stores::CallContext;
-use projections::decide::SLOW_LINK_MBPS;
-use serde::de::DeserializeOwned;
 use traffic::namespaces::Place;
 use traffic::registrar::password_of;
 use traffic::stop::Stop;
 
+use super::customers::{BANK, CUSTOMERS, Customer, HOTEL};
 use super::hosts::Hosts;
 use super::stage::Stage;
-use super::traffic::{FIRST_ACCOUNT, PHONES};
+use super::traffic::{FIRST_ACCOUNT, Traffic};
 
-/// The server's address, on the wire of the hosts.
-const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 20);
-/// What the link to the second host carries.
-const LINK_MBPS: u32 = 20;
 /// The template whose registrar is part of this program, and has the demo's accounts already.
 pub(super) const STAND_IN: &str = "registrar";
 /// How often a download looks whether the demo is to end.
@@ -48,10 +41,10 @@ impl<'a> Servers<'a> {
         Ok(Some(Self { stage, program: std::env::current_exe().context("find this program")?, template }))
     }
 
-    /// Builds a real telephone system's template for the first host. The demo's hosts reach no
+    /// Builds a real telephone system's template for the bank's host. The demo's hosts reach no
     /// mirror of Debian from their network namespaces, so they cannot build it themselves.
     pub(super) fn fetch_template(&self, cache: &Path, stop: &Stop) -> anyhow::Result<()> {
-        let Some(host) = self.stage.hosts().first().filter(|_| self.template != STAND_IN) else {
+        let Some(host) = self.stage.hosts().get(BANK.host).filter(|_| self.template != STAND_IN) else {
             return Ok(());
         };
         println!(
@@ -70,33 +63,57 @@ impl<'a> Servers<'a> {
         })
     }
 
-    /// Makes `pbx1`, and returns where its registrar listens.
-    pub(super) fn make(&self, hosts: &Hosts<'_>) -> anyhow::Result<SocketAddr> {
-        if let Stage::Wire { namespaces, .. } = self.stage {
-            namespaces.shape(Place::Host2, LINK_MBPS)?;
+    /// Makes the customers and their servers.
+    pub(super) fn make(&self, hosts: &Hosts<'_>) -> anyhow::Result<()> {
+        for host in 0..self.stage.hosts().len() {
+            let size = if self.template == STAND_IN { "2G" } else { "4G" };
+            run(hosts, host, &format!("storage init --loop {size}"), &[])?;
         }
-        let (template, is_real) = (self.template, self.template != STAND_IN);
-        let (pool, memory) = if is_real { ("4G", "512M") } else { ("1G", "128M") };
-        run(hosts, 0, &format!("storage init --loop {pool}"), &[])?;
-        run(hosts, 1, &format!("storage init --loop {pool}"), &[])?;
         run(hosts, 0, "network add LAN 10.77.0.0/24 --bridge br0", &[])?;
-        let create =
-            format!("vps create pbx1 --template {template} --memory {memory} --grace 5 --address {ADDRESS}");
-        run(hosts, 0, &create, &[])?;
-        if is_real {
-            run(hosts, 0, "vps exec pbx1", &["--", "sh", "-ec", &accounts_script(template)])?;
+        for customer in &CUSTOMERS {
+            add(hosts, customer, if customer.name == BANK.name { self.template } else { STAND_IN })?;
         }
-        run(hosts, 0, "replication add offsite --to host2 --every 1m --no-measure", &[])?;
-        run(hosts, 0, "replication run offsite --no-wait", &[])?;
-        println!("virtual server     pbx1 on host1 at {ADDRESS}; phones register there");
-        println!("                   it is copied to host2 every minute, over a link of {LINK_MBPS} Mbps");
-        println!(
-            "                   (`{}` takes it over)",
-            hosts.command_line(&["vps", "takeover", "pbx1", "--to", "host2"])
-        );
-        println!("                   (`{}` leads into it)", hosts.command_line(&["vps", "shell", "pbx1"]));
-        Ok(SocketAddr::from((ADDRESS, 5060)))
+        let shell = hosts.command_line(&["server", "shell", &BANK.server()]);
+        println!("                   (`{shell}` leads into a server)");
+        Ok(())
     }
+
+    /// Ends a host's engine service and its servers.
+    pub(super) fn stop_on(&self, number: usize) {
+        let Some(host) = self.stage.hosts().get(number) else { return };
+        let client = Client::beside(&host.configuration.with_file_name("data"));
+        if Path::exists(client.directory()) {
+            let mut stop = self.stage.command(number, &self.program);
+            stop.args(["engines", "--stop-servers", "--directory"]).arg(client.directory());
+            if !stop.stdin(Stdio::null()).output().is_ok_and(|output| output.status.success()) {
+                eprintln!("palisade: the virtual servers of host{} may still run", number + 1);
+            }
+        }
+    }
+}
+
+fn add(hosts: &Hosts<'_>, customer: &Customer, template: &str) -> anyhow::Result<()> {
+    let Customer { name, display_name, phones, .. } = customer;
+    let (server, host, address) = (customer.server(), customer.host_name(), customer.sip().ip());
+    let memory = if template == STAND_IN { "128M" } else { "512M" };
+    run(hosts, 0, &format!("customer add {name}"), &["--display-name", display_name])?;
+    let place = format!("--customer {name} --host {host} --network LAN --address {address}");
+    run(
+        hosts,
+        0,
+        &format!(
+            "server add {server} {place} --template {template} --memory {memory} --grace 5 --copy-every off"
+        ),
+        &[],
+    )?;
+    if template != STAND_IN {
+        run(hosts, 0, &format!("server exec {server}"), &["--", "sh", "-ec", &accounts_script(template)])?;
+    }
+    // Only now, so that the first copy has the accounts.
+    run(hosts, 0, &format!("server set {server} --copy-every default"), &[])?;
+    let wifi = if customer.loss_percent == 0 { "" } else { "; half of them lose audio, as on bad Wi-Fi" };
+    println!("{display_name:<18} {server} on {host} at {address}, with {phones} phones{wifi}");
+    Ok(())
 }
 
 /// Runs a command on a host. The words of `line` stand between spaces; `last` follows all options.
@@ -110,7 +127,7 @@ fn run(hosts: &Hosts<'_>, host: usize, line: &str, last: &[&str]) -> anyhow::Res
 
 /// The script that gives a real telephone system the accounts of the demo's phones, once it is up.
 fn accounts_script(service: &str) -> String {
-    let numbers = (FIRST_ACCOUNT..FIRST_ACCOUNT + PHONES).map(|number| number.to_string());
+    let numbers = (FIRST_ACCOUNT..FIRST_ACCOUNT + BANK.phones).map(|number| number.to_string());
     let lines: String = numbers.map(|number| format!("{number} {}\n", password_of(&number))).collect();
     format!(
         "printf '{lines}' >/etc/{service}/accounts
@@ -121,42 +138,25 @@ fn accounts_script(service: &str) -> String {
 
 impl Drop for Servers<'_> {
     fn drop(&mut self) {
-        for (number, host) in self.stage.hosts().iter().enumerate() {
-            let client = Client::beside(&host.configuration.with_file_name("data"));
-            if Path::exists(client.directory()) {
-                let mut stop = self.stage.command(number, &self.program);
-                stop.args(["engines", "--stop-servers", "--directory"]).arg(client.directory());
-                if !stop.stdin(Stdio::null()).output().is_ok_and(|output| output.status.success()) {
-                    eprintln!("palisade: the virtual servers of host{} may still run", number + 1);
-                }
-            }
-        }
+        (0..self.stage.hosts().len()).for_each(|host| self.stop_on(host));
     }
 }
 
-/// The state of `pbx1` and of its last copy in one line.
-pub(super) fn progress(hosts: &Hosts<'_>, phones: u32) -> Option<String> {
-    let vps: Vps = first_item(hosts, &["vps", "list"])?;
-    let job: Schedule = first_item(hosts, &["replication", "list"]).unwrap_or_default();
-    let copy = match (job.last_run.map(|run| run.state), vps.recovery.and_then(|recovery| recovery.host)) {
-        (Some(RunState::Running), _) => "; it is being copied".to_owned(),
-        (_, Some(host)) => format!("; {} has a recovery point", host.name),
-        (_, None) => String::new(),
+/// A line for each customer: the server as the cluster sees it, and the phones as they see it.
+pub(super) fn progress(hosts: &Hosts<'_>, traffic: &Traffic) -> Vec<String> {
+    let servers: Vec<Vps> = hosts.list(&["server", "list"]);
+    let line = |customer: &Customer| {
+        let Vps { name, state, host, .. } = servers.iter().find(|vps| vps.name == customer.server())?;
+        let phones = traffic.figures(customer).registered;
+        let count = if phones == customer.phones { "all" } else { "not all" };
+        Some(format!("{name} is {state} on {}, {count} {} phones are registered", host.name, customer.phones))
     };
-    // Later runs are too small to show it, so the job's own mark counts, which only the link sets.
-    let slow = match job.slow_link {
-        true => format!("; replication transfer rate low: the link carries less than {SLOW_LINK_MBPS} Mbps"),
-        false => String::new(),
-    };
-    Some(format!(
-        "{} is {} on {}, {phones} phones are registered{copy}{slow}",
-        vps.name, vps.state, vps.host.name
-    ))
+    CUSTOMERS.iter().filter_map(line).collect()
 }
 
-/// The first item that a command lists.
-fn first_item<T: DeserializeOwned>(hosts: &Hosts<'_>, words: &[&str]) -> Option<T> {
-    let output =
-        hosts.palisade(hosts.answering(), &[words, &["--format", "jsonl"]].concat()).output().ok()?;
-    serde_json::from_slice(output.stdout.split(|byte| *byte == b'\n').next()?).ok()
+/// What the cluster says of a bad call of the hotel, once there is one.
+pub(super) fn bad_call(hosts: &Hosts<'_>) -> Option<String> {
+    let CallRecord { from, to, detail, .. } =
+        hosts.list(&["server", "calls", &HOTEL.server(), "--bad"]).pop()?;
+    Some(format!("a call from {from} to {to} at {} sounds bad: {detail}", HOTEL.display_name))
 }

@@ -79,7 +79,8 @@ impl Stage {
             }
             Self::Loopback { .. } => {
                 "three hosts on loopback that drop nothing: without root they can neither capture nor drop packets, so\n\
-                 they play back recorded traffic; run as root to see the kernel drop the attackers"
+                 they play back recorded traffic. Left out: customers with their servers and calls, and the death of a host.\n\
+                 Run as root to see all of it"
             }
         }
     }
@@ -104,6 +105,12 @@ impl Stage {
             (Self::Wire { namespaces, .. }, Some(place)) => namespaces.run_in(*place, program),
             (Self::Wire { .. } | Self::Loopback { .. }, _) => Command::new(program),
         }
+    }
+
+    /// The namespaces, and a host's place in them.
+    pub(super) fn wire_of(&self, host: usize) -> anyhow::Result<(&Namespaces, Place)> {
+        let Self::Wire { namespaces, .. } = self else { anyhow::bail!("a host on loopback has no cable") };
+        Ok((namespaces, *Place::HOSTS.get(host).context("find the host")?))
     }
 
     /// Starts a thread in this place's network.
@@ -143,12 +150,13 @@ impl Stage {
         }
     }
 
-    /// Adds the attackers' addresses to their namespace.
-    pub(super) fn add_attackers(&self, numbers: &[u8]) -> anyhow::Result<()> {
+    /// Gives a place these addresses, beside its own.
+    pub(super) fn add_sources(&self, place: Place, numbers: &[u8]) -> anyhow::Result<()> {
         match self {
             Self::Wire { namespaces, .. } => {
                 let addresses = numbers.iter().map(|number| self.source(*number));
-                Ok(namespaces.add_addresses(Place::Attacker, addresses)?)
+                let own = place.ipv4().map(IpAddr::V4);
+                Ok(namespaces.add_addresses(place, addresses.filter(|address| Some(*address) != own))?)
             }
             Self::Loopback { .. } => Ok(()),
         }

@@ -1,9 +1,9 @@
-//! The demo's traffic: a registrar beside each host, an office of honest phones, and attackers of
+//! The demo's traffic: a registrar beside each host, offices of honest phones, and attackers of
 //! three kinds.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -12,21 +12,22 @@ use traffic::attackers::guess::{self, GuessOptions, Manner, Words};
 use traffic::attackers::scan::{self, ScanOptions};
 use traffic::attackers::{AttackError, AttackFigures, AttackOptions};
 use traffic::namespaces::Place;
-use traffic::phones::office::{self, OfficeFigures, OfficeOptions};
+use traffic::phones::Calls;
+use traffic::phones::office::{Office, OfficeFigures, OfficeOptions};
 use traffic::registrar::server::Server;
 use traffic::registrar::{RegistrarOptions, UnknownUser, WrongPassword, numbered_accounts};
 use traffic::stop::Stop;
 
+use super::customers::{BANK, Customer};
 use super::stage::{Stage, report};
 
 /// Hosts with a registrar.
 const HOSTS: u8 = 3;
-/// Honest phones behind one address.
-pub(super) const PHONES: u32 = 20;
 /// The first honest account.
 pub(super) const FIRST_ACCOUNT: u32 = 100;
-/// The last byte of the honest office's address.
-const OFFICE: u8 = 50;
+/// How long a call lasts, and the pause before the next.
+const TALK: Duration = Duration::from_secs(10);
+const PAUSE: Duration = Duration::from_secs(1);
 /// Last bytes of the attackers' addresses: a guesser that looks like svcrack, one with an ordinary
 /// user agent, an enumerator, a scanner.
 const ATTACKERS: [u8; 4] = [66, 67, 68, 69];
@@ -38,38 +39,45 @@ const RETURN_AFTER: Duration = Duration::from_secs(15);
 /// The running traffic.
 pub(super) struct Traffic {
     threads: Vec<JoinHandle<()>>,
-    /// The phones whose last registration succeeded, as of the office's last report.
-    registered: Arc<AtomicU32>,
-    /// The office has its own, since any reader takes a request for a report.
-    office: Stop,
+    /// By the customer's name. An office is opened by its thread, which is in its namespace.
+    offices: BTreeMap<&'static str, Arc<OnceLock<Office>>>,
 }
 
 impl Traffic {
-    /// Starts everything. Phones and attackers call the virtual server, if there is one.
-    pub(super) fn start(stage: &Stage, server: Option<SocketAddr>, stop: &Stop) -> anyhow::Result<Self> {
+    /// Starts everything. Without customers, one office registers beside the first host.
+    pub(super) fn start(stage: &Stage, customers: &[Customer], stop: &Stop) -> anyhow::Result<Self> {
         let mut threads = Vec::new();
         for (host, place) in (1..=HOSTS).zip(Place::HOSTS) {
             threads.push(start_registrar(stage, host, place, stop)?);
         }
-        let (registered, office) = (Arc::default(), Stop::new());
-        threads.push(start_office(stage, server, Arc::clone(&registered), &office)?);
-        let others: Vec<u8> = ATTACKERS.iter().copied().filter(|number| *number != 66).collect();
-        stage.add_attackers(&others)?;
+        let mut offices = BTreeMap::new();
+        for customer in customers {
+            let calls = Calls { talk: TALK, pause: PAUSE, loss_percent: customer.loss_percent };
+            let office = Arc::clone(offices.entry(customer.name).or_default());
+            threads.push(start_office(stage, (customer, Some(calls)), office, stop)?);
+        }
+        if customers.is_empty() {
+            threads.push(start_office(stage, (&BANK, None), Arc::default(), stop)?);
+        }
+        stage.add_sources(Place::Attacker, &ATTACKERS)?;
+        let server = customers.first().map(Customer::sip);
         for (order, number) in (1..).zip(ATTACKERS) {
             threads.push(start_attacker(stage, server, (order, number), stop)?);
         }
-        Ok(Self { threads, registered, office })
+        Ok(Self { threads, offices })
     }
 
-    /// How many phones are registered; asks the office for a newer figure.
-    pub(super) fn registered(&self) -> u32 {
-        self.office.ask_for_report();
-        self.registered.load(Ordering::Relaxed)
+    /// What a customer's phones have done so far.
+    pub(super) fn figures(&self, customer: &Customer) -> OfficeFigures {
+        self.offices
+            .get(customer.name)
+            .and_then(|office| office.get())
+            .map(Office::figures)
+            .unwrap_or_default()
     }
 
     /// Waits for all threads to end after the stop signal.
     pub(super) fn end(self) {
-        self.office.end();
         for thread in self.threads {
             let _ = thread.join(); // A panic has been reported by the panic hook.
         }
@@ -79,7 +87,7 @@ impl Traffic {
 fn start_registrar(stage: &Stage, host: u8, place: Place, stop: &Stop) -> anyhow::Result<JoinHandle<()>> {
     let (listen, tap, stop) = (stage.registrar(host), stage.tap(host)?, stop.clone());
     let options = RegistrarOptions {
-        accounts: numbered_accounts(FIRST_ACCOUNT, PHONES),
+        accounts: numbered_accounts(FIRST_ACCOUNT, BANK.phones),
         wrong_password: WrongPassword::Challenge,
         unknown_user: UnknownUser::AsWrongPassword,
         ..RegistrarOptions::default()
@@ -92,14 +100,16 @@ fn start_registrar(stage: &Stage, host: u8, place: Place, stop: &Stop) -> anyhow
 
 fn start_office(
     stage: &Stage,
-    server: Option<SocketAddr>,
-    registered: Arc<AtomicU32>,
+    (customer, calls): (&Customer, Option<Calls>),
+    office: Arc<OnceLock<Office>>,
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {
+    stage.add_sources(Place::Office, &[customer.office])?;
+    let server = calls.map(|_| customer.sip());
     let options = OfficeOptions {
-        address: stage.source(OFFICE),
+        address: stage.source(customer.office),
         first_port: 0,
-        phones: PHONES,
+        phones: customer.phones,
         first_account: FIRST_ACCOUNT,
         domain: "pbx.example.net".to_owned(),
         registrar: server.unwrap_or(stage.registrar(1)),
@@ -109,8 +119,11 @@ fn start_office(
         spread: Duration::from_secs(2),
     };
     let stop = stop.clone();
-    let note = move |figures: OfficeFigures| registered.store(figures.registered, Ordering::Relaxed);
-    stage.spawn(Place::Office, move || report(office::run(&options, &stop, note)))
+    stage.spawn(Place::Office, move || {
+        report(
+            Office::open(&options, calls).and_then(|opened| office.get_or_init(|| opened).run(&stop, drop)),
+        );
+    })
 }
 
 fn start_attacker(
