@@ -11,7 +11,7 @@ FIRST_BUILD = $(if $(wildcard target/debug/incremental/*),,CARGO_INCREMENTAL=0 C
 
 ##@ Try it
 
-##* three hosts on this machine, under attack (as root: real blocks; DEMO='--template asterisk')
+##* three hosts on this machine, under attack (as root: with calls and a host's death; DEMO='--template asterisk')
 demo: console
 	scripts/setup.sh demo
 	$(if $(findstring --template,$(DEMO)),scripts/packages.sh mmdebstrap debian-archive-keyring)
@@ -296,6 +296,7 @@ test-calls: setup-test $(BUILD)
 # SCENARIOS='life troubles' chooses among those of tests/ceph/README.md, and leaves out the tests of the stores.
 ## servers in a pool of a real Ceph: 40 failovers lose no row (COUNT=4: fewer)
 test-ceph: setup-test $(BUILD)
+	scripts/packages.sh ceph-mgr
 	tests/guest/machine.sh
 	$(if $(SCENARIOS),,scripts/cargo.sh test --locked --workspace --test stores -- rbd --ignored --test-threads=1)
 	tests/ceph/run.py --palisade $(PROGRAM) --count $(or $(COUNT),40) $(SCENARIOS)
@@ -303,6 +304,14 @@ test-ceph: setup-test $(BUILD)
 ## follows each chapter of docs/disaster-recovery.md until the phones ring
 test-recovery: setup-test $(BUILD)
 	tests/faults/recovery.py --palisade $(PROGRAM)
+
+##@ The manual (as root)
+
+## takes the pictures of README and the manual from the demo: docs/pictures (PROGRAM=FILE builds none)
+pictures: setup-test $(BUILD)
+	scripts/packages.sh pngquant restic
+	cd tests/console && PALISADE=$(abspath $(PROGRAM)) PALISADE_CONSOLE=http://127.0.0.1:7092 \
+	    npx playwright test --config playwright.pictures.config.ts
 
 ##@ Benchmarks (as root)
 
