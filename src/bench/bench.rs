@@ -60,6 +60,12 @@ pub struct Day {
     /// Number of virtual servers, each of which writes all the time
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u16).range(1..=3_000))]
     servers: u16,
+    /// Number of customers who share the servers
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(..=3_000))]
+    customers: u16,
+    /// Hours of copies to write; with 0, each server has only its first copy and backup
+    #[arg(long, value_name = "N", default_value_t = 24, value_parser = clap::value_parser!(u32).range(..=24))]
+    hours: u32,
     /// New folder to write to
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
@@ -188,7 +194,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Sensors(arguments) => Ok(sensors(arguments)?),
         Command::Traffic(arguments) => Ok(traffic(arguments)?),
-        Command::Day(Day { servers, data }) => Ok(day::run(*servers, data)?),
+        Command::Day(arguments) => Ok(day::run(arguments)?),
     }
 }
 

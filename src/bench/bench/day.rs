@@ -1,15 +1,15 @@
 //! The log of a cluster with the safe defaults, decided by the product's rules: one chapter for its
 //! set-up, and one for a day on which every server changes between any two copies.
 
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use cli::output;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    BackupTo, Condition, Dataset, EngineKind, HostCapabilities, LEVEL, LevelRaised, Limiter, Output, Pool,
-    PoolRef, Rate, Retention, Source, Step, StoreKind, Template, Text, Transfer, Virtualization,
+    BackupTo, Condition, Dataset, EngineKind, HostCapabilities, LEVEL, LevelRaised, Limiter, Output,
+    PartitionCreated, Pool, PoolRef, Rate, Retention, Source, Step, StoreKind, Template, Text, Transfer,
+    Virtualization,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
@@ -20,13 +20,13 @@ use projections::decide::{
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-use super::seed;
+use super::{Day, seed};
 
 const SERVERS_PER_HOST: u16 = 100;
 /// The copies that a host reports at once; fewer than a real one does.
 const REPORTED_AT_ONCE: usize = 25;
 const ROUND: Duration = Duration::from_secs(300);
-const ROUNDS: u32 = 288;
+const ROUNDS_AN_HOUR: u32 = 12;
 /// The time between two entries of a round.
 const PAUSE: Duration = Duration::from_millis(7);
 const POOL: &str = "main";
@@ -48,19 +48,20 @@ struct Cluster {
     draws: u64,
 }
 
-pub(super) fn run(servers: u16, folder: &Path) -> anyhow::Result<()> {
-    let start = seed::now().before(ROUND * (ROUNDS + 24));
+pub(super) fn run(day: &Day) -> anyhow::Result<()> {
+    let (servers, rounds) = (day.servers, day.hours * ROUNDS_AN_HOUR);
+    let start = seed::now().before(ROUND * (rounds + 24));
     let mut cluster = Cluster { model: Model::default(), now: start, log: Vec::new(), draws: 0 };
-    cluster.set_up(servers)?;
+    cluster.set_up(servers, day.customers)?;
     cluster.cut()?;
     let before = cluster.log.len();
-    for round in 0..ROUNDS {
+    for round in 0..rounds {
         cluster.now = cluster.now.max(start.after(ROUND * (round + 23)));
         cluster.work()?;
     }
     cluster.cut()?;
     let entries_of_the_day = cluster.log.len() - before;
-    let configuration = seed::write_host(folder, cluster.log.into_iter())?;
+    let configuration = seed::write_host(&day.data, cluster.log.into_iter())?;
     output::merge(&Written { servers, entries_of_the_day, configuration: &configuration.to_string_lossy() });
     println!("{entries_of_the_day} entries in a day: palisade serve --config {}", configuration.display());
     Ok(())
@@ -124,7 +125,7 @@ impl Cluster {
         self.submit(FIRST, HOUSEKEEPING, CommandBody::CutChapter { last: self.model.applied() })
     }
 
-    fn set_up(&mut self, servers: u16) -> anyhow::Result<()> {
+    fn set_up(&mut self, servers: u16, customers: u16) -> anyhow::Result<()> {
         self.submit(FIRST, HOUSEKEEPING, CommandBody::RaiseLevel(LevelRaised { level: LEVEL }))?;
         for host in
             (2..=1 + servers.div_ceil(SERVERS_PER_HOST).max(3)).map(|number| HostId::new(number.into()))
@@ -150,8 +151,14 @@ impl Cluster {
         }))?;
         let backup = Some(BackupTo::Dataset("vault".to_owned()));
         self.ask(ComputeCommand::SetDefaults(DefaultsChange { backup, ..DefaultsChange::default() }))?;
+        let customer = |number| format!("customer{number}");
+        for partition in (0..customers).map(customer) {
+            let id = CommandId::new(draw(&mut self.draws));
+            self.submit(FIRST, id, CommandBody::account(PartitionCreated { partition }))?;
+        }
         for number in 0..servers {
-            let new = NewVps::named(&format!("pbx{number}"), Source::Template(TEMPLATE.to_owned()));
+            let mut new = NewVps::named(&format!("pbx{number}"), Source::Template(TEMPLATE.to_owned()));
+            new.partition = number.checked_rem(customers).map(customer);
             self.ask(ComputeCommand::CreateAnywhere(new, Vec::new(), None))?;
             self.do_tasks()?;
         }
@@ -159,6 +166,10 @@ impl Cluster {
             Vec::from_iter(self.state().servers().map(|vps| (vps.id, vps.generation, vps.place.host)))
         {
             self.report(host, Report::Condition { vps, turn, condition: Condition::Running(None) })?;
+        }
+        // One first copy at a time: the leader then need not search for hosts that are free.
+        while self.report(FIRST, Report::Due)? {
+            self.do_tasks()?;
         }
         self.work()
     }
