@@ -71,4 +71,6 @@ test('the pictures show the demo before and after the death of a host', async ({
   demo.pressEnter();
   await demo.says('ring again');
   await take(page, 'host-down', /host3 is down.*is back/s);
+  // It would report the end of the demo as errors.
+  await page.close();
 });
