@@ -48,7 +48,7 @@ pub use self::routing::{
 };
 pub use self::sentences::{FailureSentence, FallbackSentence, LackSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
-pub use self::shared::{Attachment, SharedRequest, image_pool};
+pub use self::shared::{Attachment, Inheritance, SharedRequest, image_pool};
 pub use self::vitals::{
     Ask, Connection, Ending, EndingCause, Fill, Gauges, Pause, PoolFault, PoolVitals, Question, Reply,
     ServerVitals, SnapshotTrouble, Vitals,

@@ -1,7 +1,7 @@
 //! The requests about shared pools. See docs/internals/ceph.md.
 
 use log_format::event::{CephPool, EngineKind};
-use log_format::ids::VpsId;
+use log_format::ids::{PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use crate::{Fence, Password};
@@ -24,6 +24,20 @@ pub struct Attachment {
     pub is_drill: bool,
 }
 
+/// An image that no server runs from, and whose host was removed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Inheritance {
+    /// An image that was claimed in a later epoch is left alone.
+    pub fence: Fence,
+    /// The shared pool.
+    pub pool: String,
+    /// `None`: the log names nothing in the image, which is removed whole.
+    pub engine: Option<EngineKind>,
+    /// The snapshot to take of the volume first.
+    pub keep_as: Option<PointId>,
+}
+
 /// A request about a shared pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -39,6 +53,9 @@ pub enum SharedRequest {
     Detach(Fence, String),
     /// Checks the key and Ceph's settings. Answered by [`crate::EngineResponse::Advice`].
     Examine(String),
+    /// Takes an image from a removed host, and removes its volume. Fails with `Missing` if a snapshot
+    /// was asked for, and there was no volume.
+    Inherit(Inheritance),
 }
 
 /// The name under which a server's image in a shared pool is a pool of its own.

@@ -152,8 +152,7 @@ impl PlannedAction {
             }
             ActionKey::Clear(leftover) => {
                 let is_absent = |problem: &Problem| {
-                    problem.code == ProblemCode::Missing
-                        && matches!(leftover.remains, LeftoverKind::Diverged(..))
+                    problem.code == ProblemCode::Missing && leftover.remains.kept_as().is_some()
                 };
                 let is_cleared = answer.as_ref().err().is_none_or(is_absent);
                 is_cleared.then(|| Report::Cleared { leftover: leftover.clone(), is_kept: answer.is_ok() })
@@ -710,6 +709,7 @@ fn plan_leftover_removal(
         LeftoverKind::SecondVolume(epoch) => {
             Action::Request(EngineRequest::DropVolume(Fence { vps, epoch }, place.pool), None)
         }
+        LeftoverKind::Image(epoch, _) => Action::Request(shared::inherit(compute, leftover, epoch)?, None),
         LeftoverKind::Snapshot(_) if shared::may_be_detached(compute, leftover) => return None,
         LeftoverKind::Diverged(epoch, point) => {
             // The server may already run on its new host, so this old instance is killed at once,

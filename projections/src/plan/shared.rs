@@ -1,8 +1,8 @@
 //! What a host asks of its engine service for servers in a shared pool.
 
-use engine_protocol::{Attachment, EngineRequest, Fence, SharedRequest};
+use engine_protocol::{Attachment, EngineRequest, Fence, Inheritance, SharedRequest};
 use log_format::event::{Condition, JobKind, Leftover, LeftoverKind, PoolRef, Step, VpsOption, VpsSpec};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{Epoch, HostId, VpsId};
 
 use crate::decide::{Compute, Job, Vps};
 
@@ -41,10 +41,31 @@ pub(super) fn detach(fence: Fence, place: &PoolRef) -> EngineRequest {
     EngineRequest::Shared(SharedRequest::Detach(fence, place.pool.clone()))
 }
 
+/// `None`: the host has yet to give up its own earlier connection to that image.
+pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Option<EngineRequest> {
+    let Leftover { place, vps, remains } = image;
+    let is_attached = compute.leftovers().any(|(own, _)| {
+        own.vps == *vps && own.place == *place && matches!(own.remains, LeftoverKind::Attachment(_))
+    });
+    let abandoned = compute.abandoned_on(place.host).find(|(own, _)| own == vps).map(|(_, profile)| profile);
+    let kept = compute.points_of(*vps).iter().find(|point| point.place == *place).map(|point| &point.profile);
+    (!is_attached).then(|| {
+        EngineRequest::Shared(SharedRequest::Inherit(Inheritance {
+            fence: Fence { vps: *vps, epoch },
+            pool: place.pool.clone(),
+            engine: abandoned.or(kept).map(|profile| profile.engine),
+            keep_as: remains.kept_as(),
+        }))
+    })
+}
+
 /// Whether a host may lack the image with this leftover for a moment, and so would not find it.
 pub(super) fn may_be_detached(compute: &Compute, leftover: &Leftover) -> bool {
     let is_moving = || compute.open_jobs().any(|job| job.vps() == Some(leftover.vps) && job.keeps_volume());
-    let is_abandoned = || compute.abandoned_on(leftover.place.host).any(|(vps, _)| vps == leftover.vps);
+    let is_abandoned = || {
+        compute.inheritance(leftover.vps, &leftover.place).is_some()
+            || compute.abandoned_on(leftover.place.host).any(|(vps, _)| vps == leftover.vps)
+    };
     let own = compute.vps(leftover.vps).filter(|vps| vps.place == leftover.place);
     compute.is_shared(&leftover.place)
         && own.map_or_else(is_abandoned, |vps| is_unconfirmed(vps) || is_moving())

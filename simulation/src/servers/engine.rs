@@ -259,7 +259,9 @@ impl Engine {
             | EngineRequest::AddImage { .. }
             | EngineRequest::DropSnapshot { .. }
             | EngineRequest::DropVolume(..)
-            | EngineRequest::Shared(SharedRequest::MakePool(..) | SharedRequest::Examine(_))
+            | EngineRequest::Shared(
+                SharedRequest::MakePool(..) | SharedRequest::Examine(_) | SharedRequest::Inherit(_),
+            )
             | EngineRequest::LeaseFrom(_)
             | EngineRequest::ShutDown
             | EngineRequest::Archive(_)

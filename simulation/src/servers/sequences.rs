@@ -116,8 +116,6 @@ pub enum Excuse {
     SiteUnheard,
     /// A disk is gone with the newest writes.
     DiskGone,
-    /// A host is removed before it could remove an image that no server uses.
-    ImageOfRemovedHost,
 }
 
 impl Excuse {
@@ -129,7 +127,6 @@ impl Excuse {
             }
             Self::Alone => "a host that is alone starts its servers 30 s after its boot (takeover.md)",
             Self::SiteUnheard => "source and site act apart until they reach each other (sites.md)",
-            Self::ImageOfRemovedHost => "an unused image stays in Ceph if its host is removed (ceph.md)",
             Self::DiskGone => "what a server wrote after its last copy goes with its disk (takeover.md)",
         }
     }

@@ -1,5 +1,6 @@
 //! Serves the requests about shared pools, and looks after the images that this host has.
 
+mod inheritance;
 mod naming;
 
 use std::collections::BTreeMap;
@@ -47,6 +48,7 @@ impl Service {
                 self.pools.make_shared(&name, &access, &key).map(|()| EngineResponse::Survey(self.survey()))
             }
             SharedRequest::Examine(pool) => self.pools.shared(&pool)?.examine().map(EngineResponse::Advice),
+            SharedRequest::Inherit(wanted) => self.inherit(&wanted, context).map(|()| EngineResponse::Done),
             SharedRequest::Fence(fence, pool) => {
                 let _lock = self.lock(fence, LockKind::Power, context)?;
                 self.pools.shared(&pool)?.fence(fence).map(EngineResponse::Fenced)

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use engine_protocol::{Attachment, Fence, Password};
+use engine_protocol::{Attachment, Fence, Inheritance, Password};
 use log_format::event::{CephPool, EngineKind, Problem, ProblemCode};
 use log_format::ids::{Epoch, VpsId};
 use serde::{Deserialize, Serialize};
@@ -57,7 +57,7 @@ enum Stage {
     Used,
     /// Its volume was removed, and it goes with its last snapshot.
     Left,
-    /// It was proved empty.
+    /// It holds nothing that is to be kept.
     Removed,
 }
 
@@ -210,6 +210,17 @@ impl SharedPool {
             claims.fence_others(epoch, entries)?;
         }
         self.connect(vps).map(drop)
+    }
+
+    /// Takes an image from a removed host. `None`: it had nothing to keep, and is gone.
+    pub fn inherit(&self, wanted: &Inheritance) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
+        let (vps, _lock) = (wanted.fence.vps, self.lock(wanted.fence.vps)?);
+        let epoch = self.claims(vps).inherit(wanted.fence.epoch)?;
+        let kept = wanted.engine.zip(self.ceph.size(&self.device(vps).image)?);
+        let (engine, bytes) = kept.unwrap_or((EngineKind::Lxc, 0));
+        let stage = if kept.is_some() { Stage::Left } else { Stage::Removed };
+        self.save(vps, Record { epoch, opened_in: epoch, engine, bytes, is_drill: false, stage })?;
+        self.finish_removal(vps).and_then(|()| kept.map(|_| self.connect(vps)).transpose())
     }
 
     /// The caller holds the lock.

@@ -134,11 +134,10 @@ impl<'a> Rules<'a> {
         self.model.mail_to_provider(topics).map(Event::from)
     }
 
-    /// The events that mark volumes and snapshots for removal. Those on removed hosts are skipped.
+    /// The events that mark volumes and snapshots for removal. It skips a removed host's disks.
     pub(super) fn mark_for_removal(&self, job: Option<JobId>, mut leftovers: Vec<Leftover>) -> Vec<Event> {
         leftovers.retain(|leftover| {
-            self.model.host_is_active(leftover.place.host).is_some()
-                || self.compute.moves_with_image(leftover)
+            self.model.host_is_active(leftover.place.host).is_some() || self.compute.lies_in_image(leftover)
         });
         leftovers.sort();
         leftovers.dedup();

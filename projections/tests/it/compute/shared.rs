@@ -177,3 +177,17 @@ fn a_deletion_after_an_undone_move_attaches_the_image_first() {
     cluster.start_due();
     assert!(cluster.state().vps(cluster.pbx).is_none() && attaches(&cluster));
 }
+
+#[test]
+fn another_host_inherits_the_snapshots_that_a_removed_host_had_in_ceph() {
+    let mut cluster = Cluster::on_ceph();
+    let local = PoolRef { host: THREE, pool: survey().pools[0].name.clone() };
+    cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, local, None));
+    cluster.clean(THREE);
+    cluster.lose(ONE);
+    assert!(cluster.state().ties_of(ONE).copies.is_empty());
+    cluster.order(CommandBody::RemoveHost { host: ONE });
+    assert_eq!(cluster.state().labelled(cluster.pbx, "before").unwrap().place, shared(TWO));
+    let image = cluster.state().inheritance(cluster.pbx, &shared(TWO)).unwrap();
+    assert_eq!((image.place.host, image.remains), (TWO, LeftoverKind::Image(cluster.vps("pbx").epoch, None)));
+}

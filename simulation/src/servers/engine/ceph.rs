@@ -59,6 +59,17 @@ impl Ceph {
         Ok(others.map(|(_, host, client)| format!("h{host}/{client:?}")).collect())
     }
 
+    /// Gives a host the newest claim, and returns its epoch.
+    pub(super) fn inherit(&mut self, host: HostId, latest: Fence) -> Result<Epoch, Problem> {
+        self.answer(host)?;
+        let epoch = self.claims.get(&latest.vps).map(|(_, epoch)| *epoch).unwrap_or_default();
+        if latest.epoch < epoch {
+            return Err(problem(ProblemCode::Fenced));
+        }
+        self.claims.remove(&latest.vps);
+        self.claim(host, Fence { epoch, ..latest }).map(|_| epoch)
+    }
+
     pub(super) fn takes_writes(&self, vps: VpsId, host: HostId) -> bool {
         !self.stalled.contains(&host) && self.clients.iter().any(|own| (own.0, own.1) == (vps, host))
     }

@@ -1,6 +1,6 @@
 //! The images that a host has in the shared pool. It follows the product's `stores/rbd.rs`.
 
-use engine_protocol::{EngineResponse, Fence, SharedRequest};
+use engine_protocol::{EngineResponse, Fence, Inheritance, SharedRequest};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{Epoch, VpsId};
 
@@ -61,6 +61,7 @@ impl Engine {
                 self.images.remove(&fence.vps);
                 self.forget_volumes(fence.vps);
             }
+            SharedRequest::Inherit(wanted) => self.inherit(ceph, wanted)?,
             SharedRequest::Examine(_) => return Err(problem(ProblemCode::Invalid)),
         }
         Ok(EngineResponse::Done)
@@ -82,6 +83,21 @@ impl Engine {
             ceph.claim(self.host, fence)?;
         }
         self.connect(ceph, vps)
+    }
+
+    fn inherit(&mut self, ceph: &mut Ceph, wanted: &Inheritance) -> Result<(), Problem> {
+        let (vps, epoch) = (wanted.fence.vps, ceph.inherit(self.host, wanted.fence)?);
+        let key = wanted.keep_as.map(|point| (SHARED.to_owned(), vps, point));
+        if wanted.engine.is_none() {
+            ceph.store.forget(vps);
+        }
+        if let Some((key, volume)) = key.clone().zip(ceph.store.volume(vps, SHARED)) {
+            ceph.store.snapshots.entry(key).or_insert(volume.writes);
+        }
+        ceph.store.wipe(vps, SHARED);
+        self.images.insert(vps, Image { epoch, stage: Stage::Left, mounted_in: None });
+        self.remove_if_empty(ceph, vps, true)?;
+        key.map_or(Ok(()), |(_, _, point)| ceph.store.snapshot(SHARED, vps, point).map(drop))
     }
 
     fn connect(&mut self, ceph: &mut Ceph, vps: VpsId) -> Result<(), Problem> {

@@ -35,10 +35,6 @@ pub(super) struct Judge {
     newest: BTreeMap<Server, Write>,
     /// The newest write of each server of the shared pool.
     in_ceph: BTreeMap<VpsId, Write>,
-    /// The host on which the last job of each server in the shared pool began.
-    last_in_ceph: BTreeMap<VpsId, HostId>,
-    /// The servers whose unused images have lost their hosts.
-    orphans: BTreeSet<VpsId>,
     /// When each host of the source last had a fault other than that of a pool.
     troubled_at: BTreeMap<HostId, Duration>,
     /// The running servers, each with the excuse that it has for being there twice.
@@ -120,9 +116,6 @@ impl World {
         if side == Side::Source {
             self.check_age_at_start(job, id);
             self.check_cause_of_failover(job, id);
-            self.judge
-                .last_in_ceph
-                .extend(self.source.state().is_shared(&job.at).then_some((id, job.at.host)));
         }
     }
 

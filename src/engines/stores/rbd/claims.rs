@@ -75,6 +75,29 @@ impl Claims<'_> {
         self.set(&self.ceph.host, &Entry::Claim(epoch)).and_then(|()| self.check(epoch))
     }
 
+    /// Takes the place of the newest claim, and returns its epoch. Fails if that is above `latest`.
+    pub(super) fn inherit(&self, latest: Epoch) -> Result<Epoch, Problem> {
+        let Entries(entries) = self.read()?;
+        let claims = || {
+            entries.iter().filter_map(|(host, entry)| match entry {
+                Entry::Claim(epoch) => Some((host, *epoch)),
+                Entry::Client(..) | Entry::Fenced(_) => None,
+            })
+        };
+        let epoch = claims().map(|(_, epoch)| epoch).max().unwrap_or_default();
+        if latest < epoch {
+            return Err(Problem::new(
+                ProblemCode::Fenced,
+                format!("the image of {} is in use again", self.vps),
+            ));
+        }
+        self.set(&self.ceph.host, &Entry::Claim(epoch))?;
+        for (host, earlier) in claims().filter(|(host, _)| **host != self.ceph.host) {
+            self.unset(host, &Entry::Claim(earlier))?;
+        }
+        self.fence_others(epoch, self.check(epoch)?).map(|_| epoch)
+    }
+
     /// Fences the other hosts' clients among the entries that a claim has returned. Returns them,
     /// with those that were fenced before and have not been seen to end.
     pub(super) fn fence_others(

@@ -1,8 +1,6 @@
 //! Data that a server has left behind on a former host, until a person has looked at it.
 
-use log_format::event::{
-    Event, GuestAccess, Leftover, LeftoverKind, Point, PointKept, SnapshotPurpose, VpsSpec,
-};
+use log_format::event::{Event, GuestAccess, Leftover, Point, PointKept, SnapshotPurpose, VpsSpec};
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 
 use crate::decide::compute::rules::Rules;
@@ -16,10 +14,10 @@ impl Compute {
 
     /// The servers whose volumes a host will keep as data left behind once it answers again.
     pub fn abandoned_on(&self, host: HostId) -> impl Iterator<Item = (VpsId, &VpsSpec)> {
-        self.leftovers.keys().filter(move |own| own.place.host == host).filter_map(|own| {
-            let LeftoverKind::Diverged(_, point) = own.remains else { return None };
-            Some((own.vps, self.spec_of_abandoned(own.vps, point)?))
-        })
+        self.leftovers
+            .keys()
+            .filter(move |own| own.place.host == host)
+            .filter_map(|own| Some((own.vps, self.spec_of_abandoned(own.vps, own.remains.kept_as()?)?)))
     }
 
     fn spec_of_abandoned(&self, vps: VpsId, point: PointId) -> Option<&VpsSpec> {
@@ -27,7 +25,7 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn note_abandoned(&mut self, leftover: &Leftover, job: Option<JobId>) {
-        let LeftoverKind::Diverged(_, point) = leftover.remains else { return };
+        let Some(point) = leftover.remains.kept_as() else { return };
         let spec = job.and_then(|job| self.job(job)?.profile.clone());
         self.abandoned.extend(spec.map(|spec| (point, (leftover.vps, spec))));
     }
@@ -35,7 +33,7 @@ impl Compute {
     pub(in crate::decide::compute) fn forget_leftover(&mut self, leftover: &Leftover) {
         self.leftovers.remove(leftover);
         self.routines.spent.remove(leftover);
-        if let LeftoverKind::Diverged(_, point) = leftover.remains {
+        if let Some(point) = leftover.remains.kept_as() {
             self.abandoned.remove(&point);
         }
     }

@@ -62,6 +62,7 @@ impl Compute {
     fn goes_with(&self, point: &Point, host: HostId) -> bool {
         point.place.host == host
             && !self.is_in_used_image(point.vps, &point.place)
+            && self.heir(point.vps, &point.place).is_none()
             && !self.repository_of(point).is_some_and(|name| self.outlives_host(name))
     }
 
@@ -75,10 +76,11 @@ impl Compute {
         self.faults.remove(&host);
         self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));
         self.hosts.entry(host).and_modify(|known| known.is_answering = false);
-        let gone = self.leftovers.keys().filter(|own| own.place.host == host && !self.moves_with_image(own));
+        let gone = self.leftovers.keys().filter(|own| own.place.host == host && !self.lies_in_image(own));
         for leftover in Vec::from_iter(gone.cloned()) {
             self.forget_leftover(&leftover);
         }
+        self.pass_images_on(host);
         self.bridges.values_mut().for_each(|bridges| _ = bridges.states.remove(&host));
         let gone = self.points().filter(|point| self.goes_with(point, host));
         for (vps, id, place) in Vec::from_iter(gone.map(|point| (point.vps, point.id, point.place.clone()))) {

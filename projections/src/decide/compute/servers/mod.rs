@@ -2,6 +2,7 @@
 
 mod capacity;
 mod guests;
+mod heirs;
 mod images;
 pub(super) mod lifecycle;
 pub(super) mod options;

@@ -79,9 +79,13 @@ impl Compute {
 
     /// The other hosts that have a server's shared pool, also if they are away.
     pub fn sharing_hosts<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = Recovery<'a>> {
-        self.shared_location(&vps.place).into_iter().flat_map(move |location| {
+        self.hosts_sharing(&vps.place)
+    }
+
+    pub(super) fn hosts_sharing<'a>(&'a self, place: &'a PoolRef) -> impl Iterator<Item = Recovery<'a>> {
+        self.shared_location(place).into_iter().flat_map(move |location| {
             let others =
-                self.hosts.iter().filter(|(host, _)| **host != vps.place.host && !self.is_removed(**host));
+                self.hosts.iter().filter(|(host, _)| **host != place.host && !self.is_removed(**host));
             others.filter_map(move |(host, known)| {
                 let pool = known
                     .survey
@@ -101,16 +105,19 @@ impl Compute {
     /// A server's snapshots lie in its image, so they go to its new host with it.
     pub(in crate::decide::compute) fn move_image(&mut self, vps: VpsId, to: &PoolRef) {
         let Some(from) = self.vps(vps).map(|vps| vps.place.clone()) else { return };
-        if !self.is_same_shared_pool(&from, to) {
-            return;
+        if self.is_same_shared_pool(&from, to) {
+            self.move_snapshots(vps, &from, to);
         }
+    }
+
+    pub(super) fn move_snapshots(&mut self, vps: VpsId, from: &PoolRef, to: &PoolRef) {
         let own = self.points_of(vps).iter();
         let moves =
-            Vec::from_iter(own.map(|point| point.place == from && self.repository_of(point).is_none()));
+            Vec::from_iter(own.map(|point| point.place == *from && self.repository_of(point).is_none()));
         let points = self.points.get_mut(&vps).into_iter().flatten().zip(moves);
         points.filter(|(_, moves)| *moves).for_each(|(point, _)| point.place = to.clone());
         let is_inside = |own: &Leftover| {
-            own.vps == vps && own.place == from && matches!(own.remains, LeftoverKind::Snapshot(_))
+            own.vps == vps && own.place == *from && matches!(own.remains, LeftoverKind::Snapshot(_))
         };
         for (leftover, job) in Vec::from_iter(self.leftovers.extract_if(.., |own, _| is_inside(own))) {
             self.forget_leftover(&leftover);
@@ -124,24 +131,10 @@ impl Compute {
         self.is_shared(place) && self.vps(vps).is_some_and(|vps| vps.place == *place)
     }
 
-    pub(in crate::decide::compute) fn moves_with_image(&self, leftover: &Leftover) -> bool {
-        matches!(leftover.remains, LeftoverKind::Snapshot(_))
-            && self.is_in_used_image(leftover.vps, &leftover.place)
-    }
-
-    /// Forgets the snapshots in an image that has lost both its host and its server.
-    pub(in crate::decide::compute) fn forget_orphaned_image(&mut self, vps: VpsId, place: &PoolRef) {
-        if !self.is_removed(place.host) || !self.is_shared(place) || self.is_in_used_image(vps, place) {
-            return;
-        }
-        let inside = self.leftovers.keys().filter(|own| own.vps == vps && own.place == *place);
-        Vec::from_iter(inside.cloned()).iter().for_each(|leftover| self.forget_leftover(leftover));
-        self.forget_points(vps, |point| point.place == *place);
-    }
-
     /// The host and pool that have a leftover now. A snapshot may have moved with its image.
     pub(in crate::decide::compute) fn follow_image(&self, leftover: &Leftover) -> Leftover {
-        let moved = self.vps(leftover.vps).map(|vps| &vps.place).filter(|now| {
+        let holder = self.inheritance(leftover.vps, &leftover.place).map(|own| &own.place);
+        let moved = holder.or(self.vps(leftover.vps).map(|vps| &vps.place)).filter(|now| {
             matches!(leftover.remains, LeftoverKind::Snapshot(id)
                 if self.is_same_shared_pool(&leftover.place, now) && self.point(leftover.vps, id, &leftover.place).is_none())
         });
@@ -164,6 +157,12 @@ impl Rules<'_> {
     /// stay there.
     pub(in crate::decide::compute) fn need_free_image(&self, vps: &Vps, to: &PoolRef) -> Result<(), Refused> {
         let compute = self.compute;
+        if let Some(image) = compute.inheritance(vps.id, to) {
+            let (host, name) = (self.host_name(image.place.host), &vps.profile.name);
+            let detail =
+                format!("host {host} is removing earlier data of {name} from that pool; try again later");
+            return Err(Refused::Conflict("still_in_use", detail));
+        }
         let points = compute.points_of(vps.id).iter().filter(|point| compute.repository_of(point).is_none());
         let left = compute
             .leftovers
@@ -175,7 +174,7 @@ impl Rules<'_> {
                 let (host, name) = (self.host_name(other.host), &vps.profile.name);
                 let detail = format!(
                     "host {host} has earlier data of {name} in that pool; move it with `--to {host}`, or remove \
-                     what `palisade vps points {name}` lists there"
+                     what `palisade server points {name}` lists there"
                 );
                 Err(Refused::Conflict("still_in_use", detail))
             }

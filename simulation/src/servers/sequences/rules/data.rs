@@ -164,7 +164,6 @@ impl World {
         let is_pending = |id| {
             state.open_jobs().next().is_some()
                 || state.leftovers().any(|(own, _)| own.vps == id && own.place.pool == SHARED)
-                || self.judge.orphans.contains(&id)
                 || ceph.images.get(&id).is_some_and(|host| !self.source.follows(*host))
         };
         told.extend(ceph.store.holdings().filter(|(id, _)| is_pending(*id)).map(|(_, write)| write));

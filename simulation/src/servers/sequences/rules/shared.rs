@@ -6,10 +6,10 @@ use log_format::ids::{HostId, VpsId};
 use projections::decide::Job;
 
 use crate::servers::engine::SHARED;
+use crate::servers::sequences::Check;
 use crate::servers::sequences::servers::describe;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::writes::Write;
-use crate::servers::sequences::{Check, Excuse};
 
 impl World {
     pub(super) fn waits_for_ceph(&self, side: Side, place: &PoolRef) -> bool {
@@ -79,19 +79,10 @@ impl World {
             .points_in_pools()
             .find(|own| own.place.pool == SHARED && self.contents(Side::Source, own).is_none());
         let lost = lost.map(|point| format!("Ceph lacks {}", describe(point)));
-        let mut found = lost.or_else(|| self.stray_on_hosts());
-        for (id, host) in ceph.images.clone() {
-            let Some(what) = self.unnamed_in_image(id) else { continue };
-            let has_left = self.vps((Side::Source, id)).is_none_or(|vps| vps.place.pool != SHARED);
-            let owner = self.judge.last_in_ceph.get(&id).copied().unwrap_or(host);
-            if has_left && !(self.source.is_member(host) && self.source.is_member(owner)) {
-                self.judge.orphans.insert(id);
-            }
-            match self.judge.orphans.contains(&id) {
-                true => self.excuse(Excuse::ImageOfRemovedHost),
-                false => found = Some(format!("Ceph keeps {what} of {}", self.name((Side::Source, id)))),
-            }
-        }
+        let unnamed = |id: &VpsId| {
+            Some(format!("Ceph keeps {} of {}", self.unnamed_in_image(*id)?, self.name((Side::Source, *id))))
+        };
+        let found = lost.or_else(|| self.stray_on_hosts()).or_else(|| ceph.images.keys().find_map(unnamed));
         found.into_iter().for_each(|detail| self.find(Check::StrayData, detail));
     }
 

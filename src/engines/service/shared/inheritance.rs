@@ -1,0 +1,53 @@
+//! Clears up an image whose host was removed. Its server may run here meanwhile, from another pool.
+
+use engine_protocol::Inheritance;
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{PointId, VpsId};
+
+use crate::context::CallContext;
+use crate::files;
+use crate::problem::{failed, missing};
+use crate::service::locks::LockKind;
+use crate::service::{Service, engine};
+use crate::stores::{VolumeStore, manifests};
+
+impl Service {
+    pub(super) fn inherit(&self, wanted: &Inheritance, context: &CallContext) -> Result<(), Problem> {
+        match self.clear_image(wanted, context) {
+            Ok(false) if wanted.keep_as.is_some() => Err(missing("the image has no volume")),
+            // That code tells the host that there was nothing to keep.
+            Err(problem) if problem.code == ProblemCode::Missing => Err(failed(problem)),
+            result => result.map(drop),
+        }
+    }
+
+    /// Returns whether the image has the wanted snapshot.
+    fn clear_image(&self, wanted: &Inheritance, context: &CallContext) -> Result<bool, Problem> {
+        // The server's own locks stay free, so that a stalled Ceph holds up none of its copies.
+        let (vps, pool) = (wanted.fence.vps, self.pools.shared(&wanted.pool)?);
+        let other_id = VpsId::new(vps.get().map(|byte| !byte));
+        let _lock = self.locks.take(other_id, LockKind::Volume, context)?;
+        let Some(store) = pool.inherit(wanted)? else { return Ok(false) };
+        if let Some((point, _)) = wanted.keep_as.zip(store.volume(vps)?) {
+            self.snapshot_unused(store.as_ref(), (vps, point), other_id, context)?;
+        }
+        store.wipe(vps).inspect(|()| manifests::remove(&store.home(), vps, None))?;
+        let is_kept = store.snapshots(vps)?.iter().any(|own| Some(own.point) == wanted.keep_as);
+        drop(store);
+        pool.remove_if_empty(vps, true).map(|()| is_kept)
+    }
+
+    /// The engine works in the folder of another id, where it finds no guest that runs.
+    fn snapshot_unused(
+        &self,
+        store: &dyn VolumeStore,
+        (vps, point): (VpsId, PointId),
+        other_id: VpsId,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
+        let mut place = self.places.of(other_id);
+        place.vps = vps;
+        let taken = engine(store.kind().engine()).snapshot(&place, store, point, context);
+        taken.and(files::remove(&place.folder))
+    }
+}
