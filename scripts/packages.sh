@@ -40,7 +40,7 @@ for package in "$@"; do
     [ ! -e "/etc/init.d/$service" ] || update-rc.d "$service" disable
     case $package in
     ceph-common) systemctl --quiet disable ceph.target rbdmap.service || true ;;
-    ceph-mon | ceph-osd) systemctl --quiet disable "$package.target" || true ;;
+    ceph-mon | ceph-osd | ceph-mgr) systemctl --quiet disable "$package.target" || true ;;
     esac
 done
 ROOT

@@ -29,6 +29,8 @@ FAULTS: dict[str, Callable[[Room, Host], None]] = {
 FOR_EACH_SERVER = 2
 # btrfs leaves the first 64 KiB of its device alone.
 MARK, MARK_AT = b"late" * 1024, 8192
+# Ceph's fences last 3,600 s by default. No client has this address.
+DEFAULT_FENCE_SECONDS, NO_CLIENT = 3600, "10.77.0.229:0/1"
 
 
 @dataclass
@@ -116,6 +118,35 @@ def failovers(lab: Room) -> None:
     print(f"  until the phone rang: {statistics.median(seconds):.1f} s ({min(seconds):.1f} to {max(seconds):.1f})")
     with lab.that(f"in {lab.count} failovers no acknowledged row is lost, and no late write arrives"):
         expect("missing rows and late writes", (sum(own.missing for own in outcomes), sum(own.late for own in outcomes)), (0, 0))
+
+
+def hour(lab: Room) -> None:
+    """A frozen host wakes after a fence of Ceph's default length has ended."""
+    lab.create("pbx", f"{SMALL} --pool shared")
+    lab.await_safety("pbx")
+    lab.write("pbx", "newest", is_synced=True)
+    (dead, other, _), server = lab.hosts, lab.server("pbx")
+    guest = dead.first_process("pbx")
+    for service in ("serve", "engines"):
+        dead.signal(service, signal.SIGSTOP)
+    # A btrfs that is stalled for an hour would hold up this whole machine. Only the client stays.
+    send([guest], signal.SIGKILL)
+    mount = f"{dead.engines}/pools/shared/{server['id']}/mount"
+    device = dead.run("findmnt", "--noheadings", "--output=SOURCE", mount).strip()
+    dead.run("losetup", "--detach", device)
+    dead.run("umount", "--lazy", mount)
+    wait("the loop device goes", lambda: server["id"] not in dead.run("losetup", "--list"))
+    send(family(dead.init), signal.SIGSTOP)
+    lab.await_takeover("pbx", dead, other)
+    lab.ceph.run("ceph", "osd", "blocklist", "add", NO_CLIENT)
+    expect("a default fence is listed", NO_CLIENT in lab.ceph.blocklist(), True)
+    print("  fenced; waits for an hour", flush=True)
+    wait("that fence ends", lambda: NO_CLIENT not in lab.ceph.blocklist(), DEFAULT_FENCE_SECONDS + 5 * PATIENCE, pause=60)
+    with lab.that("after that hour no write of the fenced client arrives"):
+        answer = write_late(lab, dead, server)
+        print(f"  late write: {answer}")
+        expect("acknowledged, and arrived", (answer == "acknowledged", late_writes(lab, server)), (False, 0))
+        expect("the file in pbx", other.inside("pbx", "cat", "/mark").strip(), "newest")
 
 
 def control(lab: Room) -> None:

@@ -15,6 +15,7 @@ sys.path[1:1] = [str(Path(__file__).resolve().parents[1] / folder) for folder in
 
 import commits
 import failovers
+import heirs
 import life
 import machines
 import troubles
@@ -23,7 +24,8 @@ from rack import Failure, SetupError, exit_on_signals
 from room import Room
 
 SCENARIOS = {"share": life.share, "life": life.life, "troubles": troubles.troubles, "machine": machines.machine,
-             "failovers": failovers.failovers, "control": failovers.control, "commit": commits.commit}
+             "failovers": failovers.failovers, "control": failovers.control, "commit": commits.commit,
+             "quota": troubles.quota, "heirs": heirs.heirs, "hour": failovers.hour}
 # Their figures need an OSD that writes to a disk.
 MEASURED = {"failovers", "commit"}
 

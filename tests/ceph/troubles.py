@@ -9,10 +9,11 @@ from checks import expect, open_alerts
 from failovers import await_fence, write_late
 from rack import answering, wait
 from room import LOCAL, SMALL, Room
-from storage import running, send
+from storage import POOL, running, send
 
 # Seconds for which a trouble lasts at least: longer than any failover waits.
 LASTS = 60
+QUOTA = 5 << 30
 
 
 def endure(lab: Room, word: str, begin: Callable[[], object], end: Callable[[], object]) -> None:
@@ -58,6 +59,22 @@ def lose_link(lab: Room) -> None:
     write_late(lab, cut, server)
     lab.await_takeover("pbx", cut)
     lab.await_release(cut, server)
+
+
+def quota(lab: Room) -> None:
+    """Ceph knows a pool's room, and enforces its quota, only with a manager."""
+    lab.ceph.start_manager()
+    lab.create("pbx", f"{SMALL} --template registrar --pool shared")
+    lab.create("local", f"{SMALL} --template registrar --pool {LOCAL}")
+    lab.await_safety("pbx")
+
+    def set_quota(size: int) -> None:
+        lab.ceph.run("ceph", "osd", "pool", "set-quota", POOL, "max_bytes", size)
+
+    with lab.that("the pool's size is its quota"):
+        set_quota(QUOTA)
+        wait("the size", lambda: str(QUOTA) in lab.host.palisade("storage list --format json"), 3 * LASTS, pause=5)
+    endure(lab, "full", lambda: set_quota(1 << 20), lambda: set_quota(0))
 
 
 def troubles(lab: Room) -> None:

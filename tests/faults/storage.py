@@ -61,6 +61,12 @@ class Ceph:
         """Runs a program of Ceph as its administrator."""
         return self.host.run("timeout", PATIENCE, *words, "--conf", self.configuration)
 
+    def start_manager(self) -> None:
+        keyring = self.host.folder / "manager.keyring"
+        self.run("ceph", "auth", "get-or-create", "mgr.only", "mon", "profile mgr", "osd", "allow *", "-o", keyring)
+        self.host.run("sh", "-c", 'ceph-mgr "$@" >/dev/null 2>&1', "-", "--id", "only", "--conf", self.configuration,
+                      "--keyring", keyring, "--mgr-data", self.host.folder / "data")
+
     def ask(self, line: str) -> Any:
         return json.loads(self.run(*line.split(), "--format=json"))
 
