@@ -321,7 +321,7 @@ test('the past shows a server and a run as they were, without live data and with
   await write(page, 'PATCH', '/vps/renamed', { name: 'office' });
   await expect(page.getByRole('columnheader', { name: 'Phones' })).toBeHidden();
   await expect(page.getByRole('table', { name: 'Servers' }).getByRole('button')).toHaveCount(0);
-  await page.getByRole('link', { name: 'pbx1', exact: true }).click();
+  await servers(page).getByRole('link', { name: 'pbx1', exact: true }).click();
   await expect(page.getByText('Phones, calls and load are shown for the present only.')).toBeVisible();
   await expect(page.getByRole('link', { name: 'Terminal' })).toBeHidden();
   await page.goto(`/replication?at=${before}`);
