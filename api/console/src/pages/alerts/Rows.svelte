@@ -58,7 +58,7 @@
             >
               {say.customer(alert.partition)}
             </a>{/if}
-          {#if isFated}{advice}{/if}
+          {#if isFated && affected.some(({ fate }) => fate !== 'moved')}{advice}{/if}
           {#if detail !== null && hasDetails}<bdi lang="en">
               {escapeInvisible(forPage(detail, clock.now))}
             </bdi>{/if}
