@@ -9,7 +9,8 @@ async function measure(element: HTMLElement, typed: string | undefined) {
   const { fetch } = window;
   const address = location.href;
   let start = performance.now();
-  let [open, last] = [0, start];
+  let open = 0;
+  let last: number;
   const changed = () => requestAnimationFrame(() => (last = performance.now()));
   performance.clearResourceTimings();
   window.fetch = (...request) => {

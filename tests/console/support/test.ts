@@ -44,8 +44,10 @@ export const test = base.extend<{ watch: Watch }>({
       },
       expectError: (text) => expected.push(text),
     });
+    // Closing takes the prepared answers away first, so a page that polls may then get an error.
+    const unexpected = problems.filter((problem) => !expected.some((text) => text.test(problem)));
     for (const one of close) await one();
-    expect(problems.filter((problem) => !expected.some((text) => text.test(problem)))).toEqual([]);
+    expect(unexpected).toEqual([]);
   },
 });
 

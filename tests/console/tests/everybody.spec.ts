@@ -75,7 +75,10 @@ test('every German page opens without an error, has no English sentence, and fit
       .toEqual([]);
     await checkFitsPhone(page, name);
   };
-  await loaded(page);
+  // This page polls so many documents that on a busy machine one is always on its way.
+  for (const name of ['Verlauf', 'Last jetzt'])
+    await expect(page.getByRole('heading', { name })).toBeVisible();
+  await expect(page.locator('[aria-busy=true]')).toHaveCount(0);
   await check('host');
   await expect(page.getByRole('navigation', { name: 'Seiten', exact: true }).getByRole('link')).toHaveCount(
     8,
