@@ -13,7 +13,7 @@ from checks import expect
 from dialler import Dialler, Line
 from ledger import Writer, local_socket
 from nat import Office
-from rack import PATIENCE, Host, Row, answering, family, run, wait
+from rack import PATIENCE, Failure, Host, Row, answering, family, run, wait
 from room import PASSWORD, SMALL, TOOLS, Room, image_of
 from softphones import Baresip
 from storage import POOL, running, send
@@ -102,7 +102,11 @@ def fail_over(lab: Room, dialler: Dialler, fault: str) -> Outcome:
     lab.heal()
     lab.await_release(dead, server)
     lab.expect_fenced(task, clients)
-    missing = writer.missing_at(server["address"])
+    try:
+        missing = writer.missing_at(server["address"])
+    except Failure as failure:
+        said = lab.sh("pbx", "journalctl --boot --unit mariadb --lines 60 --no-pager")
+        raise Failure(f"{fault}: {failure}; the guest's journal has:\n{said}") from failure
     print(f"  {fault}: fenced after {fenced - died:.1f} s, running after {started - died:.1f} s, rang after {rang - died:.1f} s; "
           f"{missing} of {writer.acknowledged} rows missing; late write: {answer}; load {os.getloadavg()[0]:.1f}", flush=True)
     return Outcome(missing, late_writes(lab, server), rang - died)

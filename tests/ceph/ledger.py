@@ -42,13 +42,19 @@ class Database(contextlib.ExitStack):
 
 
 def connect(place: Place) -> Database:
+    errors: set[str] = set()
+
     def attempt() -> Database | None:
         try:
             return Database(place)
-        except OSError:
+        except OSError as error:
+            errors.add(str(error))
             return None
 
-    return wait("MariaDB answers", attempt, 5 * PATIENCE, pause=1)
+    try:
+        return wait("MariaDB answers", attempt, 5 * PATIENCE, pause=1)
+    except Failure as failure:
+        raise Failure(f"{failure}: {sorted(errors)}") from failure
 
 
 def local_socket(host: Host, server: str) -> str:
