@@ -9,6 +9,7 @@ use crate::decide::compute::state::Compute;
 impl Compute {
     /// The image of a server in this shared pool that some host has yet to inherit.
     pub fn inheritance(&self, vps: VpsId, pool: &PoolRef) -> Option<&Leftover> {
+        self.is_shared(pool).then_some(())?;
         self.leftovers.keys().find(|own| {
             own.vps == vps
                 && matches!(own.remains, LeftoverKind::Image(..))
