@@ -3,8 +3,11 @@
 use super::*;
 
 fn vault() -> RemoteCommand {
-    let dataset =
-        Dataset { name: "vault".to_owned(), place: main_pool(THREE), retention: last(1), is_checked: false };
+    vault_at(main_pool(THREE))
+}
+
+pub(super) fn vault_at(place: PoolRef) -> RemoteCommand {
+    let dataset = Dataset { name: "vault".to_owned(), place, retention: last(1), is_checked: false };
     let repository = Repository { location: "/srv/restic".to_owned(), secrets: sealed(), keeps_state: false };
     RemoteCommand::AddRepository(dataset, repository)
 }

@@ -191,3 +191,18 @@ fn another_host_inherits_the_snapshots_that_a_removed_host_had_in_ceph() {
     let image = cluster.state().inheritance(cluster.pbx, &shared(TWO)).unwrap();
     assert_eq!((image.place.host, image.remains), (TWO, LeftoverKind::Image(cluster.vps("pbx").epoch, None)));
 }
+
+#[test]
+fn backups_in_a_repository_outlive_the_image_at_the_place_of_their_dataset() {
+    let mut cluster = Cluster::on_ceph();
+    cluster.complete(ComputeCommand::Remote(repositories::vault_at(shared(ONE))));
+    let [_, job] = backups(last(1), false);
+    cluster.grant(job);
+    cluster.run("nightly");
+    cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, main_pool(THREE), None));
+    cluster.clean(THREE);
+    cluster.lose(ONE);
+    cluster.order(CommandBody::RemoveHost { host: ONE });
+    let kept = cluster.state().points().filter(|point| cluster.state().repository_of(point).is_some());
+    assert_eq!(Vec::from_iter(kept.map(|point| point.place.host)), [TWO]);
+}

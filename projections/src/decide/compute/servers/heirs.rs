@@ -1,7 +1,7 @@
 //! An image in a shared pool outlives its host. If its server has left it, another host of the pool
 //! inherits it, with its snapshots and with the duty to remove it.
 
-use log_format::event::{Leftover, LeftoverKind, PoolRef};
+use log_format::event::{Leftover, LeftoverKind, Point, PoolRef};
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 
 use crate::decide::compute::state::Compute;
@@ -21,7 +21,7 @@ impl Compute {
     pub(in crate::decide::compute) fn heir(&self, vps: VpsId, place: &PoolRef) -> Option<PoolRef> {
         let has_it = |other: &PoolRef| {
             self.inheritance(vps, place).is_some_and(|own| own.place == *other)
-                || self.points_of(vps).iter().any(|point| point.place == *other)
+                || self.snapshots_at(vps, other).next().is_some()
         };
         let others = self.hosts_sharing(place).map(|other| other.place());
         others.min_by_key(|other| (!has_it(other), self.is_away(other.host)))
@@ -46,7 +46,7 @@ impl Compute {
         }
         let is_inside = |own: &&Leftover| own.vps == vps && own.place == *place;
         let has_data = self.leftovers.keys().any(|own| is_inside(&own))
-            || self.points_of(vps).iter().any(|point| point.place == *place);
+            || self.snapshots_at(vps, place).next().is_some();
         let is_used = self.vps(vps).is_some_and(|own| self.is_same_shared_pool(&own.place, place));
         if let Some(heir) = self.heir(vps, place).filter(|_| has_data && !is_used) {
             self.move_snapshots(vps, place, &heir);
@@ -58,7 +58,15 @@ impl Compute {
         for leftover in Vec::from_iter(self.leftovers.keys().filter(is_inside).cloned()) {
             self.forget_leftover(&leftover);
         }
-        self.forget_points(vps, |point| point.place == *place);
+        let lost = Vec::from_iter(self.snapshots_at(vps, place).cloned());
+        self.forget_points(vps, |point| lost.contains(point));
+    }
+
+    /// A backup in a repository has the place of its dataset, but lies in no image.
+    fn snapshots_at(&self, vps: VpsId, place: &PoolRef) -> impl Iterator<Item = &Point> {
+        self.points_of(vps)
+            .iter()
+            .filter(move |point| point.place == *place && self.repository_of(point).is_none())
     }
 
     /// Takes out the leftovers that stand for an image's volume. Returns the snapshot that one of them
