@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import statistics
@@ -31,11 +32,11 @@ FOR_EACH_SERVER = 2
 MARK, MARK_AT = b"late" * 1024, 8192
 # Ceph's fences last 3,600 s by default. No client has this address.
 DEFAULT_FENCE_SECONDS, NO_CLIENT = 3600, "10.77.0.229:0/1"
+JOURNAL = "journalctl --boot --unit mariadb --lines 60 --no-pager"
 
 
 @dataclass
 class Outcome:
-    missing: int
     late: int
     seconds: float
 
@@ -85,8 +86,15 @@ def customer(lab: Room, number: int) -> Iterator[Dialler]:
     lab.do("vps delete pbx --yes")
 
 
+def evidence(lab: Room, earlier_journal: str) -> str:
+    """Where InnoDB found the end of its log at both starts, and the generation of each mount of the image."""
+    kernel = [line for line in run("dmesg").splitlines() if re.search("BTRFS.*(transid|replay|temp-fsid|csum|abort)", line)]
+    return "\n".join(["before the fault:", earlier_journal, "after it:", lab.sh("pbx", JOURNAL), "the kernel:", *kernel[-40:]])
+
+
 def fail_over(lab: Room, dialler: Dialler, fault: str) -> Outcome:
     lab.await_safety("pbx")
+    journal = lab.sh("pbx", JOURNAL)
     server, dead, earlier, [line] = lab.server("pbx"), lab.host_of("pbx"), lab.tasks("takeover"), dialler.lines
     other, clients, writer = lab.hosts[dead.number % 3], lab.ceph.clients(image_of(server)), Writer(local_socket(dead, "pbx"))
     died = time.monotonic()
@@ -105,11 +113,13 @@ def fail_over(lab: Room, dialler: Dialler, fault: str) -> Outcome:
     try:
         missing = writer.missing_at(server["address"])
     except Failure as failure:
-        said = lab.sh("pbx", "journalctl --boot --unit mariadb --lines 60 --no-pager")
-        raise Failure(f"{fault}: {failure}; the guest's journal has:\n{said}") from failure
+        raise Failure(f"{fault}: {failure}\n{evidence(lab, journal)}") from failure
     print(f"  {fault}: fenced after {fenced - died:.1f} s, running after {started - died:.1f} s, rang after {rang - died:.1f} s; "
           f"{missing} of {writer.acknowledged} rows missing; late write: {answer}; load {os.getloadavg()[0]:.1f}", flush=True)
-    return Outcome(missing, late_writes(lab, server), rang - died)
+    if missing:
+        # The next step would delete the server, and with it the image that shows why.
+        raise Failure(f"{fault}: {missing} acknowledged rows are missing\n{evidence(lab, journal)}")
+    return Outcome(late_writes(lab, server), rang - died)
 
 
 def failovers(lab: Room) -> None:
@@ -121,7 +131,7 @@ def failovers(lab: Room) -> None:
     seconds = [own.seconds for own in outcomes]
     print(f"  until the phone rang: {statistics.median(seconds):.1f} s ({min(seconds):.1f} to {max(seconds):.1f})")
     with lab.that(f"in {lab.count} failovers no acknowledged row is lost, and no late write arrives"):
-        expect("missing rows and late writes", (sum(own.missing for own in outcomes), sum(own.late for own in outcomes)), (0, 0))
+        expect("late writes", sum(own.late for own in outcomes), 0)
 
 
 def hour(lab: Room) -> None:
