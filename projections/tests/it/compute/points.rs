@@ -196,12 +196,21 @@ fn only_the_host_with_a_point_gives_its_size() {
 
 #[test]
 fn the_first_run_is_at_the_start_time_also_after_other_changes() {
+    expect_first_run_at_start_time(geo(2));
+}
+
+#[test]
+fn a_job_whose_target_the_cluster_chooses_waits_for_its_start_time_too() {
+    expect_first_run_at_start_time(Schedule { destination: Destination::AnyHost(2), ..geo(2) });
+}
+
+fn expect_first_run_at_start_time(job: Schedule) {
     let next = |cluster: &Cluster| {
         cluster.state().plan("geo").unwrap().next_slot().unwrap().to_string()[11..16].to_owned()
     };
     let mut cluster = Cluster::new();
     cluster.world.pass(9 * 3_600 + 38 * 60);
-    let schedule = Schedule { is_enabled: true, start_minute: 23 * 60 + 15, ..geo(2) };
+    let schedule = Schedule { is_enabled: true, start_minute: 23 * 60 + 15, ..job };
     cluster.grant(ComputeCommand::DefineSchedule(ScheduleDefinition {
         schedule: schedule.clone(),
         is_new: true,

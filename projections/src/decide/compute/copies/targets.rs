@@ -51,30 +51,28 @@ impl Compute {
     }
 
     /// The pools among which the next copy's is chosen; none while the target is expected back.
-    fn candidates(&self, plan: &ScheduleState, vps: &Vps) -> Vec<PoolRef> {
-        let mut all = Vec::from_iter(self.engine_hosts().filter_map(|host| self.pool_for_copy(host, vps)));
-        match (self.kept_target(plan, vps), self.last_target(plan, vps)) {
-            (Some(kept), _) if self.pool_for_copy(kept, vps).is_none() => all.clear(),
-            (None, Some(last)) if 1 < all.len() => all.retain(|place| place.host != last),
-            _ => {}
-        }
-        all
+    fn candidates(&self, plan: &ScheduleState, vps: &Vps) -> impl Iterator<Item = PoolRef> {
+        let all = || self.engine_hosts().filter_map(|host| self.pool_for_copy(host, vps));
+        let kept = self.kept_target(plan, vps);
+        let is_awaited = kept.is_some_and(|kept| self.pool_for_copy(kept, vps).is_none());
+        let replaced = self.last_target(plan, vps).filter(|_| kept.is_none() && all().nth(1).is_some());
+        all().take_while(move |_| !is_awaited).filter(move |place| Some(place.host) != replaced)
     }
 
     /// Whether a copy of a server could begin now.
     pub(super) fn has_target(&self, plan: &ScheduleState, vps: &Vps) -> bool {
-        !self.is_away(vps.place.host) && !self.candidates(plan, vps).is_empty()
+        !self.is_away(vps.place.host) && self.candidates(plan, vps).next().is_some()
     }
 
     /// Whether a server does not wait for its next time, since it has no target that stays. The
     /// failovers from a dead target come first.
     pub(super) fn awaits_target(&self, plan: &ScheduleState, vps: &Vps) -> bool {
         let last = plan.copied_to.get(&vps.id).copied();
-        if last.is_some() && self.kept_target(plan, vps).is_some() {
+        let awaits_start_time = last.is_none() && Some(plan.claimed_until) < plan.first_slot;
+        if awaits_start_time || (last.is_some() && self.kept_target(plan, vps).is_some()) {
             return false;
         }
-        let is_other = |place: &PoolRef| Some(place.host) != last;
-        self.candidates(plan, vps).iter().any(is_other)
+        self.candidates(plan, vps).any(|place| Some(place.host) != last)
             && !self.open_jobs().any(|job| job.is_failover() && Some(job.at.host) == last)
     }
 
@@ -103,6 +101,6 @@ impl Compute {
             let is_former = self.needs_only_changes(vps, host) && !self.is_draining(host);
             (unfit, loads.misfits_of_copy(vps, host), !is_former, is_other, self.share_of(host, carried))
         };
-        self.candidates(plan, vps).into_iter().min_by_key(rank).map(|place| place.host)
+        self.candidates(plan, vps).min_by_key(rank).map(|place| place.host)
     }
 }
