@@ -67,9 +67,18 @@ pub(super) fn taken_over<'a>(
     host: HostId,
 ) -> impl Iterator<Item = &'a Vps> + use<'a> {
     let since = shown.compute.down_since(host).unwrap_or(alert.since);
-    let is_takeover = |job: &&Job| matches!((&job.work, &job.end), (JobKind::Takeover { .. }, Some((at, JobOutcome::Completed))) if since <= *at);
+    let is_recent = |job: &&Job| job.end.as_ref().is_none_or(|(at, _)| since <= *at);
+    let is_takeover = |job: &&Job| {
+        matches!((&job.work, &job.end), (JobKind::Takeover { .. }, Some((_, JobOutcome::Completed))))
+    };
     let recorded = shown.views.mail.alerts.get(&alert.id).into_iter().flat_map(|open| &open.alert.servers);
-    let ids = shown.compute.jobs().filter(is_takeover).filter_map(Job::vps).chain(recorded.map(|vps| vps.id));
+    let ids = shown
+        .compute
+        .jobs()
+        .take_while(is_recent)
+        .filter(is_takeover)
+        .filter_map(Job::vps)
+        .chain(recorded.map(|vps| vps.id));
     BTreeSet::from_iter(ids)
         .into_iter()
         .filter_map(move |id| shown.compute.vps(id))

@@ -50,7 +50,7 @@ struct Cluster {
 
 pub(super) fn run(day: &Day) -> anyhow::Result<()> {
     let (servers, rounds) = (day.servers, day.hours * ROUNDS_AN_HOUR);
-    let start = seed::now().before(ROUND * (rounds + 24));
+    let start = seed::now().before(ROUND * (rounds + 23));
     let mut cluster = Cluster { model: Model::default(), now: start, log: Vec::new(), draws: 0 };
     cluster.set_up(servers, day.customers)?;
     cluster.cut()?;

@@ -74,8 +74,7 @@ impl ComputeView<'_> {
     ) -> HostUsage {
         let (mut death, capacity) = (forecast(self.hosting, cluster, host), self.compute.capacity_of(host));
         death.fates.retain(|(vps, _)| sees(rights, vps));
-        let rows =
-            self.rows(self.compute.servers().filter(|vps| vps.place.host == host && sees(rights, vps)));
+        let rows = self.rows(self.compute.servers_at(host).filter(|vps| sees(rights, vps)));
         HostUsage {
             host: self.host(host),
             active: self.is_active(host),

@@ -4,6 +4,7 @@ pub(super) mod batches;
 pub(super) mod capacity;
 pub(super) mod copies;
 pub(super) mod defaults;
+mod derived;
 pub(super) mod failover;
 mod fold;
 pub(super) mod job;
@@ -17,7 +18,6 @@ pub(super) mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use log_format::codec;
@@ -330,10 +330,8 @@ pub struct Compute {
     /// Until when each host rests after a test boot.
     pub(super) rests_until: BTreeMap<HostId, Timestamp>,
     pub(super) routines: Routines,
-    /// The memory that is booked on each host, once a reader has needed it since the last event.
-    /// The alert about a dead host asks for it for each of that host's servers.
     #[serde(skip)]
-    pub(super) booked: OnceLock<BTreeMap<HostId, u64>>,
+    derived: derived::Derived,
     /// The log's level, for the features that the fold asks for.
     level: Level,
     /// The number of events applied to this state.

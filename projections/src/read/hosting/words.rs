@@ -44,12 +44,8 @@ impl<'a> Hosting<'a> {
     /// The problem of a server's newest failed failover since its host went down.
     fn failed_failover(self, vps: &Vps) -> Option<&'a Problem> {
         let (_, since) = self.compute.outage_of(vps)?;
-        let is_own = |job: &&Job| {
-            job.vps() == Some(vps.id) && self.compute.is_failover(job) && since <= job.started_at
-        };
-        self.compute.jobs().filter(is_own).find_map(|job| {
-            if let Some((_, JobOutcome::Failed(problem))) = &job.end { Some(problem) } else { None }
-        })
+        let job = self.compute.failed_failover(vps.id).filter(|job| since <= job.started_at)?;
+        if let Some((_, JobOutcome::Failed(problem))) = &job.end { Some(problem) } else { None }
     }
 
     /// What a server's protection lacks.
@@ -114,6 +110,9 @@ impl<'a> Hosting<'a> {
 
 /// Makes untrusted text from another host or a virtual server safe to display.
 pub fn escape_for_display(text: &str) -> String {
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~') && byte != b'\\') {
+        return text.to_owned();
+    }
     text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
 }
 

@@ -71,10 +71,10 @@ impl Compute {
     ) -> impl Iterator<Item = &'a Vps> {
         self.servers().take_while(|_| plan.schedule.is_enabled).filter(|vps| {
             plan.selects(vps)
+                && !self.is_away(vps.place.host)
                 && (self.awaits_copy_to_new_host(plan, vps)
                     || self.awaits_copy_of_new_volume(plan, vps)
                     || self.awaits_first_backup(plan, vps))
-                && !self.is_away(vps.place.host)
                 && !self.awaits_move(vps)
         })
     }
@@ -103,7 +103,7 @@ impl Compute {
         let keeper = || plan.purpose();
         let comes_first = |first: &ScheduleState| {
             first.schedule.is_enabled
-                && (self.awaits_copy_to_new_host(first, vps) || self.pending_in(first).contains(&vps.id))
+                && (self.awaits_copy_to_new_host(first, vps) || self.is_pending_in(first, vps.id))
         };
         plan.follows_defaults
             && !plan.is_replication()

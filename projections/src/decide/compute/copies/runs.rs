@@ -69,6 +69,11 @@ impl Compute {
         waiting.chain(self.open_copies_of(plan).filter_map(Job::vps)).collect()
     }
 
+    pub(super) fn is_pending_in(&self, plan: &ScheduleState, vps: VpsId) -> bool {
+        self.open_copies_of(plan).any(|job| job.vps() == Some(vps))
+            || plan.open_runs().any(|run| run.waiting.contains(&vps))
+    }
+
     pub(super) fn open_copies_of<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Job> {
         self.open_jobs().filter(|job| plan.open_runs().any(|run| job.run() == Some(run.id)))
     }

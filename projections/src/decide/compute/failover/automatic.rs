@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use log_format::event::{
-    Absence, Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, JobKind, Point, Schedule,
+    Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, JobKind, Point, Schedule,
     SnapshotPurpose, VpsSpec,
 };
 use log_format::ids::{HostId, VpsId};
@@ -204,13 +204,10 @@ impl Compute {
     /// Whether a host fell silent together with others, which are more than a third of the hosts
     /// that can run servers. Hosts on which Palisade has stopped in order do not count.
     fn is_one_of_many_silent(&self, host: HostId, own: Timestamp) -> bool {
-        let is_along = |(other, heard): &(&HostId, &Timestamp)| {
-            self.host(**other).is_some()
-                && !matches!(self.leases_of(**other).terms.absence, Some(Absence::Stopped(_)))
-                && heard.since(own).max(own.since(**heard)) <= AT_ONCE
-        };
-        let others = self.silent.iter().filter(|(other, _)| **other != host);
-        let silent = others.chain([(&host, &own)]).filter(is_along).count();
+        let at_once = own.before(AT_ONCE)..=own.after(AT_ONCE);
+        let others =
+            self.fallen_silent().iter().filter(|(other, heard)| *other != host && at_once.contains(heard));
+        let silent = others.count() + usize::from(self.should_answer(host));
         #[cfg(bug = "failover_stampede")]
         let silent = if log_format::planted::is_on("failover_stampede") { 0 } else { silent };
         2 <= silent && self.leases.len() < 3 * silent
@@ -318,7 +315,7 @@ impl Compute {
 
     /// The servers of a host in the order of a failover: the highest priority first.
     pub fn servers_by_priority(&self, host: HostId) -> Vec<&Vps> {
-        let mut own = Vec::from_iter(self.servers().filter(|vps| vps.place.host == host));
+        let mut own = Vec::from_iter(self.servers_at(host));
         own.sort_by_key(|vps| (Reverse(vps.profile.priority()), &vps.profile.name));
         #[cfg(bug = "priority_ignored")]
         if log_format::planted::is_on("priority_ignored") {

@@ -129,11 +129,6 @@ impl Compute {
         !routing.spans && routing.on_move.is_none()
     }
 
-    /// The servers with an address in a network.
-    pub fn servers_on<'a>(&'a self, network: &'a VpsNetwork) -> impl Iterator<Item = &'a Vps> {
-        self.servers().filter(|vps| vps.profile.addresses().any(|own| network.range.contains(&own.address)))
-    }
-
     /// The networks of these cards, and that of their server's outside address.
     fn networks_reaching<'a>(&'a self, cards: &[Nic]) -> impl Iterator<Item = &'a VpsNetwork> {
         let moving = self.routes.forwards.iter().filter(|(_, own)| own.host.is_none());

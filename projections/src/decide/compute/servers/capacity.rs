@@ -1,7 +1,5 @@
 //! The memory of each host and the room in its pools, and whether a server fits there.
 
-use std::collections::BTreeMap;
-
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     Capacity, CapacityMeasured, Event, OverbookingSet, PoolJudged, PoolRef, PoolRoom, Privilege, StoreKind,
@@ -41,21 +39,6 @@ impl Compute {
     /// The bytes of memory that a host's servers may have together; `None`: it has not reported.
     pub fn bookable_memory(&self, host: HostId) -> Option<u64> {
         Some(percent_of(self.capacity_of(host)?.memory_bytes, self.memory_percent().into()))
-    }
-
-    /// The bytes of memory of a host's servers, running or not, and of those on their way there.
-    pub fn booked_memory(&self, host: HostId) -> u64 {
-        let booked = self.booked.get_or_init(|| {
-            let moves = self.open_jobs().filter(|job| job.changes_host());
-            let coming = moves.filter_map(|job| Some((job.work.target()?.host, self.vps(job.vps()?)?)));
-            let there = self.servers().map(|vps| (vps.place.host, vps));
-            let mut booked = BTreeMap::<HostId, u64>::new();
-            for (host, vps) in there.chain(coming.filter(|(to, vps)| vps.place.host != *to)) {
-                *booked.entry(host).or_default() += vps.profile.memory_bytes;
-            }
-            booked
-        });
-        booked.get(&host).copied().unwrap_or_default()
     }
 
     /// Whether a pool's host has reported that it is nearly full.

@@ -112,10 +112,9 @@ impl Compute {
         host: HostId,
         kind: StoreKind,
     ) -> Result<&Pool, MissingPrerequisite> {
-        first_usable_pool(
-            self.survey_of(host)?.pools.iter().filter(|pool| pool.kind == kind),
-            missing_pool(kind),
-        )
+        first_usable_pool(self.survey_of(host)?.pools.iter().filter(|pool| pool.kind == kind), || {
+            missing_pool(kind)
+        })
     }
 
     /// The pool in which a host that answers could run a server now.
@@ -162,7 +161,7 @@ impl Compute {
                 && needs.pool.is_none_or(|name| pool.name == name)
         };
         let usual = if needs.engine == EngineKind::Qemu { StoreKind::Qcow2 } else { StoreKind::Btrfs };
-        let none = match needs.pool {
+        let none = || match needs.pool {
             Some(name) => missing_prerequisite(
                 &format!("it has no pool {name} for {}", needs.engine.name()),
                 "palisade storage list",
@@ -186,9 +185,9 @@ impl Compute {
 /// The first pool that works. If none does, the error says what the first one lacks.
 fn first_usable_pool<'a>(
     pools: impl Iterator<Item = &'a Pool>,
-    none: MissingPrerequisite,
+    none: impl FnOnce() -> MissingPrerequisite,
 ) -> Result<&'a Pool, MissingPrerequisite> {
-    let pool = pools.min_by_key(|pool| pool.lack.is_some()).ok_or(none)?;
+    let pool = pools.min_by_key(|pool| pool.lack.is_some()).ok_or_else(none)?;
     pool.lack.clone().map_or(Ok(pool), Err)
 }
 

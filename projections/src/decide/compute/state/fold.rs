@@ -15,6 +15,7 @@ use log_format::time::Timestamp;
 
 use super::copies::History;
 use super::defaults::Safety;
+use super::derived::Derived;
 use super::job::{Job, Run, StepResult, Tally};
 use super::{Compute, EngineHost, ScheduleState, Vps};
 
@@ -63,7 +64,7 @@ impl Compute {
             self.revision += u64::from(is_news);
             self.evolve_partition(event);
         }
-        self.booked.take();
+        self.derived = Derived::default();
     }
 
     /// Follows a change on which it depends what the defaults make of servers.

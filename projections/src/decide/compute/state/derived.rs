@@ -1,0 +1,90 @@
+//! What readers ask about each of many servers, and would otherwise search the whole state for.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
+
+use log_format::event::{Absence, JobOutcome, VpsNetwork};
+use log_format::ids::{HostId, JobId, VpsId};
+use log_format::time::Timestamp;
+
+use super::job::Job;
+use super::{Compute, Vps};
+
+/// Each part is made when a reader first needs it, and is dropped after the next event. So the fold
+/// must not use it.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Derived {
+    booked: OnceLock<BTreeMap<HostId, u64>>,
+    failed_failovers: OnceLock<BTreeMap<VpsId, JobId>>,
+    by_host: OnceLock<BTreeMap<HostId, Vec<VpsId>>>,
+    fallen_silent: OnceLock<Vec<(HostId, Timestamp)>>,
+    by_network: OnceLock<BTreeMap<String, BTreeSet<VpsId>>>,
+}
+
+impl Compute {
+    /// The bytes of memory of a host's servers, running or not, and of those on their way there.
+    pub fn booked_memory(&self, host: HostId) -> u64 {
+        let booked = self.derived.booked.get_or_init(|| {
+            let moves = self.open_jobs().filter(|job| job.changes_host());
+            let coming = moves.filter_map(|job| Some((job.work.target()?.host, self.vps(job.vps()?)?)));
+            let there = self.servers().map(|vps| (vps.place.host, vps));
+            let mut booked = BTreeMap::<HostId, u64>::new();
+            for (host, vps) in there.chain(coming.filter(|(to, vps)| vps.place.host != *to)) {
+                *booked.entry(host).or_default() += vps.profile.memory_bytes;
+            }
+            booked
+        });
+        booked.get(&host).copied().unwrap_or_default()
+    }
+
+    /// The newest failover of a server that has failed.
+    pub(crate) fn failed_failover(&self, vps: VpsId) -> Option<&Job> {
+        let failed = self.derived.failed_failovers.get_or_init(|| {
+            let ended = self.ended.iter().filter_map(|id| self.job(*id));
+            ended
+                .filter(|job| matches!(job.end, Some((_, JobOutcome::Failed(_)))) && self.is_failover(job))
+                .filter_map(|job| Some((job.vps()?, job.id)))
+                .collect()
+        });
+        self.job(*failed.get(&vps)?)
+    }
+
+    /// Whether a host can run servers, and Palisade has not stopped there in order.
+    pub(in crate::decide::compute) fn should_answer(&self, host: HostId) -> bool {
+        self.host(host).is_some() && !matches!(self.leases_of(host).terms.absence, Some(Absence::Stopped(_)))
+    }
+
+    /// The hosts that should answer and do not, each with the time at which it was last heard.
+    pub(in crate::decide::compute) fn fallen_silent(&self) -> &[(HostId, Timestamp)] {
+        let silent = self.silent.iter().map(|(host, heard)| (*host, *heard));
+        self.derived
+            .fallen_silent
+            .get_or_init(|| silent.filter(|(host, _)| self.should_answer(*host)).collect())
+    }
+
+    /// The servers of a host.
+    pub fn servers_at(&self, host: HostId) -> impl Iterator<Item = &Vps> {
+        let by_host = self.derived.by_host.get_or_init(|| {
+            let mut by_host = BTreeMap::<_, Vec<_>>::new();
+            self.servers().for_each(|vps| by_host.entry(vps.place.host).or_default().push(vps.id));
+            by_host
+        });
+        by_host.get(&host).into_iter().flatten().filter_map(|id| self.vps(*id))
+    }
+
+    /// The servers with an address in one of the cluster's networks.
+    pub fn servers_on<'a>(&'a self, network: &'a VpsNetwork) -> impl Iterator<Item = &'a Vps> {
+        let by_network = self.derived.by_network.get_or_init(|| {
+            let addresses =
+                self.servers().flat_map(|vps| vps.profile.addresses().map(|own| (own.address, vps.id)));
+            let addresses = BTreeSet::from_iter(addresses);
+            let inside = |VpsNetwork { name, range, .. }: &VpsNetwork| {
+                let from_first = addresses.range((range.network(), VpsId::new([0; 16]))..);
+                let own = from_first.take_while(|(address, _)| range.contains(address));
+                (name.clone(), own.map(|(_, id)| *id).collect())
+            };
+            self.networks.values().map(inside).collect()
+        });
+        by_network.get(&network.name).into_iter().flatten().filter_map(|id| self.vps(*id))
+    }
+}
