@@ -262,7 +262,7 @@ impl Guest for Container {
         self.watch_for_reboot()?;
         self.in_network(|| {
             let primary = network::cards()?.into_iter().next();
-            network::announce(&[(primary.ok_or_else(|| failed("the server has no card"))?.0, mac)])
+            network::announce(&[(primary.ok_or_else(|| failed("the server has no interface"))?.0, mac)])
         })
     }
 

@@ -17,8 +17,7 @@ pub(super) fn of_server(about: &About, outcomes: &AudioOutcomes, findings: &mut 
 }
 
 pub(super) fn of_uplink(about: &About, outcome: &Outcome<u32>, findings: &mut Findings) {
-    let remedy =
-        "look at the host's card, its switch and its provider; `palisade calls list --bad` has the calls";
+    let remedy = "look at the host's interface, its switch and its provider; `palisade calls list --bad` has the calls";
     find(about, (AlertKind::AudioUplink, outcome), ("its uplink", remedy), findings);
 }
 

@@ -71,7 +71,7 @@ fn left_behind(shown: Hosting<'_>, point: &Point) -> Alert {
     let (name, host) = (&subject.name, shown.host_name(point.place.host));
     let text = format!("{name} has left data behind on {host}, which may hold its last writes there");
     let removal = match shown.compute.vps(point.vps) {
-        Some(_) => format!("vps points {name} --remove {id}"),
+        Some(_) => format!("server points {name} --remove {id}"),
         None => format!("backup remove {id}"),
     };
     let remedy = format!(

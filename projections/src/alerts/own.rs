@@ -93,7 +93,7 @@ pub enum ServerCondition {
 pub enum OffNetwork {
     /// Its lease has ended.
     LeaseEnded,
-    /// A port is out of its bridge, or its card is down.
+    /// A port is out of its bridge, or its interface is down.
     PortUnplugged,
     /// Its card lacks its address.
     AddressMissing,
@@ -252,8 +252,8 @@ fn of_server(
     outage.into_iter().for_each(|alert| findings.add(alert, has_pool_fault || off.is_some()));
     // Other alerts stand for an ended lease, a lost uplink and a missing route.
     let trouble = match off {
-        Some(OffNetwork::PortUnplugged) => Some("its port is unplugged, or its card is down"),
-        Some(OffNetwork::AddressMissing) => Some("its card has lost its address"),
+        Some(OffNetwork::PortUnplugged) => Some("its port is unplugged, or its interface is down"),
+        Some(OffNetwork::AddressMissing) => Some("its interface has lost its address"),
         Some(OffNetwork::LeaseEnded | OffNetwork::UplinkDown | OffNetwork::NotRouted) | None => None,
     };
     let remedy = format!(
@@ -310,7 +310,7 @@ fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&Serv
         }
         ServerCondition::KeepsEnding => about.alert(
             AlertKind::ServerKeepsEnding,
-            &format!("{name} keeps ending: {}", facts.last_ending),
+            &format!("{name} keeps crashing: {}", facts.last_ending),
             &output,
         ),
     })

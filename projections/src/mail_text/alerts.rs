@@ -149,8 +149,11 @@ fn subject_detail(alert: &Alert, others: usize) -> Option<String> {
     let is_word =
         name.len() <= 64 && name.bytes().all(|sign| sign.is_ascii_alphanumeric() || b"-_".contains(&sign));
     let name = (is_word && alert.subject.kind != SubjectKind::Cluster).then(|| name.clone());
-    let parts = Vec::from_iter(name.into_iter().chain((0 < others).then(|| format!("and {others} more"))));
-    (!parts.is_empty()).then(|| parts.join(" "))
+    match (name, others) {
+        (name, 0) => name,
+        (Some(name), _) => Some(format!("{name} and {others} more")),
+        (None, _) => Some(format!("1 of {} alerts", others + 1)),
+    }
 }
 
 fn page_of(alert: &Alert) -> String {

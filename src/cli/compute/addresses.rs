@@ -12,7 +12,7 @@ use crate::print::plain;
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Add an IP address to a virtual server. A network card is added if the server has none on
+    /// Add an IP address to a virtual server. An interface is added if the server has none on
     /// that network's bridge
     Add {
         #[command(flatten)]
@@ -23,7 +23,7 @@ pub enum Command {
         /// The IP address to add [default: the next free one]
         #[arg(long)]
         address: Option<String>,
-        /// The MAC address of a new card [default: a new one]
+        /// The MAC address of a new interface [default: a new one]
         #[arg(long)]
         mac: Option<String>,
     },
@@ -43,7 +43,7 @@ pub enum Command {
         #[arg(long, value_name = "NAME")]
         network: Option<String>,
     },
-    /// Remove an IP address from a virtual server. A network card is removed with its last address
+    /// Remove an IP address from a virtual server. An interface is removed with its last address
     Remove {
         #[command(flatten)]
         vps: NameArguments,

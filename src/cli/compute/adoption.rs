@@ -17,7 +17,7 @@ use crate::client::{escaped, named};
 use crate::print::{counted, plain};
 use crate::{Failure, Host, output};
 
-/// The answer that gives a server no network card.
+/// The answer that gives a server no network interface.
 const NO_NETWORK: &str = "none";
 /// How often a question is asked before its server is left out.
 const MAX_TRIES: usize = 3;
@@ -47,7 +47,7 @@ pub struct Adopt {
     /// The servers' network [default: the network that each had]
     #[arg(long, value_name = "NAME")]
     network: Option<String>,
-    /// Adopt the servers without a network card
+    /// Adopt the servers without a network interface
     #[arg(long, conflicts_with = "network")]
     isolated: bool,
     /// Also keep the servers' customers, and the settings that loosen a guard, such as an address filter that is off.

@@ -67,7 +67,7 @@ pub struct Import {
     /// The new server's IP address [default: the address that it had, if that is free]
     #[arg(long)]
     address: Option<String>,
-    /// Import the server without a network card
+    /// Import the server without a network interface
     #[arg(long, conflicts_with_all = ["network", "address"])]
     isolated: bool,
     /// Let the server use its trunks although the exported one exists

@@ -51,7 +51,7 @@ pub enum Command {
         /// The new server's IP address [default: the original server's address, if that is free]
         #[arg(long)]
         address: Option<String>,
-        /// Restore the server without a network card
+        /// Restore the server without a network interface
         #[arg(long, conflicts_with_all = ["network", "address"])]
         isolated: bool,
         /// Let the server use its trunks although its original exists

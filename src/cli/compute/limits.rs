@@ -29,7 +29,7 @@ pub(super) struct Limits {
     /// The most megabytes a second that the server reads, and that it writes; 0 for no limit
     #[arg(long, value_name = "N")]
     io_mbps: Option<u32>,
-    /// The most megabits a second that each card sends, and that it receives; 0 for no limit
+    /// The most megabits a second that each interface sends, and that it receives; 0 for no limit
     #[arg(long, value_name = "N")]
     bandwidth_mbps: Option<u32>,
     /// Whether packets with an address that is not the server's are dropped (on, as for a new
@@ -85,7 +85,7 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
         vps.processes.map(|count| format!("{count} processes")),
         vps.swap_bytes.map(|bytes| format!("{} of swap", bytes_in_words(bytes))),
         vps.io_mbps.map(|rate| format!("{rate} MB/s of disk I/O")),
-        vps.bandwidth_mbps.map(|rate| format!("{rate} Mbps on each card")),
+        vps.bandwidth_mbps.map(|rate| format!("{rate} Mbps on each interface")),
     ];
     let mut rows = vec![
         ("limits", Vec::from_iter(limits.into_iter().flatten()).join(", ")),

@@ -67,7 +67,7 @@ pub struct Quotas {
     /// The most megabytes a second that each server reads, and that it writes
     #[arg(long, value_name = "N", value_parser = Amount::<u32>::number)]
     io_mbps: Option<Amount<u32>>,
-    /// The most megabits a second that each card sends, and that it receives
+    /// The most megabits a second that each interface sends, and that it receives
     #[arg(long, value_name = "N", value_parser = Amount::<u32>::number)]
     bandwidth_mbps: Option<Amount<u32>>,
 }
@@ -138,7 +138,7 @@ fn print_partition(partition: &PartitionQuotas) {
         processes.map(|most| format!("{most} processes")),
         swap_bytes.map(|most| format!("{} of swap", bytes_in_words(most))),
         io_mbps.map(|most| format!("{most} MB/s on its disk")),
-        bandwidth_mbps.map(|most| format!("{most} Mbps on each card")),
+        bandwidth_mbps.map(|most| format!("{most} Mbps on each interface")),
     ];
     let limits = Vec::from_iter(limits.into_iter().flatten());
     if !limits.is_empty() {

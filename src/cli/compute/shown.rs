@@ -128,7 +128,10 @@ fn network_rows(vps: &Vps) -> Vec<(&str, String)> {
         let addresses =
             card.addresses.iter().map(|own| format!("{} ({})", plain(&own.address), plain(&own.network)));
         let mac = if place == 0 { format_mac(vps) } else { plain(&card.mac) };
-        ("card", format!("{}: {}, MAC {mac}", plain(&card.name), addresses.collect::<Vec<_>>().join(", ")))
+        (
+            "interface",
+            format!("{}: {}, MAC {mac}", plain(&card.name), addresses.collect::<Vec<_>>().join(", ")),
+        )
     };
     vps.nics.iter().enumerate().map(row).collect()
 }
@@ -372,7 +375,7 @@ pub(super) fn format_location(vps: &Vps) -> String {
         ServerState::NotAnswering => ("runs", "; it does not answer"),
         ServerState::OffNetwork => ("runs", "; it is off the network"),
         ServerState::Paused => ("is paused", ""),
-        ServerState::KeepsEnding => ("keeps ending", "; `palisade server logs` shows its output"),
+        ServerState::KeepsEnding => ("keeps crashing", "; `palisade server logs` shows its output"),
         ServerState::Creating
         | ServerState::Stopping
         | ServerState::Stopped

@@ -149,7 +149,7 @@ pub enum Command {
     /// Forward ports of an outside address to a virtual server
     #[command(subcommand)]
     Forward(forwards::Command),
-    /// Change the MAC address of a virtual server's first card
+    /// Change the MAC address of a virtual server's first interface
     Mac {
         #[command(flatten)]
         vps: NameArguments,

@@ -160,7 +160,7 @@ impl PortFiles<'_> {
     pub(crate) fn attach(self, number: u8, links: &[Link], port: &Link, bridge: &str) -> Result<(), Problem> {
         if !self.path(&format!("{number}.sh")).exists() {
             return Err(failed(format!(
-                "the server's card {number} has no filter; stop it and start it again"
+                "the server's interface {number} has no filter; stop it and start it again"
             )));
         }
         ports::join(links, port, bridge, "down")?;

@@ -193,7 +193,7 @@ fn plug_in(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Re
     let files = PortFiles(&place.folder);
     let cards = files.settings().map(|settings| settings.cards).unwrap_or_default();
     if found.len() != wanted.len() || cards.len() < found.len() {
-        return Err(failed("the server has lost its network card; stop it and start it again"));
+        return Err(failed("the server has lost its network interface; stop it and start it again"));
     }
     for ((port, bridge), card) in found.into_iter().zip(&wanted).zip(cards) {
         if noted.is_none() || !ports::is_plugged(&before, port, Some(bridge)) {

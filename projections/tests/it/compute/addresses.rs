@@ -154,7 +154,7 @@ fn an_address_that_a_server_cannot_have_is_refused() {
         "invalid_value",
         "eth1",
     );
-    cluster.refuse(set_mac(pbx, second), "invalid_value", "another card");
+    cluster.refuse(set_mac(pbx, second), "invalid_value", "another interface");
     cluster.refuse(ComputeCommand::RemoveNetwork("wan".to_owned()), "still_in_use", "wan");
     cluster.grant(ComputeCommand::Move(pbx, Some(TWO)));
     cluster.refuse(add("10.2.0.9"), "vps_busy", "move");

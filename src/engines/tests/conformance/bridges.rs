@@ -200,7 +200,7 @@ fn lose_the_bridge(kind: StoreKind) {
 
     ip(&host, &format!("link delete {port}"));
     assert!(host.running()[0].is_impaired);
-    host.refuses(awaiting(&host, 1), ProblemCode::EngineFailed, "has lost its network card");
+    host.refuses(awaiting(&host, 1), ProblemCode::EngineFailed, "has lost its network interface");
 }
 
 #[test]

@@ -89,8 +89,10 @@ impl Rules<'_> {
         let address = self.choose_address(spec, network, request.address)?;
         if let Some(card) = spec.nics.iter_mut().find(|card| self.is_on_bridge(card, network)) {
             if let Some(mac) = request.mac.filter(|mac| *mac != card.mac) {
-                let advice =
-                    format!("is for a new card, and this address goes onto {}; leave it out", card.name());
+                let advice = format!(
+                    "is for a new interface, and this address goes onto {}; leave it out",
+                    card.name()
+                );
                 return Err(Refused::invalid("mac", &mac.to_string(), advice));
             }
             card.addresses.push(address);
@@ -98,7 +100,8 @@ impl Rules<'_> {
         }
         let next = spec.nics.last().map_or(Some(0), |last| last.number.checked_add(1));
         let next = next.filter(|_| spec.nics.len() < VpsSpec::MAX_NICS);
-        let number = number.max(next.ok_or_else(|| limit_reached_error(spec, "cards", VpsSpec::MAX_NICS))?);
+        let number =
+            number.max(next.ok_or_else(|| limit_reached_error(spec, "interfaces", VpsSpec::MAX_NICS))?);
         let mac =
             request.mac.map_or_else(|| Ok(self.new_mac(&spec.nics)), |mac| self.check_mac(mac, None))?;
         spec.nics.push(Nic { number, mac, addresses: vec![address] });

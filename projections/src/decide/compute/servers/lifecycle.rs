@@ -325,9 +325,9 @@ impl<'a> Rules<'a> {
         let (primary, others) = spec
             .nics
             .split_first_mut()
-            .ok_or_else(|| invalid("needs a network card, and this server has none"))?;
+            .ok_or_else(|| invalid("needs a network interface, and this server has none"))?;
         if others.iter().any(|card| card.mac == mac) {
-            return Err(invalid("belongs to another card of this server; choose another"));
+            return Err(invalid("belongs to another interface of this server; choose another"));
         }
         primary.mac = self.check_mac(mac, Some(id))?;
         Ok(())

@@ -62,7 +62,7 @@ impl Rules<'_> {
         check_name("name", &given.name)?;
         check_path("origin", &given.origin)?;
         if VpsSpec::MAX_NICS < given.nics.len() || VpsSpec::MAX_ADDRESSES < given.addresses().count() {
-            let advice = "has more cards or addresses than a server can have: 8 and 32";
+            let advice = "has more interfaces or addresses than a server can have: 8 and 32";
             return Err(Refused::invalid("name", &given.name, advice));
         }
         given.addresses().try_for_each(|own| check_name("network", &own.network.to_ascii_lowercase()))?;
