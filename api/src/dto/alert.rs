@@ -4,6 +4,7 @@ use api_types::Time;
 use api_types::cluster::{AffectedServer, AlertSubject, ClusterAlert, HostName};
 use api_types::compute::VpsName;
 use log_format::event::{self, Privilege, Severity, SubjectKind};
+use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 use projections::alerts::{Affected, AlertKind, Fate, affected, headline, sentence};
 use projections::decide::Rights;
@@ -43,52 +44,71 @@ pub(crate) fn for_reader(
     }
 }
 
+/// The privilege that shows an alert to the provider; `None`: it is about a server.
+const fn providers_privilege(alert: &event::Alert) -> Option<Privilege> {
+    match alert.subject.kind {
+        SubjectKind::Server => None,
+        SubjectKind::Cluster | SubjectKind::System | SubjectKind::Feed => Some(Privilege::SipRead),
+        SubjectKind::Host | SubjectKind::Pool | SubjectKind::Job => Some(Privilege::HostRead),
+    }
+}
+
 impl ComputeView<'_> {
-    /// An alert as this caller may see it; `None` if the caller may not. A customer sees those
-    /// about his servers, and the critical ones that concern them, such as that of a dead host.
+    /// Whether a caller sees the servers of a partition, in an alert with this end.
+    fn sees_servers_of(self, partition: &str, ended_at: Option<Timestamp>, rights: &Rights) -> bool {
+        // What is older than a partition belongs to a removed one of the same name.
+        let is_own = || {
+            rights.reaches(partition)
+                && ended_at.is_none_or(|end| self.views.accounts.partition_since(partition) <= end)
+        };
+        rights.has(Privilege::VpsRead) && (rights.reaches_all() || is_own())
+    }
+
+    /// A customer sees the alerts about his servers, and the critical ones that concern them, such
+    /// as that of a dead host.
+    pub(crate) fn sees_alert(
+        self,
+        alert: &event::Alert,
+        ended_at: Option<Timestamp>,
+        rights: &Rights,
+    ) -> bool {
+        let is_concerned =
+            || alert.servers.iter().any(|own| self.sees_servers_of(&own.partition, ended_at, rights));
+        match providers_privilege(alert) {
+            Some(privilege) => {
+                rights.has(privilege) || (alert.severity == Severity::Critical && is_concerned())
+            }
+            None => is_concerned(),
+        }
+    }
+
+    /// An alert for a caller who [sees it](Self::sees_alert). It lists only the servers that are
+    /// asked for.
     pub(crate) fn alert(
         self,
         alert: &event::Alert,
         ended_at: Option<Timestamp>,
         rights: &Rights,
-    ) -> Option<ClusterAlert> {
-        // What is older than a partition belongs to a removed one of the same name.
-        let is_own = |name: &str| {
-            rights.reaches(name)
-                && ended_at.is_none_or(|end| self.views.accounts.partition_since(name) <= end)
-        };
-        let sees = |name: &str| rights.has(Privilege::VpsRead) && (rights.reaches_all() || is_own(name));
-        let is_concerned = alert.servers.iter().any(|server| sees(&server.partition));
-        let is_of_provider = match alert.subject.kind {
-            SubjectKind::Server => return is_concerned.then(|| self.shown_alert(alert, ended_at, sees)),
-            SubjectKind::Cluster | SubjectKind::System | SubjectKind::Feed => rights.has(Privilege::SipRead),
-            SubjectKind::Host | SubjectKind::Pool | SubjectKind::Job => rights.has(Privilege::HostRead),
-        };
-        let shown = || self.shown_alert(alert, ended_at, sees);
-        if is_of_provider {
-            return Some(shown());
-        }
-        let remedy = "your provider has to fix this".to_owned();
-        (is_concerned && alert.severity == Severity::Critical).then(|| ClusterAlert { remedy, ..shown() })
-    }
-
-    fn shown_alert(
-        self,
-        alert: &event::Alert,
-        ended_at: Option<Timestamp>,
-        sees: impl Fn(&str) -> bool,
+        is_asked: impl Fn(VpsId) -> bool,
     ) -> ClusterAlert {
+        let sees = |partition: &str| self.sees_servers_of(partition, ended_at, rights);
         let until = self.views.mail.alerts.silenced_until(&alert.id, self.now).filter(|_| ended_at.is_none());
-        let host = alert.host.map(|host| self.host(host));
-        let mut rows = affected(self.hosting, alert, ended_at.is_none());
-        rows.retain(|row| sees(&row.server.partition));
+        let mut listed = alert.clone();
+        listed.servers.retain(|own| is_asked(own.id) && sees(&own.partition));
+        let rows = affected(self.hosting, &listed, ended_at.is_none());
         let is_recorded = ended_at.is_none() && self.views.mail.alerts.get(&alert.id).is_some();
+        // With all its servers: its text has details only for a reader who sees each of them.
+        let mut shown = for_reader(alert, alert.host.map(|host| self.host(host)), ended_at, sees);
+        if providers_privilege(alert).is_some_and(|privilege| !rights.has(privilege)) {
+            "your provider has to fix this".clone_into(&mut shown.remedy);
+        }
         ClusterAlert {
             silenced_until: until.map(Time::from),
             headline: escape_for_display(&headline(alert, &rows)),
+            servers: listed.servers.iter().map(|own| VpsName::new(own.id, &own.name)).collect(),
             affected: rows.iter().map(|row| self.affected_server(row)).collect(),
             dismissible: is_recorded && AlertKind::of(alert).is_some_and(AlertKind::is_dismissible),
-            ..for_reader(alert, host, ended_at, sees)
+            ..shown
         }
     }
 
@@ -96,6 +116,7 @@ impl ComputeView<'_> {
         AffectedServer {
             server: VpsName::new(row.server.id, &row.server.name),
             partition: row.server.partition.clone(),
+            partition_display_name: self.display_name(&row.server.partition),
             fate: row.fate.map(|fate| fate.name().into()),
             to: row.fate.and_then(Fate::target).map(|host| self.host(host)),
             point_age_seconds: row.point_age.map(|age| age.as_secs()),

@@ -11,18 +11,23 @@ use crate::error::ApiError;
 /// Rows of a page by default.
 const USUAL_PER_PAGE: usize = 50;
 /// Rows of a page at most: an answer stays below a quarter of a megabyte.
-const MOST_PER_PAGE: usize = 200;
+pub(crate) const MOST_PER_PAGE: usize = 200;
 /// Every row, for a list that has a bound of its own.
 pub(crate) const ALL: Page = Page { skip: 0, take: usize::MAX };
 
 /// Which rows the caller wants. Pages count from 1.
 pub(crate) fn parse(page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
+    parse_up_to(MOST_PER_PAGE, page, per)
+}
+
+/// The same for a list whose pages may have this many rows.
+pub(crate) fn parse_up_to(most: usize, page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
     let (page, per) = (page.unwrap_or(1), per.unwrap_or(USUAL_PER_PAGE));
     if page == 0 {
         return Err(ApiError::invalid_parameter("page", "pages count from 1"));
     }
-    if !(1..=MOST_PER_PAGE).contains(&per) {
-        let reason = format!("{per} is not between 1 and {MOST_PER_PAGE}");
+    if !(1..=most).contains(&per) {
+        let reason = format!("{per} is not between 1 and {most}");
         return Err(ApiError::invalid_parameter("per", reason));
     }
     Ok(Page { skip: (page - 1).saturating_mul(per), take: per })

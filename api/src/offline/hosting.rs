@@ -32,7 +32,7 @@ pub(super) fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<ser
         })),
         "points" => list(compute.points().map(|point| shown.point(point))),
         "alerts" => {
-            list(alerts::recorded(views).iter().filter_map(|alert| shown.alert(alert, None, &rights)))
+            list(alerts::recorded(views).iter().map(|alert| shown.alert(alert, None, &rights, |_| true)))
         }
         "users" => list(accounts.users().map(|one| user::user(one, &rights, accounts, now))),
         "tokens" => {

@@ -1,14 +1,20 @@
 //! The list of alerts, their silences and their dismissal.
 
+use std::collections::BTreeMap;
+
 use api_types::cluster::PutSilence;
 use http::StatusCode;
-use log_format::event::{AlertDismissed, AlertSilenced, Privilege};
-use projections::alerts;
-use projections::decide::{CommandBody, Refused};
+use log_format::event::{Alert, AlertDismissed, AlertSilenced, Privilege, SubjectKind};
+use log_format::ids::{HostId, VpsId};
+use projections::alerts::{self, AlertKind};
+use projections::decide::{CommandBody, Refused, Rights, quoted};
+use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
+use super::compute::readiness::as_parameter;
+use super::compute::{find_host, find_vps};
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
@@ -28,32 +34,75 @@ pub(super) const ROUTES: &[Route] = &[
 
 /// The shortest beginning of an id that names an alert.
 const MIN_ID_PREFIX_LENGTH: usize = 4;
+/// Each page judges the whole cluster again, so one page has room for an alert about every server.
+const MAX_ALERTS_PER_PAGE: usize = 5_000;
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 struct Query {
-    #[serde(default)]
     all: bool,
+    ended: bool,
+    kind: String,
+    host: String,
+    vps: String,
     page: Option<usize>,
     per: Option<usize>,
 }
 
+/// Refuses a parameter that names no kind of alert.
+pub(super) fn check_kind(parameter: &str, kind: &str) -> Result<(), ApiError> {
+    let advice = || format!("{} is no kind of alert; use one such as server-silent", quoted(kind));
+    AlertKind::from_name(kind).map(drop).ok_or_else(|| ApiError::invalid_parameter(parameter, advice()))
+}
+
+/// The host of each server that the caller has named and may see; `None`: he has named none.
+fn named_servers(views: &ReadModels, rights: &Rights, typed: &str) -> Option<BTreeMap<VpsId, HostId>> {
+    let own = typed.split(',').filter_map(|name| views.compute.vps(find_vps(views, rights, name).ok()?));
+    (!typed.is_empty()).then(|| own.map(|vps| (vps.id, vps.place.host)).collect())
+}
+
+/// Whether an alert is about this host or one of its pools.
+fn is_about(alert: &Alert, host: HostId) -> bool {
+    alert.host == Some(host) && matches!(alert.subject.kind, SubjectKind::Host | SubjectKind::Pool)
+}
+
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let Query { all, page, per } = call.query()?;
-    let (page, rights) = (page::parse(page, per)?, call.rights()?);
+    let Query { all, ended, kind, host, vps, page, per } = call.query()?;
+    let (page, rights) = (page::parse_up_to(MAX_ALERTS_PER_PAGE, page, per)?, call.rights()?);
+    if vps.split(',').nth(page::MOST_PER_PAGE).is_some() {
+        return Err(ApiError::invalid_parameter(
+            "vps",
+            format!("name at most {} servers", page::MOST_PER_PAGE),
+        ));
+    }
+    (!kind.is_empty()).then(|| check_kind("kind", &kind)).transpose()?;
+    let host =
+        (!host.is_empty()).then(|| find_host(&call.app, "host", &host)).transpose().map_err(as_parameter)?;
     let (cluster, tasks, now) = (context.cluster(), call.app.ports.reads.tasks(), context.now());
     context.json(&context.view(|views| {
-        let open = context
-            .past()
-            .map_or_else(|| alerts::open(views, &cluster, &TaskView::failing(&tasks), now), alerts::recorded);
-        let shown = ComputeView::new(views, now);
-        let ended = views.mail.alerts.ended().rev().filter(|_| all).map(|(alert, at)| (alert, Some(*at)));
-        let alerts = open.iter().map(|alert| (alert, None)).chain(ended);
-        let alerts = Vec::from_iter(alerts.filter_map(|(alert, end)| shown.alert(alert, end, rights)));
-        let total = alerts.len();
-        let items = alerts.into_iter().skip(page.skip).take(page.take).collect();
-        List { total, ..List::whole(items, views.applied(), now) }
+        let open = match context.past() {
+            _ if ended => Vec::new(),
+            Some(past) => alerts::recorded(past),
+            None => alerts::open(views, &cluster, &TaskView::failing(&tasks), now),
+        };
+        let (shown, servers) = (ComputeView::new(views, now), named_servers(views, rights, &vps));
+        let is_named = |id| servers.as_ref().is_none_or(|servers| servers.contains_key(&id));
+        let is_asked = |&(alert, end): &(&Alert, _)| {
+            (kind.is_empty() || alert.kind == kind)
+                && host.is_none_or(|host| is_about(alert, host))
+                && servers.as_ref().is_none_or(|servers| {
+                    alert.servers.iter().any(|own| is_named(own.id))
+                        || servers.values().any(|host| is_about(alert, *host))
+                })
+                && shown.sees_alert(alert, end, rights)
+        };
+        let over =
+            views.mail.alerts.ended().rev().filter(|_| all || ended).map(|(alert, at)| (alert, Some(*at)));
+        let found = Vec::from_iter(open.iter().map(|alert| (alert, None)).chain(over).filter(is_asked));
+        let asked = found.iter().skip(page.skip).take(page.take);
+        let items = asked.map(|&(alert, end)| shown.alert(alert, end, rights, is_named)).collect();
+        List { total: found.len(), ..List::whole(items, views.applied(), now) }
     }))
 }
 
@@ -86,7 +135,7 @@ fn named_alert(call: &Call) -> Result<(String, String), ApiError> {
             (ComputeView::new(&views, now), alerts::open(&views, &cluster, &TaskView::failing(&tasks), now));
         let all = open.iter().chain(views.mail.alerts.ended().map(|(alert, _)| alert));
         let named = all.filter(|alert| MIN_ID_PREFIX_LENGTH <= typed.len() && alert.id.starts_with(typed));
-        let seen = named.filter(|alert| shown.alert(alert, None, rights).is_some());
+        let seen = named.filter(|alert| shown.sees_alert(alert, None, rights));
         Vec::from_iter(seen.map(|alert| (alert.id.clone(), alert.kind.clone())))
     };
     found.dedup();

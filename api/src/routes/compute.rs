@@ -87,7 +87,7 @@ fn paginate<T, R>(shown: ComputeView<'_>, all: Vec<T>, page: Page, row: impl Fn(
 }
 
 /// Finds a virtual server by id or name, within the partitions that the caller may access.
-fn find_vps(views: &ReadModels, rights: &Rights, typed: &str) -> Result<VpsId, ApiError> {
+pub(super) fn find_vps(views: &ReadModels, rights: &Rights, typed: &str) -> Result<VpsId, ApiError> {
     let vps = VpsId::parse(typed).map_or_else(|| views.compute.named(typed), |id| views.compute.vps(id));
     let vps = vps.filter(|vps| rights.reaches(&vps.profile.partition));
     Ok(vps.ok_or_else(|| Refused::NotFound("virtual server", typed.to_owned()))?.id)
@@ -119,7 +119,7 @@ fn find_point_of(views: &ReadModels, vps: VpsId, typed: &str) -> Result<PointId,
 }
 
 /// Finds a host of the cluster by name or id.
-fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, ApiError> {
+pub(super) fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, ApiError> {
     let views = app.ports.reads.views();
     let members = || views.hosts.rows().filter(|row| row.state != HostState::Removed);
     let found = members().find(|row| row.name.as_bytes() == typed.as_bytes());

@@ -147,6 +147,29 @@ async fn troubles_that_begin_together_share_one_mail_and_one_when_they_are_over(
 }
 
 #[tokio::test]
+async fn the_host_picks_the_alerts_that_a_page_needs() {
+    let mut watcher = Watcher::start().await;
+    let provider = watcher.host.local();
+    watcher.look(0, &["pbx1", "bank1"], false);
+    watcher.look(600, &["pbx1"], false);
+    for (query, expected) in [
+        ("per=5000", &["pbx1"][..]),
+        ("ended=true", &["bank1"]),
+        ("all=true&vps=bank1,pbx1", &["pbx1", "bank1"]),
+        ("all=true&vps=bank1,gone", &["bank1"]),
+        ("vps=gone", &[]),
+        ("host=1", &[]),
+    ] {
+        let found = provider.get(&format!("/api/v1/alerts?kind=server-silent&{query}")).await.ok();
+        let names =
+            found["items"].as_array().unwrap().iter().map(|own| own["subject"]["name"].as_str().unwrap());
+        assert_eq!(Vec::from_iter(names), expected, "{query}");
+    }
+    let refused = provider.get("/api/v1/alerts?kind=silent").await;
+    assert!(refused.body.contains("'silent' is no kind of alert"), "{}", refused.body);
+}
+
+#[tokio::test]
 async fn a_trouble_with_a_known_cause_is_mailed_only_if_it_outlasts_that_cause() {
     let mut watcher = Watcher::start().await;
     let mails = [(0, true), (3_600, true), (60, false), (60, false)];

@@ -49,6 +49,8 @@ pub struct ClusterAlert {
 pub struct AffectedServer {
     pub server: VpsName,
     pub partition: String,
+    /// The display name of its customer.
+    pub partition_display_name: Option<String>,
     /// Null unless the alert is open, and is about a host or a pool that does not serve.
     pub fate: Option<Fate>,
     /// The host to which the server goes, or has gone.

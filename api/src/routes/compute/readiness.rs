@@ -52,7 +52,7 @@ fn parse_change(
 }
 
 /// The error about a field of the change, for a request that has it in its query.
-pub(super) fn as_parameter(error: ApiError) -> ApiError {
+pub(in crate::routes) fn as_parameter(error: ApiError) -> ApiError {
     let of = |field: &str| {
         ApiError::invalid_parameter(field, error.detail().trim_start_matches(&format!("{field}: ")))
     };

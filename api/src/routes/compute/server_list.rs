@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use api_types::compute::{self as dto, ServerCounts, ServerState, ServerTrouble, VpsList, VpsName};
 use log_format::event::Privilege;
 use log_format::ids::VpsId;
-use projections::alerts::{self, AlertKind};
-use projections::decide::{Rights, Vps, quoted};
+use projections::alerts;
+use projections::decide::{Rights, Vps};
 use projections::read::{Page, SortOrder};
 use serde::{Deserialize, Serialize};
 use warp::reply::Response;
@@ -20,6 +20,7 @@ use super::{find_host, paginate};
 use crate::dto::compute::{ComputeView, ServerRow};
 use crate::dto::page::{self, List, NameSearch, sort_rows};
 use crate::error::ApiError;
+use crate::routes::alerts::check_kind;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
@@ -130,13 +131,12 @@ fn is_found(shown: ComputeView<'_>, search: &NameSearch, Vps { profile, place, .
 
 /// The servers that the caller's open alerts of a kind name.
 fn with_alert(context: &ReadContext, rights: &Rights, kind: &str) -> Result<BTreeSet<VpsId>, ApiError> {
-    let advice = || format!("{} is no kind of alert; use one such as server-silent", quoted(kind));
-    AlertKind::from_name(kind).ok_or_else(|| ApiError::invalid_parameter("alert", advice()))?;
+    check_kind("alert", kind)?;
     let (cluster, now) = (context.cluster(), context.now());
     Ok(context.view(|views| {
         let open = context.past().map_or_else(|| alerts::open(views, &cluster, &[], now), alerts::recorded);
         let seen = open.iter().filter(|alert| {
-            alert.kind == kind && context.compute(views, now).alert(alert, None, rights).is_some()
+            alert.kind == kind && context.compute(views, now).sees_alert(alert, None, rights)
         });
         seen.flat_map(|alert| &alert.servers).map(|server| server.id).collect()
     }))
