@@ -70,7 +70,7 @@ test('two clicks lead to a customer’s bad calls of today', async ({ watch }) =
     .getByRole('navigation', { name: 'Pages', exact: true })
     .getByRole('link', { name: 'Customers' })
     .click();
-  await page.getByRole('link', { name: 'Bad calls today: Dental Care' }).click();
+  await page.getByRole('link', { name: 'See today’s bad calls: Dental Care' }).click();
   const answer = await asked;
   expect(answer.status()).toBe(200);
   expect(Object.fromEntries(new URL(answer.url()).searchParams)).toEqual({

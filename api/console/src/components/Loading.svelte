@@ -3,13 +3,14 @@
   import { words } from '../words';
   import { visible } from '../lib/text';
   import type { Resource } from '../state/resource.svelte';
+  import Message from './Message.svelte';
 
   const { of }: { of: Pick<Resource<unknown>, 'value' | 'problem' | 'load'> } = $props();
 </script>
 
 {#if of.problem !== null}
   <p role="alert">
-    {visible(of.problem.message)}
+    <Message text={visible(of.problem.message)} />
     <button type="button" class="button small" onclick={() => of.load()}>{words.blocks.retry}</button>
   </p>
 {:else if of.value === null}

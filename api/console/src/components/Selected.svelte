@@ -28,7 +28,7 @@
 <style>
   .selected {
     position: sticky;
-    bottom: 12px;
+    bottom: 0;
     z-index: 2;
     display: flex;
     flex-wrap: wrap;

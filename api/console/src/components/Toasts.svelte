@@ -2,6 +2,7 @@
   import X from '@lucide/svelte/icons/x';
   import { words } from '../words';
   import { toasts, type Toast } from '../state/toasts.svelte';
+  import Message from './Message.svelte';
 
   function act(toast: Toast): void {
     toast.action?.run();
@@ -19,7 +20,7 @@
 >
   {#each toasts.items as toast (toast.id)}
     <div class="toast" class:bad={toast.tone === 'bad'}>
-      <span class="text">{toast.text}</span>
+      <span class="text"><Message text={toast.text} /></span>
       {#if toast.action !== null}
         <button type="button" class="button small figures" onclick={() => act(toast)}>
           {toast.action.label}

@@ -1,7 +1,7 @@
 import * as api from './api';
 import type { Page } from './dto';
 
-/** The most rows that the API gives at once. */
+/** The most rows that the API gives at once, of nearly every list. */
 const PER = 200;
 /** Enough for the 4,096 networks and 3,000 servers that a cluster can have. */
 const MAX_PAGES = 21;
@@ -19,13 +19,13 @@ export async function getAllBy<Item>(
   keyOf: (item: Item) => string,
   path: string,
   signal?: AbortSignal,
-  params: api.Params = {},
+  { per = PER, ...params }: api.Params & { per?: number } = {},
 ): Promise<Item[]> {
   const rows = new Map<string, Item>();
   for (let page = 1; page <= MAX_PAGES; page += 1) {
-    const { items, total } = await api.get<Page<Item>>(path, { ...params, page, per: PER }, signal);
+    const { items, total } = await api.get<Page<Item>>(path, { ...params, page, per }, signal);
     for (const item of items) rows.set(keyOf(item), item);
-    if (page * PER >= total) break;
+    if (page * per >= total) break;
   }
   return [...rows.values()];
 }

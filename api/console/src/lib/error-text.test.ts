@@ -17,7 +17,7 @@ test('German has words for every code of the API', () => {
 
 test('the words of the host stay where they have the figures', async () => {
   expect(worded(german, 'quota_exceeded', '3 of 2 servers')).toBe(
-    'Das Kontingent reicht nicht. (Der Host meldet: 3 of 2 servers)',
+    'Das Kontingent reicht nicht. Der Host meldet auf Englisch: 3 of 2 servers',
   );
   expect(await errorText('quota_exceeded', '3 of 2 servers')).toBe('Over quota: 3 of 2 servers');
 });

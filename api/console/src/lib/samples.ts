@@ -191,6 +191,7 @@ export function sampleAffected(
     partition: 'acme',
     fate,
     to: null,
+    partition_display_name: null,
     point_age_seconds: null,
     hold: null,
     ...change,

@@ -20,6 +20,7 @@
   import Filters from '../components/Filters.svelte';
   import Head from '../components/Head.svelte';
   import ListBar from '../components/ListBar.svelte';
+  import Message from '../components/Message.svelte';
   import Pager from '../components/Pager.svelte';
   import Selected from '../components/Selected.svelte';
 
@@ -115,7 +116,7 @@
 {#if page.problem !== null}
   <p class="failed" role="alert">
     {words.blocks.failed}
-    {page.problem.message}
+    <Message text={page.problem.message} />
     <button type="button" class="button small" onclick={() => page.load(page.view)}>
       {words.blocks.retry}
     </button>

@@ -10,6 +10,7 @@
   import { SummaryPage } from '../state/summary.svelte';
   import Head from '../components/Head.svelte';
   import HostChip from '../components/HostChip.svelte';
+  import Message from '../components/Message.svelte';
   import TimeRange from '../components/TimeRange.svelte';
   import Charts from './dashboard/Charts.svelte';
   import Figures from './dashboard/Figures.svelte';
@@ -59,7 +60,7 @@
   {:else if page.problem !== null}
     <p class="failed" role="alert">
       {words.dashboard.failed}
-      {page.problem.message}
+      <Message text={page.problem.message} />
       <button type="button" class="button small" onclick={() => page.load()}>{words.blocks.retry}</button>
     </p>
   {:else}

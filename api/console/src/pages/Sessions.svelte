@@ -11,6 +11,7 @@
   import { toasts } from '../state/toasts.svelte';
   import Address from '../components/Address.svelte';
   import Head from '../components/Head.svelte';
+  import Message from '../components/Message.svelte';
   import When from '../components/When.svelte';
 
   const say = words.sessions;
@@ -42,7 +43,7 @@
 </Head>
 
 {#if list.problem !== null}
-  <p role="alert">{words.blocks.failed} {list.problem.message}</p>
+  <p role="alert">{words.blocks.failed} <Message text={list.problem.message} /></p>
 {/if}
 <table
   class="rows"

@@ -3,6 +3,7 @@
   import { words } from '../../words';
   import { duration } from '../../lib/countdown';
   import type { Affected } from '../../lib/dto';
+  import { visible } from '../../lib/text';
   import { fateOf, hasFates } from './affected';
 
   const { affected }: { affected: Affected[] } = $props();
@@ -28,7 +29,7 @@
         {#each shown as one (one.server.id)}
           <tr>
             <th scope="row"><a href="/vps/{one.server.id}">{one.server.name}</a></th>
-            <td class="dim side">{one.partition}</td>
+            <td class="dim side">{visible(one.partition_display_name ?? one.partition)}</td>
             {#if isFated}
               <td data-fate={one.fate}>{fateOf(one)}</td>
               <td class="dim figures side">

@@ -24,7 +24,7 @@
   const all = new Polled<Alert[]>(() => '/alerts', {
     idleMs: 30_000,
     fetch: (path, signal) =>
-      getAllBy<Alert>(({ id, ended_at: end }) => `${id} ${end}`, path, signal, { all: 'true' }),
+      getAllBy<Alert>(({ id, ended_at: end }) => `${id} ${end}`, path, signal, { ended: 'true' }),
   });
   $effect(() => all.follow());
 

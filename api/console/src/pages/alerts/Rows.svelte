@@ -56,7 +56,7 @@
           {#if alert.partition !== null && alert.partition !== 'system' && ['/', '/alerts'].includes(route.path) && (hasDetails || alerts.length === 1)}<a
               href="/vps?customer={encodeURIComponent(alert.partition)}"
             >
-              {say.customer(alert.partition)}
+              {say.customer(escapeInvisible(alert.affected[0]?.partition_display_name ?? alert.partition))}
             </a>{/if}
           {#if isFated && affected.some(({ fate }) => fate !== 'moved')}{advice}{/if}
           {#if detail !== null && hasDetails}<bdi lang="en">

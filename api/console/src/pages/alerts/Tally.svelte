@@ -6,7 +6,7 @@
   /** `hosts`: their ids. */
   const { hosts }: { hosts: readonly string[] } = $props();
 
-  const open = openAlerts();
+  const open = openAlerts(() => ({ kind: 'host-inactive' }));
   $effect(() => open.follow());
 
   const own = $derived(

@@ -30,10 +30,9 @@ export const hasFates = ({ affected }: Pick<Alert, 'affected'>): boolean =>
 /** Each server once. */
 export function affectedBy(alerts: readonly Alert[]): Affected[] {
   const all = new Map(alerts.flatMap(({ affected }) => affected.map((one) => [one.server.id, one] as const)));
+  const { compare } = new Intl.Collator(words.locale, { numeric: true });
   return [...all.values()].sort(
-    (a, b) =>
-      URGENT.indexOf(a.fate) - URGENT.indexOf(b.fate) ||
-      a.server.name.localeCompare(b.server.name, words.locale, { numeric: true }),
+    (a, b) => URGENT.indexOf(a.fate) - URGENT.indexOf(b.fate) || compare(a.server.name, b.server.name),
   );
 }
 

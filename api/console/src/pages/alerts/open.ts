@@ -1,11 +1,17 @@
 /** The open alerts. */
 
 import { getAllBy } from '../../lib/all';
+import { query, type Params } from '../../lib/api';
 import type { Alert } from '../../lib/dto';
 import { Polled } from '../../state/polled.svelte';
 
-export function openAlerts(): Polled<Alert[]> {
-  return new Polled<Alert[]>(() => '/alerts', {
-    fetch: (path, signal) => getAllBy<Alert>(({ id }) => id, path, signal),
+/** The most alerts that the API gives at once. */
+const PER = 5000;
+
+/** A large cluster may have thousands, so a page asks only for its own. While `only` is null, none is fetched. */
+export function openAlerts(only: () => Params | null = () => ({})): Polled<Alert[]> {
+  const pathOf = (params: Params | null) => params && `/alerts${query(params)}`;
+  return new Polled<Alert[]>(() => pathOf(only()), {
+    fetch: (path, signal) => getAllBy<Alert>(({ id }) => id, path, signal, { per: PER }),
   });
 }

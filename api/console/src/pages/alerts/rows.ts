@@ -134,7 +134,7 @@ export const matching = (alerts: readonly Alert[], text: string): Alert[] =>
     alert.text,
     alert.partition,
     alert.host?.name,
-    ...alert.affected.flatMap(({ server, partition }) => [server.name, partition]),
+    ...alert.affected.flatMap((one) => [one.server.name, one.partition, one.partition_display_name]),
   ]);
 
 export function nameOf({ subject, host }: Alert): string {

@@ -14,6 +14,7 @@
   import Fresh from '../../components/Fresh.svelte';
   import Head from '../../components/Head.svelte';
   import ListEnd from '../../components/ListEnd.svelte';
+  import Message from '../../components/Message.svelte';
   import Counts from './Counts.svelte';
   import FilterRow from './FilterRow.svelte';
   import { GROUPS, PATHS, readGroup, type Group, type Rows } from './groups';
@@ -94,7 +95,7 @@
 </Head>
 
 <FilterRow />
-{#if mistake !== null}<p class="mistake" role="alert">{visible(mistake)}</p>{/if}
+{#if mistake !== null}<p class="mistake" role="alert"><Message text={visible(mistake)} /></p>{/if}
 <SearchHelp sample={lists.attack.answer?.items[0] ?? null} />
 
 <div class="above">

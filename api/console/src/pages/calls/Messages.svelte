@@ -6,6 +6,7 @@
   import { visible } from '../../lib/text';
   import { live } from '../../state/live.svelte';
   import { Sending } from '../../state/sending.svelte';
+  import Message from '../../components/Message.svelte';
   import Section from '../../components/Section.svelte';
   import Remark from '../compute/Remark.svelte';
   import { save } from '../guest/save';
@@ -54,7 +55,9 @@
         </button>{/if}
     {/snippet}
     <div role="alert">
-      {#if sending.problem !== null}<Remark tone="bad">{visible(sending.message)}</Remark>{/if}
+      {#if sending.problem !== null}<Remark tone="bad">
+          <Message text={visible(sending.message)} />
+        </Remark>{/if}
     </div>
     <Gaps gaps={trace.gaps} />
     {#if shown.length < trace.messages.length}

@@ -37,7 +37,7 @@ export function reasonOf({ code = '', detail, brief = detail, cause }: Failure):
 
 /** For places that take plain text: messages and the errors of dialogs. */
 export const inOneLine = ({ text, detail }: Reason): string =>
-  [text, detail && words.compute.original(detail)].filter(Boolean).join(' ');
+  [text, detail && `${words.hostSays} ${detail}`].filter(Boolean).join(' ');
 
 /** The cause of a failed task that `completion` has thrown. */
 export const causeOf = (problem: Problem | null): Cause | null =>

@@ -10,6 +10,7 @@
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
+  import Message from '../../components/Message.svelte';
   import Search from '../../components/Search.svelte';
   import Turn, { pageIn } from '../compute/Turn.svelte';
   import NameForm from './NameForm.svelte';
@@ -70,7 +71,7 @@
 {#if problem !== null}
   <p class="failed" role="alert">
     {words.blocks.failed}
-    {problem.message}
+    <Message text={problem.message} />
     <button
       type="button"
       class="button small"

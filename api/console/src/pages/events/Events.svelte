@@ -6,6 +6,7 @@
   import Choice from '../../components/Choice.svelte';
   import Fresh from '../../components/Fresh.svelte';
   import Head from '../../components/Head.svelte';
+  import Message from '../../components/Message.svelte';
   import Search from '../../components/Search.svelte';
   import TimeRange from '../../components/TimeRange.svelte';
   import { GROUPS, isSource, matching, readGroup } from './entries';
@@ -54,7 +55,7 @@
 
 {#if log.problem !== null}
   <p class="state" role="alert">
-    {log.problem.message}
+    <Message text={log.problem.message} />
     <button type="button" class="button small" onclick={() => log.load()}>{words.blocks.retry}</button>
   </p>
 {:else if log.answer === null}

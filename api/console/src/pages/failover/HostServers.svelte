@@ -22,7 +22,7 @@
   const say = words.failover;
   const id = $props.id();
   const own = new Polled<HostServers>(() => `/hosts/${host.id}/servers`, { isBusy: isDrainAtWork });
-  const alerts = openAlerts();
+  const alerts = openAlerts(() => ({ host: host.id, kind: 'engines-down' }));
   $effect(() => own.follow());
   $effect(() => alerts.follow());
 

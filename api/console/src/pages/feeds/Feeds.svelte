@@ -5,6 +5,7 @@
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
+  import Message from '../../components/Message.svelte';
   import FeedForm from './FeedForm.svelte';
   import FeedTable from './FeedTable.svelte';
   import Own from './Own.svelte';
@@ -38,7 +39,7 @@
 {#if feeds.problem !== null}
   <p class="state bad" role="alert">
     {words.blocks.failed}
-    {feeds.problem.message}
+    <Message text={feeds.problem.message} />
     <button type="button" class="button small" onclick={() => feeds.load()}>{words.blocks.retry}</button>
   </p>
 {/if}

@@ -4,6 +4,7 @@
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
+  import Message from '../../components/Message.svelte';
   import Tabs from '../../components/Tabs.svelte';
   import type { Part } from './changes';
   import { Draft } from './draft.svelte';
@@ -54,7 +55,7 @@
   {:else}
     <p class="failed" role="alert">
       {words.firewall.failed}
-      {draft.problem.message}
+      <Message text={draft.problem.message} />
       <button type="button" class="button small" onclick={() => draft.load()}>{words.blocks.retry}</button>
     </p>
   {/if}

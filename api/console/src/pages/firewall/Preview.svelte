@@ -10,6 +10,7 @@
   import { route } from '../../state/route.svelte';
   import Address from '../../components/Address.svelte';
   import Choice from '../../components/Choice.svelte';
+  import Message from '../../components/Message.svelte';
   import { BACK, outcome, type Backtested, type Penalty } from './preview';
   import { valuesOf, type Settings } from './settings';
 
@@ -67,7 +68,7 @@
 </div>
 
 {#if problem !== null}
-  <p class="problem" role="alert">{problem}</p>
+  <p class="problem" role="alert"><Message text={problem} /></p>
 {:else if result !== null}
   <div class:busy>
     <p class="lead">{text.lead(words.range.last[back.value])} <strong>{outcome(result)}</strong></p>

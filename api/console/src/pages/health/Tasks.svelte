@@ -6,6 +6,7 @@
   import type { components } from '$openapi';
   import { Resource } from '../../state/resource.svelte';
   import HostText from '../../components/HostText.svelte';
+  import Message from '../../components/Message.svelte';
   import When from '../../components/When.svelte';
 
   type Task = components['schemas']['Task'];
@@ -50,7 +51,7 @@
 <section>
   <h2>{say.tasks}</h2>
   {#if tasks.problem !== null}
-    <p class="bad" role="alert">{tasks.problem.message}</p>
+    <p class="bad" role="alert"><Message text={tasks.problem.message} /></p>
   {:else if tasks.value !== null}
     <p class:bad={failing.length > 0} class:dim={failing.length === 0}>
       {failing.length > 0 ? say.tasksFailing(failing.length) : say.tasksFine(all.length)}

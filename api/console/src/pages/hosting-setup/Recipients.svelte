@@ -8,6 +8,7 @@
   import { Sending } from '../../state/sending.svelte';
   import { sessions } from '../../state/session.svelte';
   import Field from '../../components/Field.svelte';
+  import Message from '../../components/Message.svelte';
   import { readRecipients } from '../notifications/mail';
 
   const say = words.setup.mail;
@@ -41,7 +42,7 @@
   />
   <button type="submit" class="button" aria-disabled={sending.busy}>{say.addRecipient}</button>
 </form>
-<p role="alert">{visible(sending.message)}</p>
+<p role="alert"><Message text={visible(sending.message)} /></p>
 
 <style>
   form {

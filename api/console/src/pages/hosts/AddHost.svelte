@@ -7,6 +7,7 @@
   import { clock } from '../../state/clock.svelte';
   import { hosts } from '../../state/cluster.svelte';
   import Dialog from '../../components/Dialog.svelte';
+  import Message from '../../components/Message.svelte';
   import { DEVICE, HOST_NAME, type NewHost } from './hosts';
   import JoinCommand from './JoinCommand.svelte';
   import { makeToken } from './token';
@@ -97,7 +98,7 @@
           {say.vote}<span class="dim small">{say.voteHint}</span>
         </span>
       </label>
-      <p class="bad" role="alert">{problem?.field === null ? problem.text : ''}</p>
+      <p class="bad" role="alert"><Message text={problem?.field === null ? problem.text : ''} /></p>
       <div class="buttons">
         <button type="button" class="button" onclick={onclose}>{say.cancel}</button>
         <button type="submit" class="button main" aria-disabled={busy}>{say.make}</button>

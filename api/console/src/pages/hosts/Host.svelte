@@ -35,7 +35,7 @@
   const host = $derived(all.find(({ id }) => id === wanted) ?? all.find(({ name }) => name === wanted));
   const isNow = $derived(route.at === null);
   const usages = new Polled<Page<Usage>>(() => (isNow ? '/host-usage' : null));
-  const open = openAlerts();
+  const open = openAlerts(() => (host === undefined ? null : { host: host.id }));
   $effect(() => usages.follow());
   $effect(() => open.follow());
 

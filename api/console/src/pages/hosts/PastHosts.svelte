@@ -4,6 +4,7 @@
   import type { Host, Page } from '../../lib/dto';
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
+  import Message from '../../components/Message.svelte';
   import When from '../../components/When.svelte';
   import { attacksLink, doing, search } from './hosts';
 
@@ -15,7 +16,7 @@
 </script>
 
 {#if past.problem !== null}
-  <p role="alert">{past.problem.message}</p>
+  <p role="alert"><Message text={past.problem.message} /></p>
 {:else if past.value !== null}
   <table class="rows" aria-label={say.title}>
     <thead>

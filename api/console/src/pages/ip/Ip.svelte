@@ -13,6 +13,7 @@
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
   import Head from '../../components/Head.svelte';
+  import Message from '../../components/Message.svelte';
   import type { AttackSource } from '../attacks/groups';
   import { term } from '../attacks/query';
   import { Later } from '../dashboard/later.svelte';
@@ -130,7 +131,7 @@
   {#if told.problem !== null}
     <p class="failed" role="alert">
       {words.ip.failed}
-      {visible(told.problem.message)}
+      <Message text={visible(told.problem.message)} />
       <button type="button" class="button small" onclick={() => void told.load()}>
         {words.blocks.retry}
       </button>

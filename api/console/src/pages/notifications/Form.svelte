@@ -6,6 +6,7 @@
   import { hosts } from '../../state/cluster.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
+  import Message from '../../components/Message.svelte';
   import type { Edits } from './edits.svelte';
   import { inFull } from './mail';
 
@@ -52,7 +53,7 @@
       </button>
       {@render actions?.()}
       <p class="dim" role="status">{edits.isChanged ? say.unsaved : edits.saved ? say.saved : ''}</p>
-      {#if problem !== ''}<p class="bad" role="alert">{inFull(problem)}</p>{/if}
+      {#if problem !== ''}<p class="bad" role="alert"><Message text={inFull(problem)} /></p>{/if}
     {:else}
       <p class="dim">{say.needs(needs)}</p>
     {/if}

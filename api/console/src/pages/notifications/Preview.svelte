@@ -17,6 +17,8 @@
     text,
   }));
   const test = new Test('/mail/test');
+  /** Mails are English, so other languages show them on request. */
+  let isOpen = $state(words.original === '');
 
   const shown = $derived(
     (choices.find(({ value }) => value === route.params.get('mail')) ?? choices[0])?.value ?? '',
@@ -41,7 +43,11 @@
 </div>
 <p class="dim">{isExample ? say.exampleMore : say.summaryMore} {say.textOnly}</p>
 <div class="sheets">
-  {#key shown}<div><Letter path="/mail/{isExample ? 'examples' : 'summaries'}/{shown}" /></div>{/key}
+  {#if isOpen}{#key shown}<div>
+        <Letter path="/mail/{isExample ? 'examples' : 'summaries'}/{shown}" />
+      </div>{/key}{:else}<p>
+      <button type="button" class="link" onclick={() => (isOpen = true)}>{words.original}</button>
+    </p>{/if}
   <Outcome {test} accepted={say.mailAccepted} />
 </div>
 

@@ -2,7 +2,6 @@
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
-  import { getAll } from '../../lib/all';
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
   import { hosts } from '../../state/cluster.svelte';
@@ -49,7 +48,7 @@
   const before = untrack(() => wishOf(job, kind, site));
   let wish = $state({ ...before });
   const isBackup = $derived(kind === 'backup');
-  const servers = new Polled<Vps[]>(() => (may('vps.read') ? '/vps' : null), { fetch: getAll });
+  const servers = new Polled<Page<Pick<Vps, 'name'>>>(() => (may('vps.read') ? '/vps-names' : null));
   const datasets = new Polled<Page<Dataset>>(() => (isBackup ? '/datasets' : null));
   const pairings = new Polled<Page<Site>>(() => (isBackup || job !== null ? null : '/sites'));
   const storage = new Polled<Page<HostStorage>>(() => (isBackup || job !== null ? null : '/storage'));
@@ -170,7 +169,7 @@
   </Select>
   {#if wish.selection === 'listed'}<Checks
       legend={say.listed}
-      names={(servers.value ?? []).map(({ name }) => name)}
+      names={(servers.value?.items ?? []).map(({ name }) => name)}
       bind:chosen={wish.listed}
     />{/if}
   <Select label={say.cycle} bind:value={wish.every}>

@@ -76,7 +76,7 @@
 <style>
   .strip {
     display: grid;
-    grid-template-columns: fit-content(25%) minmax(0, 1fr);
+    grid-template-columns: fit-content(32%) minmax(0, 1fr);
     align-items: center;
     gap: 4px 12px;
     overflow-wrap: anywhere;

@@ -42,7 +42,7 @@
   {/snippet}
   <Facts
     facts={[
-      [own.customer, vps.partition],
+      [own.customer, vps.partition_display_name ?? vps.partition],
       [shared.host, vps.host.name],
       [shared.addresses(addresses.length), addresses.join(', ')],
       [say.away, timeAway(vps.service)],

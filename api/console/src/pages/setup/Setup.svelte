@@ -8,6 +8,7 @@
   import { may } from '../../state/session.svelte';
   import Head from '../../components/Head.svelte';
   import Loading from '../../components/Loading.svelte';
+  import Message from '../../components/Message.svelte';
   import type { Readiness } from '../compute/dto';
   import { keep, kept } from '../firewall/keep';
   import type { Settings } from '../firewall/settings';
@@ -115,7 +116,7 @@
 
 {#if current.problem !== null && settings === null}
   <p class="failed" role="alert">
-    {current.problem.message}
+    <Message text={current.problem.message} />
     <button type="button" class="button small" onclick={() => current.load()}>{words.blocks.retry}</button>
   </p>
 {:else if !ready || settings === null || wanted === null}

@@ -4,6 +4,7 @@
   import { words } from '../../words';
   import { duration } from '../../lib/countdown';
   import { visible } from '../../lib/text';
+  import Message from '../../components/Message.svelte';
   import type { Attempts } from './attempts.svelte';
 
   const {
@@ -31,7 +32,7 @@
 
 <form onsubmit={send} novalidate>
   {@render children()}
-  <p role="alert">{visible(sending.message)}</p>
+  <p role="alert"><Message text={visible(sending.message)} /></p>
   <button type="submit" class="button main figures" aria-disabled={sending.busy || wait > 0}>
     {#if wait > 0}{words.signIn.again(duration(wait))}{:else if sending.busy}{words.signIn
         .busy}{:else}{submit}{/if}

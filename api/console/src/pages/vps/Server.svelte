@@ -30,7 +30,7 @@
   const server = new Polled<VpsWithUsage>(() => (typed === undefined ? null : `/vps/${typed}`), {
     isBusy: isAtWork,
   });
-  const open = openAlerts();
+  const open = openAlerts(() => (typed === undefined ? null : { vps: typed }));
   $effect(() => server.follow());
   $effect(() => open.follow());
 

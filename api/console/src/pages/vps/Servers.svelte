@@ -37,10 +37,11 @@
       `/vps${query({ ...filter, sort: route.params.get('sort') ?? 'trouble', page: pageIn('page'), per: PER })}`,
     { fetch: getPage, isBusy: ({ items }) => items.some(isAtWork) },
   ).show(({ id }) => id);
-  const open = openAlerts();
+  const list = $derived(servers.shown);
+  const ids = $derived(list?.items.map(({ id }) => id) ?? []);
+  const open = openAlerts(() => (ids.length === 0 ? null : { vps: ids.toSorted().join() }));
   $effect(() => open.follow());
 
-  const list = $derived(servers.shown);
   const isWhole = $derived(partition !== undefined || filterQuery === '');
   const isEmpty = $derived(isWhole && servers.value?.total === 0);
   const isPlain = $derived(!isProvider() && isWhole && (list?.total ?? 0) <= FEW);
@@ -80,7 +81,7 @@
       </More>
     {:else if mayAct('vps.edit')}
       <Act onclick={() => (forms.open = { form: 'import' })}>{say.import}</Act>
-      <Act kind="main" onclick={() => (forms.open = { form: 'create' })}>
+      <Act {...list?.counts.down ? {} : { kind: 'main' }} onclick={() => (forms.open = { form: 'create' })}>
         <Plus size={16} strokeWidth={1.75} />{say.add}
       </Act>
     {/if}
@@ -92,7 +93,10 @@
 {#if isEmpty}
   {#if none.Component !== null}<none.Component />{/if}
 {:else if list !== null}
-  {#if stranded.Component !== null && list.counts.down > 0}<stranded.Component {filter} />{/if}
+  {#if stranded.Component !== null && list.counts.down > 0}<stranded.Component
+      {filter}
+      down={list.counts.down}
+    />{/if}
   {#if batches.Component !== null && !showsPast()}<batches.Component hasList={!partition} />{/if}
   {#if open.problem !== null}<Loading of={open} />{/if}
   {#if rows.Component !== null}<rows.Component alerts={told} isBrief />{/if}

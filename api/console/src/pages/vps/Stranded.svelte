@@ -11,13 +11,19 @@
   import { forms } from './asked.svelte';
   import { fits, fitting, stranded } from './health';
 
-  const { filter }: { filter: Params } = $props();
+  const { filter, down }: { filter: Params; down: number } = $props();
 
+  /** More servers would take too long to fetch, and their hosts would fill the page. */
+  const MAX_DOWN = 400;
   const say = words.vps;
-  const lost = new Polled<Vps[]>(() => `/vps${query({ ...filter, state: 'unknown' })}`, { fetch: getAll });
+  const lost = new Polled<Vps[]>(
+    () => (down > MAX_DOWN ? null : `/vps${query({ ...filter, state: 'unknown', only: 'down' })}`),
+    { fetch: getAll },
+  );
   $effect(() => lost.follow());
 </script>
 
+{#if down > MAX_DOWN}<Remark tone="bad"><a href="/">{say.manyDown(down)}</a></Remark>{/if}
 {#each stranded(lost.value ?? []) as { host, servers } (host.id)}
   {@const able = fitting('takeOver', servers)}
   {@const without = servers.filter((vps) => !fits('takeOver', vps)).length}

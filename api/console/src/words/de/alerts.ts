@@ -267,11 +267,13 @@ export const alerts: Words['alerts'] = {
       'Keine Kopie erreicht ihn. Prüfen Sie den Standort und die Leitung dorthin.',
     ],
     'server-stranded': [
-      (server) => `${server} läuft nirgends, weil sein Host entfernt wurde.`,
+      (names, n) =>
+        `${names} ${verb(n, 'läuft', 'laufen')} nirgends, weil ${verb(n, 'sein', 'ihr')} Host entfernt wurde.`,
       'Lassen Sie diesen Host ausgeschaltet. Übernehmen Sie den Server, oder stellen Sie ihn aus einer Sicherung wieder her.',
     ],
     'left-behind': [
-      (server) => `${server} hat Daten zurückgelassen, die seine letzten Änderungen enthalten können.`,
+      (names, n) =>
+        `${names} ${verb(n, 'hat', 'haben')} Daten zurückgelassen, die die letzten Änderungen enthalten können.`,
       'Stellen Sie diese Daten ohne Netz wieder her, um sie anzusehen, oder entfernen Sie sie.',
     ],
     'trunks-off': [

@@ -310,6 +310,7 @@ export const common: typeof english = {
   },
 
   original: 'Einzelheiten auf Englisch',
+  hostSays: 'Der Host meldet auf Englisch:',
   copy: 'Kopieren',
   copied: 'Kopiert',
   shownOnce: {

@@ -121,7 +121,6 @@ export const compute: Words['compute'] = {
   },
   needsUefi: 'Die Platte startet nur mit der Firmware UEFI.',
   notLive: 'Er kann nicht im Betrieb dorthin umziehen. Ein gewöhnlicher Umzug startet ihn neu.',
-  original: (detail) => `Der Host meldet auf Englisch: ${detail}`,
   order: 'Reihenfolge',
   troubleFirst: 'Störungen zuerst',
   show: 'Anzeigen',

@@ -1,5 +1,6 @@
 /** The errors of requests, in German. */
 import type { Words } from '../en';
+import { common } from './common';
 
 export const errors: Words['errors'] = {
   whole: {
@@ -142,5 +143,5 @@ export const errors: Words['errors'] = {
     no_repository: 'Dieses Dataset hat kein Repository.',
     in_repository: 'Diese Sicherung liegt in einem Repository.',
   },
-  withDetail: (lead, detail) => `${lead} (Der Host meldet: ${detail})`,
+  withDetail: (lead, detail) => `${lead} ${common.hostSays} ${detail}`,
 };

@@ -12,7 +12,7 @@ export const partitions: Words['partitions'] = {
   phones: 'Telefone',
   calls: 'Gespräche',
   safety: 'Absicherung',
-  badCallsToday: 'Gestörte Anrufe heute',
+  badCallsToday: 'Gestörte Anrufe von heute zeigen',
   health: {
     active: 'Aktiv',
     works: 'Telefone funktionieren',

@@ -63,6 +63,7 @@ export const vps: Words['vps'] = {
   seeWhy: 'Zur Ursache',
   hostDown: (host, servers, customers) =>
     `${host} antwortet nicht: ${many(servers, 'Server ist', 'Server sind')} vielleicht ausgefallen, bei ${many(customers, 'Kunden', 'Kunden')}.`,
+  manyDown: (n) => `${count.format(n)} Server sind vielleicht ausgefallen. Die Übersicht nennt die Ursachen.`,
   withoutPoint: (n) => `Für ${count.format(n)} davon hat kein anderer Host ein Replikat.`,
   several: {
     takeOver: (n) => `${count.format(n)} Server übernehmen`,

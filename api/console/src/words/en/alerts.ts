@@ -245,11 +245,13 @@ const kinds = {
     'No copy reaches it. Check the site, and the link to it.',
   ],
   'server-stranded': [
-    (server) => `${server} runs nowhere, since its host was removed.`,
+    (names, n) =>
+      `${names} ${verb(n, 'runs', 'run')} nowhere, since ${verb(n, 'its', 'their')} host was removed.`,
     'Keep that host switched off. Take the server over, or restore it from a backup.',
   ],
   'left-behind': [
-    (server) => `${server} has left data behind, which may hold its last writes.`,
+    (names, n) =>
+      `${names} ${verb(n, 'has', 'have')} left data behind, which may hold ${verb(n, 'its', 'their')} last writes.`,
     'Restore that data without a network to look at it, or remove it.',
   ],
   'trunks-off': [

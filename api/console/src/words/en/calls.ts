@@ -124,7 +124,7 @@ export const calls = {
   },
   estimatedMos: 'Estimated MOS',
   legs: 'Legs',
-  guessed: 'Joined by a guess.',
+  guessed: 'Its legs were matched by a guess.',
   guessedMore: 'Only times and numbers say that these legs belong together.',
   peer: 'Peer',
   address: 'Address',

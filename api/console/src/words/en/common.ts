@@ -311,6 +311,7 @@ export const common = {
 
   /** The button that shows a host's own words; empty: they are shown at once. */
   original: '',
+  hostSays: 'The host says:',
   copy: 'Copy',
   copied: 'Copied',
   shownOnce: {

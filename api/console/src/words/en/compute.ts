@@ -120,7 +120,6 @@ export const compute = {
   } as Record<string, string | undefined>,
   needsUefi: 'The disk boots only with the firmware UEFI.',
   notLive: 'It cannot move there while it runs. An ordinary move restarts it.',
-  original: (detail: string) => `The host says: ${detail}`,
   order: 'Order',
   troubleFirst: 'Trouble first',
   show: 'Show',

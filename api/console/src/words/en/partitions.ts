@@ -11,7 +11,7 @@ export const partitions = {
   phones: 'Phones',
   calls: 'Calls',
   safety: 'Recovery',
-  badCallsToday: 'Bad calls today',
+  badCallsToday: 'See today’s bad calls',
   health: {
     active: 'Active',
     works: 'Phones work',

@@ -60,6 +60,7 @@ export const vps = {
   seeWhy: 'See why',
   hostDown: (host: string, servers: number, customers: number) =>
     `${host} does not answer: ${many(servers, 'server', 'servers')} of ${many(customers, 'customer', 'customers')} may be down.`,
+  manyDown: (n: number) => `${count.format(n)} servers may be down. See the overview for the causes.`,
   withoutPoint: (n: number) => `No other host has a recovery point for ${count.format(n)} of them.`,
   several: {
     takeOver: (n: number) => `Take over ${many(n, 'server', 'servers')}`,

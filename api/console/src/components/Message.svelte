@@ -1,0 +1,11 @@
+<!-- Why something has failed. Other languages than English show the host's own words on request. -->
+<script lang="ts">
+  import { words } from '../words';
+  import HostText from './HostText.svelte';
+
+  const { text }: { text: string } = $props();
+
+  const [own, ...quoted] = $derived(words.original === '' ? [text] : text.split(words.hostSays));
+</script>
+
+{own}{#if quoted.length > 0}<HostText text={quoted.join('').trim()} />{/if}
