@@ -34,7 +34,7 @@ use sha2::{Digest, Sha256};
 
 pub use self::affected::{Affected, Fate, affected, headline};
 pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
-pub use self::list::{findings, is_orphan, open, recorded};
+pub use self::list::{findings, is_orphan, open, open_about, recorded};
 pub use self::own::{
     FailingTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts, off_network, own_findings,
 };

@@ -81,18 +81,27 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         (!host.is_empty()).then(|| find_host(&call.app, "host", &host)).transpose().map_err(as_parameter)?;
     let (cluster, tasks, now) = (context.cluster(), call.app.ports.reads.tasks(), context.now());
     context.json(&context.view(|views| {
+        let (shown, servers) = (ComputeView::new(views, now), named_servers(views, rights, &vps));
+        let ids = Vec::from_iter(servers.iter().flat_map(BTreeMap::keys).copied());
+        let is_narrow = servers.is_some() || host.is_some() || kind == AlertKind::HostInactive.name();
         let open = match context.past() {
             _ if ended => Vec::new(),
             Some(past) => alerts::recorded(past),
-            None => alerts::open(views, &cluster, &TaskView::failing(&tasks), now),
+            None => alerts::open_about(
+                views,
+                &cluster,
+                &TaskView::failing(&tasks),
+                is_narrow.then_some(&ids),
+                now,
+            ),
         };
-        let (shown, servers) = (ComputeView::new(views, now), named_servers(views, rights, &vps));
         let is_named = |id| servers.as_ref().is_none_or(|servers| servers.contains_key(&id));
         let is_asked = |&(alert, end): &(&Alert, _)| {
             (kind.is_empty() || alert.kind == kind)
                 && host.is_none_or(|host| is_about(alert, host))
                 && servers.as_ref().is_none_or(|servers| {
-                    alert.servers.iter().any(|own| is_named(own.id))
+                    (alert.subject.kind == SubjectKind::Server
+                        && alert.servers.iter().any(|own| is_named(own.id)))
                         || servers.values().any(|host| is_about(alert, *host))
                 })
                 && shown.sees_alert(alert, end, rights)

@@ -9,7 +9,7 @@ use crate::times::DAY;
 use log_format::event::{
     Alert, BackupExclusion, Destination, JobOutcome, Point, SnapshotPurpose, SubjectKind,
 };
-use log_format::ids::HostId;
+use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 
 use super::is_working;
@@ -22,7 +22,12 @@ const TIME_FOR_A_FIRST_COPY: Duration = DAY;
 /// How long after the return of a host a copy may still fail because that host was away.
 const AFTERMATH: Duration = Duration::from_secs(60);
 
-pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
+pub(super) fn find(
+    shown: Hosting<'_>,
+    cluster: &ClusterView,
+    only: Option<&[VpsId]>,
+    findings: &mut Findings,
+) {
     for plan in shown.compute.plans().filter(|plan| plan.schedule.is_enabled || !plan.failing.is_empty()) {
         let (name, kind) =
             (&plan.schedule.name, if plan.is_replication() { "replication" } else { "backup" });
@@ -60,7 +65,8 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
     let unseen = shown.compute.points().filter(|point| shown.compute.is_unseen(point));
     let newest = BTreeMap::from_iter(unseen.map(|point| (point.vps, point)));
     findings.found.extend(newest.into_values().map(|point| left_behind(shown, point)));
-    for vps in shown.compute.servers().filter(|vps| !is_at_site(shown, vps)) {
+    let is_asked = |vps: &Vps| only.is_none_or(|ids| ids.contains(&vps.id));
+    for vps in shown.compute.servers().filter(|vps| is_asked(vps) && !is_at_site(shown, vps)) {
         of_server(shown, vps, findings);
     }
 }

@@ -45,9 +45,12 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
     }
 }
 
-/// The hosts that this one does not hear, although the log may not say so yet.
+/// The hosts that this one does not hear, although the log does not say so yet.
 pub(super) fn unheard<'a>(shown: Hosting<'a>, cluster: &'a ClusterView) -> impl Iterator<Item = Alert> {
-    cluster.hosts.iter().filter_map(move |host| Some(down(shown, host, host.unknown_since?)))
+    let is_news = move |host: &&HostView| {
+        !matches!(shown.views.hosts.get(host.id).map(|row| row.state), Some(HostState::Inactive { .. }))
+    };
+    cluster.hosts.iter().filter(is_news).filter_map(move |host| Some(down(shown, host, host.unknown_since?)))
 }
 
 /// The ids of the open alerts about a host, which cannot be judged while it is not heard.

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use log_format::event::Alert;
+use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 
 use super::own::{FailingTask, failing_tasks};
@@ -20,17 +21,28 @@ use crate::read::{Hosting, ReadModels};
 
 /// The troubles that every host can see. The leader turns them into alerts.
 pub fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Findings {
+    findings_about(views, cluster, None, now)
+}
+
+fn findings_about(
+    views: &ReadModels,
+    cluster: &ClusterView,
+    only: Option<&[VpsId]>,
+    now: Timestamp,
+) -> Findings {
     let (shown, mut findings) = (Hosting::new(views, now), Findings::default());
     findings.found.extend(cluster::troubles(views, now));
     hosts::find(shown, cluster, &mut findings);
     failover::find(shown, &mut findings);
     servers::find(shown, &mut findings);
     remotes::find(shown, &mut findings);
-    copies::find(shown, cluster, &mut findings);
+    copies::find(shown, cluster, only, &mut findings);
     faults::find(shown, &mut findings);
     fraud::find(shown, &mut findings);
     routes::find(shown, &mut findings);
-    readiness::find(shown, cluster, &mut findings);
+    if only.is_none() {
+        readiness::find(shown, cluster, &mut findings);
+    }
     findings
 }
 
@@ -42,8 +54,19 @@ pub fn is_orphan(views: &ReadModels, alert: &Alert) -> bool {
 
 /// The open alerts, the gravest first. One whose beginning is not known has the time zero.
 pub fn open(views: &ReadModels, cluster: &ClusterView, tasks: &[FailingTask], now: Timestamp) -> Vec<Alert> {
+    open_about(views, cluster, tasks, None, now)
+}
+
+/// The same. With `only` it is quicker, and is complete only about hosts, pools and those servers.
+pub fn open_about(
+    views: &ReadModels,
+    cluster: &ClusterView,
+    tasks: &[FailingTask],
+    only: Option<&[VpsId]>,
+    now: Timestamp,
+) -> Vec<Alert> {
     let (shown, log) = (Hosting::new(views, now), &views.mail.alerts);
-    let mut alerts = findings(views, cluster, now).found;
+    let mut alerts = findings_about(views, cluster, only, now).found;
     alerts.extend(cluster::no_leader(cluster));
     alerts.extend(hosts::unheard(shown, cluster));
     alerts.extend(failing_tasks(cluster, tasks));

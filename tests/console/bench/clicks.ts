@@ -27,7 +27,7 @@ async function measure(element: HTMLElement, typed: string | undefined) {
   }
   await new Promise(requestAnimationFrame);
   last = performance.now();
-  const isBusy = () => open > 0 || document.querySelector('[aria-busy=true], progress') !== null;
+  const isBusy = () => open > 0 || document.querySelector('[aria-busy=true]') !== null;
   while (isBusy() || performance.now() - last < QUIET_MS) await new Promise(requestAnimationFrame);
   observer.disconnect();
   window.fetch = fetch;
