@@ -9,6 +9,7 @@
   import { route } from '../../state/route.svelte';
   import Pulse from '../../components/Pulse.svelte';
   import Tries from '../../components/Tries.svelte';
+  import Message from '../../components/Message.svelte';
   import type { Trend } from './trend.svelte';
 
   /** `trend` is null while the last hour is the chosen range. */
@@ -55,7 +56,7 @@
       />
     {:else if trend.problem !== null}
       <p role="alert">
-        {words.dashboard.cardFailed(trend.problem)}
+        <Message text={words.dashboard.cardFailed(trend.problem)} />
         <button type="button" class="button small" onclick={() => trend.load()}>{words.blocks.retry}</button>
       </p>
     {:else}

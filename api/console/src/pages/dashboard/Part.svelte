@@ -2,6 +2,7 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
+  import Message from '../../components/Message.svelte';
 
   interface Props {
     id: string;
@@ -25,7 +26,7 @@
   </div>
   {#if waiting && problem !== null}
     <p class="failed" role="alert">
-      {words.dashboard.cardFailed(problem)}
+      <Message text={words.dashboard.cardFailed(problem)} />
       <button type="button" class="button small" onclick={retry}>{words.blocks.retry}</button>
     </p>
   {:else if waiting}

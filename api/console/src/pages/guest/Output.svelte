@@ -6,6 +6,7 @@
   import { Problem } from '../../lib/problem';
   import { sentence } from '../../lib/text';
   import Act from '../../components/Act.svelte';
+  import Message from '../../components/Message.svelte';
   import type { Vps } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import { keepEnd, plainText } from './output';
@@ -61,7 +62,7 @@
 </script>
 
 <div class="filters">
-  <p role="status" class:dim={ending === null}>{ending ?? say.following}</p>
+  <p role="status" class:dim={ending === null}><Message text={ending ?? say.following} /></p>
   {#if ending !== null}<Act kind="small" onclick={() => void follow()}>{say.reconnect}</Act>{/if}
   <a class="button small" href={api.download(path, { at: null })} download="{vps.name}.log">
     {say.downloadOutput}

@@ -7,6 +7,7 @@
   import { clock } from '../../state/clock.svelte';
   import Act from '../../components/Act.svelte';
   import ShownOnce from '../../components/ShownOnce.svelte';
+  import Message from '../../components/Message.svelte';
   import type { LoginMail } from './login-mail.svelte';
 
   const { written, mail, onclose }: { written: UserWritten | null; mail: LoginMail; onclose: () => void } =
@@ -31,7 +32,7 @@
         >
           {words.users.mail.send}
         </Act>
-        <p role="status" data-state={order?.state}>{order?.text}</p>
+        <p role="status" data-state={order?.state}><Message text={order?.text ?? ''} /></p>
       </div>
     {/if}
   </ShownOnce>
