@@ -75,17 +75,24 @@ clean:
 build: console
 	PALISADE_NAME_COMMIT=1 PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 scripts/reproducible.sh run cargo build --locked --release -p palisade
 
-##* the Debian package, in target/dist
+##* the Debian packages, in target/dist
 deb: build
 	scripts/setup.sh package
 	scripts/packages.sh python3
 	scripts/package.sh --reproducible $@ target/release/palisade
 
-##* that, a tarball and checksums
+##* those, a tarball, checksums and a signed apt repository (APT_KEY=FINGERPRINT APT_URL=https://apt.example.com)
 release: build
 	scripts/setup.sh package
-	scripts/packages.sh python3
+	scripts/packages.sh python3 gpg gpg-agent
 	scripts/package.sh --reproducible $@ target/release/palisade
+ifeq ($(APT_KEY)$(APT_URL),)
+	@echo 'No apt repository was written, since no key is named. For one in target/dist/apt, run:'
+	@echo "    gpg --quick-generate-key 'Palisade packages' ed25519 sign never    # once; prints the fingerprint"
+	@echo '    make release APT_KEY=FINGERPRINT APT_URL=https://apt.example.com   # where you will serve the folder'
+else
+	scripts/repository.sh "$$APT_KEY" "$$APT_URL" target/dist/apt target/dist/*.deb $(APT_OLDER)
+endif
 
 ##* every long suite that has not passed on this commit (as root; SUITES='kills hosting-*')
 verify:
@@ -158,16 +165,21 @@ erasure: setup-test
 ##@ Long suites: the package (as root)
 
 # TEST_PACKAGE='--suite bookworm' passes options; `tests/package/run.py --help` lists them.
-## installs, upgrades and purges the package on Debian 12 and 13 under systemd
+## installs, upgrades and purges the packages on Debian 12 and 13 under systemd, also with Ansible
 test-package: release
 	scripts/packages.sh mmdebstrap debian-archive-keyring python3 procps openssl
 	tests/package/run.py --dist target/dist $(TEST_PACKAGE)
 
 # TEST_UPGRADE='--suite bookworm' passes options; `tests/package/servers.py --help` lists them.
-## upgrades three hosts from the last release while a telephone system runs and is copied
+## upgrades three hosts and a site from the last release by apt, during calls, copies and backups
 test-upgrade: release setup-test
 	scripts/packages.sh mmdebstrap debian-archive-keyring
 	tests/package/servers.py --dist target/dist $(TEST_UPGRADE)
+
+## follows docs/start.md on bare Debian 12 and 13, from the apt repository to a pulled plug
+test-tutorial: release setup-test
+	scripts/packages.sh rclone pngquant
+	tests/tutorial/run.py --dist target/dist
 
 ## builds the package in a second folder, and compares the two
 test-reproducible: release
@@ -292,6 +304,10 @@ test-calls: setup-test $(BUILD)
 	scripts/packages.sh tshark
 	tests/guest/machine.sh
 	tests/calls/run.py --palisade $(PROGRAM) --seed $(or $(SEED),1) $(SCENARIOS)
+
+## certificates of pebble in a browser and a real phone, through a renewal and a failover
+test-certificates: setup-test $(BUILD)
+	tests/certificates/run.py --palisade $(PROGRAM) $(SCENARIOS)
 
 # SCENARIOS='life troubles' chooses among those of tests/ceph/README.md, and leaves out the tests of the stores.
 ## servers in a pool of a real Ceph: 40 failovers lose no row (COUNT=4: fewer)

@@ -9,6 +9,6 @@ status=0
 target/tools/ruff/bin/ruff check --quiet || status=1
 files -name '*.py' -not -path '*/tests/*' |
     xargs -0 target/tools/mypy/bin/mypy --strict --no-error-summary --cache-dir target/lint/mypy || status=1
-files -name '*.sh' -o -path ./.ci/run -o -path './packaging/debian/p*' \
+files -name '*.sh' -o -path ./.ci/run -o -path './packaging/debian/p*' ! -name '*.control' \
     -o -path '*catalogue*-sip-*' -o -name server-addresses -o -name hetzner-failover | xargs -0 shellcheck --external-sources || status=1
 exit $status

@@ -17,10 +17,11 @@ git -C "$clone" switch --quiet --detach "$(git rev-parse HEAD)"
 mkdir "$clone/target"
 ln -s "$here/target/tools" "$here/target/share" "$clone/target"
 ln -s "$(realpath "${CARGO_HOME:-$HOME/.cargo}")" "$work/cargo"
-(cd "$clone" && CARGO_HOME=$work/cargo TZ=UTC-14 make release)
+(cd "$clone" && CARGO_HOME=$work/cargo TZ=UTC-14 make release APT_KEY= APT_URL=)
 
 rm -rf $kept
-if ! diff --recursive --brief target/dist "$clone/target/dist"; then
+# The apt repository has the same packages, and the time at which it was signed.
+if ! diff --recursive --brief --exclude=apt target/dist "$clone/target/dist"; then
     cp -r "$clone/target/dist" $kept
     echo "the two builds differ; compare target/dist with $kept, for example with diffoscope" >&2
     exit 1

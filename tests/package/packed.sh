@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Packs an earlier commit with its own scripts/package.sh: tests/package/packed.sh COMMIT FILE.deb [BINARY]
-# Without a binary of that commit it is built. The tools are those of `scripts/setup.sh package`.
+# Without a binary of that commit it is built.
 set -euo pipefail
 commit=$1 package=$(realpath "$2") binary=${3:+$(realpath "$3")}
 cd "$(dirname "$0")/../.."
@@ -10,13 +10,14 @@ rm -rf "$source"
 # A clone, because the package's version has the time of the commit.
 git clone --quiet --shared --no-checkout . "$source"
 git -C "$source" switch --quiet --detach "$commit"
-mkdir "$source/target"
+mkdir -p "$source/target" target/tools
 ln -s "$PWD/target/tools" "$PWD/target/share" "$source/target"
 cd "$source"
 if [ -z "$binary" ]; then
     CARGO_PROFILE_DEV_DEBUG=false cargo build --locked -p palisade --target-dir target
     binary=target/debug/palisade
 fi
+scripts/setup.sh package
 scripts/package.sh deb "$binary" >/dev/null
-mv target/dist/*.deb "$package"
+mv target/dist/palisade_*.deb "$package"
 rm -rf "$source"
