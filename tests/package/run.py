@@ -5,6 +5,7 @@ Commands that an administrator would copy are taken from the manual, word by wor
 """
 
 import argparse
+import fcntl
 import json
 import os
 import re
@@ -16,9 +17,12 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
+import playbook
+import signatures
 from machines import HERE, PATIENCE, Machine, Switch, run, wait
+from pages import SOURCE, has, manual
+from repository import Repository
 
-SOURCE = HERE.parent.parent
 WORK = SOURCE / "target/test-package"
 # The last commit without a package. It is too old for a rolling upgrade.
 OLDER = "34251483"
@@ -28,18 +32,8 @@ PASSWORD = "a password of the package test"
 EXPOSURE = 2.5
 
 
-def manual(page, heading, number=0):
-    """A code block of a section."""
-    section = (SOURCE / "docs" / page).read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    return section.split("```\n")[1 + 2 * number]
-
-
-def has(text, *parts):
-    assert all(part in text for part in parts), f"{parts} in:\n{text}"
-
-
 class World:
-    """Machines, and an attacker beside them."""
+    """Machines, and beside them the apt repository and an attacker."""
 
     def __init__(self, cleanup, base, dist, count):
         folder = WORK / f"machines-{os.getpid()}"
@@ -48,7 +42,9 @@ class World:
         self.cleanup, self.dist, self.switch = cleanup, dist, Switch(cleanup)
         self.hosts = [Machine(f"proc{n}", f"10.0.0.{n}", base, folder, self.switch) for n in range(1, count + 1)]
         self.attacker = self.switch.plug(ATTACKER)
+        self.repository = Repository(self.switch, dist.glob("*.deb"))
         for host in self.hosts:
+            self.repository.introduce(host)
             host.boot()
 
     def start(self, namespace, *words):
@@ -124,8 +120,7 @@ class World:
         has(late.sh("systemctl show -p NRestarts palisade"), "NRestarts=0")
 
     def bring_package(self, host):
-        host.sh("rm -f palisade_*.deb")
-        host.put(*self.dist.glob("*.deb"), self.dist / "SHA256SUMS")
+        host.put(*self.dist.glob("palisade_*.deb"), self.dist / "SHA256SUMS")
 
     def purge(self):
         for host in self.hosts:
@@ -143,7 +138,8 @@ def install(world):
     one, two, three = world.hosts
     for host in world.hosts:
         world.bring_package(host)
-        has(host.sh(manual("install.md", "Install the package")), "(commit ", "palisade setup")
+        has(host.sh(manual("install.md", "Install without a repository", 1)), "palisade setup")
+        has(host.sh(manual("install.md", "Check the machine")), "(commit ")
         assert host.says("systemctl is-active palisade") == "inactive\n"
     setup, start = manual("install.md", "Set up the host"), manual("install.md", "Start it")
     said = one.sh(setup, "\n\n10.0.0.2\n\neth9\n\n192.0.2.0/24\n")
@@ -306,7 +302,7 @@ def stop_all(world):
 
 def upgrade(world):
     for host in world.hosts:
-        world.bring_package(host)
+        host.sh(manual("upgrade.md", "Add the repository"))
         commands = manual("upgrade.md", "Upgrade one host")
         if host is world.hosts[-1]:
             host.sh(manual("upgrade.md", "A host that was installed by hand"))
@@ -349,6 +345,8 @@ REBOOT = [World.reboot, World.expect_nothing_lost]
 STORIES = {
     "install": (3, [install, inspect, engines, *FIRST, reload_and_rotate, renew_certificates, support, *REBOOT, support_is_closed, recover, World.purge]),
     "upgrade": (3, [install_older, *FIRST, install_by_hand, stop_all, upgrade, move_out_of_etc, *REBOOT, World.purge]),
+    "repository": (1, signatures.STEPS),
+    "ansible": (4, playbook.STEPS),
     "tarball": (1, [tarball]),
 }
 
@@ -371,15 +369,21 @@ def play(story, base, dist):
 
 def root_of(suite, work=WORK):
     """A minimal system, made again when its recipe changes; None if the mirror lacks Debian 13."""
-    base, recipe = work / suite, HERE / "root.sh"
+    base, script = work / suite, HERE / "root.sh"
+    recipe = script.read_text() + re.findall("^Depends:.*", (SOURCE / "packaging/debian/palisade-host.control").read_text(), re.MULTILINE)[0]
     made = work / f"{suite}.recipe"
-    if not made.exists() or made.read_text() != recipe.read_text():
-        shutil.rmtree(base, ignore_errors=True)
-        code = subprocess.run([recipe, suite, base], check=False).returncode
-        if code == 3 and suite != "bookworm":
-            return None
-        assert code == 0, f"cannot make a root file system of {suite}"
-        shutil.copy(recipe, made)
+    work.mkdir(parents=True, exist_ok=True)
+    # Several suites share these systems.
+    with made.open("a") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if made.read_text() != recipe:
+            made.write_text("")
+            shutil.rmtree(base, ignore_errors=True)
+            code = subprocess.run([script, suite, base], check=False).returncode
+            if code == 3 and suite != "bookworm":
+                return None
+            assert code == 0, f"cannot make a root file system of {suite}"
+            made.write_text(recipe)
     return base
 
 
