@@ -1,6 +1,7 @@
 """Compares what the lists of a host say at two times, while its jobs go on."""
 
 from dataclasses import dataclass, field
+from itertools import zip_longest
 from typing import Any
 
 Row = dict[str, Any]
@@ -18,9 +19,18 @@ MOVING = (
     ".storage.referenced_bytes",
     ".storage.exclusive_bytes",
     ".load",
+    ".survival.loss_seconds",
+    ".newest_point_at",
+    ".state_backed_up_at",
+    ".service.calls",
+    ".service.longest_registration_seconds",
 )
 # The paths at which this version says something else than the last release, each with its reason.
-INTENDED: dict[str, str] = {}
+INTENDED: dict[str, str] = {
+    f"{words}.service.{count}": "the file of phones has a new format, so an upgraded host counts them anew"
+    for words in ("vps list", "vps show pbx")
+    for count in ("phones", "at_least_phones", "addresses", "blocked_addresses")
+}
 
 
 def identity(row: Row) -> str:
@@ -60,7 +70,11 @@ class Comparison:
             for name, value in before.items():
                 self.compare(f"{path}.{name}", value, after.get(name, "(gone)"), row)
         elif before and isinstance(before, list) and isinstance(before[0], dict) and isinstance(after, list):
-            self.compare_rows(path, before, after)
+            if before[0].keys() & {"id", "name", "address"}:
+                self.compare_rows(path, before, after)
+            else:
+                for earlier, later in zip_longest(before, after):
+                    self.compare(path, earlier, later, row)
         elif before == after:
             self.equal += 1
         else:
@@ -71,6 +85,6 @@ class Comparison:
         earlier, later = ({identity(row): row for row in rows} for rows in (before, after))
         assert (len(earlier), len(later)) == (len(before), len(after)), f"{path}: two rows have one identity"
         for name, row in earlier.items():
-            if name in later or row.get("kind") != "base":
+            if name in later or row.get("kind") not in ("base", "sent_to_site"):
                 self.compare(path, row, later.get(name, "(gone)"), row)
         self.compare(f"{path} (order)", [name for name in earlier if name in later], [name for name in later if name in earlier], {})

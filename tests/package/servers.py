@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Upgrades three hosts of the last release, one after the other, while the reference guest holds a call and is copied every minute.
+"""Upgrades three hosts and a site of the last release by apt, one after the other, while the reference guest has calls.
 
-The call may lose no packet, no copy may fail for the versions, and every list must say afterwards what it said before.
+Every minute the guest is copied to a host and to the site, and backed up to a pool and to a repository of restic.
+No call may fail or lose a packet, no copy may fail for the versions, and every list must say afterwards what it said before.
 """
 
 import argparse
@@ -12,21 +13,27 @@ import shutil
 import signal
 import subprocess
 import sys
+import threading
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from lists import Comparison, Row
 from machines import HERE, Machine, Namespace, Switch, run, wait
-from run import SOURCE, WORK, has, manual, root_of
+from pages import SOURCE, has, manual
+from repository import Repository
+from run import WORK, root_of
 
 PBX, SECOND_ADDRESS = "10.77.0.20", "10.78.0.2"
 # The jobs that copy the reference guest every minute, and their commands.
-JOBS = {"offsite": "replication", "minutely": "backup job"}
-LISTS = ["vps list", "replication list", "backup job list", "backup list", "backup dataset list", "network list", "storage list", "template list"]
+JOBS = {"offsite": "replication", "geo": "replication", "minutely": "backup job", "to-restic": "backup job"}
+LISTS = ["vps list", "replication list", "backup job list", "backup list", "backup dataset list", "network list", "storage list", "template list", "site list"]
+RESTIC_PASSWORD = "a password of the upgrade test"
+# A short call waits for so many echoes, which takes about five seconds.
+ECHOES = 16
 RESTART = "systemctl restart palisade-engines"
 # Debian asks this script before the package restarts a service. It holds the first restart, that of
 # the engine service, until the test lets it go on; the answer 101 forbids it.
@@ -45,7 +52,7 @@ def document(host: Machine, words: str) -> Row:
 
 
 class Cluster:
-    """Three machines with a pool each, and a phone on each of two more switches."""
+    """Three hosts and a site with a pool each, the apt repository, and a phone on each of two more switches."""
 
     def __init__(self, cleanup: ExitStack, base: Path, options: argparse.Namespace) -> None:
         folder = options.work / f"machines-{os.getpid()}"
@@ -53,6 +60,9 @@ class Cluster:
         cleanup.callback(shutil.rmtree, folder)
         self.options, switch, lan, other = options, Switch(cleanup), Switch(cleanup), Switch(cleanup)
         self.hosts = [Machine(f"proc{n}", f"10.0.0.{n}", base, folder, switch) for n in (1, 2, 3)]
+        self.site = Machine("far1", "10.0.0.9", base, folder, switch)
+        self.machines = [*self.hosts, self.site]
+        repository = Repository(switch, [options.older, *options.dist.glob("*.deb")])
         self.phone, self.other_phone = lan.plug("10.77.0.200"), other.plug("10.78.0.200")
         self.records = options.work / f"{options.suite}.records"
         shutil.rmtree(self.records, ignore_errors=True)
@@ -62,9 +72,10 @@ class Cluster:
         self.judged: set[str] = set()
         # The run goes on after these, and fails at its end.
         self.faults: list[str] = []
-        self.guest = ""
+        self.guest, self.lost = "", 0
         self.cleanup = cleanup
-        for host in self.hosts:
+        for host in self.machines:
+            repository.introduce(host)
             lan.bridge(host.network, "br0")
             other.bridge(host.network, "br1")
             host.prepare_for_servers()
@@ -95,10 +106,24 @@ class Cluster:
         assert self.asterisk() == self.guest, "Asterisk has been started again"
         self.hears_the_call()
 
-    def begin_the_call(self) -> None:
+    def begin_the_calls(self) -> None:
         self.call = subprocess.Popen([*self.phone.enter, HERE / "call.py", PBX], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.cleanup.callback(self.call.kill)
         self.hears_the_call()
+        self.is_over = threading.Event()
+        self.short_calls = self.cleanup.enter_context(ThreadPoolExecutor()).submit(self.call_again_and_again)
+        self.cleanup.callback(self.is_over.set)
+
+    def call_again_and_again(self) -> int:
+        """The long call would not notice if new calls were refused. Returns their number."""
+        count = 0
+        while not self.is_over.is_set():
+            count += 1
+            said = run([*self.phone.enter, HERE / "call.py", PBX], "\n" * ECHOES, may_fail=True)
+            if not said.endswith(" 0\n200\n"):
+                self.faults.append(f"short call {count}, at {time.strftime('%T')}: {said}")
+                break
+        return count
 
     def hears_the_call(self) -> int:
         """Returns how many of its packets have come back."""
@@ -106,7 +131,9 @@ class Cluster:
         counts = self.call.stdout.readline().split()
         assert counts, "the call has ended"
         heard, lost = map(int, counts)
-        assert not lost, f"the call has lost {lost} of {heard + lost} packets"
+        if lost > self.lost:
+            self.faults.append(f"by {time.strftime('%T')} the call has lost {lost} of {heard + lost} packets")
+        self.lost = lost
         return heard
 
     def runs(self, job: str) -> list[Row]:
@@ -130,7 +157,8 @@ class Cluster:
             trouble = task["fallback_reason"] or (task["problem"] or {}).get("detail")
             was_cut = task["attempt"] > 1 or task["resumed_from"]
             notes = [task["state"], task["sync"], was_cut and "cut and continued", trouble]
-            line = f"{task['kind']} {task['vps']['name']} from {task['host']['name']} to {task['to']['name']}: {', '.join(filter(None, notes))}"
+            to = task["site"] or (task["to"]["name"] if task["to"] else "the repository")
+            line = f"{task['kind']} {task['vps']['name']} from {task['host']['name']} to {to}: {', '.join(filter(None, notes))}"
             lines[line] += 1
             self.copies[task["state"]] += 1
             # A restart can also cut off the answer to a copy that has arrived.
@@ -141,8 +169,17 @@ class Cluster:
         for line, count in lines.items():
             print(f"    {state}: {count} x {line}")
 
+    @contextmanager
+    def without_copies(self) -> Iterator[None]:
+        """Four jobs leave a slow machine no gap of their own."""
+        self.hosts[0].sh("\n".join(f"palisade {kind} pause {job}" for job, kind in JOBS.items()))
+        wait("no copy is at work", lambda: all(run["ended_at"] for job in JOBS for run in self.runs(job)))
+        yield
+        self.hosts[0].sh("\n".join(f"palisade {kind} resume {job}" for job, kind in JOBS.items()))
+
     def read_lists(self) -> dict[str, Row]:
-        return {host.name: wait(f"{host.name} lists while no copy is at work", lambda host=host: lists_of(host)) for host in self.hosts}
+        with self.without_copies():
+            return {host.name: wait(f"{host.name} lists while no copy is at work", lambda host=host: lists_of(host)) for host in self.hosts}
 
     def compare_lists(self, what: str, before: dict[str, Row]) -> None:
         after, comparison = self.read_lists(), Comparison()
@@ -167,7 +204,7 @@ def lists_of(host: Machine) -> Row | None:
     for name in (vps["name"] for vps in lists["vps list"]):
         lists[f"vps show {name}"] = document(host, f"vps show {name}")
         lists[f"vps points {name}"] = rows(host, f"vps points {name}")
-    for kind in JOBS.values():
+    for kind in sorted(set(JOBS.values())):
         for show in (f"{kind} show {job['name']}" for job in lists[f"{kind} list"]):
             runs = document(host, show)["runs"]
             if not all(run["ended_at"] for run in runs):
@@ -178,18 +215,22 @@ def lists_of(host: Machine) -> Row | None:
 
 
 def install_older(cluster: Cluster) -> None:
-    one = cluster.hosts[0]
-    for host in cluster.hosts:
+    one, site = cluster.hosts[0], cluster.site
+    for host in cluster.machines:
         host.put(cluster.options.older)
-        host.sh(f"apt-get install -y ./{cluster.options.older.name} lxc btrfs-progs busybox-static; rm palisade_*.deb")
+        host.sh(f"apt-get install -y ./{cluster.options.older.name} lxc btrfs-progs busybox-static restic openssh-client; rm palisade_*.deb")
     members = " ".join(f"--host {host.name}={host.address}:7100" for host in cluster.hosts)
     one.sh(f"palisade cluster init --out new --device br0 {members}")
     for host in cluster.hosts:
         host.sh("mkdir own")
         run(["cp", "--archive", one.root / "root/new" / host.name, host.root / "root/own"])
-        host.sh(f"palisade setup --from own/{host.name}; systemctl enable --now palisade")
+        host.sh(f"palisade setup --from own/{host.name}")
+        host.sh("cat >>/etc/palisade/palisade.toml; systemctl enable --now palisade", f'[outside]\nallow = ["{site.address}/32"]\n')
+    site.sh(f"palisade cluster init --out new --device br0 --host {site.name}={site.address}:7100")
+    site.sh(f"palisade setup --from new/{site.name}; systemctl enable --now palisade")
+    site.wait_for("palisade cluster status", "enforcing")
     cluster.wait_until_whole()
-    for host in cluster.hosts:
+    for host in cluster.machines:
         host.sh("palisade storage init --path /srv/pool")
     print("    " + "; ".join(one.sh("palisade --version; btrfs --version | sed -n 1p; lxc-start --version").splitlines()))
 
@@ -202,7 +243,21 @@ def start_guest(cluster: Cluster) -> None:
     cluster.registers(cluster.phone, PBX)
     cluster.guest = cluster.asterisk()
     assert cluster.guest.split()[-1] == "TS", f"Asterisk has a special scheduling class: {cluster.guest}"
-    cluster.begin_the_call()
+    cluster.begin_the_calls()
+
+
+def pair_the_site(cluster: Cluster) -> None:
+    cluster.hosts[0].sh("palisade site add far", cluster.site.sh("palisade site invite main --quota 3G 2>/dev/null"))
+
+
+def add_a_restic_repository(cluster: Cluster) -> None:
+    """Over SFTP, on the machine of the site."""
+    one, site = cluster.hosts[0], cluster.site
+    site.sh("apt-get install -y openssh-server; ssh-keygen -q -t ed25519 -N '' -f key; install -D -m 600 key.pub .ssh/authorized_keys")
+    keys = site.sh("echo SFTP_PRIVATE_KEY=$(base64 -w0 key); echo SFTP_HOST_KEY=$(cut -d' ' -f1,2 /etc/ssh/ssh_host_ed25519_key.pub)")
+    one.sh("umask 077; cat >keys.env", keys)
+    place = f"--restic sftp:root@{site.address}:/srv/restic --env-file keys.env --password-stdin"
+    one.sh(f"palisade backup dataset add cloud --host proc3 {place} --with-state --keep-last 64", RESTIC_PASSWORD)
 
 
 def add_jobs(cluster: Cluster) -> None:
@@ -211,6 +266,8 @@ def add_jobs(cluster: Cluster) -> None:
     one.sh("palisade replication add offsite --to proc2 --every 1m --keep 64 --vps pbx --no-measure")
     one.sh("palisade backup dataset add vault --host proc3 --keep-last 64")
     one.sh("palisade backup job add minutely --dataset vault --every 1m --vps pbx")
+    one.sh("palisade replication add geo --to-site far --every 1m --keep 64 --vps pbx --no-measure")
+    one.sh("palisade backup job add to-restic --dataset cloud --every 1m --vps pbx")
 
 
 def run_job(host: Machine, job: str) -> None:
@@ -239,6 +296,9 @@ def make_a_history(cluster: Cluster) -> None:
     one.sh("palisade vps drill early --on proc3")
     one.sh("palisade vps set early --memory 96M --rule sweep=observe --bad-registrations-per-minute 30 --exclude-from-backup always")
     one.sh("palisade vps clone early twin; palisade vps move twin --to proc1; palisade vps stop twin; palisade vps rename twin spare")
+    one.sh("palisade vps create remote --network TRIALS --memory 64M --host proc3")
+    one.sh("palisade replication add from-old --to-site far --every 24h --vps remote --no-measure; palisade replication pause from-old")
+    run_job(one, "from-old")
     # The first copies are full.
     for _ in range(2):
         cluster.copies_by_schedule("all old")
@@ -269,7 +329,7 @@ def upgrade(cluster: Cluster, host: Machine, slow_copy: tuple[Machine, Machine],
     cluster.judge_copies(f"before {host.name}")
     before = cluster.read_lists()
     host.sh(manual("upgrade.md", "Before each host"))
-    host.put(*cluster.options.dist.glob("*.deb"), cluster.options.dist / "SHA256SUMS")
+    host.sh(manual("upgrade.md", "Add the repository"))
     install_during_a_copy(host, *slow_copy, keeps_engines)
     assert runs_installed_program(host, "palisade")
     cluster.wait_until_whole()
@@ -302,6 +362,20 @@ def upgrade_the_source(cluster: Cluster) -> None:
     one, _, three = cluster.hosts
     upgrade(cluster, one, slow_copy=(one, three))
     work_with_both_versions(cluster, "proc3 old", one, three)
+
+
+def upgrade_the_site(cluster: Cluster) -> None:
+    """So far it took copies from a newer host. Now it also takes them from an older one."""
+    site, three = cluster.site, cluster.hosts[2]
+    before = {point["id"] for point in rows(site, "site points")}
+    has(site.sh(manual("upgrade.md", "Add the repository") + manual("upgrade.md", "Upgrade one host")), "Unpacking palisade", "\nactive\n")
+    assert runs_installed_program(site, "palisade") and runs_installed_program(site, "palisade-engines")
+    site.wait_for("palisade cluster status", "enforcing")
+    with cluster.without_copies():
+        cluster.judge_copies("upgrade of the site", has_restarted=True)
+    assert before and before <= {point["id"] for point in rows(site, "site points")}
+    run_job(three, "from-old")
+    cluster.copies_by_schedule("site new")
 
 
 def upgrade_the_last_but_for_its_engines(cluster: Cluster) -> None:
@@ -345,22 +419,46 @@ def change_the_guest(cluster: Cluster) -> None:
     cluster.copies_by_schedule("with a limit and a second card")
 
 
+def add_the_host_package(cluster: Cluster) -> None:
+    has(cluster.hosts[0].sh(manual("install.md", "Install the package")), "Setting up palisade-host")
+    cluster.guest_runs_on()
+
+
+def start_the_copies(cluster: Cluster) -> None:
+    """The site's newest point rests on those of the older version, which also wrote the first backup."""
+    one = cluster.hosts[0]
+    with cluster.without_copies():
+        backups = rows(one, "backup list --dataset cloud --vps pbx")
+        for backup in (backups[-1], backups[0]):
+            print("    " + one.sh(f"palisade backup check {backup['id']}").splitlines()[-1])
+        print("    " + cluster.site.sh("palisade site drill main pbx").splitlines()[-1])
+        has(cluster.site.sh("restic --repo /srv/restic check --no-lock --read-data", RESTIC_PASSWORD), "no errors were found")
+    cluster.judge_copies("at the end")
+
+
 def hang_up(cluster: Cluster) -> None:
     """Asterisk accepts the BYE only if it still knows the call."""
-    print(f"    the call: {cluster.hears_the_call()} packets came back, and none was lost")
+    print(f"    the call: {cluster.hears_the_call()} packets came back, and {cluster.lost} were lost")
     assert cluster.call.communicate()[0] == "200\n"
+    cluster.is_over.set()
+    print(f"    short calls beside it: {cluster.short_calls.result()}")
 
 
 STEPS: list[Callable[[Cluster], None]] = [
     install_older,
     start_guest,
+    pair_the_site,
+    add_a_restic_repository,
     add_jobs,
     make_a_history,
     upgrade_the_target,
     upgrade_the_source,
+    upgrade_the_site,
     upgrade_the_last_but_for_its_engines,
     restart_the_engines,
     change_the_guest,
+    add_the_host_package,
+    start_the_copies,
     hang_up,
 ]
 
@@ -371,11 +469,11 @@ def play(cluster: Cluster) -> None:
         try:
             step(cluster)
         except (Exception, SystemExit):
-            for host in cluster.hosts:
+            for host in cluster.machines:
                 print(f"--- {host.name}\n{host.says('journalctl -n 30; palisade cluster status; palisade vps list; palisade tasks')}")
             raise
         finally:
-            for host in cluster.hosts:
+            for host in cluster.machines:
                 (cluster.records / f"{host.name}.log").write_text(host.says("journalctl -u palisade -u palisade-engines"))
         print(f"{step.__name__} ... done, {time.monotonic() - started:.0f} s", flush=True)
     print(f"    copies: {dict(cluster.copies)}")
