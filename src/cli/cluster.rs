@@ -20,6 +20,7 @@ use projections::read::moment;
 use serde::Serialize;
 
 pub use self::membership::enrol;
+pub(crate) use self::membership::{MAX_INVITED, invite};
 use super::print::{or_dash, or_never};
 use super::table::Table;
 use super::{Failure, Format, Host, Received, ask, output, selftest};

@@ -78,6 +78,12 @@ impl Host {
         (config.is_some() || remote.server.is_some()).then_some(Self { config, remote })
     }
 
+    /// The host with this configuration file, whatever the environment says.
+    pub fn local(config: &Path) -> Self {
+        let remote = Remote { server: None, ca: None, token_file: None, read: std::sync::OnceLock::new() };
+        Self { config: Some(config.to_owned()), remote }
+    }
+
     /// Whether the host's files may be on another machine.
     pub fn is_remote(&self) -> bool {
         self.server().is_some()

@@ -1,53 +1,70 @@
-//! `palisade setup`: asks what a host needs, and writes its files where the service expects them.
+//! `palisade setup`: makes a machine a host, with its bridge, its files, its services and its pool.
+//!
+//! Each step first looks at what is there. So a second run changes nothing, and finishes a run that
+//! was interrupted. The disk is erased only after the cluster has admitted the host.
 
 #![expect(
     clippy::disallowed_methods,
-    reason = "the command line is a shell: it reads answers and writes files"
+    reason = "the command line is a shell: it reads answers, writes files and runs the system's tools"
 )]
 
 mod answers;
+mod arguments;
+mod bridge;
+mod dialogue;
+mod disks;
+mod first_host;
+mod identity;
+mod machine;
+mod pool;
 
 use std::fs;
-use std::io::{self, BufRead, IsTerminal, Read};
-use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use actuators::{firewall, system};
 use anyhow::Context;
-use clap::Args;
+use api_types::cluster::Cluster;
+use config::Config;
 use config::installation::{InstallError, Installation, USUAL_STATE};
-use config::provision::{self, CONFIGURATION, FirewallSwitch, NewCluster, NewHost};
-use consensus::rt::join::JoinToken;
-use ipnet::IpNet;
-use log_format::ids::ClusterId;
+use log_format::ids::HostId;
+use serde_json::{Map, Value};
 
-use self::answers::Cluster;
-use super::cluster::enrol;
-use super::finding::report;
+pub(crate) use self::answers::Invitation;
+pub use self::arguments::Arguments;
+use self::dialogue::Dialogue;
+use self::identity::Identity;
+use super::finding::{Health, report};
 use super::host::USUAL_CONFIG;
-use super::print::plain;
-use super::{Failure, Format, check, output, secret};
+use super::{Failure, Format, Host, ask, check, cluster, output, print};
 
-/// Wrong answers to one question, after which a script is taken to be broken.
-const MAX_TRIES: usize = 10;
-/// Bytes of an answer: room for the longest list of networks.
-const LONGEST: u64 = 16_384;
+/// Exists from a new host's first file until its last line is printed.
+const UNFINISHED: &str = "/etc/palisade/setup-unfinished";
+const UNIT: &str = "palisade.service";
+/// With the first host these make the three that a failover needs.
+const USUAL_INVITED: u8 = 2;
 
-#[derive(Args)]
-pub struct Arguments {
-    /// Ask nothing, and move the stopped host in this folder into place: a folder of `palisade
-    /// cluster init`, or /etc/palisade of an older installation
-    #[arg(long, value_name = "DIR")]
-    from: Option<PathBuf>,
-    /// Port of this host's console
-    #[arg(long, value_name = "PORT", default_value_t = 8443, conflicts_with = "from", value_parser = clap::value_parser!(u16).range(1..))]
-    console_port: u16,
-    /// Configuration file to write
-    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
-    config: PathBuf,
-    /// Folder for keys and data. Its owner gets all of the host's files
-    #[arg(long, value_name = "DIR", default_value = USUAL_STATE)]
-    state: PathBuf,
+/// What a run has done, for its last lines and its JSON.
+#[derive(Default)]
+struct Outcome {
+    changes: Vec<String>,
+    members: Map<String, Value>,
+}
+
+impl Outcome {
+    fn changed(&mut self, what: impl Into<String>) {
+        let what = what.into();
+        println!("{}", print::plain(&what));
+        self.changes.push(what);
+    }
+
+    fn set(&mut self, member: &str, value: impl ToString) {
+        self.members.insert(member.to_owned(), value.to_string().into());
+    }
+
+    /// Shows a secret once: as text below its heading, or in the JSON.
+    fn secret(&mut self, member: &str, heading: &str, secret: &str) {
+        self.set(member, secret);
+        print::secret(format_args!("\n{heading}\n  {secret}\n"));
+    }
 }
 
 impl From<InstallError> for Failure {
@@ -68,17 +85,160 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     if let Some(folder) = &arguments.from {
         return install(&installation, folder);
     }
-    let staging = installation.prepare()?;
-    let cluster = ask("Start a new cluster, or join one? (new, join)", "new", answers::cluster)?;
-    let host = ask_for_host(arguments.console_port)?;
-    let question = "Your own networks, which this host never blocks (offices, carriers, monitoring)";
-    let networks = ask(question, "none", answers::networks)?;
-    match cluster {
-        Cluster::New => found(host, &staging)?,
-        Cluster::Join => join(host, &staging)?,
+    let dialogue = Dialogue::of(&arguments.given);
+    if dialogue == Dialogue::Piped {
+        let staging = installation.prepare()?;
+        let identity = Identity::ask(arguments, dialogue, || Ok(None))?;
+        identity.write(&staging)?;
+        return install(&installation, &staging);
     }
-    exempt(&networks, &staging.join(CONFIGURATION))?;
-    install(&installation, &staging)
+    let mut outcome = Outcome::default();
+    let ended = output::aside(|| match why_no_service(arguments) {
+        None => whole_host(arguments, &installation, &mut outcome),
+        Some(reason) if arguments.given.needs_service() => Err(Failure::Refused(format!(
+            "{reason}, so setup only writes the host's files; leave out the options for servers and for the first host"
+        ))),
+        Some(_) => only_files(arguments, &installation, &mut outcome),
+    });
+    if ended.is_ok() && outcome.changes.is_empty() {
+        println!("Nothing was changed.");
+    }
+    output::merge(&outcome.members);
+    output::set("changed", &!outcome.changes.is_empty());
+    output::set("changes", &outcome.changes);
+    ended
+}
+
+fn why_no_service(arguments: &Arguments) -> Option<&'static str> {
+    if arguments.config != Path::new(USUAL_CONFIG) || arguments.state != Path::new(USUAL_STATE) {
+        Some("the service does not use this --config or --state")
+    } else if !rustix::process::geteuid().is_root() {
+        Some("you are not root")
+    } else if !Path::new("/run/systemd/system").exists() || !machine::succeeds("systemctl", &["cat", UNIT]) {
+        Some("this machine lacks systemd or the package's service")
+    } else {
+        None
+    }
+}
+
+fn only_files(
+    arguments: &Arguments,
+    installation: &Installation,
+    outcome: &mut Outcome,
+) -> Result<(), Failure> {
+    if !is_set_up(arguments, installation, outcome)? {
+        let staging = installation.prepare()?;
+        Identity::ask(arguments, Dialogue::of(&arguments.given), || Ok(None))?.write(&staging)?;
+        adopt(installation, &staging, outcome)?;
+    }
+    let config = load(installation, outcome)?;
+    report(&check::findings(&config), Format::Text)?;
+    print_how_to_start(installation.configuration());
+    Ok(())
+}
+
+fn whole_host(
+    arguments: &Arguments,
+    installation: &Installation,
+    outcome: &mut Outcome,
+) -> Result<(), Failure> {
+    let (given, dialogue) = (&arguments.given, Dialogue::of(&arguments.given));
+    let _alone = machine::lock()?;
+    bridge::undo_unconfirmed(outcome)?;
+    let mut bridge = None;
+    let new = if is_set_up(arguments, installation, outcome)? {
+        bridge = bridge::choose(given, dialogue, bridge::Proposal::None)?;
+        None
+    } else {
+        let staging = installation.prepare()?;
+        let identity = Identity::ask(arguments, dialogue, || {
+            bridge = bridge::choose(given, dialogue, bridge::Proposal::Uplink)?;
+            Ok(bridge.as_ref().map(|bridge| bridge.name().to_owned()))
+        })?;
+        Some((identity, staging))
+    };
+    // A new host is asked before anything changes. An older one may have a pool, which only it knows.
+    let disks = new.as_ref().map(|_| pool::choose(given, dialogue)).transpose()?;
+    first_host::check(given, bridge.as_ref())?;
+    bridge.iter().try_for_each(|bridge| bridge.make(dialogue, outcome))?;
+    if let Some((identity, staging)) = new {
+        machine::write(Path::new(UNFINISHED), "`palisade setup` finishes this host.\n")?;
+        identity.write(&staging)?;
+        adopt(installation, &staging, outcome)?;
+    }
+    let config = load(installation, outcome)?;
+    bridge.iter().for_each(|bridge| bridge.warn_if_unwatched(&config));
+    let host = Host::local(installation.configuration());
+    start(&config, &host, outcome)?;
+    pool::make(disks, given, &host, outcome)?;
+    let is_first = config.host == HostId::new(1);
+    let dialogue = if is_first { dialogue } else { Dialogue::Silent };
+    first_host::Steps { given, dialogue, host: &host, outcome }.run(bridge.as_ref())?;
+    let console = host.client()?.console_url().to_owned();
+    println!("The console of {}: {console}", config.name);
+    outcome.set("console", console);
+    if Path::new(UNFINISHED).exists() {
+        if is_first {
+            first_host::show_way_in(&host, outcome)?;
+        }
+        let invited = given.invite.unwrap_or(if is_first { USUAL_INVITED } else { 0 });
+        if 0 < invited {
+            outcome.set("join", cluster::invite(&host, invited)?);
+        }
+        fs::remove_file(UNFINISHED).with_context(|| format!("remove {UNFINISHED}"))?;
+        outcome.changes.push("finished the host".to_owned());
+    }
+    Ok(())
+}
+
+/// Whether the host has its files, once those of an interrupted run are in place.
+fn is_set_up(
+    arguments: &Arguments,
+    installation: &Installation,
+    outcome: &mut Outcome,
+) -> Result<bool, Failure> {
+    if let Some(staging) = installation.interrupted()? {
+        adopt(installation, &staging, outcome)?;
+    }
+    let exists = installation.configuration().exists();
+    if exists {
+        identity::compare(&arguments.given, &config::load(installation.configuration())?)?;
+    }
+    Ok(exists)
+}
+
+fn adopt(installation: &Installation, staging: &Path, outcome: &mut Outcome) -> Result<(), Failure> {
+    installation.adopt(staging)?;
+    outcome.changed(format!("wrote {}", installation.configuration().display()));
+    Ok(())
+}
+
+fn load(installation: &Installation, outcome: &mut Outcome) -> Result<Config, Failure> {
+    let config = config::load(installation.configuration())?;
+    outcome.set("host", config.host);
+    outcome.set("configuration", installation.configuration().display());
+    Ok(config)
+}
+
+fn start(config: &Config, host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
+    if !["is-enabled", "is-active"].iter().all(|is| machine::succeeds("systemctl", &[is, UNIT])) {
+        let mut findings = check::findings(config);
+        if !findings.iter().any(|finding| finding.health == Health::Bad) {
+            findings.retain(|finding| finding.health == Health::Limited);
+        }
+        report(&findings, Format::Text)?;
+        machine::run("systemctl", &["enable", "--now", UNIT])?;
+        outcome.changed(format!("started {} as host {}", config.name, config.host));
+    }
+    let has_caught_up = || {
+        let answer = ask::block_on(host.client()?.ask("GET", "/cluster", None))?;
+        let is_current = answer.behind.is_none() && ask::read::<Cluster>(answer)?.leader.is_some();
+        is_current.then_some(()).ok_or(Failure::NoLeader)
+    };
+    machine::retry(machine::PATIENCE, has_caught_up).inspect_err(|_| {
+        let port = config.cluster.listen.port();
+        eprintln!("The other hosts must reach this one on port {port}. Then run `palisade setup` again.");
+    })
 }
 
 /// Moves a host into place, checks it and says how to start it.
@@ -93,109 +253,14 @@ pub(crate) fn install(installation: &Installation, folder: &Path) -> Result<(), 
     output::set("configuration", &file.to_string_lossy());
     println!("host {}: {}", config.host, file.display());
     report(&check::findings(&config), Format::Text)?;
+    print_how_to_start(file);
+    Ok(())
+}
+
+fn print_how_to_start(file: &Path) {
     if file == Path::new(USUAL_CONFIG) {
         println!("Start it with `systemctl enable --now palisade`.");
     } else {
         println!("Start it with `palisade serve --config {}`.", file.display());
     }
-    Ok(())
-}
-
-fn ask_for_host(console_port: u16) -> Result<NewHost, Failure> {
-    let present = firewall::devices().context("list the network devices")?;
-    let machine = system::machine_name().to_ascii_lowercase();
-    let usual = machine.split('.').next().filter(|name| config::is_name(name)).unwrap_or_default();
-    let name = ask("Name of this host", usual, answers::name)?;
-    let first = present.iter().find_map(|device| device.addresses.first());
-    let usual = first.map(ToString::to_string).unwrap_or_default();
-    let question = "Address on which other hosts and browsers reach this host";
-    let address = ask(question, &usual, |answer| answers::own_address(answer, &present, console_port))?;
-    let holder = present.iter().find(|device| device.addresses.contains(&address.ip()));
-    let usual = holder.map_or("none", |device| device.name.as_str());
-    let question = "Devices on which SIP arrives (on a hypervisor: the bridge of the guests)";
-    let devices = ask(question, usual, |answer| answers::devices(answer, &present))?;
-    let console = SocketAddr::new(address.ip(), console_port);
-    Ok(NewHost {
-        name,
-        address,
-        console,
-        plain_console: false,
-        devices,
-        playback: None,
-        firewall: FirewallSwitch::On,
-    })
-}
-
-/// Writes the only host of a new cluster into `folder`.
-fn found(host: NewHost, folder: &Path) -> Result<(), Failure> {
-    let (all, name) = (folder.with_extension("cluster"), host.name.clone());
-    let cluster = NewCluster { id: ClusterId::new(system::random()?), hosts: vec![host] };
-    provision::provision(&cluster, &all)?;
-    let moved = fs::rename(all.join(name), folder).and_then(|()| fs::remove_dir_all(&all));
-    Ok(moved.with_context(|| format!("write {}", folder.display()))?)
-}
-
-/// Joins into `folder`. A refused name, token or address can be corrected.
-fn join(mut host: NewHost, folder: &Path) -> Result<(), Failure> {
-    let mut usual = String::new();
-    for _ in 0..MAX_TRIES {
-        let via = ask("Address of any host of the cluster", &usual, answers::address)?;
-        match enrol(&host, &[], (via, &ask_for_token()?), folder) {
-            Ok(_) => return Ok(()),
-            // The cluster has admitted the host, so another try would leave a dead member.
-            Err(failure) if folder.exists() => return Err(failure),
-            Err(failure) => failure.print(),
-        }
-        usual = via.to_string();
-        host.name = ask("Name of this host", &host.name, answers::name)?;
-    }
-    Err(too_many())
-}
-
-fn ask_for_token() -> Result<JoinToken, Failure> {
-    eprintln!("`palisade cluster token add` on that host prints a token.");
-    for _ in 0..MAX_TRIES {
-        match JoinToken::parse(&secret::read("join token", None)?) {
-            Ok(token) => return Ok(token),
-            Err(error) => eprintln!("{error}"),
-        }
-    }
-    Err(too_many())
-}
-
-fn exempt(networks: &[IpNet], file: &Path) -> anyhow::Result<()> {
-    let networks: Vec<String> = networks.iter().map(ToString::to_string).collect();
-    let section = format!("[firewall]\nnever_block = {networks:?}\n");
-    let written =
-        fs::read_to_string(file).and_then(|text| fs::write(file, text.replace("[firewall]\n", &section)));
-    written.with_context(|| format!("write {}", file.display()))
-}
-
-/// Asks until `read` accepts the answer. An empty answer stands for `usual`.
-fn ask<T>(question: &str, usual: &str, read: impl Fn(&str) -> Result<T, String>) -> Result<T, Failure> {
-    let hint = if usual.is_empty() { String::new() } else { format!(" [{usual}]") };
-    for _ in 0..MAX_TRIES {
-        eprint!("{question}{hint}: ");
-        let mut line = Vec::new();
-        let length =
-            io::stdin().lock().take(LONGEST).read_until(b'\n', &mut line).context("read the answer")?;
-        if length == 0 || !io::stdin().is_terminal() {
-            eprintln!();
-        }
-        if length == 0 {
-            return Err(Failure::Usage(
-                "the input ended before the last question; no host is set up".to_owned(),
-            ));
-        }
-        let line = String::from_utf8_lossy(&line);
-        match read(Some(line.trim()).filter(|answer| !answer.is_empty()).unwrap_or(usual)) {
-            Ok(answer) => return Ok(answer),
-            Err(reason) => eprintln!("{}", plain(&reason)),
-        }
-    }
-    Err(too_many())
-}
-
-fn too_many() -> Failure {
-    Failure::Usage(format!("{MAX_TRIES} wrong answers to one question; no host is set up"))
 }

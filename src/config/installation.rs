@@ -85,13 +85,38 @@ impl Installation {
     /// Makes both folders, and refuses a machine that has a host. Returns a folder in which a new
     /// host can be prepared.
     pub fn prepare(&self) -> Result<PathBuf, InstallError> {
-        let staging = self.folder().join("new-host");
+        let staging = self.staging();
         unused([&self.configuration, &self.keys(), &self.data()])?;
         if staging.exists() {
             return Err(InstallError::Unfinished(staging));
         }
         self.make_folders()?;
         Ok(staging)
+    }
+
+    /// The folder of a new host that an interrupted setup has not moved into place. Removes what
+    /// is of no use: a folder that was half written, and half of a move.
+    pub fn interrupted(&self) -> anyhow::Result<Option<PathBuf>> {
+        let staging = self.staging();
+        let clear = |path: &Path| match path.exists() {
+            true => remove(path).with_context(|| format!("remove {}", path.display())),
+            false => Ok(()),
+        };
+        if self.configuration.exists() {
+            return Ok(None);
+        }
+        clear(&staging.with_extension("cluster"))?;
+        if !staging.join(CONFIGURATION).exists() {
+            return clear(&staging).map(|()| None);
+        }
+        for copy in fs::read_dir(self.keys()).into_iter().flatten().flatten() {
+            if fs::read(staging.join(copy.file_name())).ok() == Some(fs::read(copy.path())?) {
+                clear(&copy.path())?;
+            }
+        }
+        // They stay if they hold anything else, and the move is then refused.
+        [self.keys(), self.data()].iter().for_each(|folder| drop(fs::remove_dir(folder)));
+        Ok(Some(staging))
     }
 
     /// Moves the stopped host in `folder` here. Returns its data directory if that stays where it
@@ -224,6 +249,10 @@ impl Installation {
 
     fn folder(&self) -> &Path {
         self.configuration.parent().unwrap_or(Path::new("/"))
+    }
+
+    fn staging(&self) -> PathBuf {
+        self.folder().join("new-host")
     }
 
     fn keys(&self) -> PathBuf {

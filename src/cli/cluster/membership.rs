@@ -22,11 +22,16 @@ use serde::de::IgnoredAny;
 
 use crate::host::USUAL_CONFIG;
 use crate::print::{self, or_never, plain};
+use crate::setup::Invitation;
 use crate::table::Table;
 use crate::{Failure, Format, Host, ask, block_on, output, secret, setup};
 
 /// How many hosts a join may be redirected to: leadership can move meanwhile.
 const MAX_HOPS: usize = 4;
+/// A cluster has 31 hosts at most.
+pub(crate) const MAX_INVITED: i64 = 30;
+/// The longest life of a token.
+const MAX_MINUTES: u64 = 15;
 
 #[derive(Subcommand)]
 pub enum Token {
@@ -43,11 +48,14 @@ pub enum Token {
 #[derive(Args)]
 pub struct Issue {
     /// Minutes until the token expires, up to 15
-    #[arg(long, value_name = "MINUTES", default_value_t = 15, value_parser = clap::value_parser!(u64).range(1..=15))]
+    #[arg(long, value_name = "MINUTES", default_value_t = MAX_MINUTES, value_parser = clap::value_parser!(u64).range(1..=MAX_MINUTES))]
     minutes: u64,
     /// Role of the new host
     #[arg(long, value_enum, default_value = "voter-capable")]
     role: Role,
+    /// Print a whole line of `palisade setup` instead, to paste on this many new hosts
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=MAX_INVITED))]
+    hosts: Option<u8>,
     #[command(flatten)]
     host: Host,
 }
@@ -170,9 +178,50 @@ struct Issued {
     role: HostRole,
 }
 
-/// The secret is made here and printed once. The cluster gets only a key that verifies it.
 fn issue(arguments: &Issue) -> Result<(), Failure> {
-    let Issue { minutes, role, host } = arguments;
+    match arguments.hosts {
+        Some(hosts) => output::set("join", &output::aside(|| print_line(arguments, hosts))?.to_string()),
+        None => print::secret(format_args!("{}", new_token(arguments)?)),
+    }
+    Ok(())
+}
+
+/// Prints the line with which this many hosts join.
+pub(crate) fn invite(host: &Host, hosts: u8) -> Result<Invitation, Failure> {
+    print_line(
+        &Issue { minutes: MAX_MINUTES, role: Role::VoterCapable, hosts: None, host: host.clone() },
+        hosts,
+    )
+}
+
+fn print_line(arguments: &Issue, hosts: u8) -> Result<Invitation, Failure> {
+    let Issue { minutes, host, .. } = arguments;
+    let own = ask::get::<Cluster>(host, "/cluster")?.hosts.into_iter().find(|row| row.this);
+    let via = own.and_then(|row| row.address?.parse().ok()).context("the host does not name its address")?;
+    let options = if host.is_remote() { String::new() } else { shared_options(&host.load()?) };
+    let invitation =
+        Invitation { via, tokens: (0..hosts).map(|_| new_token(arguments)).collect::<Result<_, _>>()? };
+    if !output::is_json() {
+        let (hosts, time) = (
+            print::counted(hosts.into(), "new host", "new hosts"),
+            print::counted(*minutes, "minute", "minutes"),
+        );
+        eprintln!("Paste this line on {hosts} within {time}, and keep it secret:");
+    }
+    print::secret(format_args!("palisade setup{options} --join '{invitation}'"));
+    Ok(invitation)
+}
+
+/// The options that give a new host the networks of this one.
+fn shared_options(config: &config::Config) -> String {
+    let own = Vec::from_iter(config.firewall.never_block.iter().map(ToString::to_string)).join(",");
+    let outside = Vec::from_iter(config.outside.allow.iter().map(ToString::to_string)).join(",");
+    let own = format!(" --own-networks {}", if own.is_empty() { "none" } else { &own });
+    if outside.is_empty() { own } else { format!("{own} --outside-allow {outside}") }
+}
+
+/// The secret is made here and printed once. The cluster gets only a key that verifies it.
+fn new_token(Issue { minutes, role, host, hosts: _ }: &Issue) -> Result<JoinToken, Failure> {
     let authority = oldest_authority(host)?;
     let (mut id, mut secret) = ([0; 16], [0; 32]);
     for bytes in [id.as_mut_slice(), secret.as_mut_slice()] {
@@ -189,8 +238,7 @@ fn issue(arguments: &Issue) -> Result<(), Failure> {
     let body = PostJoinToken { id, verifier, role, seconds: minutes.saturating_mul(60) };
     ask::send::<IgnoredAny>(host, "POST", "/join-tokens", &body)?;
     output::merge(&Issued { token: token.to_string(), id: body.id, role: body.role });
-    print::secret(format_args!("{token}"));
-    Ok(())
+    Ok(token)
 }
 
 /// The key hash by which a new host recognises the cluster.

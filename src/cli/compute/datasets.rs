@@ -1,6 +1,6 @@
 //! `palisade backup dataset`: the pools and restic repositories that hold backups.
 
-mod env_file;
+pub(crate) mod env_file;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -195,9 +195,7 @@ impl Keys {
     /// The password and the variables.
     fn read(&self) -> Result<(Option<String>, Option<Variables>), Failure> {
         let mut variables = self.env_file.as_deref().map(env_file::read).transpose()?;
-        // A file that was written for restic itself has these two.
-        let [in_file, _] =
-            ["RESTIC_PASSWORD", "RESTIC_REPOSITORY"].map(|name| variables.as_mut()?.remove(name));
+        let in_file = variables.as_mut().and_then(env_file::take_password);
         let typed = self.password_stdin.then(|| secret::read("repository's password", None)).transpose()?;
         Ok((typed.or(in_file), variables))
     }

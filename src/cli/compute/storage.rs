@@ -261,7 +261,7 @@ pub(super) fn query_capabilities(client: &Client) -> Option<HostCapabilities> {
 
 /// Starts the engine service if it is not running, through systemd if the package's unit applies
 /// and otherwise directly. Returns the capabilities that the service reports.
-pub(super) fn ensure_engine_service_runs(
+pub(crate) fn ensure_engine_service_runs(
     Config { data, engines: own, .. }: &Config,
 ) -> Result<HostCapabilities, Failure> {
     let (client, (unit, folder)) = (Client::at(own.clone()), ENGINE_UNIT_AND_DIRECTORY);

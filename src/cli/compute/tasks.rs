@@ -276,7 +276,7 @@ pub(super) fn poll<T: DeserializeOwned>(
 }
 
 /// Waits for a task to end. A failed or cancelled task gives an error.
-pub(super) fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Failure> {
+pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Failure> {
     let mut notes = Notes::default();
     let waiting = |task: &VpsTask| {
         format_long_wait(task).iter().for_each(|wait| notes.print_once(&task.id, wait));

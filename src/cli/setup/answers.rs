@@ -1,18 +1,51 @@
 //! Reads the answers of `palisade setup`. An error quotes the answer and shows a right one.
 
+use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use actuators::firewall::Device;
 use config::{never_block, provision};
+use consensus::rt::join::JoinToken;
 use ipnet::IpNet;
 
 /// The port for other hosts, if an answer has none.
 const USUAL_PORT: u16 = 7_100;
+/// The port of a mail server, if an answer has none (RFC 6409).
+const SUBMISSION_PORT: u16 = 587;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cluster {
     New,
     Join,
+}
+
+/// The value of `--join`. A token admits one host, so it has one for each.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Invitation {
+    pub via: SocketAddr,
+    pub tokens: Vec<JoinToken>,
+}
+
+impl Invitation {
+    /// Whether its tokens name the authority with this hash, which is their second part.
+    pub(super) fn is_from(&self, authority: [u8; 32]) -> bool {
+        let named = |token: &JoinToken| token.to_string().split('.').nth(1).map(str::to_owned);
+        self.tokens.iter().all(|token| named(token) == named(&JoinToken::new(authority, [0; 16], [0; 32])))
+    }
+}
+
+impl fmt::Display for Invitation {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}", self.via)?;
+        self.tokens.iter().try_for_each(|token| write!(out, ",{token}"))
+    }
+}
+
+/// A subnet of the bridge.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Subnet {
+    pub range: IpNet,
+    pub gateway: IpAddr,
 }
 
 pub(super) fn cluster(answer: &str) -> Result<Cluster, String> {
@@ -79,8 +112,75 @@ pub(super) fn networks(answer: &str) -> Result<Vec<IpNet>, String> {
     items(answer).map(network).collect()
 }
 
+/// An error quotes nothing, since the answer has secrets.
+pub(super) fn invitation(answer: &str) -> Result<Invitation, String> {
+    let form =
+        "it is not ADDRESS,TOKEN; `palisade cluster token add --hosts 1` on a host prints the whole line";
+    let mut parts = items(answer.trim().trim_matches('\''));
+    let via = parts.next().and_then(|first| address(first).ok()).ok_or(form)?;
+    let tokens: Vec<_> =
+        parts.map(JoinToken::parse).collect::<Result<_, _>>().map_err(|why| why.to_string())?;
+    if tokens.is_empty() { Err(form.to_owned()) } else { Ok(Invitation { via, tokens }) }
+}
+
+/// The subnet of a range, and the range as the API takes it.
+pub(super) fn server_addresses(answer: &str, subnets: &[Subnet]) -> Result<(Subnet, String), String> {
+    let ends =
+        answer.split_once('-').map(|(first, last)| [first, last].map(|end| end.trim().parse::<IpAddr>()));
+    let Some([Ok(first), Ok(last)]) = ends else {
+        return Err(format!("'{answer}' is not a first and a last address, such as 192.0.2.20-192.0.2.99"));
+    };
+    if last < first {
+        return Err(format!("'{answer}' runs backwards; write {last}-{first}"));
+    }
+    let subnet = subnets.iter().find(|subnet| subnet.range.contains(&first) && subnet.range.contains(&last));
+    subnet.map(|subnet| (*subnet, format!("{first}-{last}"))).ok_or_else(|| {
+        format!("'{answer}' is not in {}; `palisade network add` takes any other network", ranges(subnets))
+    })
+}
+
+pub(super) fn ranges(subnets: &[Subnet]) -> String {
+    match subnets {
+        [] => "a subnet that the bridge shares with its gateway".to_owned(),
+        _ => Vec::from_iter(subnets.iter().map(|subnet| subnet.range.to_string())).join(" or "),
+    }
+}
+
+/// Catches an answer to another question. The cluster checks the rest.
+pub(super) fn email(answer: &str) -> Result<String, String> {
+    let parts = answer.split_once('@').filter(|(user, domain)| !user.is_empty() && !domain.is_empty());
+    let address = parts.filter(|_| !answer.contains(' ')).map(|_| answer.to_owned());
+    address.ok_or_else(|| format!("'{answer}' is not an e-mail address, such as noc@example.com"))
+}
+
+pub(super) fn mail_server(answer: &str) -> Result<(String, u16), String> {
+    let (name, port) = match answer.rsplit_once(':').filter(|_| answer.parse::<IpAddr>().is_err()) {
+        Some((name, port)) => (name.trim_matches(['[', ']']), port.parse().ok()),
+        None => (answer, Some(SUBMISSION_PORT)),
+    };
+    let port = port.filter(|port| *port != 0 && !name.is_empty() && !name.contains([' ', '/', '@']));
+    port.map(|port| (name.to_owned(), port)).ok_or_else(|| {
+        format!("'{answer}' is not a mail server, such as mail.example.com or mail.example.com:465")
+    })
+}
+
+pub(super) fn text(answer: &str) -> Result<String, String> {
+    if answer.is_empty() {
+        Err("it is empty; write none to leave it out".to_owned())
+    } else {
+        Ok(answer.to_owned())
+    }
+}
+
+/// Also accepts `none`.
+pub(super) fn optional<T>(
+    read: impl Fn(&str) -> Result<T, String>,
+) -> impl Fn(&str) -> Result<Option<T>, String> {
+    move |answer| (answer != "none").then(|| read(answer)).transpose()
+}
+
 /// The items of a list with commas or spaces; `none` has no items.
-fn items(answer: &str) -> impl Iterator<Item = &str> {
+pub(super) fn items(answer: &str) -> impl Iterator<Item = &str> {
     answer.split([',', ' ', '\t']).filter(move |item| !item.is_empty() && answer != "none")
 }
 
@@ -111,6 +211,40 @@ mod tests {
             "[192.0.2.0/24, 10.0.0.7/32]"
         );
         assert_eq!(cluster("Join"), Ok(Cluster::Join));
+    }
+
+    #[test]
+    fn an_invitation_is_read_as_it_is_printed_and_never_quoted() {
+        let tokens = Vec::from([1, 2].map(|id| JoinToken::new([7; 32], [id; 16], [9; 32])));
+        let printed = Invitation { via: "[2001:db8::1]:7100".parse().unwrap(), tokens };
+        assert_eq!(invitation(&format!("'{printed}'\n")).unwrap(), printed);
+        assert!(printed.is_from([7; 32]) && !printed.is_from([8; 32]));
+        let line = printed.to_string();
+        for cut in [&line[..18], &line[19..], &line[..line.len() - 5]] {
+            assert!(!invitation(cut).unwrap_err().contains("CQkJ"), "{cut}");
+        }
+    }
+
+    #[test]
+    fn servers_get_a_range_in_a_subnet_of_the_bridge() {
+        let subnet = Subnet { range: "192.0.2.0/24".parse().unwrap(), gateway: "192.0.2.1".parse().unwrap() };
+        let read = |answer| server_addresses(answer, &[subnet]);
+        assert_eq!(read("192.0.2.20 - 192.0.2.99"), Ok((subnet, "192.0.2.20-192.0.2.99".to_owned())));
+        assert!(read("192.0.2.20-99").unwrap_err().contains("such as"));
+        assert!(read("192.0.2.9-192.0.2.2").unwrap_err().contains("backwards"));
+        assert!(read("192.0.2.9-192.0.3.2").unwrap_err().contains("not in 192.0.2.0/24"));
+    }
+
+    #[test]
+    fn a_mail_server_may_have_a_port() {
+        for (answer, name, port) in
+            [("mx", "mx", 587), ("mx:465", "mx", 465), ("::1", "::1", 587), ("[::1]:25", "::1", 25)]
+        {
+            assert_eq!(mail_server(answer), Ok((name.to_owned(), port)));
+        }
+        assert!(
+            ["", "mx:", "mx:0", "smtp://mx:25", "noc@mx"].iter().all(|wrong| mail_server(wrong).is_err())
+        );
     }
 
     #[test]

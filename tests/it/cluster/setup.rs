@@ -28,6 +28,10 @@ impl Machine {
         self.setup(&self.path("etc/palisade.toml"), &["--console-port", &port], answers)
     }
 
+    fn with(&self, options: &[&str]) -> (Option<i32>, String) {
+        self.setup(&self.path("etc/palisade.toml"), &[options, &["--format", "json"]].concat(), "")
+    }
+
     fn setup(&self, config: &Path, arguments: &[&str], answers: &str) -> (Option<i32>, String) {
         let mut setup = Command::new(binary());
         setup.arg("setup").arg("--config").arg(config).arg("--state").arg(self.path("var")).args(arguments);
@@ -102,6 +106,49 @@ fn a_host_joins_after_a_wrong_address_and_a_wrong_token() {
     assert!(code == Some(0) && said.contains("host 2: "), "{said}");
     assert!(said.contains(&format!("[{nobody}]")) && !said.contains(&token), "{said}");
     machine.start_in(&mut cluster);
+}
+
+#[test]
+fn one_line_admits_two_hosts_and_a_second_run_changes_nothing() {
+    let mut cluster = Cluster::start(1);
+    let said = cluster.says(0, &["cluster", "token", "add", "--hosts", "2"]);
+    let line = said.split('\'').nth(1).unwrap();
+    let join = |machine: &Machine, name: &str| {
+        let (address, port) = (free_address().to_string(), free_address().port().to_string());
+        machine.with(&["--join", line, "--name", name, "--address", &address, "--console-port", &port])
+    };
+    let machines = [Machine::new(), Machine::new()];
+    for (machine, name) in machines.iter().zip(["host2", "host3"]) {
+        let (code, said) = join(machine, name);
+        assert!(code == Some(0) && said.contains(r#""changed": true"#), "{said}");
+        machine.start_in(&mut cluster);
+        let (code, said) = machine.with(&["--join", line, "--name", name]);
+        assert!(code == Some(0) && said.contains(r#""changed": false"#), "{said}");
+        assert_eq!(machine.with(&["--name", "another"]).0, Some(3));
+    }
+    let late = Machine::new();
+    let (code, said) = join(&late, "host4");
+    assert!(code == Some(3) && said.contains("prints a new line"), "{said}");
+    assert_eq!(late.with(&["--new", "--name", "host4", "--address", "127.0.0.1"]).0, Some(0));
+    let (code, said) = late.with(&["--join", line]);
+    assert!(code == Some(3) && said.contains("not from its cluster"), "{said}");
+}
+
+#[test]
+fn a_move_that_was_interrupted_is_finished_and_foreign_keys_stay() {
+    let (machine, cluster) = (Machine::new(), Cluster::make(1));
+    ["etc", "var/keys", "var/data"]
+        .iter()
+        .for_each(|folder| fs::create_dir_all(machine.path(folder)).unwrap());
+    fs::rename(cluster.folder(0), machine.path("etc/new-host")).unwrap();
+    let key = machine.path("var/keys/host.key");
+    fs::write(&key, "of another host").unwrap();
+    assert_eq!(machine.with(&["--new"]).0, Some(3));
+    assert_eq!(fs::read_to_string(&key).unwrap(), "of another host");
+    fs::copy(machine.path("etc/new-host/host.key"), key).unwrap();
+    let (code, said) = machine.with(&["--new"]);
+    assert_eq!(code, Some(0), "{said}");
+    assert_eq!(names_in(&machine.path("etc")), ["palisade.toml"]);
 }
 
 #[test]

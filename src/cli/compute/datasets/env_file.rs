@@ -6,13 +6,19 @@ use std::path::Path;
 use crate::print::plain;
 use crate::{Failure, secret};
 
-pub(super) fn read(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
+pub(crate) fn read(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
     let unusable =
         |why: String| Failure::Usage(format!("read '{}': {why}", plain(&path.display().to_string())));
     let bytes = config::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
     secret::warn_if_readable_by_others(path);
     parse(&String::from_utf8(bytes).map_err(|_| unusable(config::text_file::NOT_UTF8.to_owned()))?)
         .map_err(unusable)
+}
+
+/// Leaves only the keys: a file that was written for restic itself also names the repository.
+pub(crate) fn take_password(variables: &mut BTreeMap<String, String>) -> Option<String> {
+    variables.remove("RESTIC_REPOSITORY");
+    variables.remove("RESTIC_PASSWORD")
 }
 
 /// An error names the line and quotes nothing of it, since it may be a key.

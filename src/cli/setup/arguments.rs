@@ -1,0 +1,120 @@
+//! The options of `palisade setup`.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use clap::{Args, value_parser};
+use config::installation::USUAL_STATE;
+
+use crate::cluster::MAX_INVITED;
+use crate::host::USUAL_CONFIG;
+
+const SERVERS: &str = "For servers";
+const FIRST: &str = "On the first host";
+
+#[derive(Args)]
+pub struct Arguments {
+    #[command(flatten)]
+    pub(super) given: Box<Given>,
+    /// Ask nothing, and move the stopped host in this folder into place: a folder of `palisade
+    /// cluster init`, or /etc/palisade of an older installation
+    #[arg(long, value_name = "DIR", conflicts_with = "Given")]
+    pub(super) from: Option<PathBuf>,
+    /// Port of this host's console
+    #[arg(long, value_name = "PORT", default_value_t = 8443, conflicts_with = "from", value_parser = value_parser!(u16).range(1..))]
+    pub(super) console_port: u16,
+    /// Configuration file to write
+    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    pub(super) config: PathBuf,
+    /// Folder for keys and data. Its owner gets all of the host's files
+    #[arg(long, value_name = "DIR", default_value = USUAL_STATE)]
+    pub(super) state: PathBuf,
+}
+
+// The answers that the command line gives. They are text, since they are read like typed ones.
+#[derive(Args, Default, PartialEq)]
+pub(super) struct Given {
+    /// Start a new cluster
+    #[arg(long, conflicts_with_all = ["join", "join_file"])]
+    pub new: bool,
+    /// Join a cluster: the address of one of its hosts, and tokens, of which one is used up. Other
+    /// users of the machine can see them
+    #[arg(long, value_name = "ADDRESS,TOKEN")]
+    pub join: Option<String>,
+    /// File with the value of --join; - for standard input
+    #[arg(long, value_name = "FILE", conflicts_with = "join")]
+    pub join_file: Option<PathBuf>,
+    /// Ask nothing, even at a terminal, and leave out each part that has no option
+    #[arg(long)]
+    pub no_questions: bool,
+    /// Name of this host [default: the machine's]
+    #[arg(long)]
+    pub name: Option<String>,
+    /// Address on which other hosts and browsers reach this host [default: the machine's first]
+    #[arg(long)]
+    pub address: Option<String>,
+    /// Devices on which SIP arrives, or none [default: the bridge, or else that of --address]
+    #[arg(long, value_name = "A,B")]
+    pub devices: Option<String>,
+    /// Networks that this host never blocks, or none
+    #[arg(long, value_name = "A,B")]
+    pub own_networks: Option<String>,
+    /// Addresses in your own network to which this host may send backups, mail and webhooks, or
+    /// none. Public ones need no entry
+    #[arg(long, value_name = "A,B")]
+    pub outside_allow: Option<String>,
+    /// Put this interface and its addresses into the bridge br0; auto for that of the default
+    /// route, or none. An existing bridge is used as it is
+    #[arg(long, value_name = "DEVICE", help_heading = SERVERS)]
+    pub bridge_on: Option<String>,
+    /// Keep the new bridge only if this address still answers ping [default: the gateway and the
+    /// client of SSH]
+    #[arg(long, value_name = "ADDRESS", help_heading = SERVERS)]
+    pub reach: Option<IpAddr>,
+    /// Erase these unused disks for the pool, or none. Two or more make a mirror
+    #[arg(long, value_name = "A,B", help_heading = SERVERS)]
+    pub erase_disks: Option<String>,
+    /// Addresses for servers in the bridge's subnet, such as 192.0.2.20-192.0.2.99, or none
+    #[arg(long, value_name = "FIRST-LAST", help_heading = FIRST)]
+    pub server_addresses: Option<String>,
+    /// E-mail address of the first administrator, or none
+    #[arg(long, value_name = "EMAIL", help_heading = FIRST)]
+    pub admin: Option<String>,
+    /// Mail server for alerts, or none. Port 465 is for TLS; any other, by default 587, for
+    /// STARTTLS
+    #[arg(long, value_name = "NAME:PORT", help_heading = FIRST)]
+    pub mail_server: Option<String>,
+    /// Account at the mail server, or none
+    #[arg(long, value_name = "USER", requires = "mail_server", help_heading = FIRST)]
+    pub mail_user: Option<String>,
+    /// File with that account's password
+    #[arg(long, value_name = "FILE", requires = "mail_user", help_heading = FIRST)]
+    pub mail_password_file: Option<PathBuf>,
+    /// Sender's e-mail address [default: the account, or else the administrator]
+    #[arg(long, value_name = "ADDRESS", requires = "mail_server", help_heading = FIRST)]
+    pub mail_from: Option<String>,
+    /// Back all servers up in this restic repository, such as s3:URL/BUCKET or rest:URL; or none
+    #[arg(long, value_name = "REPOSITORY", help_heading = FIRST)]
+    pub backup: Option<String>,
+    /// File of NAME=VALUE lines with the repository's keys. Without RESTIC_PASSWORD a password is
+    /// made, and shown once
+    #[arg(long, value_name = "FILE", requires = "backup", help_heading = FIRST)]
+    pub backup_env_file: Option<PathBuf>,
+    /// Number of hosts that the printed line admits [default: 2]
+    #[arg(long, value_name = "N", help_heading = FIRST, value_parser = value_parser!(u8).range(..=MAX_INVITED))]
+    pub invite: Option<u8>,
+}
+
+impl Given {
+    /// Whether it asks for more than the host's files.
+    pub(super) fn needs_service(&self) -> bool {
+        let Self { bridge_on, erase_disks, server_addresses, admin, mail_server, backup, invite, .. } = self;
+        let parts = [bridge_on, erase_disks, server_addresses, admin, mail_server, backup];
+        parts.into_iter().any(|part| wanted(part).is_some()) || invite.is_some_and(|hosts| 0 < hosts)
+    }
+}
+
+/// The value of an option, unless it is `none`.
+pub(super) fn wanted(option: &Option<String>) -> Option<&str> {
+    option.as_deref().filter(|value| *value != "none")
+}

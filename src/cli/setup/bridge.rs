@@ -1,0 +1,203 @@
+//! Puts the host's interface into a bridge for its servers, with the host's own network tool.
+
+mod ifupdown;
+mod links;
+mod networkd;
+mod trial;
+
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail, ensure};
+use config::{Config, SensorConfig};
+
+use self::links::{Link, Network};
+pub(super) use self::trial::undo_unconfirmed;
+use super::answers::{self, Subnet};
+use super::arguments::Given;
+use super::dialogue::{Dialogue, is_confirmed};
+use super::{Outcome, machine};
+use crate::Failure;
+
+const BRIDGE: &str = "br0";
+const BY_HAND: &str =
+    "make the bridge yourself, as /usr/share/doc/palisade/docs/networks.md says under \"One switch\"";
+/// How long the bridge may take to work: a switch with spanning tree blocks a port for 30 s.
+const SETTLE_TIME: Duration = Duration::from_secs(45);
+const CONFIRM_TIME: Duration = Duration::from_secs(60);
+
+/// What Enter stands for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Proposal {
+    Uplink,
+    /// For a host that may have calls already.
+    None,
+}
+
+pub(super) struct Bridge {
+    name: String,
+    pub subnets: Vec<Subnet>,
+    /// `None` if the bridge exists.
+    plan: Option<Plan>,
+}
+
+struct Plan {
+    port: Link,
+    before: Network,
+    change: Change,
+    /// Those who answer ping now, and must do so afterwards.
+    witnesses: Vec<String>,
+}
+
+/// How a network tool makes the bridge. The commands are for `sh`.
+struct Change {
+    tool: &'static str,
+    files: Vec<(PathBuf, String)>,
+    /// The commands before the files are written, and those after it.
+    apply: [String; 2],
+    /// The commands before the old files are put back, and those after it.
+    undo: [String; 2],
+}
+
+pub(super) fn choose(
+    given: &Given,
+    dialogue: Dialogue,
+    proposal: Proposal,
+) -> Result<Option<Bridge>, Failure> {
+    if given.bridge_on.is_none() && !(machine::can_run_servers() && machine::has("ip")) {
+        return Ok(None);
+    }
+    let read = |answer: &str| Bridge::on(answer, given, dialogue).map_err(|error| format!("{error:#}"));
+    let mut usual = "none".to_owned();
+    if given.bridge_on.is_none() {
+        let network = Network::read()?;
+        if let Some(bridge) =
+            [network.link(BRIDGE), network.uplink()].into_iter().flatten().find(|link| link.is_bridge())
+        {
+            return Ok(Some(Bridge::on(&bridge.ifname, given, dialogue)?));
+        }
+        if let (Some(uplink), Dialogue::Terminal, Proposal::Uplink) = (network.uplink(), dialogue, proposal) {
+            match read(&uplink.ifname) {
+                Ok(_) => usual.clone_from(&uplink.ifname),
+                Err(reason) => eprintln!("{}", crate::print::plain(&reason)),
+            }
+        }
+    }
+    let question = format!("Interface that servers share with this host, through the bridge {BRIDGE}");
+    dialogue.answer(("--bridge-on", &given.bridge_on), &question, &usual, answers::optional(read))
+}
+
+impl Bridge {
+    fn on(device: &str, given: &Given, dialogue: Dialogue) -> anyhow::Result<Self> {
+        machine::need("ip", "iproute2")?;
+        let network = Network::read()?;
+        let link = if device == "auto" { network.uplink() } else { network.link(device) };
+        let link = link.filter(|link| config::is_device(&link.ifname)).with_context(|| {
+            format!("'{device}' names no interface of this machine; choose from {}, none", network.names())
+        })?;
+        let master = link.master.as_deref().and_then(|name| network.link(name));
+        if let Some(bridge) = [Some(link), master].into_iter().flatten().find(|link| link.is_bridge()) {
+            return Ok(Self { name: bridge.ifname.clone(), subnets: network.subnets(bridge), plan: None });
+        }
+        let change = change(link, &network).map_err(|error| anyhow!("{error:#}; {BY_HAND}"))?;
+        let witnesses = witnesses(link, &network, given.reach)?;
+        ensure!(
+            !witnesses.is_empty() || dialogue == Dialogue::Terminal,
+            "no gateway answers ping on '{device}', so nothing would show that the bridge works; add --reach ADDRESS"
+        );
+        let (subnets, port) = (network.subnets(link), link.clone());
+        Ok(Self {
+            name: BRIDGE.to_owned(),
+            subnets,
+            plan: Some(Plan { port, before: network, change, witnesses }),
+        })
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(super) fn make(&self, dialogue: Dialogue, outcome: &mut Outcome) -> Result<(), Failure> {
+        let Some(plan) = &self.plan else { return Ok(()) };
+        let (port, seconds) = (&plan.port.ifname, trial::SECONDS);
+        eprintln!(
+            "Making {BRIDGE}. If that cuts you off, {port} is back as it was within {seconds} seconds."
+        );
+        trial::prepare(&plan.change, &plan.before.commands_to_restore(&plan.port))?;
+        let tried =
+            trial::apply().and_then(|()| machine::retry(SETTLE_TIME, || plan.check())).and_then(|()| {
+                let is_kept =
+                    dialogue != Dialogue::Terminal || is_confirmed("Keep the bridge?", CONFIRM_TIME);
+                ensure!(is_kept, "you did not confirm it");
+                trial::keep()
+            });
+        if let Err(error) = tried {
+            trial::undo().with_context(|| format!("take the bridge back ({error:#})"))?;
+            return Err(error.context("the bridge is taken back").into());
+        }
+        outcome.changed(format!("made the bridge {BRIDGE} on {port}, with {}", plan.change.tool));
+        Ok(())
+    }
+
+    pub(super) fn warn_if_unwatched(&self, config: &Config) {
+        let is_watched =
+            matches!(&config.sensor, SensorConfig::Devices(devices) if devices.contains(&self.name));
+        if self.plan.is_some() && !is_watched {
+            eprintln!("warning: name {BRIDGE} in sensor.devices and firewall.devices, and restart the host");
+        }
+    }
+}
+
+impl Plan {
+    fn check(&self) -> anyhow::Result<()> {
+        self.before.check_moved(&self.port, &Network::read()?)?;
+        match self.witnesses.iter().find(|witness| !answers_ping(witness, BRIDGE)) {
+            Some(silent) => bail!("{silent} no longer answered ping"),
+            None => Ok(()),
+        }
+    }
+}
+
+fn change(port: &Link, network: &Network) -> anyhow::Result<Change> {
+    let name = &port.ifname;
+    ensure!(network.link(BRIDGE).is_none(), "{BRIDGE} exists already, without '{name}'");
+    ensure!(network.is_plain(port), "'{name}' is not plain Ethernet, or has a bond or VLANs");
+    // Such rules would shut out new connections, while ping and this session go on.
+    if let Some(table) = links::table_that_names(&machine::run("nft", &["--terse", "list", "ruleset"])?, name)
+    {
+        bail!("the firewall's {table} names '{name}', and would not apply to {BRIDGE}");
+    }
+    match (ifupdown::change(port)?, networkd::change(port)?) {
+        (Some(change), None) | (None, Some(change)) => Ok(change),
+        (Some(_), Some(_)) => bail!("both ifupdown and systemd-networkd configure '{name}'"),
+        (None, None) => bail!("neither ifupdown nor systemd-networkd configures '{name}'"),
+    }
+}
+
+fn witnesses(port: &Link, network: &Network, named: Option<IpAddr>) -> anyhow::Result<Vec<String>> {
+    machine::need("ping", "iputils-ping")?;
+    if let Some(named) = named.map(|address| address.to_string()) {
+        ensure!(!network.has_address(&named), "--reach '{named}' is this machine; name another");
+        ensure!(answers_ping(&named, &port.ifname), "--reach '{named}' answers no ping on {}", port.ifname);
+        return Ok(vec![named]);
+    }
+    let session = std::env::var("SSH_CONNECTION").unwrap_or_default();
+    let client = session.split(' ').next().and_then(|address| address.parse().ok());
+    let all = network.gateways(port).chain(client).map(|address| address.to_string());
+    Ok(all.filter(|address| !network.has_address(address) && answers_ping(address, &port.ifname)).collect())
+}
+
+fn answers_ping(address: &str, device: &str) -> bool {
+    machine::succeeds("ping", &["-n", "-c", "1", "-w", "2", "-I", device, address])
+}
+
+/// Refuses a file that another program would write again at the next boot.
+fn check_not_generated(path: &Path, text: &str) -> anyhow::Result<()> {
+    let file = path.display().to_string();
+    let by = ["netplan", "cloud-init"].into_iter().find(|tool| file.contains(tool) || text.contains(tool));
+    match by.or(path.starts_with("/run").then_some("another program")) {
+        Some(tool) => bail!("{tool} writes {file}"),
+        None => Ok(()),
+    }
+}

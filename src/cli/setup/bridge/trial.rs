@@ -1,0 +1,105 @@
+//! Changes the network on trial. A timer of systemd takes the change back unless it is kept: also
+//! if setup or its session has died, and also after a power cut.
+//!
+//! ```text
+//!  prepare ──> FOLDER/pending ──keep removes it──> kept
+//!                    └──undo.sh renames it──> FOLDER/undoing ──> as before
+//! ```
+//!
+//! Only one of the two can take `pending`, so a bridge that is reported as kept stays.
+
+use std::fs::{self, DirBuilder};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+
+use anyhow::Context;
+
+use super::Change;
+use crate::setup::Outcome;
+use crate::setup::machine::{self, UNITS};
+
+/// Root runs its scripts, so it is not in a folder of the user palisade.
+const FOLDER: &str = "/var/lib/palisade-bridge";
+const APPLY: &str = "palisade-bridge";
+const UNDO: &str = "palisade-bridge-undo";
+/// Time for the network tool, for the checks and for a person's answer.
+pub(super) const SECONDS: u32 = 120;
+
+/// Takes back the bridge of a run that was interrupted.
+pub(in crate::setup) fn undo_unconfirmed(outcome: &mut Outcome) -> anyhow::Result<()> {
+    if ["pending", "undoing"].iter().any(|mark| Path::new(FOLDER).join(mark).exists()) {
+        undo()?;
+        outcome.changed("took back the bridge of an interrupted setup");
+    }
+    Ok(())
+}
+
+/// Writes both scripts, and starts the timer. `restore` ends the way back.
+pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(FOLDER).with_context(|| format!("make {FOLDER}"))?;
+    let own = |name: &str, text: &str| machine::write(&Path::new(FOLDER).join(name), text);
+    let (mut install, mut put_back) = (String::new(), String::new());
+    for (number, (path, text)) in change.files.iter().enumerate() {
+        let file = format!("'{}'", path.display().to_string().replace('\'', r"'\''"));
+        own(&format!("{number}.new"), text)?;
+        install += &format!("cp {number}.new {file}\nsync {file}\n");
+        put_back += &match path.exists() {
+            true => own(&format!("{number}.old"), &machine::read(path)?)
+                .map(|()| format!("cp {number}.old {file} || exit\n"))?,
+            false => format!("rm -f {file}\n"),
+        };
+    }
+    let Change { apply: [down, up], undo: [remove, bring_back], .. } = change;
+    own("apply.sh", &format!("set -e\ncd {FOLDER}\n{down}\n{install}{up}\n"))?;
+    let script = format!(
+        "cd {FOLDER} || exit\nif mv pending undoing 2>/dev/null || [ -e undoing ]; then\n\
+         systemctl kill --signal=KILL {APPLY}.service 2>/dev/null\n\
+         {remove}\n{put_back}{bring_back}\n{restore}sync -f /etc\nrm undoing\nfi\n\
+         systemctl disable --now {UNDO}.timer\nrm -r {UNITS}/{UNDO}.timer {UNITS}/{UNDO}.service {FOLDER}\n"
+    );
+    own("undo.sh", &script)?;
+    let about = "[Unit]\nDescription=Palisade: takes back a bridge that was not confirmed\n";
+    // With this KillMode a client of DHCP outlives the script that has started it.
+    let service =
+        format!("{about}[Service]\nType=oneshot\nKillMode=process\nExecStart=/bin/sh {FOLDER}/undo.sh\n");
+    let timer =
+        format!("{about}[Timer]\nOnActiveSec={SECONDS}\nAccuracySec=1\n[Install]\nWantedBy=timers.target\n");
+    for (kind, text) in [("service", service), ("timer", timer)] {
+        machine::write(&Path::new(UNITS).join(format!("{UNDO}.{kind}")), &text)?;
+    }
+    for verb in ["enable", "restart"] {
+        machine::run("systemctl", &[verb, &format!("{UNDO}.timer")])?;
+    }
+    machine::run("sync", &["-f", UNITS])?;
+    own("pending", "")
+}
+
+/// Runs as a unit, so that the end of a session does not stop it halfway.
+pub(super) fn apply() -> anyhow::Result<()> {
+    let script = format!("{FOLDER}/apply.sh");
+    let words = [
+        "--unit",
+        APPLY,
+        "--collect",
+        "--service-type=oneshot",
+        "--property=KillMode=process",
+        "/bin/sh",
+        &script,
+    ];
+    let has_worked = machine::output("systemd-run", &words)?.status.success();
+    has_worked.then_some(()).with_context(|| format!("the network tool failed; see `journalctl -u {APPLY}`"))
+}
+
+pub(super) fn keep() -> anyhow::Result<()> {
+    let taken = fs::remove_file(Path::new(FOLDER).join("pending"));
+    taken.ok().with_context(|| format!("it was not confirmed within {SECONDS} seconds"))?;
+    // Without `pending` the script only removes itself. If this fails, the timer runs it.
+    drop(machine::run("sync", &["-f", FOLDER]).and_then(|_| undo()));
+    Ok(())
+}
+
+pub(super) fn undo() -> anyhow::Result<()> {
+    let ended = machine::run("systemctl", &["start", &format!("{UNDO}.service")]);
+    // The timer may have been faster.
+    if Path::new(FOLDER).exists() { ended.map(drop) } else { Ok(()) }
+}

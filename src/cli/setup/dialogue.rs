@@ -1,0 +1,112 @@
+//! Gets each answer from its option, from a person, or from its default.
+
+use std::io::{self, BufRead, IsTerminal, Read};
+use std::time::Duration;
+
+use anyhow::Context;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::termios::{QueueSelector, tcflush};
+
+use super::arguments::Given;
+use crate::Failure;
+use crate::print::plain;
+
+/// Wrong answers to one question, after which a script is taken to be broken.
+pub(super) const MAX_TRIES: usize = 10;
+/// Bytes of an answer: room for the longest list of networks.
+const LONGEST: u64 = 16_384;
+pub(super) const INPUT_ENDED: &str = "the input ended before the last question; setup is not finished";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Dialogue {
+    /// A person answers what has no option.
+    Terminal,
+    /// A script for release 0.1.0 answers that release's questions, in their order.
+    Piped,
+    /// Nothing is asked.
+    Silent,
+}
+
+/// The name of a question's option, and its value.
+pub(super) type Flag<'a> = (&'a str, &'a Option<String>);
+
+impl Dialogue {
+    pub(super) fn of(given: &Given) -> Self {
+        if io::stdin().is_terminal() && !given.no_questions {
+            Self::Terminal
+        } else if *given == Given::default() {
+            Self::Piped
+        } else {
+            Self::Silent
+        }
+    }
+
+    /// Whether the question with this option is asked.
+    pub(super) fn asks(self, option: &Option<String>) -> bool {
+        self != Self::Silent && option.is_none()
+    }
+
+    pub(super) fn answer<T>(
+        self,
+        (name, value): Flag<'_>,
+        question: &str,
+        usual: &str,
+        read: impl Fn(&str) -> Result<T, String>,
+    ) -> Result<T, Failure> {
+        if self.asks(value) {
+            return ask(question, usual, read);
+        }
+        read(value.as_deref().unwrap_or(usual).trim()).map_err(|reason| wrong(name, &reason))
+    }
+}
+
+pub(super) fn wrong(option: &str, reason: &str) -> Failure {
+    Failure::Usage(format!("{option}: {}", plain(reason)))
+}
+
+/// Asks until `read` accepts the answer. An empty answer stands for `usual`.
+pub(super) fn ask<T>(
+    question: &str,
+    usual: &str,
+    read: impl Fn(&str) -> Result<T, String>,
+) -> Result<T, Failure> {
+    let hint = if usual.is_empty() { String::new() } else { format!(" [{usual}]") };
+    for _ in 0..MAX_TRIES {
+        eprint!("{question}{hint}: ");
+        let line = line()?;
+        match read(Some(line.trim()).filter(|answer| !answer.is_empty()).unwrap_or(usual)) {
+            Ok(answer) => return Ok(answer),
+            Err(reason) => eprintln!("{}", plain(&reason)),
+        }
+    }
+    Err(too_many())
+}
+
+/// Whether a person agrees in time. What was typed ahead proves nothing, and is dropped.
+pub(super) fn is_confirmed(question: &str, within: Duration) -> bool {
+    let stdin = io::stdin();
+    let _ = tcflush(&stdin, QueueSelector::IFlush);
+    eprint!("{question} [yes]: ");
+    let time = Timespec::try_from(within).unwrap_or_default();
+    if poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&time)) != Ok(1) {
+        eprintln!();
+        return false;
+    }
+    line().is_ok_and(|line| ["", "y", "yes"].contains(&line.trim().to_ascii_lowercase().as_str()))
+}
+
+fn line() -> Result<String, Failure> {
+    let mut line = Vec::new();
+    let length = io::stdin().lock().take(LONGEST).read_until(b'\n', &mut line).context("read the answer")?;
+    if length == 0 || !io::stdin().is_terminal() {
+        eprintln!();
+    }
+    if length == 0 {
+        return Err(Failure::Usage(INPUT_ENDED.to_owned()));
+    }
+    Ok(String::from_utf8_lossy(&line).into_owned())
+}
+
+pub(super) fn too_many() -> Failure {
+    Failure::Usage(format!("{MAX_TRIES} wrong answers to one question; setup is not finished"))
+}

@@ -1,0 +1,89 @@
+//! Finds the disks of this machine, and whether anything uses them.
+
+use std::fs::File;
+use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail, ensure};
+use engine_protocol::bytes_in_words;
+use rustix::fs::{OFlags, major, minor};
+
+use super::machine;
+
+/// How the names of local disks begin. Others, such as zd0 and rbd0, may be a guest's.
+const LOCAL: [&str; 5] = ["/dev/sd", "/dev/vd", "/dev/xvd", "/dev/nvme", "/dev/md"];
+/// A telephone system and its template need about this much.
+const MIN_BYTES: u64 = 1 << 30;
+/// The unit of a size in sysfs, whatever the disk's sectors are.
+const SECTOR_BYTES: u64 = 512;
+
+#[derive(PartialEq, Eq)]
+pub(super) struct Disk {
+    pub path: String,
+    in_sysfs: PathBuf,
+}
+
+impl Disk {
+    /// Reads `sdb`, `/dev/sdb`, or a link to it.
+    pub(super) fn named(name: &str) -> anyhow::Result<Self> {
+        let path = Path::new("/dev").join(name).canonicalize().unwrap_or_default();
+        let found = path.metadata().ok().filter(|found| found.file_type().is_block_device());
+        let number = found
+            .with_context(|| format!("'{name}' is not a disk, such as /dev/sdb; `lsblk` lists them"))?
+            .rdev();
+        let in_sysfs = format!("/sys/dev/block/{}:{}", major(number), minor(number)).into();
+        Ok(Self { path: path.display().to_string(), in_sysfs })
+    }
+
+    /// All block devices.
+    pub(super) fn all() -> impl Iterator<Item = Self> {
+        let nodes = machine::entries(Path::new("/dev")).into_iter().filter(|path| !path.is_symlink());
+        nodes.filter_map(|path| Self::named(path.to_str()?).ok())
+    }
+
+    /// Whether it is a whole, fixed, local disk that nothing uses.
+    pub(super) fn is_proposed(&self) -> bool {
+        LOCAL.iter().any(|start| self.path.starts_with(start))
+            && self.fact("partition").is_empty()
+            && self.fact("removable") != "1"
+            && self.check_unused().is_ok()
+    }
+
+    pub(super) fn check_unused(&self) -> anyhow::Result<()> {
+        let path = &self.path;
+        // The kernel refuses this while the disk or a part of it is mounted, swap, or in an array.
+        match File::options().read(true).custom_flags(OFlags::EXCL.bits().cast_signed()).open(path) {
+            Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
+                bail!("'{path}' is in use; `lsblk {path}` shows by what")
+            }
+            opened => drop(opened.with_context(|| format!("open '{path}'"))?),
+        }
+        let found = machine::run("wipefs", &["--no-act", "--noheadings", "--output", "TYPE", path])?;
+        if let Some(kind) = found.split_whitespace().next() {
+            bail!("'{path}' holds data ({kind}); if you need none of it, run `wipefs --all {path}` first");
+        }
+        ensure!(self.fact("ro") != "1", "'{path}' is read-only");
+        let [size, least] = [self.bytes(), MIN_BYTES].map(bytes_in_words);
+        ensure!(MIN_BYTES <= self.bytes(), "'{path}' has {size}, and a pool needs {least}");
+        Ok(())
+    }
+
+    /// Whether it is a part of the file system with this UUID.
+    pub(super) fn holds(&self, uuid: &str) -> bool {
+        let found =
+            machine::run("blkid", &["--probe", "--match-tag", "UUID", "--output", "value", &self.path]);
+        found.is_ok_and(|found| found.trim() == uuid)
+    }
+
+    pub(super) fn description(&self) -> String {
+        format!("{}  {}  {}", self.path, bytes_in_words(self.bytes()), self.fact("device/model"))
+    }
+
+    fn bytes(&self) -> u64 {
+        self.fact("size").parse().unwrap_or(0_u64).saturating_mul(SECTOR_BYTES)
+    }
+
+    fn fact(&self, name: &str) -> String {
+        machine::read(&self.in_sysfs.join(name)).unwrap_or_default().trim().to_owned()
+    }
+}

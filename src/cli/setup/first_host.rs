@@ -1,0 +1,296 @@
+//! What a cluster needs once: a network for servers, an administrator, mail and backups. Each is
+//! added only to a cluster that lacks it.
+
+use std::collections::BTreeMap;
+
+use anyhow::anyhow;
+use api_types::access::{OneTimePassword, PostUser, User, UserWritten};
+use api_types::cluster::{Encryption, PostMailTest, PutMailServer, Trial};
+use api_types::compute::{
+    Dataset, DatasetWritten, PostDataset, PostVpsNetwork, PutDefaults, Readiness, VpsNetwork,
+};
+use serde::de::IgnoredAny;
+
+use super::arguments::{Given, wanted};
+use super::bridge::Bridge;
+use super::dialogue::{Dialogue, INPUT_ENDED, MAX_TRIES, ask, too_many, wrong};
+use super::{Outcome, answers, machine};
+use crate::ask::{get, send, send_empty};
+use crate::compute::datasets::env_file;
+use crate::compute::get_items;
+use crate::compute::tasks::wait_until_task_ends;
+use crate::print::{or_dash, plain};
+use crate::table::all_pages;
+use crate::{Failure, Host, secret};
+
+const NETWORK: &str = "VOICE";
+const DATASET: &str = "offsite";
+/// RFC 8314: this port speaks TLS from the first byte.
+const SUBMISSIONS_PORT: u16 = 465;
+
+pub(super) struct Steps<'a> {
+    pub given: &'a Given,
+    pub dialogue: Dialogue,
+    pub host: &'a Host,
+    pub outcome: &'a mut Outcome,
+}
+
+/// Refuses wrong options before the machine is changed.
+pub(super) fn check(given: &Given, bridge: Option<&Bridge>) -> Result<(), Failure> {
+    if let Some(range) = wanted(&given.server_addresses) {
+        let read = bridge.ok_or("they need a bridge; add --bridge-on auto".to_owned());
+        read.and_then(|bridge| answers::server_addresses(range, &bridge.subnets))
+            .map_err(|reason| wrong("--server-addresses", &reason))?;
+    }
+    for (name, value) in [("--admin", &given.admin), ("--mail-from", &given.mail_from)] {
+        wanted(value).map(answers::email).transpose().map_err(|reason| wrong(name, &reason))?;
+    }
+    let server = wanted(&given.mail_server).map(answers::mail_server).transpose();
+    server.map(drop).map_err(|reason| wrong("--mail-server", &reason))
+}
+
+impl Steps<'_> {
+    pub(super) fn run(mut self, bridge: Option<&Bridge>) -> Result<(), Failure> {
+        let given = self.given;
+        if let Some(bridge) = bridge {
+            self.attempt(&given.server_addresses, |steps| steps.network(bridge))?;
+        }
+        self.attempt(&given.admin, Self::administrator)?;
+        self.attempt(&given.mail_server, Self::mail)?;
+        self.attempt(&given.backup, Self::backups)
+    }
+
+    /// A person whose answers have failed is asked again.
+    fn attempt(
+        &mut self,
+        option: &Option<String>,
+        step: impl Fn(&mut Self) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        if !self.dialogue.asks(option) {
+            return if wanted(option).is_some() { step(self) } else { Ok(()) };
+        }
+        for _ in 0..MAX_TRIES {
+            match step(self) {
+                Ok(()) => return Ok(()),
+                Err(Failure::Usage(why)) if why == INPUT_ENDED => return Err(Failure::Usage(why)),
+                Err(failure) => failure.print(),
+            }
+        }
+        Err(too_many())
+    }
+
+    fn network(&mut self, bridge: &Bridge) -> Result<(), Failure> {
+        let option = ("--server-addresses", &self.given.server_addresses);
+        if let Some(network) = all_pages::<VpsNetwork>(self.host, "/networks", "")?.first() {
+            return kept(option.1, &format!("the network {}", network.name), "network");
+        }
+        if bridge.subnets.is_empty() {
+            println!(
+                "{} shares no subnet with a gateway; `palisade network add` gives servers one.",
+                bridge.name()
+            );
+            return Ok(());
+        }
+        let question =
+            format!("Free addresses for servers in {} (FIRST-LAST)", answers::ranges(&bridge.subnets));
+        let read = answers::optional(|answer| answers::server_addresses(answer, &bridge.subnets));
+        let Some((subnet, give)) = self.dialogue.answer(option, &question, "none", read)? else {
+            return Ok(());
+        };
+        let form = PostVpsNetwork {
+            name: NETWORK.to_owned(),
+            range: subnet.range.to_string(),
+            bridge: Some(bridge.name().to_owned()),
+            gateway: Some(subnet.gateway.to_string()),
+            give: Some(give),
+            ..PostVpsNetwork::default()
+        };
+        send::<IgnoredAny>(self.host, "POST", "/networks", &form)?;
+        self.outcome.changed(format!("added the network {NETWORK}, with the gateway {}", subnet.gateway));
+        Ok(())
+    }
+
+    fn administrator(&mut self) -> Result<(), Failure> {
+        if let Some(user) = first_administrator(self.host)? {
+            return kept(&self.given.admin, &format!("the administrator {}", user.email), "user");
+        }
+        let (question, read) =
+            ("Your e-mail address, to sign in and to get alerts", answers::optional(answers::email));
+        let Some(email) = self.dialogue.answer(("--admin", &self.given.admin), question, "none", read)?
+        else {
+            return Ok(());
+        };
+        let role = Some("administrator".to_owned());
+        let form = PostUser {
+            email: Some(email.clone()),
+            role,
+            partitions: Some(Vec::new()),
+            ..PostUser::default()
+        };
+        let written: UserWritten = send(self.host, "POST", "/users", &form)?;
+        self.outcome.changed(format!("added the administrator {email}"));
+        if let Some(link) = written.link {
+            let url = format!("{}{}", self.host.client()?.console_url(), link.path);
+            self.outcome.secret(
+                "password_link",
+                "Open this link within 24 hours, and choose your password:",
+                &url,
+            );
+        }
+        Ok(())
+    }
+
+    fn mail(&mut self) -> Result<(), Failure> {
+        let Self { given, dialogue, host, .. } = *self;
+        let alerts = get::<Readiness>(host, "/readiness")?.alerts;
+        if alerts.has_mail_server && alerts.mail_accepted_at.is_some() {
+            return kept(&given.mail_server, "its mail server", "mail");
+        }
+        let (question, read) =
+            ("Mail server for alerts (NAME or NAME:PORT)", answers::optional(answers::mail_server));
+        let Some((name, port)) =
+            dialogue.answer(("--mail-server", &given.mail_server), question, "none", read)?
+        else {
+            return Ok(());
+        };
+        let read = answers::optional(answers::text);
+        let user =
+            dialogue.answer(("--mail-user", &given.mail_user), "Account at the mail server", "none", read)?;
+        let password = match (&user, given.mail_password_file.as_deref()) {
+            (None, _) => None,
+            (Some(_), None) if dialogue == Dialogue::Silent => {
+                return Err(wrong("--mail-user", "it needs --mail-password-file FILE"));
+            }
+            (Some(_), file) => Some(secret::read("mail password", file)?),
+        };
+        let to = first_administrator(host)?.map(|user| user.email);
+        let usual = user.iter().chain(&to).find(|address| address.contains('@')).map_or("", String::as_str);
+        let from = dialogue.answer(
+            ("--mail-from", &given.mail_from),
+            "Sender of the mails",
+            usual,
+            answers::email,
+        )?;
+        let encryption = if port == SUBMISSIONS_PORT { Encryption::Tls } else { Encryption::StartTls };
+        let user = user.unwrap_or_default();
+        let form = PutMailServer {
+            host: name,
+            port,
+            encryption,
+            user,
+            password,
+            from,
+            ehlo_name: None,
+            oauth: None,
+        };
+        send::<IgnoredAny>(host, "PUT", "/mail/server", &form)?;
+        self.outcome.changed(format!("set the mail server {}", form.host));
+        let trial: Trial = send(host, "POST", "/mail/test", &PostMailTest { to, example: None })?;
+        if !trial.accepted {
+            return Err(anyhow!("the test mail failed: {}", plain(&or_dash(trial.error))).into());
+        }
+        println!("it accepted a test mail to {}", plain(&trial.to));
+        Ok(())
+    }
+
+    fn backups(&mut self) -> Result<(), Failure> {
+        let Self { given, dialogue, host, .. } = *self;
+        let defaults = get::<Readiness>(host, "/readiness")?.defaults;
+        if let Some(dataset) = defaults.backup {
+            return kept(&given.backup, &format!("its backups in {dataset}"), "readiness defaults");
+        }
+        // The first defaults of an upgraded cluster also give its servers a lease, which is its
+        // owner's decision.
+        if !defaults.chosen {
+            return kept(&given.backup, "its jobs and has no defaults", "readiness defaults");
+        }
+        if given.backup.is_none() && !(machine::has("restic") && super::pool::of(host)?.is_some()) {
+            return Ok(());
+        }
+        let (question, read) =
+            ("Repository for backups (s3:URL/BUCKET or rest:URL)", answers::optional(answers::text));
+        let Some(location) = dialogue.answer(("--backup", &given.backup), question, "none", read)? else {
+            return Ok(());
+        };
+        let is_there =
+            |dataset: &Dataset| dataset.repository.as_ref().is_some_and(|own| own.location == location);
+        let name = match get_items::<Dataset>(host, "/datasets")?.into_iter().find(is_there) {
+            Some(dataset) => dataset.name,
+            None => self.add_dataset(&location).map(|()| DATASET.to_owned())?,
+        };
+        let form = PutDefaults { backup: Some(name.clone()), ..PutDefaults::default() };
+        send::<IgnoredAny>(host, "PUT", "/readiness/defaults", &form)?;
+        self.outcome.changed(format!("each server is backed up daily, in the dataset {name}"));
+        Ok(())
+    }
+
+    fn add_dataset(&mut self, location: &str) -> Result<(), Failure> {
+        let mut variables = match &self.given.backup_env_file {
+            Some(file) => env_file::read(file)?,
+            None if self.dialogue == Dialogue::Terminal => ask_for_keys(location)?,
+            None => BTreeMap::new(),
+        };
+        let form = PostDataset {
+            name: DATASET.to_owned(),
+            restic: Some(location.to_owned()),
+            password: env_file::take_password(&mut variables),
+            variables: Some(variables),
+            with_state: true,
+            ..PostDataset::default()
+        };
+        let written: DatasetWritten = send(self.host, "POST", "/datasets", &form)?;
+        // The task goes on if setup is interrupted, so the password is printed first.
+        if let Some(password) = &written.password {
+            let heading = "The password of the backups is shown only now. Keep it outside the cluster:";
+            self.outcome.secret("backup_password", heading, password);
+        }
+        written.task.iter().try_for_each(|task| wait_until_task_ends(self.host, task).map(drop)).inspect_err(
+            |_| {
+                eprintln!("A repository that exists needs its RESTIC_PASSWORD, in --backup-env-file.");
+            },
+        )
+    }
+}
+
+/// Prints a one-time password, unless an administrator can sign in or has just got a link.
+pub(super) fn show_way_in(host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
+    let has_link = outcome.members.contains_key("password_link");
+    if !has_link && !first_administrator(host)?.is_some_and(|user| user.has_password) {
+        let OneTimePassword { password } = send_empty(host, "POST", "/one-time-passwords")?;
+        outcome.secret(
+            "one_time_password",
+            "Sign in within 15 minutes with this one-time password:",
+            &password,
+        );
+    }
+    Ok(())
+}
+
+fn first_administrator(host: &Host) -> Result<Option<User>, Failure> {
+    Ok(all_pages::<User>(host, "/users", "")?.into_iter().find(|user| user.role == "administrator"))
+}
+
+fn ask_for_keys(location: &str) -> Result<BTreeMap<String, String>, Failure> {
+    let [(account, question), (key, name)] = match location.split(':').next() {
+        Some("s3") => {
+            [("AWS_ACCESS_KEY_ID", "Access key of the bucket"), ("AWS_SECRET_ACCESS_KEY", "secret key")]
+        }
+        Some("rest") => [
+            ("RESTIC_REST_USERNAME", "Account at the backup server"),
+            ("RESTIC_REST_PASSWORD", "backup server's password"),
+        ],
+        _ => return Ok(BTreeMap::new()),
+    };
+    Ok(match ask(question, "none", answers::optional(answers::text))? {
+        Some(user) => [(account.to_owned(), user), (key.to_owned(), secret::read(name, None)?)].into(),
+        None => BTreeMap::new(),
+    })
+}
+
+/// Says why an option has no effect.
+fn kept(option: &Option<String>, what: &str, command: &str) -> Result<(), Failure> {
+    if option.is_some() {
+        println!("the cluster keeps {}; `palisade {command}` changes that", plain(what));
+    }
+    Ok(())
+}

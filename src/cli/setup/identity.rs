@@ -1,0 +1,209 @@
+//! Asks who a new host is, and writes its folder: as the first of a cluster, or by joining one.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
+
+use actuators::{firewall, system};
+use anyhow::Context;
+use config::Config;
+use config::provision::{self, CONFIGURATION, FirewallSwitch, NewCluster, NewHost};
+use consensus::rt::join::JoinToken;
+use consensus::rt::tls::authority_hash;
+use ipnet::IpNet;
+use log_format::ids::ClusterId;
+
+use super::answers::{self, Cluster, Invitation};
+use super::arguments::{Arguments, Given};
+use super::dialogue::{Dialogue, MAX_TRIES, ask, too_many, wrong};
+use super::machine;
+use crate::cluster::enrol;
+use crate::{Failure, secret};
+
+/// The bridge of Debian's LXC, whose address is the same on every machine.
+const LXC_BRIDGE: &str = "lxcbr0";
+
+pub(super) struct Identity {
+    cluster: Cluster,
+    invitation: Option<Invitation>,
+    host: NewHost,
+    own_networks: Vec<IpNet>,
+    outside_allow: Vec<IpNet>,
+}
+
+impl Identity {
+    /// `choose_bridge` gives the bridge of the servers, which is then the device to watch.
+    pub(super) fn ask(
+        Arguments { given, console_port, .. }: &Arguments,
+        dialogue: Dialogue,
+        choose_bridge: impl FnOnce() -> Result<Option<String>, Failure>,
+    ) -> Result<Self, Failure> {
+        let invitation = invitation(given)?;
+        let cluster = match dialogue {
+            _ if invitation.is_some() => Cluster::Join,
+            _ if given.new => Cluster::New,
+            Dialogue::Silent => {
+                return Err(Failure::Usage("add --new on the first host, or --join on another".to_owned()));
+            }
+            Dialogue::Terminal | Dialogue::Piped => {
+                ask("Start a new cluster, or join one? (new, join)", "new", answers::cluster)?
+            }
+        };
+        let mut present = firewall::devices().context("list the network devices")?;
+        present.sort_by_key(|device| device.name == LXC_BRIDGE);
+        let machine = system::machine_name().to_ascii_lowercase();
+        let usual = machine.split('.').next().filter(|name| config::is_name(name)).unwrap_or_default();
+        let name = dialogue.answer(("--name", &given.name), "Name of this host", usual, answers::name)?;
+        let first = present.iter().find_map(|device| device.addresses.first());
+        let usual = first.map(ToString::to_string).unwrap_or_default();
+        let question = "Address on which other hosts and browsers reach this host";
+        let read = |answer: &str| answers::own_address(answer, &present, *console_port);
+        let address = dialogue.answer(("--address", &given.address), question, &usual, read)?;
+        let bridge = choose_bridge()?;
+        let holder = present.iter().find(|device| device.addresses.contains(&address.ip()));
+        let usual = bridge.clone().or(holder.map(|device| device.name.clone())).unwrap_or("none".to_owned());
+        let about_devices = if bridge.is_some() { Dialogue::Silent } else { dialogue };
+        present.extend(bridge.map(|name| firewall::Device {
+            name,
+            addresses: Vec::new(),
+            seen_on: Vec::new(),
+        }));
+        let question = "Devices on which SIP arrives (on a hypervisor: the bridge of the guests)";
+        let read = |answer: &str| answers::devices(answer, &present);
+        let devices = about_devices.answer(("--devices", &given.devices), question, &usual, read)?;
+        let question = "Your own networks, which this host never blocks (offices, carriers, monitoring)";
+        let own_networks =
+            dialogue.answer(("--own-networks", &given.own_networks), question, "none", answers::networks)?;
+        // Other hosts get this answer with the first one's line.
+        let is_asked = dialogue == Dialogue::Terminal && cluster == Cluster::New && machine::has("restic");
+        let about_backups = if is_asked { dialogue } else { Dialogue::Silent };
+        let (option, question) =
+            (("--outside-allow", &given.outside_allow), "Backup server's IP address, if it is a private one");
+        let outside_allow = about_backups.answer(option, question, "none", answers::networks)?;
+        let host = NewHost {
+            name,
+            address,
+            console: SocketAddr::new(address.ip(), *console_port),
+            plain_console: false,
+            devices,
+            playback: None,
+            firewall: FirewallSwitch::On,
+        };
+        Ok(Self { cluster, invitation, host, own_networks, outside_allow })
+    }
+
+    pub(super) fn write(self, folder: &Path) -> Result<(), Failure> {
+        match (self.cluster, &self.invitation) {
+            (Cluster::New, _) => found(self.host, folder)?,
+            (Cluster::Join, Some(invitation)) => accept(&self.host, invitation, folder)?,
+            (Cluster::Join, None) => join(self.host, folder)?,
+        }
+        Ok(add_networks(&self.own_networks, &self.outside_allow, &folder.join(CONFIGURATION))?)
+    }
+}
+
+/// Refuses options that describe another host than the one that is set up.
+pub(super) fn compare(given: &Given, config: &Config) -> Result<(), Failure> {
+    let refuse = |what: String| {
+        let advice = "to begin again, remove it from its cluster and purge the package";
+        Err(Failure::Refused(format!("this machine is the host {} already, {what}; {advice}", config.name)))
+    };
+    if let Some(name) = given.name.as_ref().filter(|name| **name != config.name) {
+        return refuse(format!("not '{name}'"));
+    }
+    let own = config.cluster.listen;
+    if let Some(address) = given.address.as_ref().filter(|address| answers::address(address) != Ok(own)) {
+        return refuse(format!("at {own} and not at '{address}'"));
+    }
+    if let Some(line) = &given.join {
+        let invitation = answers::invitation(line).map_err(|reason| wrong("--join", &reason))?;
+        let pem = config::text_file::read_pem(&config.cluster.ca).context("read the cluster's authority")?;
+        if !authority_hash(pem.as_bytes()).is_ok_and(|authority| invitation.is_from(authority)) {
+            return refuse("and the tokens of --join are not from its cluster's authority".to_owned());
+        }
+    }
+    for (option, value, key, present) in [
+        (
+            "--own-networks",
+            &given.own_networks,
+            "firewall.never_block",
+            Vec::from_iter(&config.firewall.never_block),
+        ),
+        ("--outside-allow", &given.outside_allow, "outside.allow", Vec::from_iter(&config.outside.allow)),
+    ] {
+        let networks = Dialogue::Silent.answer((option, value), "", "none", answers::networks)?;
+        if !networks.iter().all(|network| present.contains(&network)) {
+            eprintln!("warning: {option} is for a new host; change {key} in this one's configuration");
+        }
+    }
+    Ok(())
+}
+
+fn invitation(given: &Given) -> Result<Option<Invitation>, Failure> {
+    let in_file = given.join_file.as_deref().map(|file| secret::read("value of --join", Some(file)));
+    let line = in_file.transpose()?.or_else(|| given.join.clone());
+    line.map(|line| answers::invitation(&line).map_err(|reason| wrong("--join", &reason))).transpose()
+}
+
+/// Joins with the first token that no other host has used.
+fn accept(host: &NewHost, Invitation { via, tokens }: &Invitation, folder: &Path) -> Result<(), Failure> {
+    let mut last = String::new();
+    for token in tokens {
+        match enrol(host, &[], (*via, token), folder) {
+            Err(Failure::Refused(reason)) if reason.starts_with("token: ") => last = reason,
+            ended => return ended.map(drop),
+        }
+    }
+    Err(Failure::Refused(format!(
+        "{last}: `palisade cluster token add --hosts 1` on {} prints a new line",
+        via.ip()
+    )))
+}
+
+/// Writes the only host of a new cluster into `folder`.
+fn found(host: NewHost, folder: &Path) -> Result<(), Failure> {
+    let (all, name) = (folder.with_extension("cluster"), host.name.clone());
+    let cluster = NewCluster { id: ClusterId::new(system::random()?), hosts: vec![host] };
+    provision::provision(&cluster, &all)?;
+    let moved = fs::rename(all.join(name), folder).and_then(|()| fs::remove_dir_all(&all));
+    Ok(moved.with_context(|| format!("write {}", folder.display()))?)
+}
+
+/// Joins into `folder`. A refused name, token or address can be corrected.
+fn join(mut host: NewHost, folder: &Path) -> Result<(), Failure> {
+    let mut usual = String::new();
+    for _ in 0..MAX_TRIES {
+        let via = ask("Address of any host of the cluster", &usual, answers::address)?;
+        match enrol(&host, &[], (via, &ask_for_token()?), folder) {
+            Ok(_) => return Ok(()),
+            // The cluster has admitted the host, so another try would leave a dead member.
+            Err(failure) if folder.exists() => return Err(failure),
+            Err(failure) => failure.print(),
+        }
+        usual = via.to_string();
+        host.name = ask("Name of this host", &host.name, answers::name)?;
+    }
+    Err(too_many())
+}
+
+fn ask_for_token() -> Result<JoinToken, Failure> {
+    eprintln!("`palisade cluster token add` on that host prints a token.");
+    for _ in 0..MAX_TRIES {
+        match JoinToken::parse(&secret::read("join token", None)?) {
+            Ok(token) => return Ok(token),
+            Err(error) => eprintln!("{error}"),
+        }
+    }
+    Err(too_many())
+}
+
+fn add_networks(own: &[IpNet], outside: &[IpNet], file: &Path) -> anyhow::Result<()> {
+    let [own, outside] =
+        [own, outside].map(|networks| Vec::from_iter(networks.iter().map(ToString::to_string)));
+    let mut text =
+        machine::read(file)?.replace("[firewall]\n", &format!("[firewall]\nnever_block = {own:?}\n"));
+    if !outside.is_empty() {
+        text += &format!("\n[outside]\nallow = {outside:?}\n");
+    }
+    machine::write(file, &text)
+}

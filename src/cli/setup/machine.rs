@@ -1,0 +1,102 @@
+//! Runs the system's tools, and writes its files.
+
+use std::fs::{self, File, Permissions};
+use std::io::Write;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, ensure};
+
+use crate::Failure;
+
+/// After a plain `su`, root's own path lacks sbin.
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+const LOCK: &str = "/run/palisade-setup.lock";
+pub(super) const UNITS: &str = "/etc/systemd/system";
+/// How long a host that has just started may take to get ready.
+pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+const PAUSE: Duration = Duration::from_millis(300);
+
+pub(super) fn output(program: &str, words: &[&str]) -> anyhow::Result<Output> {
+    let mut command = Command::new(program);
+    command
+        .args(words)
+        .env("PATH", PATH)
+        .env("LC_ALL", "C")
+        .output()
+        .with_context(|| format!("run {program}"))
+}
+
+/// Returns what a tool prints, or fails with its complaint.
+pub(super) fn run(program: &str, words: &[&str]) -> anyhow::Result<String> {
+    let Output { status, stdout, stderr } = output(program, words)?;
+    ensure!(status.success(), "{program} {}: {}", words.join(" "), String::from_utf8_lossy(&stderr).trim());
+    Ok(String::from_utf8_lossy(&stdout).into_owned())
+}
+
+pub(super) fn succeeds(program: &str, words: &[&str]) -> bool {
+    run(program, words).is_ok()
+}
+
+pub(super) fn has(program: &str) -> bool {
+    PATH.split(':').any(|folder| Path::new(folder).join(program).exists())
+}
+
+pub(super) fn need(program: &str, package: &str) -> anyhow::Result<()> {
+    ensure!(has(program), "{program} is missing; run `apt-get install {package}`");
+    Ok(())
+}
+
+/// Whether the packages for servers are installed. A host without them only protects.
+pub(super) fn can_run_servers() -> bool {
+    has("lxc-start") && has("mkfs.btrfs")
+}
+
+pub(super) fn read(path: &Path) -> anyhow::Result<String> {
+    fs::read_to_string(path).with_context(|| format!("read {}", path.display()))
+}
+
+/// The entries of a folder in order; none if it is missing.
+pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
+    let mut paths =
+        Vec::from_iter(fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()));
+    paths.sort();
+    paths
+}
+
+/// After a power cut the file is whole, or as before. It keeps its mode.
+pub(super) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
+    let write = || {
+        // The dot hides it from tools that read a whole folder.
+        let new = path.with_file_name(".palisade-new");
+        let mut file = File::create(&new)?;
+        file.set_permissions(path.metadata().map_or(Permissions::from_mode(0o644), |old| old.permissions()))?;
+        file.write_all(text.as_bytes())?;
+        file.sync_all()?;
+        fs::rename(new, path)?;
+        File::open(path.parent().unwrap_or(path))?.sync_all()
+    };
+    write().with_context(|| format!("write {}", path.display()))
+}
+
+/// Keeps a second setup out while the file is open.
+pub(super) fn lock() -> Result<File, Failure> {
+    let file = File::options().append(true).create(true).mode(0o600).open(LOCK);
+    let file = file.with_context(|| format!("open {LOCK}"))?;
+    let advice = "another `palisade setup` runs on this machine; finish or end it first";
+    file.try_lock().map_err(|_| Failure::Refused(advice.to_owned()))?;
+    Ok(file)
+}
+
+/// Repeats an attempt until it succeeds or the time is over.
+pub(super) fn retry<T, E>(time: Duration, attempt: impl Fn() -> Result<T, E>) -> Result<T, E> {
+    let begun = Instant::now();
+    loop {
+        match attempt() {
+            Err(_) if begun.elapsed() < time => std::thread::sleep(PAUSE),
+            ended => return ended,
+        }
+    }
+}

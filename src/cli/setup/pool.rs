@@ -1,0 +1,195 @@
+//! Makes btrfs on unused disks, has systemd mount it, and puts the host's pool there.
+//!
+//! The unit is written first, with the UUID that the file system is to get. By that a later run
+//! knows the disks as its own, and does not erase them again.
+
+use std::fs;
+use std::path::Path;
+
+use actuators::system;
+use anyhow::{Context, ensure};
+use api_types::compute::{HostStorage, Pool, PostPool, VpsTaskStarted};
+
+use super::arguments::{Given, wanted};
+use super::dialogue::Dialogue;
+use super::disks::Disk;
+use super::{Outcome, answers, machine};
+use crate::compute::get_items;
+use crate::compute::storage::ensure_engine_service_runs;
+use crate::compute::tasks::wait_until_task_ends;
+use crate::print::plain;
+use crate::{Failure, Host, ask};
+
+const MOUNT: &str = "/srv/palisade";
+/// Below the mount, so that without its disk the pool is missing, and does not look empty.
+const POOL: &str = "/srv/palisade/pool";
+const UNIT: &str = "srv-palisade.mount";
+const HEADER: &str = "# Written by `palisade setup`.\n";
+const WHAT: &str = "What=/dev/disk/by-uuid/";
+
+pub(super) enum Disks {
+    None,
+    ToErase(Vec<Disk>),
+    /// An earlier run has made the file system.
+    Ours(Vec<Disk>),
+}
+
+pub(super) fn choose(given: &Given, dialogue: Dialogue) -> Result<Disks, Failure> {
+    let ours = ours();
+    if given.erase_disks.is_none() && !ours.is_empty() {
+        return Ok(Disks::Ours(ours));
+    }
+    if dialogue.asks(&given.erase_disks) {
+        if !machine::can_run_servers() {
+            return Ok(Disks::None);
+        }
+        let unused = Vec::from_iter(Disk::all().filter(Disk::is_proposed));
+        match unused.is_empty() {
+            true => eprintln!("No whole disk is unused. An empty partition or logical volume does too."),
+            false => eprintln!("These disks are unused. Two make a mirror."),
+        }
+        unused.iter().for_each(|disk| eprintln!("  {}", plain(disk.description().trim_end())));
+    }
+    let read = |answer: &str| read(answer, &ours).map_err(|error| format!("{error:#}"));
+    let question = "Disks to ERASE for the servers (type their names)";
+    dialogue.answer(("--erase-disks", &given.erase_disks), question, "none", read)
+}
+
+fn read(answer: &str, ours: &[Disk]) -> anyhow::Result<Disks> {
+    let mut disks = Vec::new();
+    for name in answers::items(answer) {
+        let disk = Disk::named(name)?;
+        ensure!(!disks.contains(&disk), "'{name}' is named twice; a mirror needs two disks");
+        disks.push(disk);
+    }
+    if disks.is_empty() {
+        return Ok(Disks::None);
+    }
+    if disks.iter().all(|disk| ours.contains(disk)) {
+        return Ok(Disks::Ours(disks));
+    }
+    ensure!(ours.is_empty(), "{MOUNT} is on {} already, not on '{answer}'", paths(ours).join(" and "));
+    disks.iter().try_for_each(Disk::check_unused)?;
+    machine::need("mkfs.btrfs", "palisade-host")?;
+    let is_foreign = own_uuid().is_none() && machine::succeeds("systemctl", &["cat", UNIT]);
+    let is_mounted = machine::succeeds("mountpoint", &[MOUNT]);
+    let is_free = !is_foreign && !is_mounted && machine::entries(Path::new(MOUNT)).is_empty();
+    ensure!(
+        is_free,
+        "{MOUNT} is in use; mount the disk yourself, and run `palisade storage init --path FOLDER`"
+    );
+    Ok(Disks::ToErase(disks))
+}
+
+/// Gives a host its first pool. `chosen` is `None` if the question is still open.
+pub(super) fn make(
+    chosen: Option<Disks>,
+    given: &Given,
+    host: &Host,
+    outcome: &mut Outcome,
+) -> Result<(), Failure> {
+    if let Some(pool) = of(host)? {
+        if wanted(&given.erase_disks).is_some()
+            && matches!(choose(given, Dialogue::Silent)?, Disks::ToErase(_))
+        {
+            let advice = "`palisade storage init` adds another";
+            return Err(Failure::Refused(format!("this host has the pool {}; {advice}", plain(&pool.name))));
+        }
+        return Ok(());
+    }
+    let disks = match chosen.map_or_else(|| choose(given, Dialogue::of(given)), Ok)? {
+        Disks::None => {
+            println!("This host has no pool, so it runs no servers; `palisade storage init` makes one.");
+            return Ok(());
+        }
+        Disks::Ours(disks) => disks,
+        Disks::ToErase(disks) => {
+            format(&disks)?;
+            let kind = if disks.len() == 1 { "btrfs without a mirror" } else { "a mirror of btrfs" };
+            outcome.changed(format!("made {kind} on {}", paths(&disks).join(" and ")));
+            disks
+        }
+    };
+    mount(&disks)?;
+    if !machine::entries(Path::new(POOL)).is_empty() {
+        let advice = format!("`palisade storage adopt --path {POOL}` takes it in, with its servers");
+        return Err(Failure::Refused(format!("the disks hold the pool of an earlier host; {advice}")));
+    }
+    ensure_engine_service_runs(&host.load()?)?;
+    // A host that has only just started may still be down in the log, and then gets no task.
+    let unheard = "the cluster does not hear this host, or it is sensor-only";
+    let is_up = || -> Result<(), Failure> { Ok(storage(host)?.active.then_some(()).context(unheard)?) };
+    machine::retry(machine::PATIENCE, is_up)?;
+    let form = PostPool { path: Some(POOL.to_owned()), ..PostPool::default() };
+    let started: VpsTaskStarted = ask::send(host, "POST", "/storage/pools", &form)?;
+    started.task.iter().try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
+    outcome.changed(format!("made the pool in {POOL}"));
+    let unlisted = "the cluster does not list the pool; see `palisade storage list`";
+    machine::retry(machine::PATIENCE, || Ok(of(host)?.map(drop).context(unlisted)?))
+}
+
+/// The first pool of the host on this machine.
+pub(super) fn of(host: &Host) -> Result<Option<Pool>, Failure> {
+    Ok(storage(host)?.pools.into_iter().next())
+}
+
+/// What the cluster's log says of the host on this machine.
+fn storage(host: &Host) -> Result<HostStorage, Failure> {
+    let (name, all) = (host.load()?.name, get_items::<HostStorage>(host, "/storage")?);
+    Ok(all.into_iter().find(|row| row.host.name == name).unwrap_or_default())
+}
+
+fn format(disks: &[Disk]) -> anyhow::Result<()> {
+    // Minutes may have passed since the question.
+    disks.iter().try_for_each(Disk::check_unused)?;
+    let uuid = uuid(system::random()?);
+    machine::write(&Path::new(machine::UNITS).join(UNIT), &unit(&uuid))?;
+    let mut words = vec!["--quiet", "--label", "palisade", "--uuid", &uuid];
+    if 1 < disks.len() {
+        words.extend(["--data", "raid1", "--metadata", "raid1"]);
+    }
+    machine::run("mkfs.btrfs", &[words, paths(disks)].concat()).map(drop)
+}
+
+fn mount(disks: &[Disk]) -> anyhow::Result<()> {
+    let paths = paths(disks);
+    machine::run("btrfs", &[&["device", "scan"], paths.as_slice()].concat())?;
+    // udev may have seen half a mirror, and then tells systemd that the disk is not ready.
+    if Path::new("/run/udev/control").exists() {
+        machine::run("udevadm", &[&["trigger", "--settle"], paths.as_slice()].concat())?;
+    }
+    machine::run("systemctl", &["enable", UNIT])?;
+    if !machine::succeeds("mountpoint", &[MOUNT]) {
+        fs::create_dir_all(MOUNT).with_context(|| format!("make {MOUNT}"))?;
+        machine::run("mount", &["-t", "btrfs", "-o", "noatime", paths.first().context("no disk")?, MOUNT])?;
+    }
+    fs::create_dir_all(POOL).with_context(|| format!("make {POOL}"))
+}
+
+fn ours() -> Vec<Disk> {
+    own_uuid().map(|uuid| Disk::all().filter(|disk| disk.holds(&uuid)).collect()).unwrap_or_default()
+}
+
+fn own_uuid() -> Option<String> {
+    let unit = machine::read(&Path::new(machine::UNITS).join(UNIT)).ok()?;
+    unit.strip_prefix(HEADER)?.lines().find_map(|line| line.strip_prefix(WHAT)).map(str::to_owned)
+}
+
+/// With `nofail` a host boots without its disk, and can report that.
+fn unit(uuid: &str) -> String {
+    format!(
+        "{HEADER}[Unit]\nDescription=Palisade: the disks of the servers\nBefore=palisade-engines.service\n\n\
+         [Mount]\n{WHAT}{uuid}\nWhere={MOUNT}\nType=btrfs\nOptions=noatime,nofail\n\n\
+         [Install]\nWantedBy=local-fs.target\n"
+    )
+}
+
+fn uuid(random: [u8; 16]) -> String {
+    let mut text = format!("{:032x}", u128::from_be_bytes(random));
+    [20, 16, 12, 8].into_iter().for_each(|place| text.insert(place, '-'));
+    text
+}
+
+fn paths(disks: &[Disk]) -> Vec<&str> {
+    disks.iter().map(|disk| disk.path.as_str()).collect()
+}
