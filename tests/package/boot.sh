@@ -2,7 +2,8 @@
 # Runs systemd in a root file system until it halts: tests/package/boot.sh ROOT NETWORK CGROUP...
 # The machine gets namespaces of its own, and cannot change this machine's kernel settings or devices
 # (https://systemd.io/CONTAINER_INTERFACE/).
-# If the file ROOT.pool exists, it is mounted on /srv/pool, and the machine can run containers.
+# If the file ROOT.pool exists, it is mounted on /srv/pool. If the folder ROOT.dev exists, /dev gets its disks.
+# With either, the machine can run containers.
 set -euo pipefail
 root=$1
 if [ $# -gt 1 ]; then
@@ -17,7 +18,8 @@ mount --bind -o ro proc/sys proc/sys
 mount -t sysfs sysfs sys
 mount -o remount,bind,ro sys
 options=()
-if [ -e "$root.pool" ] && grep -q '^[1-9]' /proc/self/cgroup; then
+has_servers() { [ -e "$root.pool" ] || [ -e "$root.dev" ]; }
+if has_servers && grep -q '^[1-9]' /proc/self/cgroup; then
     # LXC needs the controllers, and this kernel has given them to version 1.
     mount -t tmpfs -o mode=755 tmpfs sys/fs/cgroup
     while IFS=: read -r _ controllers _; do
@@ -37,9 +39,10 @@ for device in null zero full random urandom tty; do cp -a /dev/$device dev/; don
 mkdir dev/pts dev/shm
 mount -t devpts -o newinstance,ptmxmode=666,mode=620,gid=5 devpts dev/pts
 ln -s pts/ptmx dev/ptmx
-if [ -e "$root.pool" ]; then
-    # The loop device is released with the machine's last process.
-    mount --mkdir -o loop,noatime "$root.pool" srv/pool
+[ ! -e "$root.dev" ] || cp -a "$root.dev"/* /dev/btrfs-control dev/
+# The loop device is released with the machine's last process.
+[ ! -e "$root.pool" ] || mount --mkdir -o loop,noatime "$root.pool" srv/pool
+if has_servers; then
     # These settings belong to the machine's network.
     mount --bind proc/sys/net proc/sys/net
     mount -o remount,bind,rw proc/sys/net

@@ -84,7 +84,7 @@ class Machine:
         self.name, self.address, self.root = name, address, folder / name
         self.network, self.process, self.init = switch.plug(address), None, None
         self.cgroup = own_cgroup() / f"palisade-test-{os.getpid()}-{name}"
-        self.cgroups = [self.cgroup]
+        self.cgroups, self.cleanup, self.devices = [self.cgroup], switch.cleanup, folder / f"{name}.dev"
         run(["cp", "--archive", "--reflink=auto", base, self.root])
         (self.root / "etc/hostname").write_text(f"{name}\n")
         switch.cleanup.callback(self.pull_the_plug)
@@ -93,9 +93,28 @@ class Machine:
         """From its next boot it has btrfs on /srv/pool, and can run containers."""
         run(["truncate", "--size=4G", f"{self.root}.pool"])
         run(["mkfs.btrfs", "--quiet", f"{self.root}.pool"])
-        self.cgroups += [folder / self.cgroup.name for folder in own_cgroups_v1()]
+        self.allow_containers()
+
+    def add_disk(self, name: str, size: str = "16G") -> None:
+        """From its next boot it has the empty disk /dev/NAME, and can run containers."""
+        run(["truncate", f"--size={size}", f"{self.root}.{name}"])
+        loop = run(["losetup", "--find", "--show", f"{self.root}.{name}"]).strip()
+        self.cleanup.callback(run, ["losetup", "--detach", loop])
+        (self.devices / "disk/by-uuid").mkdir(parents=True, exist_ok=True)
+        run(["cp", "--archive", loop, self.devices / name])
+        self.allow_containers()
+
+    def allow_containers(self) -> None:
+        self.cgroups = [self.cgroup, *(folder / self.cgroup.name for folder in own_cgroups_v1())]
+
+    def link_disks(self) -> None:
+        """The work of udev, which does not run in a container."""
+        for disk in filter(Path.is_block_device, self.devices.glob("*")):
+            if uuid := run(["blkid", "--probe", "--match-tag=UUID", "--output=value", disk], may_fail=True).strip():
+                run(["ln", "--symbolic", "--force", f"../../{disk.name}", self.devices / "disk/by-uuid" / uuid])
 
     def boot(self):
+        self.link_disks()
         for cgroup in self.cgroups:
             cgroup.mkdir()
             # In the first version, a new set has no processor and no memory.

@@ -5,6 +5,8 @@
 set -euo pipefail
 suite=$1 root=$2
 later='libpcap0.8 nftables openssh-server openssh-client libpam-systemd man-db logrotate zsh fish lxc btrfs-progs busybox-static'
+later+=" ansible-core python3-apt ifupdown"
+later+=$(sed -n 's/^Depends: palisade,//p' "$(dirname "$0")/../../packaging/debian/palisade-host.control" | tr -d ,)
 
 # shellcheck disable=SC2016 # A variable of apt.
 mirror=${DEBIAN_MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)}
@@ -19,7 +21,7 @@ rm "$root.release"
 
 # In a mount namespace of its own, so that an interruption leaves no mount.
 unshare --mount mmdebstrap --quiet --mode=root --variant=minbase --skip=cleanup/apt \
-    --include=systemd,systemd-sysv,dbus,iproute2,procps,curl \
+    --include=systemd,systemd-sysv,dbus,iproute2,procps,curl,wget,ca-certificates \
     --aptopt='APT::Install-Recommends false' --dpkgopt=force-unsafe-io \
     --customize-hook="APT_CONFIG=\$MMDEBSTRAP_APT_CONFIG apt-get install -qq --download-only $later" \
     "$suite" "$root.new" "deb $mirror $suite main"

@@ -1,4 +1,4 @@
-"""An SMTP server for the tests of mail: smtp_server.py FOLDER PASSWORD ADDRESS.
+"""An SMTP server for the tests of mail: smtp_server.py FOLDER PASSWORD ADDRESS [PORT-FOR-STARTTLS].
 
 It prints its ports for tls, starttls, none and its token endpoint (oauth_server.py), and writes each
 mail to FOLDER/NUMBER.json, as Python's parser reads it. Files in FOLDER steer it:
@@ -23,6 +23,7 @@ from aiosmtpd.smtp import SMTP, AuthResult
 from oauth_server import Tokens
 
 FOLDER, PASSWORD, ADDRESS = pathlib.Path(sys.argv[1]), sys.argv[2], sys.argv[3]
+STARTTLS_PORT = int(sys.argv[4]) if sys.argv[4:] else 0
 TOKENS = Tokens(FOLDER, PASSWORD)
 
 
@@ -87,16 +88,16 @@ async def main():
     older.maximum_version = ssl.TLSVersion.TLSv1_2
     mailboxes, loop = Mailboxes(), asyncio.get_running_loop()
 
-    async def listen(from_start=None, **options):
+    async def listen(from_start=None, port=0, **options):
         def session():
             return SMTP(mailboxes, hostname="mail.test", authenticator=authenticate, enable_SMTPUTF8=True, **options)
 
-        server = await loop.create_server(session, ADDRESS, 0, ssl=from_start)
+        server = await loop.create_server(session, ADDRESS, port, ssl=from_start)
         return server.sockets[0].getsockname()[1]
 
     print(
         await listen(tls, auth_required=True, auth_require_tls=False),
-        await listen(tls_context=older, require_starttls=True, auth_required=True, auth_exclude_mechanism=["PLAIN"]),
+        await listen(port=STARTTLS_PORT, tls_context=older, require_starttls=True, auth_required=True, auth_exclude_mechanism=["PLAIN"]),
         await listen(),
         TOKENS.listen(ADDRESS, tls),
         flush=True,

@@ -63,9 +63,6 @@ test('the pictures show the demo before and after the death of a host', async ({
     await page.goto(path);
     await take(page, name, shown);
   }
-  await page.getByRole('button', { name: 'New customer' }).click();
-  await page.getByRole('dialog').getByLabel('Name', { exact: true }).fill('Town Library');
-  await take(page, 'new-customer', 'Contact');
 
   await page.goto('/');
   demo.pressEnter();
