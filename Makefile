@@ -307,6 +307,7 @@ test-calls: setup-test $(BUILD)
 
 ## certificates of pebble in a browser and a real phone, through a renewal and a failover
 test-certificates: setup-test $(BUILD)
+	scripts/packages.sh libnss3-tools
 	tests/certificates/run.py --palisade $(PROGRAM) $(SCENARIOS)
 
 # SCENARIOS='life troubles' chooses among those of tests/ceph/README.md, and leaves out the tests of the stores.

@@ -81,14 +81,6 @@ need_linters() {
     need_python_tool mypy 2.5.0
 }
 
-# Unoptimised, since that builds faster and xz does the work.
-need_cargo_deb() {
-    local root=target/tools/cargo-deb
-    [ -x "$root/bin/cargo-deb" ] && return
-    say "installing with cargo into $root: cargo-deb"
-    cargo install --quiet --locked --debug --no-default-features --root "$root" --version 3.8.0 cargo-deb
-}
-
 # A small kernel of Debian and a few of its modules, which a test boots in QEMU. Nothing is installed.
 need_guest_kernel() {
     local folder=target/tools/guest-kernel package module
@@ -198,6 +190,8 @@ test)
     need_packages linphone-cli
     # What a minimal Debian lacks: /etc/protocols, without which Kamailio serves no TCP; openssl; curl; jq.
     need_packages netbase openssl curl jq
+    # An authority that speaks ACME.
+    need_packages pebble
     # promtool, which reads what `/metrics` answers.
     need_packages prometheus
     # The engines and stores of virtual servers.
@@ -236,7 +230,6 @@ routing)
     ;;
 package)
     need_packages dpkg-dev xz-utils
-    need_cargo_deb
     ;;
 *)
     say "unknown: $1 (build, demo, compile, test, hosting, restic, routing, check or package)"

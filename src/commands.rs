@@ -135,6 +135,9 @@ enum Command {
     /// Manage the networks of virtual servers
     #[command(subcommand)]
     Network(compute::network::Command),
+    /// Get certificates for the console and for telephone systems
+    #[command(subcommand)]
+    Certificate(compute::certificate::Command),
     /// Manage the images from which containers are made
     #[command(subcommand)]
     Image(compute::image::Command),
@@ -309,6 +312,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Storage(command) => compute::storage::run(&command),
         Command::Capacity(command) => compute::quotas::capacity(&command),
         Command::Network(command) => compute::network::run(&command),
+        Command::Certificate(command) => compute::certificate::run(&command),
         Command::Image(command) => compute::image::run(&command),
         Command::Template(command) => compute::storage::templates(&command),
         Command::Replication(command) => compute::replication::run(&command),

@@ -21,7 +21,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::task::JoinHandle;
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor};
 use warp::reply::Response;
 
 use crate::app::{App, Config, stopped};
@@ -65,10 +65,23 @@ pub struct Server {
 /// Replaces the server's certificate, from the next connection on.
 #[derive(Clone)]
 pub struct CertificateSetter {
+    by_name: tls::ByName,
     acceptor: Arc<watch::Sender<Option<TlsAcceptor>>>,
 }
 
 impl CertificateSetter {
+    /// Shows this certificate to clients that ask for the name. `pem` has its key and its chain.
+    pub fn set_for(&self, name: &str, pem: &[u8]) -> Result<(), TransportError> {
+        let config = Arc::new(tls::server_config(pem, pem)?);
+        self.by_name.write().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned(), config);
+        Ok(())
+    }
+
+    /// Undoes [`Self::set_for`].
+    pub fn remove(&self, name: &str) {
+        self.by_name.write().unwrap_or_else(PoisonError::into_inner).remove(name);
+    }
+
     /// Uses this certificate from now on. A server of plain HTTP ignores it.
     pub fn set(&self, certificates_pem: &[u8], key_pem: &[u8]) -> Result<(), TransportError> {
         let next = tls::acceptor_of(certificates_pem, key_pem)?;
@@ -109,7 +122,12 @@ impl Server {
         };
         let app = Arc::new(App::new(config, cookie, ports, stop.clone()).map_err(StartError::Random)?);
         let acceptor = Arc::new(watch::Sender::new(acceptor));
-        let accept_loop = AcceptLoop { acceptor: acceptor.subscribe(), limits: app.limits, stop };
+        let accept_loop = AcceptLoop {
+            by_name: Arc::clone(&app.certificates),
+            acceptor: acceptor.subscribe(),
+            limits: app.limits,
+            stop,
+        };
         let service = TowerToHyperService::new(warp::service(routes::filter(Arc::clone(&app))));
         let task = tokio::spawn(accept_loop.serve(listener, service, Arc::clone(&app)));
         Ok(Self { address, app, acceptor, task })
@@ -122,7 +140,10 @@ impl Server {
 
     /// The handle for renewing the server's certificate.
     pub fn certificate_setter(&self) -> CertificateSetter {
-        CertificateSetter { acceptor: Arc::clone(&self.acceptor) }
+        CertificateSetter {
+            by_name: Arc::clone(&self.app.certificates),
+            acceptor: Arc::clone(&self.acceptor),
+        }
     }
 
     /// Answers under these names from now on, and under those in the transport's certificate.
@@ -173,6 +194,7 @@ pub fn is_serving_a_connection() -> bool {
 /// What each connection needs from the accept loop.
 #[derive(Clone)]
 struct AcceptLoop {
+    by_name: tls::ByName,
     acceptor: watch::Receiver<Option<TlsAcceptor>>,
     limits: Limits,
     stop: watch::Receiver<bool>,
@@ -251,9 +273,15 @@ impl AcceptLoop {
         match acceptor {
             None => self.serve_http(guarded, known, service).await,
             Some(acceptor) => {
-                let handshake =
-                    tokio::time::timeout(self.limits.handshake_time, acceptor.accept(guarded)).await;
-                match handshake {
+                let handshake = async {
+                    let begun = LazyConfigAcceptor::new(Default::default(), guarded).await?;
+                    let named = begun
+                        .client_hello()
+                        .server_name()
+                        .and_then(|name| self.by_name.read().ok()?.get(name).cloned());
+                    begun.into_stream(named.unwrap_or_else(|| Arc::clone(acceptor.config()))).await
+                };
+                match tokio::time::timeout(self.limits.handshake_time, handshake).await {
                     Ok(Ok(stream)) => self.serve_http(stream, known, service).await,
                     Ok(Err(_)) | Err(_) => tracing::debug!(%remote, "tls handshake failed"),
                 }

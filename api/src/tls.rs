@@ -1,13 +1,17 @@
 //! TLS 1.3 with certificates from PEM files, or plain HTTP on loopback.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, RwLock};
 
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use thiserror::Error;
 use tokio_rustls::TlsAcceptor;
+
+/// The certificates of an authority, by the name for which a client must ask to get one.
+pub(crate) type ByName = Arc<RwLock<BTreeMap<String, Arc<ServerConfig>>>>;
 
 /// How the server is reached.
 #[derive(Clone, PartialEq, Eq)]
@@ -63,7 +67,7 @@ pub(crate) fn acceptor_of(certificates_pem: &[u8], key_pem: &[u8]) -> Result<Tls
     Ok(TlsAcceptor::from(Arc::new(server_config(certificates_pem, key_pem)?)))
 }
 
-fn server_config(certificates_pem: &[u8], key_pem: &[u8]) -> Result<ServerConfig, TransportError> {
+pub(crate) fn server_config(certificates_pem: &[u8], key_pem: &[u8]) -> Result<ServerConfig, TransportError> {
     let certificates = CertificateDer::pem_slice_iter(certificates_pem)
         .collect::<Result<Vec<_>, _>>()
         .map_err(TransportError::Certificates)?;

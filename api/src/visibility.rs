@@ -143,6 +143,14 @@ impl Viewer<'_> {
             E::VpsEntered(event) => subject(&event.subject),
             E::CallRecordsSet(set) => set.partition.as_ref().is_none_or(partition),
             E::PartitionDescribed(new) => partition(&new.partition),
+            E::AcmeSet(_) => false,
+            E::CertificateNamesGiven(given) => partition(&given.partition),
+            E::CertificateChanged(event) => event.server.as_ref().is_some_and(subject),
+            E::CertificateIssued(event) => event.server.as_ref().is_some_and(subject),
+            E::CertificateFailed(event) => {
+                event.hook_problem.is_none() && event.server.as_ref().is_some_and(subject)
+            }
+            E::CertificateInstalled(event) => subject(&event.subject),
             E::BatchOrdered(event) => batch(event.batch),
             E::BatchAdvanced(event) => batch(event.batch),
             E::BatchCancelled(event) => batch(event.batch),

@@ -2,6 +2,7 @@
 
 mod batch;
 mod calls;
+mod certificate;
 mod customer;
 mod dataset;
 mod failover;
@@ -32,6 +33,7 @@ use serde::{Deserialize, Deserializer};
 
 pub use self::batch::*;
 pub use self::calls::*;
+pub use self::certificate::*;
 pub use self::customer::*;
 pub use self::dataset::*;
 pub use self::failover::*;

@@ -66,6 +66,27 @@ pub struct GuestPath {
     pub is_archive: bool,
 }
 
+/// A part of an order for a certificate.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum CertificateSession {
+    /// Sends a new RSA key, as PEM.
+    Key,
+    /// Serves these key authorizations on port 80 of a container, or of the host, until the
+    /// session is cut.
+    Http(Option<VpsId>, Vec<String>),
+    /// Has a hook set a TXT record, sends [`Frame::End`], and has the hook remove the record once
+    /// the session is cut.
+    Dns {
+        /// The hook's name.
+        hook: String,
+        /// The name that is proven.
+        name: String,
+        /// The record's text.
+        value: String,
+    },
+}
+
 /// What a session is for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -99,6 +120,8 @@ pub enum SessionRequest {
     SetPassword(VpsId, Password),
     /// Moves a running machine to another host.
     Migration(MigrationSession),
+    /// Does what an order for a certificate needs root for.
+    Certificate(CertificateSession),
 }
 
 impl SessionRequest {
@@ -114,7 +137,7 @@ impl SessionRequest {
             Self::Migration(session) => Some(session.vps()),
             Self::Archive(session) => Some(session.vps()),
             Self::Repository(_, session) => session.vps(),
-            Self::ExportImage(..) | Self::ImportImage(..) | Self::SipReports => None,
+            Self::ExportImage(..) | Self::ImportImage(..) | Self::SipReports | Self::Certificate(_) => None,
         }
     }
 }

@@ -74,6 +74,7 @@ kinds! {
     TrunkUnregistered = "trunk-unregistered", Critical, Some(15), "Trunk Not Registered";
     CarrierFailing = "carrier-failing", Critical, Some(10), "Carrier Failing";
     TollFraud = "toll-fraud", Critical, Some(0), "Possible Toll Fraud";
+    CertificateExpired = "certificate-expired", Critical, Some(60), "Certificate Expired";
     FirewallFailing = "firewall-failing", Critical, Some(10), "Firewall Failing";
     Unprotected = "unprotected", Critical, Some(0), "Telephone System Unprotected";
     Twin = "twin", Critical, SET_UP, "Copied Host";
@@ -99,6 +100,7 @@ kinds! {
     TrunksOff = "trunks-off", Warning, SET_UP, "Trunks Off";
     RouteMissing = "route-missing", Warning, SET_UP, "Route Missing";
     NetworkSplit = "network-split", Warning, SET_UP, "Network Split";
+    CertificateFailing = "certificate-failing", Warning, SET_UP, "Certificate Failing";
     RepositoryFailing = "repository-failing", Warning, Some(2), "Repository Failing";
     CheckFailed = "check-failed", Warning, Some(0), "Check Failed";
     ProofLate = "proof-late", Warning, SET_UP, "Backups Not Proven";

@@ -8,6 +8,7 @@
 
 mod affected;
 mod audio;
+mod certificates;
 mod cluster;
 mod copies;
 mod direct;

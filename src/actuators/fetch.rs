@@ -6,6 +6,7 @@
 //! configuration names them. The server must have a certificate that this machine trusts, and may
 //! redirect only below the same name.
 
+pub mod acme;
 mod address;
 mod oauth;
 mod refusal;
@@ -79,6 +80,8 @@ pub struct Fetcher {
     outside: Outside,
     /// The hosts of the cluster.
     hosts: BTreeSet<IpAddr>,
+    /// The only authorities that are trusted, as PEM.
+    authorities: Option<String>,
 }
 
 /// What is wanted.
@@ -203,13 +206,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 impl Fetcher {
     /// A fetcher for a host whose cluster has these addresses.
     pub fn new(outside: Outside, hosts: impl IntoIterator<Item = IpAddr>) -> Self {
-        Self { outside, hosts: hosts.into_iter().collect() }
+        Self { outside, hosts: hosts.into_iter().collect(), authorities: None }
     }
 
     /// The same fetcher with more hosts, such as those that joined since the start.
     #[must_use]
     pub fn with_hosts(&self, hosts: impl IntoIterator<Item = IpAddr>) -> Self {
         Self::new(self.outside.clone(), self.hosts.iter().copied().chain(hosts))
+    }
+
+    /// This fetcher for one server. One that was named at a host's shell may have any address.
+    fn guard_for(&self, may_be_inside: bool) -> Self {
+        let (mut guard, all) = (self.clone(), [IpNet::V4(Default::default()), IpNet::V6(Default::default())]);
+        guard.outside.allow.extend(all.into_iter().filter(|_| may_be_inside));
+        guard
     }
 
     /// Why a URL will be refused, as far as that is known without resolving a name.
@@ -395,10 +405,11 @@ impl Fetcher {
         let path = self.outside.ca.as_deref().unwrap_or_else(|| system_authorities());
         let refuse = |problem: String| Reason::Authorities { path: path.to_owned(), problem };
         let mut roots = RootCertStore::empty();
-        let pem = crate::text_file::read_pem(path).map_err(|error| refuse(error.to_string()))?;
+        let pem = self.authorities.clone().map_or_else(|| crate::text_file::read_pem(path), Ok);
+        let pem = pem.map_err(|error| refuse(error.to_string()))?;
         let mut named = Vec::from_iter(CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok));
         roots.add_parsable_certificates(named.iter().cloned());
-        named.retain(|_| self.outside.ca.is_some());
+        named.retain(|_| self.outside.ca.is_some() || self.authorities.is_some());
         if roots.is_empty() {
             return Err(refuse("it holds no certificate".to_owned()));
         }

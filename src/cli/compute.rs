@@ -7,10 +7,11 @@ pub mod backup;
 pub mod balance;
 pub mod calls;
 pub mod ceph;
+pub mod certificate;
 mod copy;
 pub mod customer_list;
 pub mod customers;
-mod datasets;
+pub(crate) mod datasets;
 pub mod drain;
 mod exec;
 mod failover;
@@ -115,7 +116,7 @@ fn of_servers<T>(names: &[String], get: impl Fn(&str) -> Result<Vec<T>, Failure>
 }
 
 /// The items of a list that has one page.
-fn get_items<T: DeserializeOwned>(host: &Host, path: &str) -> Result<Vec<T>, Failure> {
+pub(crate) fn get_items<T: DeserializeOwned>(host: &Host, path: &str) -> Result<Vec<T>, Failure> {
     Ok(get::<api_types::List<T>>(host, path)?.items)
 }
 

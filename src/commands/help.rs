@@ -22,7 +22,10 @@ pub(super) const GROUPS: [(&str, &[&str]); 10] = [
             "panic-open",
         ],
     ),
-    ("Virtual servers", &["server", "tasks", "template", "image", "network", "storage", "capacity"]),
+    (
+        "Virtual servers",
+        &["server", "tasks", "template", "image", "network", "certificate", "storage", "capacity"],
+    ),
     ("Second copies", &["replication", "backup", "site"]),
     ("Customers and users", &["customer", "usage", "user", "role", "token", "access"]),
     ("Mail", &["mail", "notifications"]),

@@ -3,6 +3,7 @@
 
 pub(crate) mod audio;
 pub(crate) mod bridges;
+pub(crate) mod challenges;
 pub(crate) mod classifier;
 pub(crate) mod deadline;
 pub(crate) mod dhcp;

@@ -10,6 +10,7 @@ mod archives;
 mod audio;
 mod busiest;
 mod capacity;
+mod certificates;
 mod checks;
 mod connection;
 mod counters;

@@ -114,6 +114,7 @@ class EchoingBaresip(Baresip):
 
     # Its log has each message of SIP.
     flags = ("-s",)
+    tone_seconds = 2 * ECHO_WITHIN
 
     def domain(self) -> str:
         return f"{self.system};transport={self.transport}"
@@ -122,7 +123,7 @@ class EchoingBaresip(Baresip):
         second = array.array("h", (int(8000 * math.sin(2 * math.pi * PITCH * place / RATE)) for place in range(RATE)))
         with wave.open(str(self.folder / "tone.wav"), "wb") as tone:
             tone.setparams((1, 2, RATE, 0, "NONE", ""))
-            tone.writeframes(second.tobytes() * 2 * ECHO_WITHIN)
+            tone.writeframes(second.tobytes() * self.tone_seconds)
         self.settings = (f"module aufile.so\nmodule aubridge.so\nmodule sndfile.so\nsnd_path {self.folder}\n"
                          f"audio_source aufile,{self.folder}/tone.wav\naudio_player aubridge,ear\n")
         start = self.log.stat().st_size if self.log.exists() else 0
@@ -168,6 +169,8 @@ class EchoingBaresip(Baresip):
 class Linphone(Softphone):
     # linphonec would wait for a password when a server asks for a certificate, as Asterisk does.
     program = "linphone-daemon"
+    # With this root, it checks certificates.
+    authority: Path | None = None
 
     def switch_on(self) -> None:
         # Without this folder for its database, it does not register.
@@ -177,8 +180,9 @@ sip_port={self.port}
 sip_tcp_port=-1
 sip_tls_port=-1
 use_ipv6=0
-verify_server_certs=0
-verify_server_cn=0
+verify_server_certs={int(bool(self.authority))}
+verify_server_cn={int(bool(self.authority))}
+root_ca={self.authority or "/etc/ssl/certs"}
 default_proxy=0
 [proxy_0]
 reg_proxy=<sip:{self.system}:{PORTS[self.transport]};transport={self.transport}>

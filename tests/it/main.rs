@@ -1,5 +1,6 @@
 //! All integration tests, in one binary.
 
+mod acme;
 mod attacks;
 mod audit;
 mod browser;

@@ -247,6 +247,12 @@ const PLACES: readonly Place[] = [
     needs: 'vps.read',
   },
   {
+    path: '/certificates',
+    name: words.titles.certificates,
+    load: withWords(['compute', 'certificates'], () => import('./pages/certificates/Certificates.svelte')),
+    needs: 'vps.read',
+  },
+  {
     path: '/images',
     name: words.titles.images,
     load: withWords(['compute', 'readiness', 'storage'], () => import('./pages/storage/Images.svelte')),
@@ -313,6 +319,7 @@ const ENTRIES: readonly Entry[] = [
       '/settings/sessions',
       '/settings/notifications',
       '/settings/calls',
+      '/certificates',
       '/settings/license',
     ),
     words.nav.settings,
@@ -339,7 +346,7 @@ function entriesOfCustomer(): Entry[] {
     entry(PhoneCall, at('/calls')),
     entry(ShieldBan, mayInOwn('sip.read') ? [PROTECTION] : []),
     entry(Archive, at('/backups')),
-    entry(UserRound, [...usage, ...access, ...at('/audit')], words.nav.account),
+    entry(UserRound, [...usage, ...access, ...at('/certificates', '/audit')], words.nav.account),
   ];
 }
 

@@ -12,7 +12,7 @@ use rustls::server::ParsedCertificate;
 
 use super::cross_site::text;
 use crate::error::{ApiError, Code};
-use crate::tls::Transport;
+use crate::tls::{ByName, Transport};
 
 /// Configured names, those in the certificate, `localhost`, and every IP address: an address cannot
 /// be pointed elsewhere.
@@ -32,13 +32,13 @@ impl ServerNames {
     }
 
     /// Refuses a request unless it has one `Host` header with a name of this server, on any port.
-    pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), ApiError> {
+    pub(crate) fn check(&self, headers: &HeaderMap, certified: &ByName) -> Result<(), ApiError> {
         let authority = text(headers, &HOST).and_then(|host| host.parse::<Authority>().ok());
         let authority = authority.ok_or_else(|| {
             ApiError::new(Code::UnknownHost, "send one Host header, such as Host: 192.0.2.1:8443")
         })?;
         let name = authority.host().trim_matches(['[', ']']).trim_end_matches('.');
-        if self.has(name) {
+        if self.has(name) || certified.read().is_ok_and(|all| all.contains_key(&name.to_ascii_lowercase())) {
             return Ok(());
         }
         let name = Text::new(name.as_bytes()).visible();

@@ -2,7 +2,7 @@
 
 use engine_protocol::{Holding, RepositoryAccess};
 use futures_util::future::BoxFuture;
-use log_format::event::{PoolRef, Problem, Rate, Sealed};
+use log_format::event::{AcmeSettings, PoolRef, Problem, Rate, Sealed};
 use log_format::ids::{ClusterId, HostId, PairingId, PointId, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::Pairing;
@@ -79,6 +79,9 @@ pub trait Remotes: Send + Sync + 'static {
 
     /// Measures the link from this host to the site with this name.
     fn measure_site(&self, site: String) -> BoxFuture<'_, Result<Rate, Problem>>;
+
+    /// Makes or updates the cluster's account at an authority, and returns its key.
+    fn register_acme(&self, settings: AcmeSettings) -> BoxFuture<'_, Result<Sealed, String>>;
 
     /// Checks the address of a repository like every outside address.
     fn check_repository(&self, location: String) -> BoxFuture<'_, Result<(), Problem>>;

@@ -7,6 +7,7 @@ pub(super) mod archives;
 pub(super) mod backups;
 pub(super) mod batches;
 pub(super) mod calls;
+pub(super) mod certificates;
 pub(super) mod customers;
 mod each_server;
 mod entering;

@@ -75,7 +75,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 70] = [
+const RESOURCES: [&[Route]; 71] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -104,6 +104,7 @@ const RESOURCES: [&[Route]; 70] = [
     compute::vps::ROUTES,
     compute::addresses::ROUTES,
     compute::forwards::ROUTES,
+    compute::certificates::ROUTES,
     compute::phones::ROUTES,
     compute::calls::ROUTES,
     compute::figures::ROUTES,
@@ -180,7 +181,7 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
     // Monitoring uses names of its own, and a page has no way to get its token.
     let is_monitoring = is_metrics && app.auth.is_monitoring(&request.headers);
     let names = || app.names.read().unwrap_or_else(PoisonError::into_inner);
-    let named = if is_monitoring { Ok(()) } else { names().check(&request.headers) };
+    let named = if is_monitoring { Ok(()) } else { names().check(&request.headers, &app.certificates) };
     let result = match check_place(&app, &request).and(named) {
         Err(error) => Err(error),
         Ok(()) if is_api => dispatch(app, request).await,

@@ -24,7 +24,9 @@ enum Outcome {
 }
 
 /// The first parts of the paths that have nothing to do with servers.
-const OTHER_RESOURCES: [&str; 29] = [
+const OTHER_RESOURCES: [&str; 31] = [
+    "acme",
+    "certificates",
     "tokens",
     "session",
     "sessions",
@@ -127,6 +129,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "POST /vps/{vps}/replicate"
         | "POST /vps/{vps}/backup"
         | "DELETE /points/{point}"
+        | "PUT /partitions/{partition}/certificate-names"
         | "PATCH /calls/settings"
         | "POST /partitions"
         | "PATCH /partitions/{partition}"

@@ -84,7 +84,7 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 75] = [
+const READS: [(&str, &str); 78] = [
     ("/vps", "VpsList"),
     ("/vps-names", "VpsNameList"),
     ("/vps-batches", "BatchList"),
@@ -118,6 +118,9 @@ const READS: [(&str, &str); 75] = [
     ("/calls?vps=pbx1", "CallList"),
     ("/calls/trace?vps=pbx1&account=101", "CallTrace"),
     ("/calls/quality?vps=pbx1", "CallQuality"),
+    ("/acme", "Acme"),
+    ("/certificates", "CertificateList"),
+    ("/partitions/system/certificate-names", "CertificateNames"),
     ("/calls/settings", "CallSettings"),
     ("/partitions/system/calls", "CallSettings"),
     ("/me", "Me"),

@@ -33,6 +33,8 @@ fn expected(route: &Route) -> (&'static str, bool) {
         // The action in the body says which further privilege a batch needs: see `batches.rs`.
         "vps-batches" => (VIEW, false),
         "calls" if route.path.ends_with("/settings") => (by_method(VIEW, "A"), true),
+        "acme" => (by_method(VIEW, "A"), true),
+        "certificates" => (by_method(VIEW, "AP"), false),
         "calls" => (OPERATE, false),
         "partitions" if route.path.ends_with("/calls") => (by_method(VIEW, "AP"), false),
         _ if route.path.contains("/tokens") => ("AP", has_object),
@@ -128,6 +130,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         role == 'A' && via != Via::Session && route.method == Method::DELETE && path == "/me/tokens";
     // These reach the servers of all partitions, and each token here has only one.
     let is_about_all = path.contains("/holdings")
+        || (route.method == Method::PUT && path == "/acme")
         || path == "/usage/time-zone"
         || (route.method == Method::PUT && path == "/readiness/defaults")
         || (route.method == Method::PATCH && path == "/datasets/{dataset}")
@@ -146,7 +149,14 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         let of_hosts = ["load", "history", "servers", "drain", "undrain", "takeover", "failback"];
         let removed = ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence"];
         (is_foreign_token
-            || (is_outside && ["/partitions/{partition}", "/partitions/{partition}/calls"].contains(&path))
+            || (is_outside
+                && [
+                    "/partitions/{partition}",
+                    "/partitions/{partition}/calls",
+                    "/partitions/{partition}/certificate-names",
+                ]
+                .contains(&path))
+            || path.starts_with("/certificates/")
             || is_of_protection(route)
             || of_servers.iter().any(|name| path.contains(name))
             || (path.contains("{site}") && route.method != Method::PUT)

@@ -8,6 +8,7 @@ mod at_quota;
 mod audit;
 mod batches;
 mod blocks;
+mod certificates;
 mod cluster_words;
 mod compute;
 mod contract;

@@ -555,5 +555,17 @@ events! {
         0x0c5e BatchAdvanced(BatchAdvanced), schema 1, Control, level 16;
         /// The servers that still wait in a batch get no turn.
         0x0c5f BatchCancelled(BatchCancelled), schema 1, Audit, level 16;
+        /// The cluster has an account at an authority for certificates.
+        0x0c60 AcmeSet(AcmeSet), schema 1, Audit, level 16;
+        /// The provider has chosen the names for which a customer may get certificates.
+        0x0c61 CertificateNamesGiven(CertificateNamesGiven), schema 1, Audit, level 16;
+        /// A name was added to a certificate or removed from it, or a renewal was asked for.
+        0x0c62 CertificateChanged(CertificateChanged), schema 1, Audit, level 16;
+        /// An authority has issued a certificate.
+        0x0c63 CertificateIssued(CertificateIssued), schema 1, Control, level 16;
+        /// An order for a certificate has failed.
+        0x0c64 CertificateFailed(CertificateFailed), schema 1, Control, level 16;
+        /// A host has put a certificate into a server, or has failed to.
+        0x0c65 CertificateInstalled(CertificateInstalled), schema 1, Control, level 16;
     }
 }

@@ -12,8 +12,8 @@ use log_format::time::Timestamp;
 
 use super::own::{FailingTask, failing_tasks};
 use super::{
-    AlertKind, Findings, cluster, copies, failover, faults, fraud, hosts, keeper, readiness, remotes, routes,
-    servers,
+    AlertKind, Findings, certificates, cluster, copies, failover, faults, fraud, hosts, keeper, readiness,
+    remotes, routes, servers,
 };
 use crate::cluster_view::ClusterView;
 use crate::decide::HostState;
@@ -40,6 +40,7 @@ fn findings_about(
     faults::find(shown, &mut findings);
     fraud::find(shown, &mut findings);
     routes::find(shown, &mut findings);
+    certificates::find(shown, &mut findings);
     if only.is_none() {
         readiness::find(shown, cluster, &mut findings);
     }

@@ -127,6 +127,7 @@ pub fn datasets_and_jobs(compute: &Compute) -> Vec<Event> {
         .chain(following)
         .chain(compute.call_choices().map(Event::from))
         .chain(compute.grants())
+        .chain(compute.certificate_choices())
         .collect()
 }
 

@@ -2,8 +2,8 @@
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    Absence, BridgeState, ComputeEvent, Condition, FaultObserved, GuestAccess, HostFault, ImageOffer,
-    JobEnded, JobKind, JobOutcome, JobStarted, PoolChange, Resource, RunClaimed, Site, SiteRole,
+    Absence, BridgeState, CertificateChange, ComputeEvent, Condition, FaultObserved, GuestAccess, HostFault,
+    ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, PoolChange, Resource, RunClaimed, Site, SiteRole,
     SnapshotPurpose, Stop, Subject, VpsChanged, VpsEntered, Whereabouts,
 };
 use log_format::ids::{HostId, JobId};
@@ -123,6 +123,38 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         }
         ComputeEvent::BatchAdvanced(advanced) => {
             format!("A batch has gone on with {}.", counted(advanced.turns.len() as u64, "server"))
+        }
+        ComputeEvent::AcmeSet(set) => format!("Certificates come from {}.", named(&set.settings.directory)),
+        ComputeEvent::CertificateNamesGiven(given) => {
+            format!(
+                "{} may get certificates for {}.",
+                named(&given.partition),
+                counted(given.names.len() as u64, "name")
+            )
+        }
+        ComputeEvent::CertificateChanged(changed) => {
+            let what = match changed.change {
+                CertificateChange::Add => "was ordered",
+                CertificateChange::Renew => "is to be renewed now",
+                CertificateChange::Remove => "is renewed no more",
+            };
+            format!("The certificate for {} {what}.", named(&changed.name))
+        }
+        ComputeEvent::CertificateIssued(issued) => {
+            format!("A certificate for {} was issued.", named(&issued.names.join(", ")))
+        }
+        ComputeEvent::CertificateFailed(failed) => {
+            format!("The order of a certificate for {} has failed.", named(&failed.names.join(", ")))
+        }
+        ComputeEvent::CertificateInstalled(own) => {
+            let what = if own.is_in_use {
+                "shows"
+            } else if own.problem.is_none() {
+                "has"
+            } else {
+                "does not show"
+            };
+            format!("{} {what} its newest certificate.", named(&own.subject.name))
         }
         ComputeEvent::BatchCancelled(_) => "The rest of a batch was cancelled.".to_owned(),
         ComputeEvent::CallsRead(read) => {

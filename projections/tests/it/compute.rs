@@ -6,6 +6,7 @@ mod attackers;
 mod bridges;
 mod capacity;
 mod ceph_files;
+mod certificates;
 mod commands;
 mod copies;
 mod defaults;

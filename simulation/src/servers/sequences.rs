@@ -8,6 +8,7 @@
 //!             └────────────── leave steps out while it fails ────┘
 //! ```
 
+mod certificates;
 mod cluster;
 mod commands;
 mod copies;
@@ -43,7 +44,7 @@ pub enum Check {
     ForeignWrite,
     /// At rest, a shared pool or one of its hosts holds other data than the log names.
     StrayData,
-    /// Two servers use one IP or MAC address.
+    /// Two servers use one IP or MAC address, or have a certificate for one name.
     AddressTwice,
     /// A site gives a server another address than its own, although that was free.
     AddressChanged,

@@ -67,7 +67,9 @@ impl Fetcher {
         now: Timestamp,
     ) -> Result<AccessToken, String> {
         let form = form(oauth, &server.user, secret, now)?;
-        let asked = timeout(TOKEN_TIME, self.guard_for(server).post_form(&oauth.token_url, &form)).await;
+        let asked =
+            timeout(TOKEN_TIME, self.guard_for(server.may_be_inside).post_form(&oauth.token_url, &form))
+                .await;
         let (status, body) = asked
             .unwrap_or(Err(Reason::Late(TOKEN_TIME)))
             .map_err(|reason| format!("get an access token from {}: {reason}", oauth.token_url))?;

@@ -161,22 +161,10 @@ impl Fetcher {
         session.hand_over(to, &body).await.map(|()| session)
     }
 
-    /// This fetcher for a mail server. One that was set at a host's shell may have any address.
-    pub(super) fn guard_for(&self, server: &MailServer) -> Self {
-        let mut guard = self.clone();
-        if server.may_be_inside {
-            guard
-                .outside
-                .allow
-                .extend(["0.0.0.0/0", "::/0"].iter().filter_map(|all| all.parse::<ipnet::IpNet>().ok()));
-        }
-        guard
-    }
-
     async fn reach(&self, server: &MailServer) -> Result<(TcpStream, SocketAddr), Reason> {
         let target = Target { uri: hyper::Uri::default(), host: server.host.clone() };
         let mut failed = Reason::NoUrl;
-        for address in self.guard_for(server).resolve(&target).await? {
+        for address in self.guard_for(server.may_be_inside).resolve(&target).await? {
             let address = SocketAddr::new(address, server.port);
             match timeout(CONNECT_TIME, TcpStream::connect(address))
                 .await

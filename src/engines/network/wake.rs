@@ -62,10 +62,10 @@ pub(crate) fn from_machine(
 }
 
 /// Works on a thread of its own in a network namespace, or in that of a process.
-pub(super) fn inside(
+pub(super) fn inside<T: Send>(
     network: &OwnedFd,
-    work: impl FnOnce() -> Result<(), Problem> + Send,
-) -> Result<(), Problem> {
+    work: impl FnOnce() -> Result<T, Problem> + Send,
+) -> Result<T, Problem> {
     let entered = || {
         move_into_thread_name_spaces(network.as_fd(), ThreadNameSpaceType::NETWORK)
             .doing("enter a network")?;

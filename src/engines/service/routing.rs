@@ -1,6 +1,6 @@
 //! Keeps the host's routing, and announces an address only while its server runs under its lease.
 
-mod hooks;
+pub(super) mod hooks;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

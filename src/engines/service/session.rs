@@ -59,6 +59,7 @@ fn run(service: &Arc<Service>, mut request: SessionRequest, session: &Session) -
             super::agent::set_password(&service.machine(vps)?, &word).map(done)
         }
         SessionRequest::Migration(request) => service.serve_migration(request, session).map(done),
+        SessionRequest::Certificate(request) => service.serve_certificate(request, session).map(done),
         SessionRequest::Archive(request) => service.serve_archive(request, session).map(done),
         SessionRequest::Repository(access, request) => {
             service.serve_repository(&access, request, session).map(done)

@@ -3,6 +3,7 @@
 
 mod actions;
 pub(crate) mod bridges;
+pub(crate) mod certificates;
 mod customer_sessions;
 pub(crate) mod host;
 mod images;

@@ -28,6 +28,9 @@ use tokio::sync::watch;
 use super::api_backend::ApiBackend;
 use super::clocks::Clocks;
 use super::compute::bridges::BridgeTask;
+use super::compute::certificates::console::ConsoleCertificateTask;
+use super::compute::certificates::guests::GuestCertificateTask;
+use super::compute::certificates::orders::CertificateOrderTask;
 use super::compute::host::EngineHost;
 use super::compute::isolation::IsolationTask;
 use super::compute::manifests::ManifestTask;
@@ -380,6 +383,8 @@ impl Startup<'_> {
         self.start_task(SnapshotSizeTask::new(engines()));
         self.start_task(ManifestTask::new(engines()));
         self.start_task(SiteTask::new(engines()));
+        self.start_task(CertificateOrderTask(engines()));
+        self.start_task(GuestCertificateTask::new(engines()));
         let (vault, files) = (services.vault.clone(), Arc::clone(&services.files));
         self.start_task(StateBackupTask { engines: engines(), vault, files });
         self.start_task(ScheduleTask {
@@ -440,6 +445,10 @@ impl Startup<'_> {
         // ones.
         renewal.follow_the_log().context("trust the authorities that the log names")?;
         self.start_task(renewal);
+        self.start_task(ConsoleCertificateTask::new(
+            Arc::clone(&services.engines),
+            server.certificate_setter(),
+        ));
         Ok(())
     }
 

@@ -40,6 +40,7 @@ const PAGES = [
   { name: 'preview', path: '/settings/firewall?part=preview', heading: 'Firewall settings' },
   { name: 'systems', path: '/settings/endpoints', heading: 'External systems' },
   { name: 'calls', path: '/calls', heading: 'Calls' },
+  { name: 'certificates', path: '/certificates', heading: 'Certificates' },
   { name: 'call-retention', path: '/settings/calls', heading: 'Call retention' },
   { name: 'feeds', path: '/settings/feeds', heading: 'Feeds' },
   { name: 'notifications', path: '/settings/notifications', heading: 'Notifications' },

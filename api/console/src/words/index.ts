@@ -44,6 +44,7 @@ export type Part =
   | 'backups'
   | 'batches'
   | 'calls'
+  | 'certificates'
   | 'compute'
   | 'failover'
   | 'guest'

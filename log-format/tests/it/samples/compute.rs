@@ -36,6 +36,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         sequences(),
         shared_pools(),
         batches(),
+        certificates(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -664,6 +665,55 @@ fn safety() -> Vec<Event> {
         .into(),
     ];
     [&changes[..], &others, &repository_checks(), &routing(), &CpuModel::ALL.map(with_model)].concat()
+}
+
+fn certificates() -> Vec<Event> {
+    let (name, directory) = ("pbx.example.net".to_owned(), "https://ca.example.net/dir".to_owned());
+    let subject = Subject { id: VPS, name: "pbx1".to_owned(), partition: "acme".to_owned() };
+    let (server, names, serial) = (|| Some(subject.clone()), || vec![name.clone()], || "0a1b".to_owned());
+    let sealed = || Sealed { key: SecretId::new([0xe7; 16]), bytes: vec![1, 2, 3] };
+    let settings = AcmeSettings {
+        directory: directory.clone(),
+        email: "ops@example.net".to_owned(),
+        directory_ca: Some("PEM".to_owned()),
+        dns_hook: Some("dns".to_owned()),
+        may_be_inside: true,
+    };
+    let changes = CertificateChange::ALL.map(|change| {
+        CertificateChanged { server: server(), name: name.clone(), change, is_charged: true }.into()
+    });
+    let others = [
+        AcmeSet { settings, key: sealed() }.into(),
+        CertificateNamesGiven { partition: "acme".to_owned(), names: names() }.into(),
+        CertificateIssued {
+            server: server(),
+            names: names(),
+            directory,
+            serial: serial(),
+            renew_at: AT,
+            expires_at: AT,
+            pem: sealed(),
+        }
+        .into(),
+        CertificateFailed {
+            server: server(),
+            names: names(),
+            at: AT,
+            problem: "too many".to_owned(),
+            hook_problem: Some("no zone".to_owned()),
+            not_before: Some(AT),
+        }
+        .into(),
+        CertificateInstalled {
+            subject,
+            serial: serial(),
+            run: AT,
+            is_in_use: false,
+            problem: Some("full".to_owned()),
+        }
+        .into(),
+    ];
+    [&changes[..], &others].concat()
 }
 
 fn batches() -> Vec<Event> {

@@ -4,6 +4,7 @@
 
 mod batch;
 mod calls;
+mod certificate;
 mod partition;
 mod remote;
 mod routing;
@@ -23,6 +24,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::batch::BatchCommand;
 pub use self::calls::{RecordedSystem, RetentionChange};
+pub use self::certificate::CertificateCommand;
 pub use self::partition::{DescriptionChange, NetworkOffer, PartitionCommand, UsageReport};
 pub use self::remote::{
     FoundCopy, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,
@@ -459,6 +461,8 @@ pub enum ComputeCommand {
     ReadCalls(Vec<RecordedSystem>, bool),
     /// A command about the same work for many servers.
     Batch(BatchCommand),
+    /// A command about certificates.
+    Certificate(CertificateCommand),
 }
 
 impl ComputeCommand {

@@ -97,6 +97,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Check(point) => rules.check(point),
         ComputeCommand::RemovePoint(point) => rules.remove_point(point),
         ComputeCommand::Batch(asked) => rules.decide_for_batch(asked),
+        ComputeCommand::Certificate(asked) => rules.decide_for_certificate(asked),
         ComputeCommand::Cancel(job) => rules.cancel(job),
         ComputeCommand::DefineSchedule(definition) => rules.define_schedule(definition),
         ComputeCommand::WhenIdle(vps, work, seconds) => rules.when_idle(vps, work, seconds),

@@ -19,8 +19,9 @@ mod state;
 mod values;
 
 pub use command::{
-    BatchCommand, DefaultsChange, DescriptionChange, NetworkOffer, NewRestore, NewRouting, PartitionCommand,
-    RecordedSystem, RetentionChange, RoutineResult, RoutingCommand, Trusted, UsageReport,
+    BatchCommand, CertificateCommand, DefaultsChange, DescriptionChange, NetworkOffer, NewRestore,
+    NewRouting, PartitionCommand, RecordedSystem, RetentionChange, RoutineResult, RoutingCommand, Trusted,
+    UsageReport,
 };
 pub use command::{
     ComputeCommand, FoundCopy, IdleWork, NetworkChange, NewClone, NewImage, NewImport, NewInvitation, NewVps,
@@ -46,6 +47,7 @@ pub use failover::removal::HostTies;
 pub use jobs::batches::MAX_BATCH_SERVERS;
 pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use networks::following::{Follows, MoveWarning, Unreachable};
+pub use servers::certificates::{check_acme, plain_dns_name};
 pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
 pub use servers::shared::Recovery;
 pub use servers::spread::{MAX_BALANCE_MOVES, MoveReason};
@@ -54,6 +56,7 @@ pub use sites::pairing::INVITATION_LASTS;
 pub use sites::points::{MAX_OFFERS, quota_in_words};
 pub use sites::takeover::{SITE_FEED_SCHEME, site_feed_name};
 pub use state::batches::Batch;
+pub use state::certificates::{Certificate, CertificateRecord};
 pub use state::copies::RepositoryState;
 pub use state::copies::{Check, PointFacts};
 pub use state::defaults::{DEFAULT_BACKUPS, DEFAULT_COPIES, Safety};

@@ -2,6 +2,7 @@
 
 pub(super) mod batches;
 pub(super) mod capacity;
+pub(super) mod certificates;
 pub(super) mod copies;
 pub(super) mod defaults;
 mod derived;
@@ -275,6 +276,7 @@ pub struct Compute {
     /// The policies of the networks that have one, under the keys of `networks`.
     pub(super) policies: BTreeMap<String, NetworkPolicy>,
     pub(super) routes: Routes,
+    pub(super) certificates: certificates::Certificates,
     /// The quotas that the provider has set, by partition.
     pub(super) quotas: BTreeMap<String, BTreeMap<Resource, u64>>,
     pub(super) capacities: Capacities,
@@ -541,7 +543,13 @@ impl Compute {
         let of_setups = self.open_jobs().filter_map(|job| Some(job.setup.as_ref()?.key));
         let of_repositories = self.repositories.values().map(|state| state.repository.secrets.key);
         let of_sites = self.sites().map(|state| state.site.key.key);
-        self.open_jobs().filter_map(key).chain(of_setups).chain(of_repositories).chain(of_sites).collect()
+        self.open_jobs()
+            .filter_map(key)
+            .chain(of_setups)
+            .chain(of_repositories)
+            .chain(of_sites)
+            .chain(self.certificates.secret_keys())
+            .collect()
     }
 
     /// The first kind of object that a partition still owns, such as "networks"; `None`: it owns

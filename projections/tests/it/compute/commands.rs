@@ -416,6 +416,7 @@ fn commands() -> Vec<ComputeCommand> {
                 Some(60),
             ),
             move_batch(),
+            ComputeCommand::Certificate(CertificateCommand::Add("a.b".to_owned(), Some(VPS))),
         ],
     ]
     .concat()

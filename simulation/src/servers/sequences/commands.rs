@@ -39,6 +39,7 @@ commands! {
     "CreateAnywhere": Asked::CreateAnywhere(..) => DRAWN;
     "SetDefaults": Asked::SetDefaults(_) => DRAWN;
     "Batch": Asked::Batch(_) => DRAWN;
+    "Certificate": Asked::Certificate(_) => DRAWN;
     "Describe": Asked::Partition(_, PartitionCommand::Describe(_)) => NO_SERVER;
     "KeepCalls": Asked::KeepCalls(_) => NO_SERVER;
     "ReadCalls": Asked::ReadCalls(..) => NO_SERVER;

@@ -87,6 +87,7 @@ impl World {
     /// Looks at the entries that the logs have got since the last call.
     pub(super) fn read_news(&mut self) {
         for side in Side::BOTH {
+            self.check_certificates(side);
             for event in std::mem::take(&mut self.cluster_mut(side).news) {
                 self.entry_at = self.now;
                 let Event::Compute(event) = event else { continue };

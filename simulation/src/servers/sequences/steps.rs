@@ -49,7 +49,7 @@ const SHARED_KINDS: &[(&str, u64, Play)] = &[
 ];
 
 /// The same for the seeds that end in 600 to 699.
-const BATCH_KINDS: &[(&str, u64, Play)] = &[("batch", 20, World::batch)];
+const FURTHER_KINDS: &[(&str, u64, Play)] = &[("batch", 20, World::batch), ("certify", 12, World::certify)];
 
 /// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
 const SET_UP: [&str; 11] = [
@@ -87,7 +87,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let mut prng = Prng::new(seed);
     let is_shared = 700 <= seed % 1_000;
     let all = KINDS.iter().chain(SHARED_KINDS.iter().filter(|_| is_shared));
-    let all = all.chain(BATCH_KINDS.iter().filter(|_| (600..700).contains(&(seed % 1_000))));
+    let all = all.chain(FURTHER_KINDS.iter().filter(|_| (600..700).contains(&(seed % 1_000))));
     let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance(650)));
     let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
     let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
@@ -128,7 +128,7 @@ pub fn in_order(kinds: &[&'static str], seed: u64) -> Vec<Step> {
 
 /// For each kind of step, a sequence that plays it a few times where it has something to do.
 pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
-    KINDS.iter().chain(SHARED_KINDS).chain(BATCH_KINDS).map(|(kind, ..)| {
+    KINDS.iter().chain(SHARED_KINDS).chain(FURTHER_KINDS).map(|(kind, ..)| {
         let before: &[&str] = match *kind {
             "move_live" => &["create_machine"],
             "move_to_pool" | "interrupt" | "stall_ceph" => &["share_pool", "create", "create"],
@@ -225,7 +225,7 @@ impl World {
         let play = KINDS
             .iter()
             .chain(SHARED_KINDS)
-            .chain(BATCH_KINDS)
+            .chain(FURTHER_KINDS)
             .find(|(name, ..)| *name == kind)
             .map(|(.., play)| play);
         let lines = self.judge.verdict.lines.len();

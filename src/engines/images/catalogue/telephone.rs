@@ -84,6 +84,7 @@ pub(super) static KAMAILIO: System = System {
             include_str!("kamailio/follow-addresses.service"),
         ),
         ("etc/kamailio/kamailio.cfg", 0o644, include_str!("kamailio/kamailio.cfg")),
+        ("etc/kamailio/tls.cfg", 0o644, include_str!("kamailio/tls.cfg")),
         ("etc/rtpengine/rtpengine.conf", 0o644, include_str!("kamailio/rtpengine.conf")),
     ],
     is_telephone_system: true,

@@ -5,6 +5,7 @@ use std::fs;
 use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
+use std::process::Command;
 use std::thread::{Builder, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -24,7 +25,7 @@ const MAX_RUNNING: usize = 64;
 /// The most characters of an error that are kept.
 const MAX_ERROR_CHARACTERS: usize = 1_000;
 
-pub(super) struct Hooks {
+pub(in crate::service) struct Hooks {
     folder: PathBuf,
     /// By the address and the turn of their claim.
     attempts: BTreeMap<(IpAddr, u64), Attempts>,
@@ -71,7 +72,7 @@ impl Attempts {
 }
 
 impl Hooks {
-    pub(super) const fn new(folder: PathBuf) -> Self {
+    pub(in crate::service) const fn new(folder: PathBuf) -> Self {
         Self { folder, attempts: BTreeMap::new() }
     }
 
@@ -88,6 +89,16 @@ impl Hooks {
             "{} is no program that only root can change; use `install -m 700`",
             path.display()
         )))
+    }
+
+    /// In a PID namespace, the programs that a hook has started end with it.
+    pub(in crate::service) fn command(&self, hook: &str) -> Result<Command, Problem> {
+        let mut command = program::command("unshare");
+        command
+            .args(["--pid", "--fork", "--kill-child", "--"])
+            .arg(self.find(hook)?)
+            .current_dir(&self.folder);
+        Ok(command)
     }
 
     pub(super) fn results(&self) -> Vec<HookResult> {
@@ -127,12 +138,7 @@ impl Hooks {
         claim: &Claim,
         context: CallContext,
     ) -> Result<JoinHandle<Result<(), Problem>>, Problem> {
-        // In a PID namespace, the programs that the hook has started end with it.
-        let (mut command, name) = (program::command("unshare"), hook.to_owned());
-        command
-            .args(["--pid", "--fork", "--kill-child", "--"])
-            .arg(self.find(hook)?)
-            .current_dir(&self.folder);
+        let (mut command, name) = (self.command(hook)?, hook.to_owned());
         command
             .env("PALISADE_ADDRESS", claim.address.to_string())
             .env("PALISADE_HOST", host)

@@ -4,7 +4,7 @@ use api::ports::{DraftInvitation, Remotes, SiteInventory, SubmitError};
 use engine_protocol::{Holding, RepositoryAccess};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use log_format::event::{Output, PoolRef, Problem, ProblemCode, Rate};
+use log_format::event::{AcmeSettings, Output, PoolRef, Problem, ProblemCode, Rate, Sealed};
 use log_format::ids::{ClusterId, HostId, JobId, PairingId};
 use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Pairing, RemoteReport};
 use projections::plan::manifests::Manifests;
@@ -16,7 +16,12 @@ use super::sites::wire::SiteRequest;
 impl EngineHost {
     /// Submits what this host has learnt, and returns once its own views have the result.
     pub(crate) async fn report_remote(&self, report: RemoteReport) -> Result<(), Problem> {
-        let body = CommandBody::compute(ComputeCommand::RemoteReport(report));
+        self.submit_and_await(ComputeCommand::RemoteReport(report)).await
+    }
+
+    /// Returns once this host has applied the command's events.
+    pub(super) async fn submit_and_await(&self, command: ComputeCommand) -> Result<(), Problem> {
+        let body = CommandBody::compute(command);
         let unavailable = || Problem::new(ProblemCode::TargetUnreachable, "the cluster has no leader now");
         match self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await {
             Ok(_) => self.host.confirm().await.map(drop).ok_or_else(unavailable),
@@ -84,6 +89,10 @@ impl Remotes for EngineHost {
 
     fn measure_site(&self, site: String) -> BoxFuture<'_, Result<Rate, Problem>> {
         async move { self.measure_link_to_site(&site).await }.boxed()
+    }
+
+    fn register_acme(&self, settings: AcmeSettings) -> BoxFuture<'_, Result<Sealed, String>> {
+        self.register_account(settings).map(|key| key.map_err(|error| format!("{error:#}"))).boxed()
     }
 
     fn check_repository(&self, location: String) -> BoxFuture<'_, Result<(), Problem>> {

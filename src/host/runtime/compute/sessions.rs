@@ -105,7 +105,12 @@ impl EngineHost {
             return Err(Problem::new(ProblemCode::Invalid, Rejection::SensorOnly { host: from }));
         }
         if request.vps().is_none()
-            && !matches!(request, SessionRequest::ExportImage(..) | SessionRequest::Repository(..))
+            && !matches!(
+                request,
+                SessionRequest::ExportImage(..)
+                    | SessionRequest::Repository(..)
+                    | SessionRequest::Certificate(_)
+            )
         {
             return Err(Problem::new(
                 ProblemCode::Invalid,

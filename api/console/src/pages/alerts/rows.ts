@@ -53,6 +53,8 @@ const PLACES: Record<string, Place> = {
   'repository-failing': ['datasets', '/backups'],
   'route-missing': ['networks', '/networks'],
   'network-split': ['networks', '/networks'],
+  'certificate-expired': ['certificates', '/certificates'],
+  'certificate-failing': ['certificates', '/certificates'],
   'calls-off': ['settings', '/settings/calls'],
   license: ['license', '/settings/license'],
   'alerts-reach-nobody': ['notifications', '/settings/notifications'],

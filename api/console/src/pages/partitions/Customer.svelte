@@ -57,6 +57,8 @@
   const calls = laterWithTexts(() => import('../calls/Views.svelte'), 'calls');
   const retention = laterWithTexts(() => import('../calls/Retention.svelte'), 'calls');
   $effect(() => void { overview, calls, protection, usage: retention }[part ?? 'usage'].load());
+  const names = laterWithTexts(() => import('../certificates/GivenNames.svelte'), 'certificates');
+  $effect(() => ((part ?? 'usage') === 'usage' ? void names.load() : undefined));
   const title = $derived(
     visible(customer.value?.display_name ?? customer.value?.name ?? words.compute.partition),
   );
@@ -102,6 +104,7 @@
       {#if !showsPast()}
         <Month partition={name} />
         {#if isCustomer && retention.Component !== null}<retention.Component partition={name} />{/if}
+        {#if isCustomer && names.Component !== null}<names.Component partition={name} />{/if}
       {/if}
     {/if}
   {/key}

@@ -18,6 +18,7 @@ export type Mark =
   | 'disk'
   | 'processes'
   | 'split'
+  | 'certificate'
   | 'accounts'
   | 'sound'
   | 'calls';
@@ -40,6 +41,7 @@ export function marksOf(vps: Vps, alerts: readonly Alert[]): Mark[] {
     Boolean(recent?.bad) && 'sound',
     hasManyFailed(recent) && 'calls',
     has('network-split') && 'split',
+    has('certificate-expired') && 'certificate',
     has('server-disk-full') && 'disk',
     has('processes-at-limit') && 'processes',
     own.some(({ subject }) => subject.type === 'pool') && 'pool',

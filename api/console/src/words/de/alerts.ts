@@ -132,6 +132,14 @@ export const alerts: Words['alerts'] = {
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} nicht erreichbar.`,
       'Eine Adresse führt nicht zu ihrem Server. Die Seite eines Servers nennt den Grund.',
     ],
+    'certificate-expired': [
+      (names) => `Das Zertifikat von ${names} ist abgelaufen.`,
+      'Browser und Telefone über TLS lehnen es ab. Die Liste der Zertifikate nennt den Grund.',
+    ],
+    'certificate-failing': [
+      (names) => `Das Zertifikat von ${names} wird nicht erneuert oder nicht benutzt.`,
+      'Die Liste der Zertifikate nennt den Grund und die verbleibende Zeit.',
+    ],
     'network-split': [
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} von Servern desselben Netzes getrennt.`,
       'Das Netz endet an jedem Host. Verbinden Sie die Hosts, oder ziehen Sie die Server auf einen Host um.',
@@ -372,6 +380,7 @@ export const alerts: Words['alerts'] = {
     tasks: 'Zu den Aufgaben',
     health: 'Zum Cluster',
     pool: 'Zum Pool',
+    certificates: 'Zu den Zertifikaten',
     networks: 'Zu den Netzen',
     pools: 'Zu den Pools',
     job: 'Zum Auftrag',

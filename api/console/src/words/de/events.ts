@@ -456,6 +456,14 @@ export const events: Words['events'] = {
     BridgeObserved: ({ of, host }) =>
       `${host(of('host'))} meldete den Zustand der Bridge des Netzes „${of('name')}“: ${of('bridge_state')}.`,
     NetworkRoutingSet: routing,
+    AcmeSet: ({ of }) => `Zertifikate kommen von ${of('directory')}.`,
+    CertificateNamesGiven: ({ of }) => `Der Kunde ${of('partition')} hat andere Namen für Zertifikate.`,
+    CertificateChanged: ({ of }) =>
+      `Das Zertifikat für ${of('dns_name')} ${of('change') === 'remove' ? 'wird nicht mehr erneuert' : 'wurde bestellt'}.`,
+    CertificateIssued: ({ of }) => `Ein Zertifikat für ${of('names')} wurde ausgestellt.`,
+    CertificateFailed: ({ of }) => `Die Bestellung eines Zertifikats für ${of('names')} ist fehlgeschlagen.`,
+    CertificateInstalled: ({ of }) =>
+      `Der Server ${of('vps')} ${of('problem') === '' ? 'hat sein neuestes Zertifikat' : 'zeigt sein neuestes Zertifikat nicht'}.`,
     ForwardSet: ({ of }) =>
       `${of('protocol').toUpperCase()} ${of('ports')} an ${of('address')} führt ${of('added') === 'true' ? 'jetzt' : 'nicht mehr'} zum Server ${of('vps')}.`,
     AddressRouted: ({ of, host }) =>

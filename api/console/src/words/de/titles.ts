@@ -22,6 +22,7 @@ export const titles = {
   firewall: 'Firewall-Einstellungen',
   endpoints: 'Externe Anlagen',
   calls: 'Anrufe',
+  certificates: 'Zertifikate',
   callRetention: 'Aufbewahrung der Anrufe',
   feeds: 'Feeds',
   notifications: 'Mitteilungen',

@@ -34,6 +34,7 @@ export const vps: Words['vps'] = {
     accounts: 'Konten nicht registriert',
     sound: 'schlechter Ton',
     calls: 'Anrufe fehlgeschlagen',
+    certificate: 'Zertifikat abgelaufen',
     disk: 'Platte voll',
     processes: 'zu viele Prozesse',
   },

@@ -113,6 +113,14 @@ const kinds = {
     (names, n) => `${names} ${verb(n, 'is', 'are')} not reachable.`,
     'An address does not lead to its server. The server’s page says why.',
   ],
+  'certificate-expired': [
+    (names) => `The certificate of ${names} has expired.`,
+    'Browsers and phones on TLS refuse it. The list of certificates says why it was not renewed.',
+  ],
+  'certificate-failing': [
+    (names) => `The certificate of ${names} is not renewed, or not in use.`,
+    'The list of certificates has the cause, and the time that is left.',
+  ],
   'network-split': [
     (names, n) => `${names} ${verb(n, 'is', 'are')} cut off from servers of the same network.`,
     'The network ends at each host. Join its hosts, or move its servers to one host.',
@@ -350,6 +358,7 @@ export const alerts = {
     tasks: 'See the tasks',
     health: 'See the cluster',
     pool: 'See the pool',
+    certificates: 'See the certificates',
     networks: 'See the networks',
     pools: 'See the pools',
     job: 'See the job',

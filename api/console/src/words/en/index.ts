@@ -9,6 +9,7 @@ import type { audit } from './audit';
 import type { backups } from './backups';
 import type { batches } from './batches';
 import type { calls } from './calls';
+import type { certificates } from './certificates';
 import type { common } from './common';
 import type { compute } from './compute';
 import type { dashboard } from './dashboard';
@@ -90,6 +91,7 @@ export type Words = typeof common & {
   sites: typeof sites;
   archives: typeof archives;
   readiness: typeof readiness;
+  certificates: typeof certificates;
   routing: typeof routing;
   safety: typeof safety;
   serverForms: typeof serverForms;

@@ -22,6 +22,7 @@ export const titles = {
   firewall: 'Firewall settings',
   endpoints: 'External systems',
   calls: 'Calls',
+  certificates: 'Certificates',
   callRetention: 'Call retention',
   feeds: 'Feeds',
   notifications: 'Notifications',

@@ -33,6 +33,7 @@ export const vps = {
     accounts: 'accounts cannot register',
     sound: 'bad sound',
     calls: 'failed calls',
+    certificate: 'certificate expired',
     disk: 'disk full',
     processes: 'too many processes',
   },

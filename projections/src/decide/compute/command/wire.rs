@@ -11,9 +11,9 @@ use log_format::ids::{HostId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    BatchCommand, ComputeCommand, DefaultsChange, IdleWork, NetworkChange, NetworkOffer, NewClone, NewImage,
-    NewVps, NicRequest, PartitionCommand, PolicyChange, RecordedSystem, RemoteCommand, RemoteReport, Report,
-    RetentionChange, RoutingCommand, ScheduleDefinition, SealedSetup, VpsChange,
+    BatchCommand, CertificateCommand, ComputeCommand, DefaultsChange, IdleWork, NetworkChange, NetworkOffer,
+    NewClone, NewImage, NewVps, NicRequest, PartitionCommand, PolicyChange, RecordedSystem, RemoteCommand,
+    RemoteReport, Report, RetentionChange, RoutingCommand, ScheduleDefinition, SealedSetup, VpsChange,
 };
 
 /// A variant is encoded by its position. So variants are only added at the end, and their fields
@@ -122,6 +122,7 @@ pub(super) enum WireCommand {
     ReadCalls(Vec<RecordedSystem>, bool),
     MoveToPool(VpsId, PoolRef, Option<u32>),
     Batch(BatchCommand),
+    Certificate(CertificateCommand),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -166,6 +167,7 @@ macro_rules! convert {
             Undrain(a, b), Remote(a), RemoteReport(a), Partition(a, b), OfferNetwork(a), MoveLive(a, b),
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
             BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
+            Certificate(a),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

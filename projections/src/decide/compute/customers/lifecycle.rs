@@ -123,6 +123,7 @@ impl Compute {
             self.withdraw_offers(partition);
             self.quotas.remove(partition);
             self.descriptions.remove(partition);
+            self.certificates.forget_partition(partition);
             self.call_records.remove(&Some(partition.clone()));
             self.abandoned.retain(|_, (_, spec)| spec.partition != *partition);
             self.policies.values_mut().for_each(|policy| policy.open_to.retain(|name| name != partition));

@@ -10,4 +10,4 @@ mod holders;
 mod isolation;
 pub(super) mod nics;
 mod offers;
-mod routing;
+pub(super) mod routing;

@@ -30,6 +30,9 @@ const fn is_link_local(address: IpAddr) -> bool {
     }
 }
 
+pub(in crate::decide::compute) const HOOK_ADVICE: &str = "is not the name of a hook, such as my-provider; as root, put the program \
+    into /var/lib/palisade-engines/hooks on each host, and give its name there";
+
 impl Compute {
     /// How a network's addresses reach their hosts. Of the networks of 0.1.0, those on the
     /// administrator's bridges span them.
@@ -174,8 +177,6 @@ impl Rules<'_> {
 
     fn check_hook(&self, name: &str) -> Result<(), Refused> {
         allow(self.is_provider(), "only the provider names a hook")?;
-        let advice = "is not the name of a hook, such as hetzner-failover; as root, put the program into \
-                      /var/lib/palisade-engines/hooks on each host, and give its name there";
-        is_hook_name(name).then_some(()).ok_or_else(|| Refused::invalid("on_move", name, advice))
+        is_hook_name(name).then_some(()).ok_or_else(|| Refused::invalid("on_move", name, HOOK_ADVICE))
     }
 }

@@ -1,6 +1,7 @@
 //! Virtual servers, and what they are made of: images, pools and the room on hosts.
 
 mod capacity;
+pub(super) mod certificates;
 mod guests;
 mod heirs;
 mod images;

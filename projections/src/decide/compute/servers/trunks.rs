@@ -16,6 +16,9 @@ impl Compute {
     pub(in crate::decide::compute) fn note_ancestor(&mut self, id: VpsId, of: VpsId) {
         let ancestor = self.ancestor_of(of);
         self.servers.entry(id).and_modify(|vps| vps.history.ancestor = ancestor);
+        if let Some(partition) = self.granted_to(of).map(|spec| spec.partition.clone()) {
+            self.pass_certificate_on(of, ancestor, &partition);
+        }
     }
 
     /// Whether the server `of`, or another one with its data and its trunks, exists here or in a

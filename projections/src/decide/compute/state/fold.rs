@@ -266,6 +266,12 @@ impl Compute {
             ComputeEvent::CallRecordsSet(set) => {
                 drop(self.call_records.insert(set.partition.clone(), set.clone()))
             }
+            ComputeEvent::AcmeSet(set) => self.certificates.apply_account(set),
+            ComputeEvent::CertificateNamesGiven(given) => self.certificates.apply_given(given),
+            ComputeEvent::CertificateChanged(changed) => self.certificates.apply_changed(changed, at),
+            ComputeEvent::CertificateIssued(issued) => self.certificates.apply_issued(issued),
+            ComputeEvent::CertificateFailed(failed) => self.certificates.apply_failed(failed),
+            ComputeEvent::CertificateInstalled(installed) => self.certificates.apply_installed(installed),
             ComputeEvent::CallsRead(_) => {}
             ComputeEvent::PartitionDescribed(new) => {
                 self.descriptions.insert(new.partition.clone(), new.clone());
@@ -490,6 +496,7 @@ impl Compute {
         self.service_facts.remove(&id);
         self.drains.values_mut().for_each(|drain| drain.forget_server(id));
         let gone = self.servers.remove(&id);
+        gone.iter().for_each(|vps| self.forget_certificate(vps));
         gone.iter().for_each(|vps| self.pass_image_on(id, &vps.place));
         gone.iter().for_each(|vps| self.forget_server_in_sites(id, vps.epoch));
         self.retire_addresses(gone.iter().flat_map(|vps| vps.profile.addresses()).map(|own| own.address));

@@ -33,6 +33,21 @@ pub(super) const ROWS: &[Row] = &[
     }),
     (AlertKind::AddressUnreachable, fail_a_hook, |scene| _ = scene.cluster.end_hook(ONE, None)),
     (AlertKind::NetworkSplit, split_a_network, |scene| _ = scene.cluster.grant(routing::span("lan", true))),
+    (
+        AlertKind::CertificateFailing,
+        |scene| scene.cluster.certify().fail_order(None),
+        |scene| scene.cluster.issue(90).install(None),
+    ),
+    (
+        AlertKind::CertificateFailing,
+        |scene| scene.cluster.certify().issue(90).install(Some("no space")),
+        |scene| scene.cluster.install(None),
+    ),
+    (
+        AlertKind::CertificateExpired,
+        |scene| scene.cluster.certify().issue(0).install(None),
+        |scene| scene.cluster.issue(90).install(None),
+    ),
     (AlertKind::FailoverHeld, lose_an_uncopied_server, |scene| scene.cluster.revive(ONE)),
     (AlertKind::ServerStranded, force_a_host_out, take_over_by_force),
     (AlertKind::DrainStuck, fail_a_drain, |scene| _ = scene.cluster.grant(ComputeCommand::Undrain(ONE, 600))),

@@ -1,0 +1,57 @@
+<!-- A further name for a server or for the console. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import { may } from '../../state/session.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import { done } from '../compute/writes';
+
+  const { onclose }: { onclose: () => void } = $props();
+
+  const say = words.certificates;
+  const sending = new Sending();
+  const wish = $state({ name: '', isForConsole: false, vps: '' });
+
+  async function send(): Promise<void> {
+    await api.write('POST', '/certificates', {
+      name: wish.name,
+      vps: wish.isForConsole ? undefined : wish.vps.trim(),
+    });
+    done(wish.name, say.ordered(wish.name));
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={say.add}
+  submit={words.compute.add}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={() => sending.run(send)}
+  {onclose}
+>
+  <Field
+    name="name"
+    autocapitalize="off"
+    first
+    label={say.name}
+    hint={say.nameHint}
+    {sending}
+    bind:value={wish.name}
+  />
+  {#if may('settings.edit')}
+    <Select label={say.owner} bind:value={wish.isForConsole}>
+      <option value={false}>{say.server}</option><option value={true}>{say.console}</option>
+    </Select>
+  {/if}
+  {#if !wish.isForConsole}<Field
+      name="vps"
+      autocapitalize="off"
+      label={say.serverName}
+      {sending}
+      bind:value={wish.vps}
+    />{/if}
+</DialogForm>

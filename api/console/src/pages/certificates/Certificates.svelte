@@ -1,0 +1,124 @@
+<!-- The certificates of the console and of servers, and their authority. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
+  import { Polled } from '../../state/polled.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may, ownPartitions, isProvider } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Head from '../../components/Head.svelte';
+  import HostText from '../../components/HostText.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import When from '../../components/When.svelte';
+  import Search from '../../components/Search.svelte';
+  import Nothing from '../compute/Nothing.svelte';
+  import { Searched } from '../compute/searched.svelte';
+  import State from '../compute/State.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import { act, mayAct } from '../compute/writes';
+  import AddForm from './AddForm.svelte';
+  import Authority from './Authority.svelte';
+  import type { Acme, Certificate } from './dto';
+  import GivenNames from './GivenNames.svelte';
+
+  const PER = 50;
+  /** The states of tasks whose colours these have. */
+  const COLOURS = {
+    ordering: 'running',
+    installing: 'running',
+    waiting: 'stopped',
+    issued: 'completed',
+    installed: 'unknown',
+    in_use: 'completed',
+    failed: 'failed',
+    expired: 'failed',
+  } as const;
+  const say = words.certificates;
+  const shared = words.compute;
+  const typed = $derived(route.params.get('q') ?? '');
+  const list = new Searched<Page<Certificate>>(
+    () => `/certificates?per=${PER}&page=${pageIn('page')}&q=${encodeURIComponent(typed)}`,
+    {},
+  ).show(({ names }) => names.join());
+  const acme = new Polled<Acme>(() => (may('host.read') ? '/acme' : null), { idleMs: 60_000 });
+  $effect(() => acme.follow());
+  let isAdding = $state(false);
+
+  const renew = (name: string) =>
+    act(name, say.ordered(name), () => api.write('POST', `/certificates/${name}/renew`));
+
+  async function remove(name: string): Promise<void> {
+    const title = shared.named(shared.remove, name);
+    if (await questions.ask({ title, text: say.removeMore, yes: shared.remove }))
+      await act(name, shared.removed(name), () => api.write('DELETE', `/certificates/${name}`));
+  }
+</script>
+
+<Head title={words.titles.certificates}>
+  {#if mayAct('vps.edit')}<Act
+      kind="main"
+      refused={acme.value?.directory === null ? say.noAuthority : null}
+      onclick={() => (isAdding = true)}
+    >
+      {say.add}
+    </Act>{/if}
+</Head>
+<Loading of={list} />
+{#if list.shown?.total === 0 && typed === '' && !list.isStale}
+  <Nothing text={say.none} more={say.intro} />
+{:else if list.shown !== null}
+  <search class="filters"><Search hint={say.searchHint} /></search>
+  <table class="rows" aria-label={words.titles.certificates}>
+    <thead>
+      <tr>
+        <th>{say.name}</th><th>{say.owner}</th><th>{shared.state}</th><th>{say.expires}</th><th>
+          {say.nextOrder}
+        </th><th><span class="unseen">{words.blocks.actions}</span></th>
+      </tr>
+    </thead>
+    <tbody>
+      {#each list.shown.items.flatMap( (own) => own.names.map( (name) => ({ name, own }) ) ) as { name, own } (name)}
+        <tr>
+          <th scope="row" class="wide">
+            <strong>{name}</strong>
+            {#if own.problem !== null}<div class="dim small"><HostText text={own.problem} /></div>{/if}
+          </th>
+          <td data-label={say.owner}>
+            {#if own.vps === null}{say.console}{:else}<a class="nowrap" href="/vps/{own.vps}">
+                {own.vps}
+              </a>{/if}
+          </td>
+          <td data-label={shared.state}><State state={COLOURS[own.state]} text={say.states[own.state]} /></td>
+          <td data-label={say.expires}>
+            {#if own.expires_at !== null}<When at={own.expires_at} />{/if}
+          </td>
+          <td data-label={say.nextOrder}>
+            {#if own.next_order_at !== null}<When at={own.next_order_at} />{/if}
+          </td>
+          <td class="act wide">
+            {#if mayAct('vps.edit')}
+              <Act kind="small" label={shared.named(say.renew, name)} onclick={() => renew(name)}>
+                {say.renew}
+              </Act>
+              <Act kind="small" label={shared.named(shared.remove, name)} onclick={() => remove(name)}>
+                {shared.remove}
+              </Act>
+            {/if}
+          </td>
+        </tr>
+      {/each}
+    </tbody>
+  </table>
+  <Turn name="page" total={list.shown.total} per={PER} isStale={list.isStale} />
+{/if}
+{#if acme.value !== null}<Authority acme={acme.value} />{/if}
+{#each isProvider() ? [] : ownPartitions() as partition (partition)}<GivenNames {partition} />{/each}
+{#if isAdding}<AddForm onclose={() => (isAdding = false)} />{/if}
+
+<style>
+  tbody th {
+    overflow-wrap: anywhere;
+  }
+</style>

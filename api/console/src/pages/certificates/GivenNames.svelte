@@ -1,0 +1,53 @@
+<!-- The names for which a customer may get certificates. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Polled } from '../../state/polled.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import Act from '../../components/Act.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Lines from '../../components/Lines.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import { done, mayAct } from '../compute/writes';
+  import type { Names } from './dto';
+
+  const { partition }: { partition: string } = $props();
+
+  const say = words.certificates;
+  const path = $derived(`/partitions/${partition}/certificate-names`);
+  const given = new Polled<Names>(() => path, { idleMs: 60_000 });
+  const sending = new Sending();
+  let typed = $state<string | null>(null);
+  $effect(() => given.follow());
+
+  async function save(): Promise<void> {
+    await api.write('PUT', path, { names: typed?.match(/[^\s,]+/g) ?? [] });
+    typed = null;
+    done(say.given, say.saved);
+  }
+</script>
+
+<Section title={say.given}>
+  {#snippet actions()}
+    {#if given.value !== null && mayAct('settings.edit')}
+      {@const { names } = given.value}
+      <Act kind="small" onclick={() => (typed = names.join('\n'))}>{say.give}</Act>
+    {/if}
+  {/snippet}
+  <Loading of={given} />
+  {#if given.value !== null}<p>{given.value.names.join(', ') || say.noneGiven}</p>{/if}
+</Section>
+
+{#if typed !== null}
+  <DialogForm
+    title={say.given}
+    submit={say.save}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={() => sending.run(save)}
+    onclose={() => (typed = null)}
+  >
+    <Lines name="names" rows={4} label={say.names} hint={say.namesHint} {sending} bind:value={typed} />
+  </DialogForm>
+{/if}

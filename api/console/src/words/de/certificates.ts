@@ -1,0 +1,52 @@
+/** Certificates and their authority, in German. */
+import type { Words } from '../en';
+
+export const certificates: Words['certificates'] = {
+  add: 'Zertifikat hinzufügen',
+  none: 'Noch keine Zertifikate.',
+  intro: 'Damit verbinden sich Browser und Telefone über TLS ohne Warnung. Es wird automatisch erneuert.',
+  searchHint: 'Name, Server oder Kunde',
+  name: 'DNS-Name',
+  nameHint:
+    'Etwa pbx.example.com. Er muss schon dorthin führen, mit offenem Port 80, sofern ihn kein Hook im DNS nachweist.',
+  owner: 'Für',
+  console: 'Konsole',
+  server: 'Einen Server',
+  serverName: 'Name des Servers',
+  expires: 'Läuft ab',
+  nextOrder: 'Nächste Bestellung',
+  renew: 'Erneuern',
+  removeMore:
+    'Der Name wird nicht mehr erneuert. Die Konsole antwortet nicht mehr darauf. Ein Server behält sein Zertifikat, und kein Alarm meldet dessen Ablauf.',
+  authority: 'Zertifizierungsstelle',
+  chooseAuthority: 'Stelle wählen',
+  noAuthority: 'Wählen Sie zuerst eine Zertifizierungsstelle.',
+  directory: 'ACME-Verzeichnis',
+  email: 'Kontaktadresse',
+  hook: 'Hook für DNS',
+  hookHint:
+    'Optional. Ein Programm, das root auf jedem Host in /var/lib/palisade-engines/hooks abgelegt hat.',
+  root: 'Stammzertifikat',
+  rootHint: 'Nur für eine private Stelle, als PEM.',
+  terms:
+    'Mit dem Speichern stimmen Sie den Bedingungen der Stelle zu. Ein anderes Verzeichnis ersetzt alle Zertifikate.',
+  given: 'Namen für Zertifikate',
+  give: 'Namen vergeben',
+  noneGiven: 'Keine. Nur der Anbieter kann Zertifikate hinzufügen.',
+  names: 'Namen, je Zeile einer',
+  namesHint:
+    '*.bank.example.com steht für alle Namen darunter. Ein entzogener Name wird nicht mehr erneuert.',
+  save: 'Speichern',
+  saved: 'Gespeichert.',
+  ordered: (name) => `Ein Zertifikat für ${name} ist bestellt.`,
+  states: {
+    ordering: 'Wird bestellt',
+    installing: 'Wird installiert',
+    waiting: 'Server läuft nicht',
+    issued: 'Ausgestellt',
+    installed: 'Installiert, Nutzung unbekannt',
+    in_use: 'In Gebrauch',
+    failed: 'Fehlgeschlagen',
+    expired: 'Abgelaufen',
+  },
+};

@@ -1,0 +1,166 @@
+//! Routes for certificates, their authority, and the names that customers may have.
+
+use api_types::compute::{
+    self as types, Acme, CertificateNames, CertificateState, PostCertificate, PutAcme, PutCertificateNames,
+};
+use http::StatusCode;
+use log_format::event::{AcmeSet, AcmeSettings, CredentialKind, Privilege};
+use log_format::time::Timestamp;
+use projections::decide::{
+    Certificate, CertificateCommand, ComputeCommand, Refused, Rights, SYSTEM, check_acme, plain_dns_name,
+    plain_email, plain_name,
+};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::{find_vps, need_all_partitions, paginate};
+use crate::dto::compute::{ComputeView, escape_for_display};
+use crate::dto::page;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/acme", |call| Box::pin(show_acme(call))).may(Privilege::HostRead),
+    Route::put("/acme", |call| Box::pin(set_acme(call))).may(Privilege::SettingsEdit),
+    Route::get("/certificates", |call| Box::pin(list(call))).may(Privilege::VpsRead),
+    Route::post("/certificates", |call| Box::pin(add(call))).may(Privilege::VpsEdit),
+    Route::get("/certificates/{name}", |call| Box::pin(show(call))).may(Privilege::VpsRead),
+    Route::delete("/certificates/{name}", |call| Box::pin(change(call, CertificateCommand::Remove)))
+        .may(Privilege::VpsEdit),
+    Route::post("/certificates/{name}/renew", |call| Box::pin(change(call, CertificateCommand::Renew)))
+        .may(Privilege::VpsEdit),
+    Route::get("/partitions/{partition}/certificate-names", |call| Box::pin(show_names(call)))
+        .may(Privilege::VpsRead),
+    Route::put("/partitions/{partition}/certificate-names", |call| Box::pin(set_names(call)))
+        .may(Privilege::SettingsEdit),
+];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Search {
+    q: Option<String>,
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
+fn state(own: Certificate<'_>, now: Timestamp) -> CertificateState {
+    match own.installed() {
+        _ if !own.is_running() => CertificateState::Waiting,
+        _ if own.next_order() <= now => CertificateState::Ordering,
+        _ if own.record.issued.as_ref().is_some_and(|issued| issued.expires_at <= now) => {
+            CertificateState::Expired
+        }
+        _ if own.record.failed.is_some() => CertificateState::Failed,
+        _ if own.server.is_none() => CertificateState::Issued,
+        None => CertificateState::Installing,
+        Some(seen) if seen.problem.is_some() => CertificateState::Failed,
+        Some(seen) if seen.is_in_use => CertificateState::InUse,
+        Some(_) => CertificateState::Installed,
+    }
+}
+
+/// `None` if the caller may not see it.
+fn row(own: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::Certificate> {
+    let partition =
+        Some(own.server.map_or(SYSTEM, |vps| &vps.profile.partition)).filter(|own| rights.reaches(own))?;
+    let of_order = own.record.failed.as_ref().map(|failed| match &failed.hook_problem {
+        Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
+        Some(_) | None => failed.problem.clone(),
+    });
+    Some(types::Certificate {
+        names: own.record.names.clone(),
+        vps: own.server.map(|vps| vps.profile.name.clone()),
+        partition: partition.to_owned(),
+        state: state(own, now),
+        serial: own.record.issued.as_ref().map(|issued| issued.serial.clone()),
+        expires_at: own.record.issued.as_ref().map(|issued| issued.expires_at.into()),
+        next_order_at: Some(own.next_order()).filter(|at| now < *at).map(Into::into),
+        problem: of_order.or_else(|| own.installed()?.problem.clone()).map(|text| escape_for_display(&text)),
+    })
+}
+
+async fn list(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (Search { q, page, per }, rights, now) = (call.query()?, call.rights()?, context.now());
+    let (page, part) = (page::parse(page, per)?, plain_dns_name(&q.unwrap_or_default()));
+    context.json(&context.view(|views| {
+        let mut rows = Vec::from_iter(views.compute.certificates().filter_map(|own| row(own, rights, now)));
+        rows.retain(|own| {
+            own.names.iter().chain(&own.vps).chain([&own.partition]).any(|name| name.contains(&part))
+        });
+        rows.sort_by_cached_key(|own| (own.problem.is_none(), own.vps.clone()));
+        paginate(ComputeView::new(views, now), rows, page, |own| own)
+    }))
+}
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (name, rights, now) = (plain_dns_name(call.path_value("name")), call.rights()?, context.now());
+    let found = context.view(|views| row(views.compute.certificate(&name)?, rights, now));
+    context.json(&found.ok_or(Refused::NotFound("certificate for", name))?)
+}
+
+async fn submit(call: Call, command: CertificateCommand) -> Result<Response, ApiError> {
+    call.submit_compute(StatusCode::OK, ComputeCommand::Certificate(command)).await
+}
+
+async fn add(mut call: Call) -> Result<Response, ApiError> {
+    let PostCertificate { name, vps } = call.json().await?;
+    call.catch_up_with_log().await;
+    let vps = vps.map(|typed| find_vps(&call.app.ports.reads.views(), call.rights()?, &typed)).transpose()?;
+    submit(call, CertificateCommand::Add(name, vps)).await
+}
+
+async fn change(call: Call, command: fn(String) -> CertificateCommand) -> Result<Response, ApiError> {
+    let name = call.path_value("name").to_owned();
+    submit(call, command(name)).await
+}
+
+async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let settings = context.view(|views| views.compute.acme().map(|own| own.settings.clone()));
+    context.json(&settings.map_or_else(
+        Acme::default,
+        |AcmeSettings { directory, email, directory_ca, dns_hook, .. }| Acme {
+            directory: Some(directory),
+            email: Some(email),
+            directory_ca,
+            dns_hook,
+        },
+    ))
+}
+
+async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
+    need_all_partitions(call.rights()?)?;
+    let PutAcme { directory, email, directory_ca, dns_hook } = call.json().await?;
+    call.catch_up_with_log().await;
+    let (directory, app) = (directory.trim().to_owned(), call.app.clone());
+    let was_inside = |own: &AcmeSet| own.settings.directory == directory && own.settings.may_be_inside;
+    let may_be_inside = call.by()?.credential.is_some_and(|own| own.kind == CredentialKind::LocalToken)
+        || app.ports.reads.views().compute.acme().is_some_and(was_inside);
+    let [directory_ca, dns_hook] = [directory_ca, dns_hook].map(|own| own.filter(|text| !text.is_empty()));
+    let settings =
+        AcmeSettings { directory, email: plain_email(&email), directory_ca, dns_hook, may_be_inside };
+    check_acme(&settings)?;
+    let key = app.ports.engines.register_acme(settings.clone()).await;
+    let key = key.map_err(|why| ApiError::invalid_field("directory", escape_for_display(&why)))?;
+    submit(call, CertificateCommand::SetAccount(AcmeSet { settings, key })).await
+}
+
+async fn show_names(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (partition, rights) = (plain_name(call.path_value("partition")), call.rights()?);
+    let names = context.view(|views| {
+        let is_seen = views.accounts.has_partition(&partition) && rights.reaches(&partition);
+        is_seen.then(|| views.compute.certificate_names(&partition).to_vec())
+    });
+    context.json(&CertificateNames { names: names.ok_or(Refused::NotFound("customer", partition))? })
+}
+
+async fn set_names(mut call: Call) -> Result<Response, ApiError> {
+    let (PutCertificateNames { names }, partition) =
+        (call.json().await?, plain_name(call.path_value("partition")));
+    submit(call, CertificateCommand::GiveNames(partition, names)).await
+}

@@ -1,0 +1,167 @@
+//! Certificates of an authority that speaks ACME, for the console and for servers.
+
+use serde::{Deserialize, Serialize};
+
+use super::named::named;
+use super::{Fields, Sealed, Subject};
+use crate::time::Timestamp;
+
+/// An authority, and how the cluster deals with it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AcmeSettings {
+    /// The URL of its directory.
+    pub directory: String,
+    /// The account's contact.
+    pub email: String,
+    /// The certificates, as PEM, that vouch for the directory's server in place of the system's.
+    pub directory_ca: Option<String>,
+    /// The name of the hook that sets records in DNS.
+    pub dns_hook: Option<String>,
+    /// Whether the directory may have a private address: it was named at a host's shell.
+    pub may_be_inside: bool,
+}
+
+/// The cluster has an account at an authority.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AcmeSet {
+    /// The authority.
+    pub settings: AcmeSettings,
+    /// The account's key, as PKCS #8.
+    pub key: Sealed,
+}
+
+impl AcmeSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("directory", &self.settings.directory);
+        out.string("contact", &self.settings.email);
+        out.word("own_ca", self.settings.directory_ca.is_some());
+        out.string("dns_hook", self.settings.dns_hook.as_deref().unwrap_or_default());
+    }
+}
+
+/// The provider has chosen the names for which a customer may get certificates.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CertificateNamesGiven {
+    /// The customer.
+    pub partition: String,
+    /// The names; `*.example.com` stands for all below that domain.
+    pub names: Vec<String>,
+}
+
+impl CertificateNamesGiven {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("partition", &self.partition);
+        out.strings("names", &self.names);
+    }
+}
+
+named! {
+    /// What a person wants for a name.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum CertificateChange {
+        /// It gets a certificate.
+        Add = "add",
+        /// Its certificate is renewed now.
+        Renew = "renew",
+        /// It is renewed no more.
+        Remove = "remove",
+    }
+}
+
+/// A name was added to a certificate or removed from it, or a renewal was asked for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CertificateChanged {
+    /// The server; `None`: the console.
+    pub server: Option<Subject>,
+    /// The name in DNS.
+    pub name: String,
+    /// What is wanted.
+    pub change: CertificateChange,
+    /// Whether it counts for the orders that the server's customer may cause.
+    pub is_charged: bool,
+}
+
+impl CertificateChanged {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("dns_name", &self.name);
+        out.word("change", self.change.name());
+        self.server.iter().for_each(|server| server.list_fields(out));
+    }
+}
+
+/// An authority has issued a certificate.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CertificateIssued {
+    /// The server; `None`: the console.
+    pub server: Option<Subject>,
+    /// Its names.
+    pub names: Vec<String>,
+    /// The authority's directory.
+    pub directory: String,
+    /// Its serial number, in hexadecimal.
+    pub serial: String,
+    /// When it is to be renewed.
+    pub renew_at: Timestamp,
+    /// Its end.
+    pub expires_at: Timestamp,
+    /// Its private key and then its chain, as PEM.
+    pub pem: Sealed,
+}
+
+impl CertificateIssued {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.strings("names", &self.names);
+        out.string("serial", &self.serial);
+        out.word("expires_at", self.expires_at);
+        self.server.iter().for_each(|server| server.list_fields(out));
+    }
+}
+
+/// An order for a certificate has failed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CertificateFailed {
+    /// The server; `None`: the console.
+    pub server: Option<Subject>,
+    /// The names of the order.
+    pub names: Vec<String>,
+    /// When, by the leader's clock.
+    pub at: Timestamp,
+    /// Why.
+    pub problem: String,
+    /// What the hook for DNS has said, if it has failed. Only the provider sees it.
+    pub hook_problem: Option<String>,
+    /// The time before which the authority wants no further order.
+    pub not_before: Option<Timestamp>,
+}
+
+impl CertificateFailed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.strings("names", &self.names);
+        out.string("problem", &self.problem);
+        self.server.iter().for_each(|server| server.list_fields(out));
+    }
+}
+
+/// A host has put a certificate into a server, or has failed to.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CertificateInstalled {
+    /// The server.
+    pub subject: Subject,
+    /// The certificate's serial number.
+    pub serial: String,
+    /// Since when the log knows this run of the server.
+    pub run: Timestamp,
+    /// Whether the server was seen to show the certificate on port 5061.
+    pub is_in_use: bool,
+    /// What has failed, in the guest's words.
+    pub problem: Option<String>,
+}
+
+impl CertificateInstalled {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.string("serial", &self.serial);
+        out.word("in_use", self.is_in_use);
+        out.string("problem", self.problem.as_deref().unwrap_or_default());
+    }
+}

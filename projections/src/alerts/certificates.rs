@@ -1,0 +1,67 @@
+//! Certificates that are not issued, not renewed, or not in use.
+
+use std::time::Duration;
+
+use log_format::event::{Alert, SubjectKind};
+
+use super::{About, AlertKind, Findings, with_error};
+use crate::decide::Certificate;
+use crate::read::{Hosting, moment};
+
+/// How long a renewal may wait for its turn.
+const TIME_FOR_RENEWAL: Duration = Duration::from_secs(86_400);
+
+pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
+    let is_needed = |own: &Certificate<'_>| {
+        own.server.is_none_or(|vps| vps.is_on || shown.compute.taken_over_by(vps.id).is_some())
+    };
+    for own in shown.compute.certificates().filter(is_needed) {
+        let Some(name) = own.record.names.first() else { continue };
+        let about =
+            || own.server.map_or_else(|| About::named(SubjectKind::Cluster, name, name), About::server);
+        match (not_issued(shown, own, name, about), own.installed().map(|own| &own.problem)) {
+            (Some(alert), _) => findings.found.push(alert),
+            (None, Some(Some(problem))) => {
+                let text = format!("{} does not show its newest certificate", about().name());
+                let remedy = "fix that in the server, or restart it when it has no call";
+                findings
+                    .found
+                    .push(with_error(about().alert(AlertKind::CertificateFailing, &text, remedy), problem));
+            }
+            (None, None) if own.server.is_some() => {
+                findings.undecided.extend(
+                    [AlertKind::CertificateFailing, AlertKind::CertificateExpired]
+                        .map(|kind| about().id(kind)),
+                );
+            }
+            (None, _) => {}
+        }
+    }
+}
+
+fn not_issued(
+    shown: Hosting<'_>,
+    own: Certificate<'_>,
+    name: &str,
+    about: impl Fn() -> About,
+) -> Option<Alert> {
+    let failed = own.record.failed.as_ref();
+    let (kind, text) = match &own.record.issued {
+        Some(issued) if issued.expires_at <= shown.now => {
+            (AlertKind::CertificateExpired, format!("the certificate for {name} has expired"))
+        }
+        Some(issued) if failed.is_some() || TIME_FOR_RENEWAL < shown.now.since(issued.renew_at) => (
+            AlertKind::CertificateFailing,
+            format!("the certificate for {name} is not renewed, and expires {}", moment(issued.expires_at)),
+        ),
+        None if failed.is_some() => (AlertKind::CertificateFailing, format!("{name} gets no certificate")),
+        Some(_) | None => return None,
+    };
+    let remedy = match own.is_running() {
+        true => {
+            format!("check its records in DNS and its port 80, and run `palisade certificate renew {name}`")
+        }
+        false => "it is renewed once the server runs in this cluster again".to_owned(),
+    };
+    Some(with_error(about().alert(kind, &text, &remedy), failed.map_or("", |failed| &failed.problem)))
+}

@@ -1,0 +1,26 @@
+//! The commands about certificates.
+
+use log_format::event::{AcmeSet, CertificateFailed, CertificateInstalled, CertificateIssued};
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+/// A variant is encoded by its position, so new ones go to the end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CertificateCommand {
+    /// Use this account from now on.
+    SetAccount(AcmeSet),
+    /// Let a customer have certificates for these names, and no others.
+    GiveNames(String, Vec<String>),
+    /// Get a certificate for a name: for this server, or for the console.
+    Add(String, Option<VpsId>),
+    /// Renew the certificate with this name now.
+    Renew(String),
+    /// Renew this name no more.
+    Remove(String),
+    /// The leader has got a certificate.
+    Issued(CertificateIssued),
+    /// The leader has got none.
+    Failed(CertificateFailed),
+    /// A host has looked at the certificate in its server.
+    Installed(CertificateInstalled),
+}

@@ -1,0 +1,217 @@
+//! The rules for certificates: who may have which name, and how often.
+
+use engine_protocol::is_hook_name;
+use log_format::event::{
+    AcmeSettings, CertificateChange, CertificateChanged, CertificateNamesGiven, Event, Privilege, Subject,
+};
+use log_format::ids::VpsId;
+
+use crate::decide::access::reach::allow;
+use crate::decide::access::values::check_email;
+use crate::decide::compute::command::CertificateCommand;
+use crate::decide::compute::networks::routing::HOOK_ADVICE;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Vps;
+use crate::decide::compute::state::certificates::Certificate;
+use crate::decide::{Refused, SYSTEM, quoted};
+use crate::url::WebUrl;
+
+/// The most names of one server.
+const MAX_SERVER_NAMES: usize = 20;
+/// The most names of the console, and the most that a customer is given.
+const MAX_NAMES: usize = 200;
+/// The most orders that a customer causes in a week. All share the authority's limits.
+const MAX_ORDERS_A_WEEK: usize = 10;
+/// The most names that servers lose in one entry of the log.
+const MAX_WITHDRAWN: usize = 500;
+const MAX_URL_BYTES: usize = 512;
+const MAX_CA_BYTES: usize = 32 << 10;
+
+/// A name in DNS as the log has it: in lower case, without a last dot.
+pub fn plain_dns_name(typed: &str) -> String {
+    typed.trim().trim_end_matches('.').to_ascii_lowercase()
+}
+
+fn is_dns_name(name: &str) -> bool {
+    let is_label = |label: &str| {
+        (1..=63).contains(&label.len())
+            && label.trim_matches('-') == label
+            && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+    };
+    let is_no_address = name.rsplit_once('.').is_some_and(|(_, top)| top.contains(char::is_alphabetic));
+    name.len() <= 253 && is_no_address && name.split('.').all(is_label)
+}
+
+fn is_among(given: &[String], name: &str) -> bool {
+    given.iter().any(|own| own == name || own.strip_prefix('*').is_some_and(|domain| name.ends_with(domain)))
+}
+
+/// Refuses settings with which no authority should be asked.
+pub fn check_acme(
+    AcmeSettings { directory, email, directory_ca, dns_hook, .. }: &AcmeSettings,
+) -> Result<(), Refused> {
+    if MAX_URL_BYTES < directory.len()
+        || !directory.starts_with("https://")
+        || WebUrl::parse(directory.as_bytes()).is_err()
+    {
+        return Err(Refused::invalid(
+            "directory",
+            directory,
+            "is no URL such as https://acme-v02.api.letsencrypt.org/directory",
+        ));
+    }
+    let is_public = |pem: &str| {
+        pem.len() <= MAX_CA_BYTES && pem.contains("END CERTIFICATE") && !pem.contains("PRIVATE KEY")
+    };
+    if let Some(pem) = directory_ca.as_deref().filter(|pem| !is_public(pem)) {
+        let advice =
+            "begins a file that cannot be used; give whole certificates as PEM, without a key, up to 32 KiB";
+        return Err(Refused::invalid("directory_ca", pem.lines().next().unwrap_or_default(), advice));
+    }
+    match dns_hook {
+        Some(hook) if !is_hook_name(hook) => Err(Refused::invalid("dns_hook", hook, HOOK_ADVICE)),
+        _ => check_email(email),
+    }
+}
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn decide_for_certificate(&self, asked: CertificateCommand) -> Decided {
+        let report = |is_news: bool, event: Event| {
+            allow(self.command.by.credential.is_none(), "only a host reports that")?;
+            Ok(Vec::from_iter(is_news.then_some(event)))
+        };
+        // A name that was taken away during its order must not get a key.
+        let is_wanted = |server: &Option<Subject>, names: &[String]| {
+            let owner = |name: &String| Some(self.compute.certificate(name)?.server.map(|vps| vps.id));
+            names.iter().all(|name| owner(name) == Some(server.as_ref().map(|own| own.id)))
+        };
+        match asked {
+            CertificateCommand::SetAccount(set) => {
+                self.need_all_names().and_then(|()| check_acme(&set.settings)).map(|()| vec![set.into()])
+            }
+            CertificateCommand::GiveNames(partition, names) => self.give_names(partition, &names),
+            CertificateCommand::Add(name, vps) => self.add_certificate(plain_dns_name(&name), vps),
+            CertificateCommand::Renew(name) => self.change_certificate(&name, CertificateChange::Renew),
+            CertificateCommand::Remove(name) => self.change_certificate(&name, CertificateChange::Remove),
+            CertificateCommand::Issued(own) => report(is_wanted(&own.server, &own.names), own.into()),
+            CertificateCommand::Failed(own) => report(is_wanted(&own.server, &own.names), own.into()),
+            CertificateCommand::Installed(own) => {
+                let is_news = |known: Certificate<'_>| {
+                    known.server.is_some_and(|vps| vps.condition.1 == own.run)
+                        && known.installed() != Some(&own)
+                };
+                report(self.compute.certificate_of(own.subject.id).is_some_and(is_news), own.into())
+            }
+        }
+    }
+
+    /// The account can prove the names of all customers.
+    fn need_all_names(&self) -> Result<(), Refused> {
+        self.rights.need(Privilege::SettingsEdit).and_then(|()| self.need_all_partitions())
+    }
+
+    fn give_names(&self, partition: String, typed: &[String]) -> Decided {
+        self.need_all_names().and_then(|()| self.check_partition(&partition))?;
+        let mut names = Vec::from_iter(typed.iter().map(|name| plain_dns_name(name)));
+        names.sort();
+        names.dedup();
+        if let Some(bad) = names.iter().find(|name| !is_dns_name(name.strip_prefix("*.").unwrap_or(name))) {
+            return Err(Refused::invalid(
+                "names",
+                bad,
+                "is no name such as pbx.example.com or *.bank.example.com",
+            ));
+        }
+        if MAX_NAMES < names.len() {
+            return Err(Refused::Full("names for one customer", MAX_NAMES));
+        }
+        let (before, mut withdrawn) =
+            (self.compute.certificate_names(&partition), self.compute.certificate_additions());
+        withdrawn.retain(|CertificateChanged { server, name, .. }| {
+            server.as_ref().is_some_and(|own| own.partition == partition)
+                && is_among(before, name)
+                && !is_among(&names, name)
+        });
+        if MAX_WITHDRAWN < withdrawn.len() {
+            return Err(Refused::InUse(partition, "over 500 certificates for these names"));
+        }
+        let removals = withdrawn
+            .into_iter()
+            .map(|own| CertificateChanged { change: CertificateChange::Remove, ..own }.into());
+        Ok(removals
+            .chain((before != names).then(|| CertificateNamesGiven { partition, names }.into()))
+            .collect())
+    }
+
+    fn add_certificate(&self, name: String, id: Option<VpsId>) -> Decided {
+        let server = id.map(|id| self.vps(id, Privilege::VpsEdit)).transpose()?;
+        if !is_dns_name(&name) {
+            let advice = "is no name such as pbx.example.com; use no address and no wildcard, and xn-- for other letters";
+            return Err(Refused::invalid("name", &name, advice));
+        }
+        let events = self.certificate_changed(server, &name, CertificateChange::Add)?;
+        let lack = |detail: &str| Err(Refused::Conflict("refused", detail.to_owned()));
+        if self.compute.acme().is_none() {
+            return lack(
+                "the cluster has no authority for certificates; an administrator names one with `palisade certificate acme`",
+            );
+        }
+        if self.compute.engine_hosts().next().is_none() {
+            return lack(
+                "the engine service proves names, and no host has one; run `systemctl enable --now palisade-engines` on each",
+            );
+        }
+        let is_own = |known: &Certificate<'_>| known.server.map(|vps| vps.id) == id;
+        let count: usize = self.compute.certificates().filter(is_own).map(|own| own.record.names.len()).sum();
+        match self.compute.certificate(&name) {
+            Some(known) if !is_own(&known) => Err(Refused::Exists("certificate for", name)),
+            // The same command tries again after a failure.
+            Some(known) => Ok(if known.record.failed.is_some() { events } else { Vec::new() }),
+            None if id.is_some() && MAX_SERVER_NAMES <= count => {
+                Err(Refused::Full("names for this server", MAX_SERVER_NAMES))
+            }
+            None if MAX_NAMES <= count => Err(Refused::Full("names for the console", MAX_NAMES)),
+            None => Ok(events),
+        }
+    }
+
+    fn change_certificate(&self, typed: &str, change: CertificateChange) -> Decided {
+        let name = plain_dns_name(typed);
+        let is_seen = |own: &Certificate<'_>| {
+            self.rights.reaches(own.server.map_or(SYSTEM, |vps| &vps.profile.partition))
+        };
+        let known = self.compute.certificate(&name).filter(is_seen);
+        let known = known.ok_or_else(|| Refused::NotFound("certificate for", name.clone()))?;
+        self.rights.need(Privilege::VpsEdit)?;
+        self.certificate_changed(known.server, &name, change)
+    }
+
+    fn certificate_changed(&self, server: Option<&'a Vps>, name: &str, change: CertificateChange) -> Decided {
+        let mut is_charged = false;
+        if let Err(refusal) = self.need_all_names() {
+            let partition = &server.ok_or(refusal)?.profile.partition;
+            let advice = format!(
+                "{} is not among the names that were given to {partition}; ask your provider",
+                quoted(name)
+            );
+            allow(is_among(self.compute.certificate_names(partition), name), &advice)?;
+            is_charged = change != CertificateChange::Remove;
+            if is_charged && MAX_ORDERS_A_WEEK <= self.compute.certificates.orders_of(partition, self.now.log)
+            {
+                let detail = format!(
+                    "{partition} has asked for {MAX_ORDERS_A_WEEK} certificates within a week; wait, or ask your provider"
+                );
+                return Err(Refused::Conflict("quota_exceeded", detail));
+            }
+        }
+        Ok(vec![
+            CertificateChanged {
+                server: server.map(Vps::subject),
+                name: name.to_owned(),
+                change,
+                is_charged,
+            }
+            .into(),
+        ])
+    }
+}

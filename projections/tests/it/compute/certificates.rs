@@ -1,0 +1,142 @@
+//! When a certificate is ordered, and what becomes of it when its server changes.
+
+use std::time::Duration;
+
+use super::*;
+
+const NAME: &str = "pbx.example.com";
+const DAY: u64 = 86_400;
+
+fn account(directory: &str) -> ComputeCommand {
+    let (directory, email) = (directory.to_owned(), "ops@example.com".to_owned());
+    let settings =
+        AcmeSettings { directory, email, directory_ca: None, dns_hook: None, may_be_inside: false };
+    ComputeCommand::Certificate(CertificateCommand::SetAccount(AcmeSet { settings, key: sealed() }))
+}
+
+fn add(name: &str, vps: Option<VpsId>) -> ComputeCommand {
+    ComputeCommand::Certificate(CertificateCommand::Add(name.to_owned(), vps))
+}
+
+impl Cluster {
+    pub(super) fn certify(&mut self) -> &mut Self {
+        self.grant(account("https://ca.example.com"));
+        self.grant(add(" PBX.example.com. ", Some(self.pbx)));
+        self
+    }
+
+    fn tell(&mut self, command: CertificateCommand) {
+        self.grant(ComputeCommand::Certificate(command));
+    }
+
+    fn after(&self, seconds: u64) -> Timestamp {
+        self.world.now.after(Duration::from_secs(seconds))
+    }
+
+    pub(super) fn issue(&mut self, days: u64) -> &mut Self {
+        self.tell(CertificateCommand::Issued(CertificateIssued {
+            server: Some(self.vps("pbx").subject()),
+            names: vec![NAME.to_owned()],
+            directory: "https://ca.example.com".to_owned(),
+            serial: days.to_string(),
+            renew_at: self.after(days * DAY * 2 / 3),
+            expires_at: self.after(days * DAY),
+            pem: Sealed { key: SecretId::new([0xce; 16]), bytes: Vec::new() },
+        }));
+        self
+    }
+
+    pub(super) fn fail_order(&mut self, not_before: Option<Timestamp>) {
+        let (server, names, problem) =
+            (Some(self.vps("pbx").subject()), vec![NAME.to_owned()], "no".to_owned());
+        self.tell(CertificateCommand::Failed(CertificateFailed {
+            server,
+            names,
+            at: self.world.now,
+            problem,
+            hook_problem: None,
+            not_before,
+        }));
+    }
+
+    pub(super) fn install(&mut self, problem: Option<&str>) {
+        self.tell(CertificateCommand::Installed(CertificateInstalled {
+            subject: self.vps("pbx").subject(),
+            serial: self.certificate().record.issued.as_ref().unwrap().serial.clone(),
+            run: self.vps("pbx").condition.1,
+            is_in_use: problem.is_none(),
+            problem: problem.map(str::to_owned),
+        }));
+    }
+
+    fn certificate(&self) -> Certificate<'_> {
+        self.state().certificate(NAME).unwrap()
+    }
+
+    fn minutes_to_order(&self) -> u64 {
+        self.certificate().next_order().since(self.world.now).as_secs().div_ceil(60)
+    }
+}
+
+#[test]
+fn failures_wait_ever_longer_and_no_person_shortens_the_wait_that_the_authority_asks_for() {
+    let mut cluster = Cluster::new();
+    assert_eq!(cluster.certify().minutes_to_order(), 0);
+    for minutes in [2, 4, 8, 16, 32, 64, 128, 256, 360, 360] {
+        cluster.fail_order(None);
+        assert_eq!(cluster.minutes_to_order(), minutes);
+    }
+    cluster.tell(CertificateCommand::Renew(NAME.to_owned()));
+    assert_eq!(cluster.minutes_to_order(), 0);
+    cluster.fail_order(Some(cluster.after(3_600)));
+    cluster.tell(CertificateCommand::Renew(NAME.to_owned()));
+    assert_eq!(cluster.certify().minutes_to_order(), 60);
+    assert_eq!(cluster.issue(90).certify().minutes_to_order(), 60 * DAY / 60);
+    cluster.grant(account("https://other.example.com"));
+    assert_eq!(cluster.minutes_to_order(), 0);
+}
+
+#[test]
+fn a_name_must_be_one_of_dns_and_has_one_owner() {
+    let mut cluster = Cluster::new();
+    cluster.refuse(add(NAME, None), "refused", "certificate acme");
+    cluster.certify().refuse(add(NAME, None), "already_exists", NAME);
+    for name in
+        ["pbx", "*.example.com", "192.0.2.1", "a..com", "-a.com", "a b.com", "bücher.example", "a.com/.."]
+    {
+        cluster.refuse(add(name, None), "invalid_value", "such as pbx.example.com");
+    }
+}
+
+#[test]
+fn after_a_failover_the_certificate_stays_and_is_not_known_to_be_in_use() {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.certify().issue(90).install(None);
+    assert!(cluster.certificate().installed().is_some());
+    cluster.fail_over();
+    assert!(cluster.certificate().installed().is_none() && 0 < cluster.minutes_to_order());
+}
+
+#[test]
+fn a_deleted_server_loses_its_key_and_leaves_its_names_to_its_restored_backup() {
+    for is_deleted_first in [true, false] {
+        let mut cluster = Cluster::new();
+        let [dataset, job] = backups(last(1), false);
+        cluster.certify().issue(90).grant(dataset);
+        cluster.grant(job);
+        let job = cluster.state().plans().next().unwrap().schedule.name.clone();
+        cluster.run(&job);
+        cluster.complete(clone_of(cluster.pbx, "trial"));
+        let is_backup = |point: &&Point| matches!(point.keeper, SnapshotPurpose::Backup(_));
+        let point = cluster.state().points().find(is_backup).unwrap().id;
+        let card = Some(NicRequest::default());
+        let mut steps = [
+            ComputeCommand::Restore { point, name: Some("again".to_owned()), card, with_trunks: false },
+            ComputeCommand::Delete(cluster.pbx),
+        ];
+        steps.rotate_left(is_deleted_first.into());
+        steps.into_iter().for_each(|step| cluster.complete(step));
+        assert_eq!(cluster.certificate().server.unwrap().profile.name, "again");
+        assert!(!cluster.state().secret_keys().contains(&SecretId::new([0xce; 16])));
+    }
+}

@@ -1,0 +1,42 @@
+//! The step that gives a server a certificate's name, and the check that no name has two servers.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{AcmeSet, AcmeSettings, Sealed};
+use log_format::ids::SecretId;
+use projections::decide::{CertificateCommand, ComputeCommand};
+
+use super::Check;
+use super::steps::Choice;
+use super::world::{Side, World};
+
+impl World {
+    pub(super) fn certify(&mut self, choice: &mut Choice) -> Option<()> {
+        let (side, vps) = choice.any_server(self)?;
+        let (directory, email) = ("https://ca.example.com".to_owned(), "ops@example.com".to_owned());
+        let settings =
+            AcmeSettings { directory, email, directory_ca: None, dns_hook: None, may_be_inside: false };
+        let account = AcmeSet { settings, key: Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() } };
+        self.ask(
+            side,
+            "certificate acme",
+            ComputeCommand::Certificate(CertificateCommand::SetAccount(account)),
+        )
+        .ok()?;
+        let name = format!("sip{}.example.com", choice.prng.below(3));
+        let line = format!("certificate add {name} --for {}", vps.profile.name);
+        self.ask(side, &line, ComputeCommand::Certificate(CertificateCommand::Add(name, Some(vps.id)))).ok()
+    }
+
+    pub(super) fn check_certificates(&mut self, side: Side) {
+        let mut seen = BTreeSet::new();
+        let twice = self
+            .state(side)
+            .certificates()
+            .flat_map(|own| &own.record.names)
+            .find(|name| !seen.insert(*name));
+        if let Some(name) = twice {
+            self.find(Check::AddressTwice, format!("two servers have a certificate for {name}"));
+        }
+    }
+}

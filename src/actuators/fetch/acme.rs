@@ -1,0 +1,245 @@
+//! Gets certificates by ACME (RFC 8555). The library speaks the protocol, through a [`Fetcher`].
+
+mod link;
+
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use instant_acme::{
+    Account, AccountBuilder, AuthorizationStatus, ChallengeType, Error, Identifier, Key, NewAccount,
+    NewOrder, OrderStatus, Problem, RetryPolicy,
+};
+use log_format::event::AcmeSettings;
+use log_format::time::Timestamp;
+use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, PublicKeyData};
+use rustls::client::verify_server_name;
+use rustls::server::ParsedCertificate;
+use rustls_pki_types::pem::PemObject as _;
+use rustls_pki_types::{CertificateDer, PrivatePkcs8KeyDer};
+use sha2::{Digest, Sha256};
+
+use self::link::Link;
+use super::Fetcher;
+
+/// How the authority is asked whether it has checked the proofs, and whether it has signed.
+const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(180));
+/// A chain goes into the log, with its key.
+const MAX_CHAIN_BYTES: usize = 32 << 10;
+/// The longest common name.
+const MAX_COMMON_NAME: usize = 64;
+const PEM_LINE_BYTES: usize = 48;
+
+/// An authority.
+pub struct Authority {
+    link: Link,
+    directory: String,
+}
+
+/// The ways in which a name can be proven.
+#[derive(Debug)]
+pub struct Challenge {
+    /// The name.
+    pub name: String,
+    /// What port 80 must answer: the token, a dot, and the account's thumbprint.
+    pub http: Option<String>,
+    /// The text of the record in DNS.
+    pub dns: Option<String>,
+}
+
+/// An order that waits for its proofs.
+pub struct Order {
+    order: instant_acme::Order,
+    names: Vec<String>,
+    /// The names that the authority does not remember as proven.
+    pub challenges: Vec<Challenge>,
+}
+
+/// A certificate that has the ordered names and key.
+pub struct Issued {
+    /// The key, and then the chain.
+    pub pem: String,
+    /// The serial number, in hexadecimal.
+    pub serial: String,
+    /// The end of two thirds of its life.
+    pub renew_at: Timestamp,
+    /// Its end.
+    pub expires_at: Timestamp,
+}
+
+impl Authority {
+    /// It sends nothing yet.
+    pub fn new(fetcher: &Fetcher, settings: &AcmeSettings) -> Self {
+        let fetcher = Fetcher {
+            authorities: settings.directory_ca.clone(),
+            ..fetcher.guard_for(settings.may_be_inside)
+        };
+        Self { link: Link::new(fetcher), directory: settings.directory.clone() }
+    }
+
+    /// Until when its last answer has asked to wait.
+    pub fn not_before(&self, now: Timestamp) -> Option<Timestamp> {
+        self.link.not_before(now)
+    }
+
+    /// Agrees to the authority's terms, and returns the key of an account with this contact. The
+    /// account of a former key stays unless it is closed, since CAA records may name it.
+    pub async fn register(&self, email: &str, former_key: Option<Vec<u8>>) -> anyhow::Result<Vec<u8>> {
+        let address = format!("mailto:{email}");
+        let contact = &[address.as_str()];
+        if let Some(key) = former_key {
+            match self.account(&key).await {
+                Ok(account) => return account.update_contacts(contact).await.map(|()| key).map_err(explain),
+                Err(Error::Api(Problem { status: Some(400..=403), .. })) => {}
+                Err(error) => return Err(explain(error)),
+            }
+        }
+        let new = NewAccount { contact, terms_of_service_agreed: true, only_return_existing: false };
+        let (_, made) = self.builder().create(&new, self.directory.clone(), None).await.map_err(explain)?;
+        Ok(made.private_key().secret_pkcs8_der().to_vec())
+    }
+
+    fn builder(&self) -> AccountBuilder {
+        Account::builder_with_http(Box::new(self.link.clone()))
+    }
+
+    /// Finds the account of a key, or makes it again if the authority has forgotten it.
+    async fn account(&self, key: &[u8]) -> Result<Account, Error> {
+        let both = (Key::from_pkcs8_der(key.into())?, PrivatePkcs8KeyDer::from(key.to_vec()).into());
+        Ok(self.builder().create_from_key(both, self.directory.clone()).await?.0)
+    }
+
+    /// Orders one certificate for these names.
+    pub async fn order(&self, account_key: &[u8], names: &[String]) -> anyhow::Result<Order> {
+        let account = self.account(account_key).await.map_err(explain)?;
+        let identifiers = Vec::from_iter(names.iter().cloned().map(Identifier::Dns));
+        let mut order = account.new_order(&NewOrder::new(&identifiers)).await.map_err(explain)?;
+        ensure!(
+            order.state().authorizations.len() <= names.len(),
+            "the authority wants more proofs than names"
+        );
+        let (mut all, mut challenges) = (order.authorizations(), Vec::new());
+        while let Some(own) = all.next().await.transpose().map_err(explain)? {
+            let name = own.identifier().to_string();
+            ensure!(names.contains(&name), "the authority wants a proof for {name}, which was not ordered");
+            // A token becomes the name of a file.
+            let is_token = |text: &str| {
+                (1..=255).contains(&text.len())
+                    && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+            };
+            let [http, dns] = [ChallengeType::Http01, ChallengeType::Dns01].map(|kind| {
+                let found = own.challenges.iter().find(|own| own.r#type == kind && is_token(&own.token))?;
+                Some(format!("{}.{}", found.token, account.key_thumbprint()))
+            });
+            let dns = dns.map(|answer| URL_SAFE_NO_PAD.encode(Sha256::digest(answer)));
+            challenges.extend((own.status == AuthorizationStatus::Pending).then_some(Challenge {
+                name,
+                http,
+                dns,
+            }));
+        }
+        Ok(Order { order, names: names.to_vec(), challenges })
+    }
+}
+
+impl Order {
+    /// Has the authority check the proofs: of these names in DNS, and of the others by HTTP.
+    pub async fn validate(&mut self, in_dns: &[String]) -> anyhow::Result<()> {
+        let mut all = self.order.authorizations();
+        while let Some(mut own) = all.next().await.transpose().map_err(explain)? {
+            let kind = if in_dns.contains(&own.identifier().to_string()) {
+                ChallengeType::Dns01
+            } else {
+                ChallengeType::Http01
+            };
+            if own.status == AuthorizationStatus::Pending {
+                let mut challenge = own.challenge(kind).context("the authority takes no proof by HTTP")?;
+                challenge.set_ready().await.map_err(explain)?;
+            }
+        }
+        if self.order.poll_ready(&POLLING).await.map_err(explain)? == OrderStatus::Ready {
+            return Ok(());
+        }
+        let mut all = self.order.authorizations();
+        while let Some(mut own) = all.next().await.transpose().map_err(explain)? {
+            let state = own.refresh().await.map_err(explain)?;
+            if let Some(problem) = state.challenges.iter().find_map(|own| own.error.clone()) {
+                bail!("{} is not proven: {}", state.identifier(), explain(problem.into()));
+            }
+        }
+        bail!("the authority has refused the order without a reason")
+    }
+
+    /// Has the authority sign this key.
+    pub async fn finish(mut self, key_pem: &str) -> anyhow::Result<Issued> {
+        let (key, mut request) = (KeyPair::from_pem(key_pem)?, CertificateParams::new(self.names.clone())?);
+        request.distinguished_name = DistinguishedName::new();
+        // Older phones look only there.
+        if let Some(name) = self.names.iter().find(|name| name.len() <= MAX_COMMON_NAME) {
+            request.distinguished_name.push(DnType::CommonName, name);
+        }
+        self.order.finalize_csr(request.serialize_request(&key)?.der()).await.map_err(explain)?;
+        let chain = self.order.poll_certificate(&POLLING).await.map_err(explain)?;
+        checked(&chain, &key, &self.names).context("the authority's certificate cannot be used")
+    }
+}
+
+/// Keeps only the certificates of a chain, as RFC 8555, 11.4 asks.
+fn checked(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<Issued> {
+    ensure!(chain.len() <= MAX_CHAIN_BYTES, "its chain has more than {MAX_CHAIN_BYTES} bytes");
+    let chain: Vec<_> = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>()?;
+    let first = chain.first().context("it is not PEM")?;
+    for name in names {
+        verify_server_name(&ParsedCertificate::try_from(first)?, &name.as_str().try_into()?)?;
+    }
+    let (_, parsed) = x509_parser::parse_x509_certificate(first)?;
+    ensure!(parsed.public_key().raw == key.subject_public_key_info(), "it is for another key");
+    let [from, expires_at] = [parsed.validity.not_before, parsed.validity.not_after]
+        .map(|time| Timestamp::from_seconds(time.timestamp().try_into().unwrap_or_default()));
+    let mut pem = key.serialize_pem();
+    for own in &chain {
+        let lines = Vec::from_iter(own.chunks(PEM_LINE_BYTES).map(|line| STANDARD.encode(line))).join("\n");
+        pem += &format!("-----BEGIN CERTIFICATE-----\n{lines}\n-----END CERTIFICATE-----\n");
+    }
+    Ok(Issued {
+        pem,
+        serial: format!("{:x}", parsed.serial),
+        renew_at: expires_at.before(expires_at.since(from) / 3),
+        expires_at,
+    })
+}
+
+fn explain(error: Error) -> anyhow::Error {
+    let Error::Api(Problem { r#type, detail, subproblems, .. }) = error else {
+        let is_untrusted = error.to_string().contains("invalid peer certificate");
+        return anyhow!(
+            "{error}{}",
+            if is_untrusted { "; a private authority needs --directory-ca" } else { "" }
+        );
+    };
+    let kind = r#type.as_deref().and_then(|own| own.rsplit(':').next()).unwrap_or("no");
+    let details = detail.into_iter().chain(subproblems.into_iter().filter_map(|own| own.detail));
+    anyhow!("the authority says {kind}: {}", Vec::from_iter(details).join("; "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chain_must_have_the_ordered_names_and_key_and_brings_no_key_of_its_own() {
+        let (names, [key, other]) =
+            (vec!["pbx.example.com".to_owned()], [(); 2].map(|()| KeyPair::generate().unwrap()));
+        let mut params = CertificateParams::new(names.clone()).unwrap();
+        (params.not_before, params.not_after) =
+            (rcgen::date_time_ymd(2027, 1, 1), rcgen::date_time_ymd(2027, 4, 1));
+        let chain = params.self_signed(&key).unwrap().pem();
+        let issued = checked(&(other.serialize_pem() + &chain), &key, &names).unwrap();
+        assert_eq!(issued.pem, key.serialize_pem() + &chain);
+        assert_eq!(issued.expires_at.since(issued.renew_at).as_secs(), 30 * 86_400);
+        assert!(checked(&chain, &other, &names).is_err());
+        assert!(checked(&chain, &key, &["other.example.com".to_owned()]).is_err());
+        assert!(checked("<html>", &key, &names).is_err());
+    }
+}

@@ -1,0 +1,87 @@
+//! Carries the library's requests, with the checks of every request to the outside.
+
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use http_body_util::{BodyExt as _, Full};
+use hyper::body::Bytes;
+use hyper::header::RETRY_AFTER;
+use hyper::{Method, Request, Response};
+use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
+use log_format::time::Timestamp;
+use projections::feeds::provider::retry_after;
+use serde_json::Value;
+use tokio::time::timeout;
+
+use crate::fetch::{Fetcher, Reason, Target, read, shown, text};
+
+const ANSWER_TIME: Duration = Duration::from_secs(30);
+const MAX_ANSWER_BYTES: usize = 256 << 10;
+
+#[derive(Clone)]
+pub(super) struct Link {
+    fetcher: Fetcher,
+    /// The `Retry-After` of the last answer. The library drops that of a refusal.
+    wait: Arc<Mutex<Option<String>>>,
+}
+
+impl Link {
+    pub(super) fn new(fetcher: Fetcher) -> Self {
+        Self { fetcher, wait: Arc::default() }
+    }
+
+    pub(super) fn not_before(&self, now: Timestamp) -> Option<Timestamp> {
+        retry_after(self.wait.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?, now)
+    }
+
+    async fn exchange(&self, request: Request<BodyWrapper<Bytes>>) -> anyhow::Result<BytesResponse> {
+        let target = Target::parse(&request.uri().to_string())
+            .filter(Target::is_secure)
+            .context("it is no URL with https://")?;
+        let (is_directory, (head, body)) = (request.method() == Method::GET, request.into_parts());
+        let request = Request::from_parts(head, Full::new(body.collect().await?.to_bytes()));
+        let response = self.fetcher.send(&target, &self.fetcher.resolve(&target).await?, request).await?;
+        let (mut parts, body) = response.into_parts();
+        let wait = text(&parts.headers, &RETRY_AFTER);
+        // The library panics at a wait beyond the end of time, and at a `newNonce` that is no URL.
+        if wait.as_ref().and_then(|own| own.trim().parse::<u64>().ok()) > Some(u32::MAX.into()) {
+            parts.headers.remove(RETRY_AFTER);
+        }
+        *self.wait.lock().unwrap_or_else(PoisonError::into_inner) = wait;
+        let mut body = read(Response::new(body), MAX_ANSWER_BYTES).await?;
+        let mut json: Value = serde_json::from_slice(&body).unwrap_or_default();
+        ensure!(
+            parts.status.is_success() || (json.is_object() && !is_directory),
+            "the server says {}",
+            parts.status
+        );
+        let nonces =
+            json.get("newNonce").and_then(Value::as_str).filter(|url| url.parse::<hyper::Uri>().is_ok());
+        ensure!(!is_directory || nonces.is_some(), "it is no directory of ACME");
+        // It also drops the page at which a person agrees to new terms (RFC 8555, 7.3.3).
+        if let (Some(Value::String(page)), Some(Value::String(detail))) =
+            (json.get("instance").cloned(), json.get_mut("detail"))
+        {
+            *detail += &format!("; see {page}");
+            body = json.to_string().into_bytes();
+        }
+        Ok(BytesResponse { parts, body: Box::new(Bytes::from(body)) })
+    }
+}
+
+impl HttpClient for Link {
+    fn request(
+        &self,
+        request: Request<BodyWrapper<Bytes>>,
+    ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, Error>> + Send>> {
+        let (link, url) = (self.clone(), shown(&request.uri().to_string()));
+        Box::pin(async move {
+            let answer = timeout(ANSWER_TIME, link.exchange(request)).await;
+            answer
+                .unwrap_or_else(|_| Err(Reason::Late(ANSWER_TIME).into()))
+                .map_err(|error| Error::Other(format!("ask {url}: {error}").into()))
+        })
+    }
+}

@@ -1,0 +1,224 @@
+//! `palisade certificate`: certificates by ACME, for the console and for virtual servers.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it waits for an order")]
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::anyhow;
+use api_types::compute::{
+    Acme, Certificate, CertificateNames, CertificateState, PostCertificate, PutAcme, PutCertificateNames,
+};
+use clap::{ArgGroup, Args, Subcommand};
+
+use super::{
+    List, format_time, print_name_value_rows, resource_path, submit, submit_empty, text_or_empty,
+    underscores_to_spaces,
+};
+use crate::ask::{Received, get};
+use crate::client::named;
+use crate::print::{or_dash, plain};
+use crate::progress::{clear_status_line, show_status_line};
+use crate::table::{Table, all_pages};
+use crate::{Failure, Host, output};
+
+/// How often an order is looked at, and how many times: for ten minutes.
+const LOOKS: (Duration, usize) = (Duration::from_millis(500), 1_200);
+
+const TABLE: Table<Certificate, 6> = Table {
+    headings: ["NAMES", "FOR", "STATE", "EXPIRES", "NEXT ORDER", "PROBLEM"],
+    row: |own| {
+        let [expires, next] =
+            [&own.expires_at, &own.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
+        let (names, owner) = (plain(&own.names.join(",")), plain(own.vps.as_deref().unwrap_or("console")));
+        [names, owner, underscores_to_spaces(&own.state), expires, next, text_or_empty(own.problem.as_ref())]
+    },
+    empty: "no certificates; `palisade certificate add DNS-NAME --for SERVER` adds one",
+};
+
+#[derive(Subcommand)]
+pub enum Command {
+    /// Name the authority, and agree to its terms; without options, show it
+    Acme(Authority),
+    /// Get a certificate for a name, and keep it renewed
+    #[command(group = ArgGroup::new("owner").required(true).args(["console", "vps"]))]
+    Add {
+        #[command(flatten)]
+        order: Order,
+        /// For the console of every host
+        #[arg(long)]
+        console: bool,
+        /// For this virtual server
+        #[arg(long = "for", value_name = "SERVER", value_parser = named)]
+        vps: Option<String>,
+    },
+    /// List the certificates, and whether each is in use
+    List(List),
+    /// Renew a certificate now, with a new key
+    Renew(Order),
+    /// Renew a name no more
+    Remove(Name),
+    /// Show or replace the names for which a customer may get certificates
+    Names {
+        /// The customer
+        #[arg(value_parser = named)]
+        customer: String,
+        /// All of them, such as pbx.example.com,*.bank.example.com; '' for none. One that is left
+        /// out is renewed no more
+        #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+        set: Option<Vec<String>>,
+        #[command(flatten)]
+        host: Host,
+    },
+}
+
+#[derive(Args)]
+pub struct Authority {
+    /// The authority's directory, such as https://acme-v02.api.letsencrypt.org/directory
+    #[arg(long, value_name = "URL", requires = "email")]
+    directory: Option<String>,
+    /// Where the authority reaches you
+    #[arg(long, value_name = "ADDRESS", requires = "directory")]
+    email: Option<String>,
+    /// The certificate that vouches for the directory of a private authority
+    #[arg(long, value_name = "FILE", requires = "directory")]
+    directory_ca: Option<PathBuf>,
+    /// Prove names in DNS: the name of a program that root has put into
+    /// /var/lib/palisade-engines/hooks on each host [default: by HTTP, on port 80]
+    #[arg(long, value_name = "PROGRAM", requires = "directory")]
+    dns_hook: Option<String>,
+    #[command(flatten)]
+    host: Host,
+}
+
+#[derive(Args)]
+pub struct Name {
+    /// A name in DNS, such as pbx.example.com
+    #[arg(value_name = "DNS-NAME", value_parser = named)]
+    name: String,
+    #[command(flatten)]
+    host: Host,
+}
+
+#[derive(Args)]
+pub struct Order {
+    #[command(flatten)]
+    of: Name,
+    /// Do not wait for the certificate
+    #[arg(long)]
+    no_wait: bool,
+}
+
+pub fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Acme(authority) => acme(authority)?,
+        Command::Add { order, vps, .. } => {
+            submit(
+                &order.of.host,
+                "POST",
+                "/certificates",
+                &PostCertificate { name: order.of.name.clone(), vps: vps.clone() },
+            )?;
+            follow(order)?;
+        }
+        Command::List(List { format, host }) => TABLE.print(&all_pages(host, "/certificates", "")?, *format),
+        Command::Renew(order) => {
+            submit_empty(
+                &order.of.host,
+                "POST",
+                &(resource_path("certificates", &order.of.name) + "/renew"),
+            )?;
+            follow(order)?;
+        }
+        Command::Remove(Name { name, host }) => {
+            submit_empty(host, "DELETE", &resource_path("certificates", name))?;
+            println!(
+                "{name} is renewed no more; a server keeps its certificate, and no alert tells when that expires"
+            );
+        }
+        Command::Names { customer, set, host } => {
+            let path = resource_path("partitions", customer) + "/certificate-names";
+            if let Some(typed) = set {
+                let names = typed.iter().filter(|name| !name.is_empty()).cloned().collect();
+                submit(host, "PUT", &path, &PutCertificateNames { names })?;
+            }
+            let given: Received<CertificateNames> = get(host, &path)?;
+            output::merge(&given);
+            let names =
+                if given.names.is_empty() { "no name".to_owned() } else { plain(&given.names.join(", ")) };
+            println!("{customer} may get certificates for {names}");
+        }
+    }
+    Ok(())
+}
+
+fn acme(Authority { directory, email, directory_ca, dns_hook, host }: &Authority) -> Result<(), Failure> {
+    if let Some((directory, email)) = directory.clone().zip(email.clone()) {
+        let read = |path: &PathBuf| {
+            config::text_file::read_pem(path)
+                .map_err(|error| Failure::Usage(format!("read {}: {error}", path.display())))
+        };
+        let directory_ca = directory_ca.as_ref().map(read).transpose()?;
+        submit(
+            host,
+            "PUT",
+            "/acme",
+            &PutAcme { directory, email, directory_ca, dns_hook: dns_hook.clone() },
+        )?;
+    }
+    let shown: Received<Acme> = get(host, "/acme")?;
+    output::merge(&shown);
+    let Some(directory) = &shown.directory else {
+        println!("the cluster has no authority; name one with --directory and --email");
+        return Ok(());
+    };
+    let hook = shown
+        .dns_hook
+        .as_ref()
+        .map(|hook| format!("the hook {} for DNS, and where that fails ", plain(hook)));
+    print_name_value_rows(&[
+        ("directory", plain(directory)),
+        ("email", text_or_empty(shown.email.as_ref())),
+        ("proof", hook.unwrap_or_default() + "HTTP on port 80"),
+    ]);
+    Ok(())
+}
+
+/// Waits for the end of an order, and says what has come of it.
+fn follow(Order { of: Name { name, host }, no_wait }: &Order) -> Result<(), Failure> {
+    use CertificateState as State;
+    let look = || get::<Received<Certificate>>(host, &resource_path("certificates", name));
+    let mut own = look()?;
+    for _ in 0..LOOKS.1 {
+        if *no_wait || !matches!(own.state, State::Ordering | State::Installing) {
+            break;
+        }
+        show_status_line(&format!("{name}: {}", own.state));
+        std::thread::sleep(LOOKS.0);
+        own = look()?;
+    }
+    clear_status_line();
+    output::merge(&own);
+    let [until, next] = [&own.expires_at, &own.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
+    let (server, what) =
+        (text_or_empty(own.vps.as_ref()), format!("a certificate for {name}, valid until {until}"));
+    let sentence = match &own.state {
+        State::Issued => format!("the console has {what}"),
+        State::InUse => format!("{server} shows {what}"),
+        State::Installed => {
+            format!("{server} has {what}, in /etc/palisade/tls; no service was seen to use it")
+        }
+        State::Waiting => format!("{server} gets its certificate once it runs"),
+        State::Failed | State::Expired => {
+            return Err(
+                anyhow!("{}; the next order is at {next}", text_or_empty(own.problem.as_ref())).into()
+            );
+        }
+        State::Ordering | State::Installing | State::Other(_) => {
+            let sentence = "the order goes on; see `palisade certificate list`";
+            no_wait.then(|| sentence.to_owned()).ok_or_else(|| anyhow!(sentence))?
+        }
+    };
+    println!("{sentence}");
+    Ok(())
+}

@@ -1,0 +1,68 @@
+//! Certificates by ACME. The leader orders them, and each host gives them to its console and its
+//! servers. See docs/internals/certificates.md.
+
+pub(crate) mod console;
+pub(crate) mod guests;
+pub(crate) mod orders;
+mod proofs;
+
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use engine_protocol::session::{Exec, Frame, SessionRequest};
+use log_format::event::CertificateIssued;
+use log_format::ids::{HostId, VpsId};
+use tokio::time::timeout;
+
+use super::host::EngineHost;
+
+/// The purpose for which a certificate is sealed with its key.
+const CERTIFICATE: &str = "key of a certificate";
+/// How long a session may take, and how much of its output is kept: a guest may do anything.
+const SESSION_TIME: Duration = Duration::from_secs(60);
+const MAX_OUTPUT_BYTES: usize = 8 << 10;
+/// The most characters of an error in the log.
+const MAX_ERROR_CHARACTERS: usize = 600;
+
+fn one_line(error: &str) -> String {
+    Vec::from_iter(error.split_whitespace()).join(" ").chars().take(MAX_ERROR_CHARACTERS).collect()
+}
+
+fn script(vps: VpsId, text: &str) -> SessionRequest {
+    SessionRequest::Exec(
+        vps,
+        Exec { command: ["/bin/sh", "-c", text].map(str::to_owned).into(), ..Exec::default() },
+    )
+}
+
+impl EngineHost {
+    async fn open_certificate(&self, issued: &CertificateIssued) -> anyhow::Result<Vec<u8>> {
+        Ok(self.secrets.open(issued.pem.clone(), CERTIFICATE.to_owned()).await?)
+    }
+
+    /// Runs a session to its end, and returns its exit code and its output.
+    async fn run_session(
+        &self,
+        host: HostId,
+        request: SessionRequest,
+        input: Vec<u8>,
+    ) -> anyhow::Result<(u8, String)> {
+        let running = async {
+            let (mut session, mut output) = (self.open_session_at(host, request).await?, Vec::new());
+            for frame in (!input.is_empty()).then_some([Frame::Data(input), Frame::End]).into_iter().flatten()
+            {
+                let _its_last_frame_says_why = session.input.send(frame).await;
+            }
+            loop {
+                match session.output.recv().await.context("the session was cut")? {
+                    Frame::Data(bytes) | Frame::Errors(bytes) => output.extend(bytes),
+                    Frame::Exit(code) => return Ok((code, String::from_utf8_lossy(&output).into_owned())),
+                    Frame::Failed(problem) => bail!(problem),
+                    Frame::End | Frame::Resize(_) => {}
+                }
+                output.truncate(MAX_OUTPUT_BYTES);
+            }
+        };
+        timeout(SESSION_TIME, running).await.ok().context("a command has not ended within a minute")?
+    }
+}

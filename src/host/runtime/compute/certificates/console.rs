@@ -1,0 +1,69 @@
+//! Gives this host's console the certificates for its names.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::CertificateSetter;
+use log_format::event::CertificateIssued;
+use log_format::ids::SecretId;
+
+use crate::runtime::compute::host::EngineHost;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+pub(crate) struct ConsoleCertificateTask {
+    engines: Arc<EngineHost>,
+    console: CertificateSetter,
+    /// Which certificate the console has for each name.
+    shown: BTreeMap<String, SecretId>,
+}
+
+impl BackgroundTask for ConsoleCertificateTask {
+    const NAME: &'static str = "console_certificates";
+    const PAUSE: Duration = Duration::from_millis(100);
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let mut outcome = TaskOutcome::ok(Next::OnLog);
+        for issued in self.news() {
+            let name = issued.names.concat();
+            match self
+                .engines
+                .open_certificate(&issued)
+                .await
+                .and_then(|pem| Ok(self.console.set_for(&name, &pem)?))
+            {
+                Ok(()) => _ = self.shown.insert(name, issued.pem.key),
+                Err(error) => {
+                    outcome = TaskOutcome::failed(
+                        Next::After(RETRY_AFTER),
+                        format!("the console lacks its certificate for {name}: {error:#}"),
+                    );
+                }
+            }
+        }
+        outcome
+    }
+}
+
+impl ConsoleCertificateTask {
+    pub(crate) const fn new(engines: Arc<EngineHost>, console: CertificateSetter) -> Self {
+        Self { engines, console, shown: BTreeMap::new() }
+    }
+
+    /// Drops the names that were removed, and returns the certificates that the console lacks.
+    fn news(&mut self) -> Vec<CertificateIssued> {
+        let has_keys = !self.engines.is_sensor_only(self.engines.local_host_id());
+        let views = self.engines.host.views();
+        let own = views.compute.certificates().take_while(|own| has_keys && own.server.is_none());
+        let wanted = BTreeMap::from_iter(
+            own.filter_map(|own| own.record.names.first().zip(own.record.issued.as_ref())),
+        );
+        self.shown
+            .extract_if(.., |name, _| !wanted.contains_key(name))
+            .for_each(|(name, _)| self.console.remove(&name));
+        let news = wanted.into_iter().filter(|(name, issued)| self.shown.get(*name) != Some(&issued.pem.key));
+        news.map(|(_, issued)| issued.clone()).collect()
+    }
+}

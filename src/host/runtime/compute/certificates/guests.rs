@@ -1,0 +1,112 @@
+//! Puts certificates into this host's servers. Each start gets the newest one again, since the
+//! disk may come from before a renewal.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use log_format::event::{CertificateInstalled, CertificateIssued, Subject};
+use log_format::ids::SecretId;
+use log_format::time::Timestamp;
+use projections::decide::{CertificateCommand, ComputeCommand};
+
+use super::{one_line, script};
+use crate::runtime::compute::host::EngineHost;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+/// The exit code of `install.sh` for a server that has the files, but cannot be asked.
+const UNCHECKED: u8 = 90;
+/// While a certificate is not seen in use, the first pause doubles up to the second one.
+const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(600));
+const CHECK_EVERY: Duration = Duration::from_secs(3_600);
+/// So many failures in a row are not recorded: the server may still boot.
+const QUIET_FAILURES: u32 = 4;
+const MAX_AT_ONCE: usize = 8;
+
+pub(crate) struct GuestCertificateTask {
+    engines: Arc<EngineHost>,
+    /// By certificate and run: the monotonic time of the next look, and the looks without success.
+    looks: BTreeMap<(SecretId, Timestamp), (Duration, u32)>,
+}
+
+struct Due {
+    subject: Subject,
+    run: Timestamp,
+    issued: CertificateIssued,
+}
+
+impl BackgroundTask for GuestCertificateTask {
+    const NAME: &'static str = "vps_certificates";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let (due, next) =
+            (self.due(), if self.looks.is_empty() { Next::OnLog } else { Next::After(Self::PAUSE) });
+        let (results, mut outcome) =
+            (join_all(due.iter().map(|own| self.install(own))).await, TaskOutcome::ok(next));
+        for (Due { subject, run, issued }, result) in due.into_iter().zip(results) {
+            let (at, misses) = self.looks.entry((issued.pem.key, run)).or_default();
+            let (is_in_use, problem) =
+                (matches!(result, Ok(true)), result.err().map(|error| one_line(&format!("{error:#}"))));
+            let mut pause = if is_in_use {
+                CHECK_EVERY
+            } else {
+                PAUSES.0.saturating_mul(2_u32.saturating_pow(*misses)).min(PAUSES.1)
+            };
+            *misses = if is_in_use { 0 } else { misses.saturating_add(1) };
+            if problem.is_none() || QUIET_FAILURES < *misses {
+                let seen = CertificateInstalled { subject, serial: issued.serial, run, is_in_use, problem };
+                if let Err(problem) = self
+                    .engines
+                    .submit_and_await(ComputeCommand::Certificate(CertificateCommand::Installed(seen)))
+                    .await
+                {
+                    (outcome, pause) = (TaskOutcome::failed(next, problem.detail), PAUSES.0);
+                }
+            }
+            *at = self.engines.host.clocks.now().monotonic + pause;
+        }
+        outcome
+    }
+}
+
+impl GuestCertificateTask {
+    pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
+        Self { engines, looks: BTreeMap::new() }
+    }
+
+    /// Those that have waited longest.
+    fn due(&mut self) -> Vec<Due> {
+        let (host, before, mut due) = (&self.engines.host, std::mem::take(&mut self.looks), Vec::new());
+        let (views, now) = (host.views(), host.clocks.now().monotonic);
+        let running = views.compute.certificates().filter(|own| own.is_running());
+        for (vps, issued) in running.filter_map(|own| own.server.zip(own.record.issued.as_ref())) {
+            if vps.place.host == host.identity.host {
+                let key = (issued.pem.key, vps.condition.1);
+                let (at, _) = *self.looks.entry(key).or_insert(before.get(&key).copied().unwrap_or_default());
+                due.extend((at <= now).then_some((at, vps, issued)));
+            }
+        }
+        due.sort_by_key(|(at, ..)| *at);
+        let first = due.into_iter().take(MAX_AT_ONCE);
+        first
+            .map(|(_, vps, issued)| Due {
+                subject: vps.subject(),
+                run: vps.condition.1,
+                issued: issued.clone(),
+            })
+            .collect()
+    }
+
+    /// Returns whether the server was seen to show the certificate.
+    async fn install(&self, Due { subject, issued, .. }: &Due) -> anyhow::Result<bool> {
+        let (pem, request) =
+            (self.engines.open_certificate(issued).await?, script(subject.id, include_str!("install.sh")));
+        match self.engines.run_session(self.engines.local_host_id(), request, pem).await? {
+            (0, _) => Ok(true),
+            (UNCHECKED, _) => Ok(false),
+            (code, said) if said.trim().is_empty() => anyhow::bail!("its shell has ended with {code}"),
+            (_, said) => anyhow::bail!("in {}: {said}", subject.name),
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! The leader orders the certificates that are due, one after the other.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use actuators::fetch::Fetcher;
+use actuators::fetch::acme::Authority;
+use anyhow::{Context, ensure};
+use api::ports::RunsOn;
+use engine_protocol::session::{CertificateSession, SessionRequest};
+use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CertificateIssued, Sealed, Subject};
+use projections::decide::{CertificateCommand, ComputeCommand, Vps};
+use tokio::time::timeout;
+
+use super::proofs::{Places, Proofs};
+use super::{CERTIFICATE, one_line};
+use crate::runtime::compute::host::EngineHost;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+/// The purpose for which the account's key is sealed.
+const ACCOUNT_KEY: &str = "key of the account for certificates";
+const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// An order that the log has not taken must not be repeated at once: the authority counts it.
+const PAUSE_WITHOUT_LOG: Duration = Duration::from_secs(300);
+const MAX_ORDER_TIME: Duration = Duration::from_secs(1_800);
+
+pub(crate) struct CertificateOrderTask(pub(crate) Arc<EngineHost>);
+
+struct Due {
+    account: AcmeSet,
+    server: Option<Subject>,
+    names: Vec<String>,
+    places: Places,
+}
+
+impl BackgroundTask for CertificateOrderTask {
+    const NAME: &'static str = "certificate_orders";
+    const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        // A new leader may not have applied its predecessor's last order yet.
+        if self.due().is_some()
+            && self.0.host.confirm().await.is_some()
+            && let Some(due) = self.due()
+            && let Err(problem) =
+                self.0.submit_and_await(ComputeCommand::Certificate(self.attempt(due).await)).await
+        {
+            return TaskOutcome::failed(Next::After(PAUSE_WITHOUT_LOG), problem.detail);
+        }
+        TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY))
+    }
+}
+
+impl CertificateOrderTask {
+    fn due(&self) -> Option<Due> {
+        let (now, compute) = (self.0.host.clocks.now().wall, &self.0.host.views().compute);
+        let due = compute.certificates().filter(|own| own.is_running() && own.next_order() <= now);
+        let own = due.min_by_key(|own| own.next_order())?;
+        Some(Due {
+            account: compute.acme()?.clone(),
+            server: own.server.map(Vps::subject),
+            names: own.record.names.clone(),
+            places: Places::of(compute, own.server),
+        })
+    }
+
+    async fn attempt(&self, due: Due) -> CertificateCommand {
+        let (authority, mut proofs) =
+            (self.0.authority(&due.account.settings), Proofs::new(&self.0, &due.places));
+        let result = timeout(MAX_ORDER_TIME, self.order(&due, &authority, &mut proofs)).await;
+        let (at, hook_problem) = (self.0.host.clocks.now().wall, proofs.end().await);
+        match result.context("the order takes too long").flatten() {
+            Ok(issued) => CertificateCommand::Issued(issued),
+            Err(error) => {
+                let first = if hook_problem.is_some() {
+                    "the hook for DNS has failed, and so has HTTP: "
+                } else {
+                    ""
+                };
+                let (problem, not_before) =
+                    (one_line(&format!("{first}{error:#}")), authority.not_before(at));
+                CertificateCommand::Failed(CertificateFailed {
+                    server: due.server,
+                    names: due.names,
+                    at,
+                    problem,
+                    hook_problem,
+                    not_before,
+                })
+            }
+        }
+    }
+
+    async fn order(
+        &self,
+        due: &Due,
+        authority: &Authority,
+        proofs: &mut Proofs<'_>,
+    ) -> anyhow::Result<CertificateIssued> {
+        let (engines, Due { account: AcmeSet { settings, key }, server, names, places }) = (&self.0, due);
+        let account_key = engines.secrets.open(key.clone(), ACCOUNT_KEY.to_owned()).await?;
+        let (_, key) = engines
+            .run_session(
+                places.first_host()?,
+                SessionRequest::Certificate(CertificateSession::Key),
+                Vec::new(),
+            )
+            .await?;
+        let mut order = authority.order(&account_key, names).await?;
+        let in_dns = proofs.present(&order.challenges, settings.dns_hook.as_deref()).await?;
+        order.validate(&in_dns).await?;
+        let issued = order.finish(&key).await?;
+        ensure!(
+            engines.host.clocks.now().wall < issued.renew_at,
+            "the new certificate is old already; check the hosts' clocks"
+        );
+        Ok(CertificateIssued {
+            server: server.clone(),
+            names: names.clone(),
+            directory: settings.directory.clone(),
+            serial: issued.serial,
+            renew_at: issued.renew_at,
+            expires_at: issued.expires_at,
+            pem: engines.secrets.seal(issued.pem.into_bytes(), CERTIFICATE.to_owned()).await?,
+        })
+    }
+}
+
+impl EngineHost {
+    fn authority(&self, settings: &AcmeSettings) -> Authority {
+        Authority::new(&Fetcher::new(self.outside.clone(), self.host.hosts_addresses()), settings)
+    }
+
+    /// Makes or updates the account at an authority, and returns its key.
+    pub(in crate::runtime::compute) async fn register_account(
+        &self,
+        settings: AcmeSettings,
+    ) -> anyhow::Result<Sealed> {
+        let former = self
+            .host
+            .views()
+            .compute
+            .acme()
+            .filter(|own| own.settings.directory == settings.directory)
+            .cloned();
+        let former = match former {
+            Some(former) => self.secrets.open(former.key, ACCOUNT_KEY.to_owned()).await.ok(),
+            None => None,
+        };
+        let key = self.authority(&settings).register(&settings.email, former).await?;
+        Ok(self.secrets.seal(key, ACCOUNT_KEY.to_owned()).await?)
+    }
+}

@@ -1,0 +1,139 @@
+"""A rack with pebble and its name server on the switch."""
+
+import contextlib
+import http.client
+import json
+import os
+import socket
+import ssl
+import subprocess
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+
+from checks import Checks
+from rack import GATEWAY, LIBC, Failure, Host, Rack, Row, SetupError, run, wait
+
+PROXY, PEBBLE, MANAGEMENT, DNS_MANAGEMENT = 14443, 14000, 15000, 8055
+CLONE_NEWNS = 0x20000
+BLOCKED = "blocked.example.com"
+HOOK = f"""#!/bin/sh
+echo "$1 $2" >>../hook.log
+case $2 in *.example.net.) ;; *) echo "no such zone" >&2; exit 1 ;; esac
+case $1 in present) verb=set ;; *) verb=clear ;; esac
+exec curl --silent --noproxy '*' --data "{{\\"host\\":\\"$2\\",\\"value\\":\\"$3\\"}}" http://{GATEWAY}:{DNS_MANAGEMENT}/$verb-txt
+"""
+
+
+class Proxy(BaseHTTPRequestHandler):
+    """Passes requests on to pebble, and refuses orders in the ways that pebble cannot."""
+
+    server: Any
+
+    def answer(self) -> None:
+        lab, body = self.server.lab, self.rfile.read(int(self.headers["content-length"] or 0))
+        is_order = self.path == "/order-plz"
+        lab.orders += is_order
+        if is_order and lab.refusals:
+            status, kind, headers = lab.refusals.pop(0)
+            body = json.dumps({"type": f"urn:ietf:params:acme:error:{kind}", "detail": "not now", "instance": "https://example.com/terms"}).encode()
+        else:
+            status, headers, body = lab.ask(PEBBLE, self.command, self.path, body, dict(self.headers))
+        self.send_response(status)
+        for name, value in (headers | {"Content-Length": len(body)}).items():
+            if name != "Transfer-Encoding":
+                self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_GET = do_HEAD = do_POST = answer
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+class Lab(Rack):
+    def open(self, checks: Checks, life: int) -> None:
+        """`life`: the seconds for which pebble's certificates are valid."""
+        self.that, self.orders = checks.that, 0
+        self.refusals: list[tuple[int, str, Row]] = []
+        self.own, self.root, key, resolver = (self.folder / name for name in ("pebble.pem", "root.pem", "pebble.key", "resolv.conf"))
+        if LIBC.unshare(CLONE_NEWNS):
+            raise SetupError("mount namespaces need root")
+        resolver.write_text(f"nameserver {GATEWAY}\n")
+        run("mount", "--make-rprivate", "/")
+        run("mount", "--bind", resolver, "/etc/resolv.conf")
+        self.callback(run, "umount", "--lazy", "/etc/resolv.conf")
+        self.start("[alerts]\npatience_seconds = 1")
+        run(*f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pebble -addext subjectAltName=IP:{GATEWAY} -keyout {key} -out {self.own}".split())
+        (self.folder / "pebble.json").write_text(json.dumps({"pebble": {
+            "listenAddress": f"{GATEWAY}:{PEBBLE}", "managementListenAddress": f"{GATEWAY}:{MANAGEMENT}", "certificate": str(self.own),
+            "privateKey": str(key), "httpPort": 80, "tlsPort": 443, "domainBlocklist": [BLOCKED], "certificateValidityPeriod": life}}))
+        self.launch(DNS_MANAGEMENT, f"pebble-challtestsrv -dns01 {GATEWAY}:53 -http01= -https01= -tlsalpn01= -defaultIPv4= -defaultIPv6=")
+        self.launch(MANAGEMENT, f"pebble -strict -dnsserver {GATEWAY}:53 -config {self.folder}/pebble.json")
+        self.root.write_bytes(self.ask(MANAGEMENT, "GET", "/roots/0", b"", {})[2])
+        proxy: Any = self.enter_context(ThreadingHTTPServer((GATEWAY, PROXY), Proxy))
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(self.own, key)
+        proxy.lab, proxy.socket = self, tls.wrap_socket(proxy.socket, server_side=True)
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        self.callback(proxy.shutdown)
+        self.acme = f"certificate acme --directory https://{GATEWAY}:{PROXY}/dir --email ops@example.com --directory-ca {self.own}"
+        self.do(self.acme)
+
+    def launch(self, port: int, line: str) -> None:
+        def listens() -> bool:
+            with socket.socket() as probe:
+                return probe.connect_ex((GATEWAY, port)) == 0
+
+        # Without chance: the proxy refuses nonces, and each order needs its proofs.
+        variables = {"PATH": os.environ["PATH"], "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0", "PEBBLE_AUTHZREUSE": "0"}
+        with open(self.hosts[0].folder / "pebble.log", "a") as log:
+            process = self.enter_context(subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *line.split()], stdout=log, stderr=log, env=variables))
+        self.callback(process.kill)
+        wait(f"port {port} is open", listens)
+
+    def ask(self, port: int, method: str, path: str, body: bytes, headers: Row) -> tuple[int, Row, bytes]:
+        with contextlib.closing(http.client.HTTPSConnection(GATEWAY, port, context=ssl.create_default_context(cafile=self.own))) as link:
+            link.request(method, path, body, headers)
+            answer = link.getresponse()
+            return answer.status, dict(answer.headers), answer.read()
+
+    def point(self, name: str, address: str) -> None:
+        for path in ("clear-a", "add-a"):
+            run("curl", "--silent", "--noproxy", "*", "--data", json.dumps({"host": name, "addresses": [address]}), f"http://{GATEWAY}:{DNS_MANAGEMENT}/{path}")
+
+    def install_hook(self) -> None:
+        for host in self.hosts:
+            (hook := host.engines / "hooks/dns").write_text(HOOK)
+            hook.chmod(0o700)
+
+    @property
+    def host(self) -> Host:
+        """A host that is on."""
+        return next(host for host in self.hosts if host.machine)
+
+    def do(self, line: str) -> str:
+        return self.host.palisade(line)
+
+    def refuses(self, line: str, *words: str) -> None:
+        try:
+            said = f"success: {self.do(line)}"
+        except Failure as failure:
+            if all(word in str(failure) for word in words):
+                return print(f"    {failure}")
+            said = str(failure)
+        raise Failure(f"`{line}` does not fail with {words}, but with {said}")
+
+    def listed(self, name: str) -> Row:
+        return self.host.read(f"/certificates/{name}")
+
+    def await_shown(self, name: str, address: str, port: int) -> None:
+        """Until a client that trusts only pebble sees the listed certificate there."""
+        def is_shown() -> bool:
+            tls = ssl.create_default_context(cafile=self.root)
+            with contextlib.suppress(OSError), tls.wrap_socket(socket.create_connection((address, port), 5), server_hostname=name) as link:
+                return int(link.getpeercert()["serialNumber"], 16) == int(self.listed(name)["serial"], 16)
+            return False
+
+        wait(f"{address}:{port} shows the certificate for {name}", is_shown)

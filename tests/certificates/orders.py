@@ -1,0 +1,94 @@
+"""Proofs, refusals, and the renewals that no person asks for."""
+
+from authority import BLOCKED, Lab
+from checks import expect, open_alerts
+from rack import GATEWAY, wait
+
+CONSOLE, PBX = "console.example.com", "pbx.example.com"
+SMALL = "--memory 128M --grace 1"
+
+
+def add_console(lab: Lab) -> None:
+    lab.point(CONSOLE, lab.hosts[2].address)
+    lab.do(f"certificate add {CONSOLE} --console")
+    for host in lab.hosts:
+        lab.await_shown(CONSOLE, host.address, 8443)
+
+
+def proofs(lab: Lab) -> None:
+    with lab.that("every host shows the console's certificate, also after two refused nonces"):
+        lab.refusals = [(400, "badNonce", {})] * 2
+        add_console(lab)
+    with lab.that("a server gets one name by HTTP, since the hook lacks its zone, and one by DNS"):
+        lab.install_hook()
+        lab.do(f"{lab.acme} --dns-hook dns")
+        lab.point(PBX, lab.create("pbx", SMALL, host="h2"))
+        for name in (PBX, "pbx.example.net"):
+            lab.do(f"certificate add {name} --for pbx")
+        expect("its state", lab.listed(PBX)["state"], "installed")
+        wait("the record is removed", lambda: "cleanup _acme-challenge.pbx.example.net." in (lab.hosts[1].engines / "hook.log").read_text())
+    with lab.that("no host has the server's key in the clear"):
+        line = lab.host.inside("pbx", "cat", "/etc/palisade/tls/key.pem").splitlines()[10]
+        files = [path for host in lab.hosts for path in (*host.data().rglob("*"), *host.folder.glob("*.log"))]
+        expect("files", lab.host.run("sh", "-c", 'grep -lsF -- "$@" || true', "sh", line, *files), "")
+
+
+def guests(lab: Lab) -> None:
+    lab.point(PBX, lab.create("pbx", SMALL))
+    with lab.that("a server's own web server answers the proof, and its own program is told"):
+        lab.host.inside("pbx", "sh", "-ec", """mkdir -p /var/www/html /etc/palisade; httpd -h /var/www/html; cd /etc/palisade
+            printf '#!/bin/sh\\necho told >>/told' >reload-certificate; chmod +x reload-certificate""")
+        lab.do(f"certificate add {PBX} --for pbx")
+        expect("what is left", lab.host.inside("pbx", "sh", "-c", "cat /told; find /var/www/html -type f"), "told\n")
+    with lab.that("a clone has no key"):
+        lab.do("server clone pbx other")
+        lab.do("server start other")
+        expect("keys", lab.host.inside("other", "find", "/etc/palisade", "-name", "key.pem"), "")
+    with lab.that("a program that fails in the server is an alert"):
+        lab.host.inside("pbx", "sh", "-c", "echo '; echo no room; exit 1' >>/etc/palisade/reload-certificate")
+        lab.refuses(f"certificate renew {PBX}", "no room")
+        wait("the alert", lambda: "certificate-failing" in open_alerts(lab.host))
+    with lab.that("a host proves the name of a server behind its address"):
+        lab.do("network add INSIDE 10.1.0.0/24 --nat")
+        lab.do(f"server add behind --network INSIDE --host h2 {SMALL}")
+        lab.do("server forward add behind tcp 5061")
+        lab.point("behind.example.com", lab.hosts[1].address)
+        lab.do("certificate add behind.example.com --for behind")
+
+
+def refusals(lab: Lab) -> None:
+    add = f"certificate add {CONSOLE} --console"
+    with lab.that("a wrong directory changes nothing"):
+        lab.refuses(lab.acme.replace("/dir", "/other"), "404")
+        lab.refuses(lab.acme.partition(" --directory-ca")[0], "needs --directory-ca")
+        lab.refuses(f"{lab.acme} --dns-hook ../dns", "not the name of a hook")
+    with lab.that("the authority's reasons reach the user"):
+        lab.refuses(f"certificate add {BLOCKED} --console", "rejectedIdentifier")
+        lab.do(f"certificate remove {BLOCKED}")
+        lab.point(CONSOLE, GATEWAY)
+        lab.refuses(add, "connection refused")
+        lab.refusals = [(403, "userActionRequired", {})]
+        lab.refuses(add, "userActionRequired", "https://example.com/terms")
+    with lab.that("a rate limit holds against a person and through a change of leader, and then the order goes on"):
+        lab.point(CONSOLE, lab.hosts[0].address)
+        lab.refusals = [(429, "rateLimited", {"Retry-After": 60})]
+        lab.refuses(add, "rateLimited")
+        orders = lab.orders
+        lab.lead(lab.hosts[lab.leader().number % 3])
+        lab.refuses(f"certificate renew {CONSOLE}", "rateLimited")
+        expect("orders", lab.orders, orders)
+        wait("the certificate", lambda: lab.listed(CONSOLE)["state"] == "issued", pause=1)
+        expect("orders", lab.orders, orders + 1)
+
+
+def renewals(lab: Lab) -> None:
+    add_console(lab)
+    with lab.that("a certificate is renewed by itself"):
+        first = lab.listed(CONSOLE)["serial"]
+        wait("another one", lambda: lab.listed(CONSOLE)["serial"] != first, pause=1)
+        lab.await_shown(CONSOLE, lab.host.address, 8443)
+    with lab.that("a renewal that fails is an alert before the end, and a critical one after it"):
+        lab.refusals = [(503, "serverInternal", {})]
+        for kind in ("certificate-failing", "certificate-expired"):
+            wait(kind, lambda kind=kind: kind in open_alerts(lab.host), pause=1)
+        wait("the next attempt ends it", lambda: not any("certificate" in kind for kind in open_alerts(lab.host)), pause=1)

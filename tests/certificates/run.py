@@ -1,0 +1,51 @@
+#!/usr/bin/env python3
+"""Gets certificates from pebble for three hosts and their servers.
+
+    tests/certificates/run.py --palisade target/fast/palisade [SCENARIO...]
+
+Needs root. Exits with 1 if the product fails.
+"""
+
+import argparse
+import sys
+from functools import partial
+from pathlib import Path
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "faults"))
+
+import clients
+import orders
+import templates
+from authority import Lab
+from checks import Checks
+from rack import exit_on_signals
+
+TEMPLATES = ("asterisk", "kamailio")
+SCENARIOS = {own.__name__: own for own in (orders.proofs, orders.guests, orders.refusals, orders.renewals, clients.browser)}
+SCENARIOS |= {name: partial(clients.telephone, template=name) for name in TEMPLATES}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--palisade", type=Path, required=True)
+    parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of a failure")
+    parser.add_argument("scenarios", nargs="*", default=list(SCENARIOS), help=f"default: {' '.join(SCENARIOS)}")
+    options, checks = parser.parse_intermixed_args(), Checks()
+    if unknown := set(options.scenarios) - set(SCENARIOS):
+        parser.error(f"no such scenario: {', '.join(sorted(unknown))}")
+    for template in set(options.scenarios) & set(TEMPLATES):
+        templates.fetch(options.palisade, template)
+    exit_on_signals()
+    for name in options.scenarios:
+        with Lab(options.palisade, options.dir) as lab:
+            with checks.that(f"the scenario {name} runs to its end"):
+                lab.open(checks, life=75 if name == "renewals" else 90 * 86_400)
+                SCENARIOS[name](lab)
+            if checks.failed:
+                lab.keep_logs(options.dir / "test-certificates" / name)
+    print(f"{checks.passed} checks passed, {len(checks.failed)} failed")
+    return 1 if checks.failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
