@@ -86,6 +86,8 @@ pub struct HostPicture {
 
 #[derive(Debug, Clone, Default)]
 struct Peer {
+    /// When this host learnt of it. Until its first ping, its silence counts from here.
+    known_since: Duration,
     last_heard: Option<Duration>,
     pings: u32,
     counted_from: Duration,
@@ -106,7 +108,9 @@ pub(super) struct Peers {
 impl Peers {
     pub(super) fn new(identity: &Identity, now: Now) -> Self {
         let others = identity.hosts.iter().filter(|known| known.host != identity.host);
-        let peers = others.map(|known| (known.host, Peer::default())).collect();
+        let peers = others
+            .map(|known| (known.host, Peer { known_since: now.monotonic, ..Peer::default() }))
+            .collect();
         Self {
             own: identity.host,
             started: now.monotonic,
@@ -121,7 +125,8 @@ impl Peers {
     pub(super) fn follow(&mut self, members: &Members) {
         self.peers.retain(|host, _| members.contains_key(host));
         for host in members.keys().filter(|host| **host != self.own) {
-            self.peers.entry(*host).or_default();
+            // The next ping is within a second of now.
+            self.peers.entry(*host).or_insert(Peer { known_since: self.next_ping, ..Peer::default() });
         }
     }
 
@@ -211,7 +216,7 @@ impl Peers {
                 Some(HostState::Inactive { .. }) => false,
                 Some(HostState::Removed) | None => continue,
             };
-            let quiet = now.monotonic.saturating_sub(peer.last_heard.unwrap_or(self.started));
+            let quiet = now.monotonic.saturating_sub(peer.last_heard.unwrap_or(peer.known_since));
             if is_active && INACTIVE_AFTER <= quiet {
                 due.push(CommandBody::MarkHostInactive { host, last_heard: now.wall.before(quiet) });
             }
@@ -302,7 +307,7 @@ impl Node {
     fn picture_of(&self, host: HostId, peer: &Peer, now: Now) -> HostPicture {
         let status = self.core.status();
         let last_heard = peer.last_heard.map(|heard| now.monotonic.saturating_sub(heard));
-        let quiet = last_heard.unwrap_or_else(|| now.monotonic.saturating_sub(self.peers.started));
+        let quiet = last_heard.unwrap_or_else(|| now.monotonic.saturating_sub(peer.known_since));
         let is_marked = matches!(self.model.host_state(host), Some(HostState::Inactive { .. }));
         let presence = if quiet < QUIET_AFTER && last_heard.is_some() {
             Presence::Active
