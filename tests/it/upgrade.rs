@@ -214,6 +214,14 @@ fn a_data_directory_of_format_17_opens_completely() {
     );
 }
 
+#[test]
+fn a_data_directory_of_format_18_opens_completely() {
+    opens_completely(
+        "format-18.tar.gz",
+        &["DefaultsSet", "NetworkRoutingSet", "PartitionDescribed", "AcmeSet", "CertificateIssued"],
+    );
+}
+
 /// Opens an archive and gives its host a new command. Each archive has the events of the one
 /// before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
