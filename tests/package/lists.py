@@ -27,7 +27,7 @@ MOVING = (
 )
 # The paths at which this version says something else than the last release, each with its reason.
 INTENDED: dict[str, str] = {
-    f"{words}.service.{count}": "the file of phones has a new format, so an upgraded host counts them anew"
+    f"{words}.service.{count}": "the file of phones has a new format, so an upgraded host counts them again"
     for words in ("vps list", "vps show pbx")
     for count in ("phones", "at_least_phones", "addresses", "blocked_addresses")
 }
