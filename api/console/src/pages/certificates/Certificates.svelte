@@ -3,6 +3,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
+  import { fullTime } from '../../lib/format';
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
@@ -11,7 +12,6 @@
   import Head from '../../components/Head.svelte';
   import HostText from '../../components/HostText.svelte';
   import Loading from '../../components/Loading.svelte';
-  import When from '../../components/When.svelte';
   import Search from '../../components/Search.svelte';
   import Nothing from '../compute/Nothing.svelte';
   import { Searched } from '../compute/searched.svelte';
@@ -92,10 +92,10 @@
           </td>
           <td data-label={shared.state}><State state={COLOURS[own.state]} text={say.states[own.state]} /></td>
           <td data-label={say.expires}>
-            {#if own.expires_at !== null}<When at={own.expires_at} />{/if}
+            {#if own.expires_at !== null}{fullTime(own.expires_at)}{/if}
           </td>
           <td data-label={say.nextOrder}>
-            {#if own.next_order_at !== null}<When at={own.next_order_at} />{/if}
+            {#if own.next_order_at !== null}{fullTime(own.next_order_at)}{/if}
           </td>
           <td class="act wide">
             {#if mayAct('vps.edit')}
