@@ -84,7 +84,7 @@ test('every German page opens without an error, has no English sentence, and fit
   await expect(page.getByRole('navigation', { name: 'Seiten', exact: true }).getByRole('link')).toHaveCount(
     8,
   );
-  expect(await openEveryPage(page, check)).toHaveLength(33);
+  expect(await openEveryPage(page, check)).toHaveLength(34);
 });
 
 for (const locale of ['en', 'de']) {
