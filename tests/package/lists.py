@@ -23,14 +23,9 @@ MOVING = (
     ".newest_point_at",
     ".state_backed_up_at",
     ".service.calls",
-    ".service.longest_registration_seconds",
 )
 # The paths at which this version says something else than the last release, each with its reason.
-INTENDED: dict[str, str] = {
-    f"{words}.service.{count}": "the file of phones has a new format, so an upgraded host counts them again"
-    for words in ("vps list", "vps show pbx")
-    for count in ("phones", "at_least_phones", "addresses", "blocked_addresses")
-}
+INTENDED: dict[str, str] = {}
 
 
 def identity(row: Row) -> str:
