@@ -158,7 +158,8 @@ fn after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted() {
                 lab.vps("pbx")["service"]["longest_registration_seconds"].is_u64()
             });
             let said = lab.run(line);
-            assert_eq!(said.contains("pbx: 1 of 1 phone is back\n"), kind == "move", "{said}");
+            let task = lab.newest_task(kind);
+            assert_eq!(said.contains("pbx: 1 of 1 phone is back\n"), kind == "move", "{said:?} {task}");
             wait_until("the connection is reset, and was not closed before", || {
                 let heard = phone.read(&mut [0]).map_err(|error| error.kind());
                 assert!(heard.is_err(), "{heard:?}");

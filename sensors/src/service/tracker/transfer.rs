@@ -25,7 +25,9 @@ impl Tracker {
     /// moment ago.
     pub fn export(&self, addresses: &[IpAddr]) -> Option<Vec<u8>> {
         let known = |address| {
-            let followed = self.systems.get(address).map(|system| (self.heard_at, system));
+            // In a named network, a late packet makes a named system of the address.
+            let followed = self.systems.get(address).filter(|system| system.owner.is_some());
+            let followed = followed.map(|system| (self.heard_at, system));
             followed.or_else(|| self.departed.get(address).map(|(at, system)| (*at, system)))
         };
         let heard_at = addresses.iter().filter_map(known).map(|(at, _)| at).min()?;

@@ -44,6 +44,16 @@ fn all_failures_move_along_and_the_counts_stay_known_after_a_short_gap() {
 }
 
 #[test]
+fn a_late_packet_in_a_named_network_does_not_hide_the_phones_of_a_server_that_has_left() {
+    let mut host = Host::new();
+    host.sign_on(&office::<3>(1), 600);
+    host.summary();
+    host.tracker.follow(&[], &[SYSTEM[0].into()], host.wire.now);
+    host.sign_on(&office::<1>(1), 600);
+    assert_eq!(host.moved(1).summary().known_phones, 3);
+}
+
+#[test]
 fn what_the_new_host_has_seen_itself_wins() {
     let ((mut next, bytes), [one], [two]) = (troubled().0.successor(15), office(1), office(2));
     next.sign_on(&[one, two], 600);

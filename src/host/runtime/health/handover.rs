@@ -19,6 +19,8 @@ const ASK_INTERVAL: Duration = Duration::from_millis(3_900);
 const ASK_INTERVAL_DURING_MOVE: Duration = Duration::from_secs(1);
 /// How long a server that has come waits for the last answer of its former host.
 const LAST_ANSWER_TAKES: Duration = Duration::from_secs(2);
+/// The same after a move, whose source is alive but may be busy: the time limits of two questions.
+const LAST_ANSWER_OF_A_MOVE_TAKES: Duration = Duration::from_secs(12);
 /// The most bytes of knowledge in one answer. With its encoding, it fits into a message.
 const MAX_ANSWER_BYTES: usize = 700_000;
 /// The most bytes that a host keeps for the servers of others.
@@ -79,9 +81,8 @@ impl Handover {
             kept.arrived_at.is_some() || vps.is_some_and(|vps| interval(compute, this, vps).is_some())
         });
         let is_complete = |id: &VpsId, kept: &mut Kept| {
-            let is_alone = compute.vps(*id).and_then(|vps| source(compute, this, vps)).is_none();
             kept.arrived_at
-                .is_some_and(|at| is_alone || Some(at) <= kept.asked_at || at + LAST_ANSWER_TAKES <= now)
+                .is_some_and(|at| Some(at) <= kept.asked_at || at + patience(compute, this, *id) <= now)
         };
         self.kept.extract_if(.., is_complete).map(|(id, kept)| (id, kept.bytes)).collect()
     }
@@ -120,6 +121,16 @@ impl Handover {
                 (held, kept.bytes) = (after, bytes);
             }
         }
+    }
+}
+
+/// How long a server that has come waits for the last answer.
+fn patience(compute: &Compute, this: HostId, id: VpsId) -> Duration {
+    let arrival = compute.jobs().find(|job| job.vps() == Some(id) && job.changes_host());
+    match compute.vps(id).and_then(|vps| source(compute, this, vps)) {
+        None => Duration::ZERO,
+        Some(_) if arrival.is_some_and(|job| job.has_switched()) => LAST_ANSWER_OF_A_MOVE_TAKES,
+        Some(_) => LAST_ANSWER_TAKES,
     }
 }
 

@@ -63,17 +63,17 @@ impl ServiceState {
 
     /// Has the tracker follow this host's servers and the named systems. Returns their addresses.
     pub(crate) fn follow(&self, host: &HostHandle) -> Vec<IpNet> {
-        let (servers, named) = {
-            let views = host.views();
-            let own = views.compute.servers().filter(|vps| vps.place.host == host.identity.host);
-            let servers = own.map(|vps| Server {
-                id: vps.id,
-                partition: vps.profile.partition.clone(),
-                addresses: vps.profile.addresses().map(|own| own.address).collect(),
-                created_here: vps.former_place.is_none().then_some(vps.created_at),
-            });
-            (Vec::from_iter(servers), Vec::from_iter(views.endpoints.iter().map(|(network, _)| network)))
-        };
+        // Held until the tracker has the list: an older list would make it forget a server that has
+        // just come.
+        let views = host.views();
+        let own = views.compute.servers().filter(|vps| vps.place.host == host.identity.host);
+        let servers = Vec::from_iter(own.map(|vps| Server {
+            id: vps.id,
+            partition: vps.profile.partition.clone(),
+            addresses: vps.profile.addresses().map(|own| own.address).collect(),
+            created_here: vps.former_place.is_none().then_some(vps.created_at),
+        }));
+        let named = Vec::from_iter(views.endpoints.iter().map(|(network, _)| network));
         self.tracker().follow(&servers, &named, host.clocks.now().wall);
         let addresses = servers.iter().flat_map(|server| &server.addresses);
         addresses.map(|address| IpNet::from(*address)).chain(named).collect()
