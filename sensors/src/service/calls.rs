@@ -78,6 +78,21 @@ pub(super) struct Calls {
     minutes: VecDeque<Minute>,
 }
 
+/// As 0.1.0 has saved them.
+#[derive(Deserialize)]
+pub(super) struct CallsOfFormat1 {
+    legs: BTreeMap<Id, Leg>,
+    minutes: Vec<(u64, u32, u32)>,
+}
+
+impl From<CallsOfFormat1> for Calls {
+    fn from(CallsOfFormat1 { legs, minutes }: CallsOfFormat1) -> Self {
+        let minute =
+            |(number, ended, failed)| Minute { number, ended, failed, placed: 0, failed_at_carriers: 0 };
+        Self { legs, minutes: minutes.into_iter().map(minute).collect() }
+    }
+}
+
 fn minute_of(time: Timestamp) -> u64 {
     time.since(Timestamp::ZERO).as_secs() / 60
 }

@@ -37,6 +37,24 @@ pub(super) struct Sight {
     unwatched_at: Option<Timestamp>,
 }
 
+/// As 0.1.0 has saved it.
+#[derive(Deserialize)]
+pub(super) struct SightOfFormat1 {
+    since: Option<Timestamp>,
+    interval: Option<Duration>,
+    has_restarted: bool,
+    encrypted: Option<(Timestamp, Timestamp)>,
+    reported_at: Option<Timestamp>,
+    unwatched_at: Option<Timestamp>,
+}
+
+impl From<SightOfFormat1> for Sight {
+    fn from(saved: SightOfFormat1) -> Self {
+        let SightOfFormat1 { since, interval, has_restarted, encrypted, reported_at, unwatched_at } = saved;
+        Self { since, interval, has_restarted, encrypted, client_at: None, reported_at, unwatched_at }
+    }
+}
+
 impl Sight {
     pub(super) const fn new(since: Option<Timestamp>) -> Self {
         Self {

@@ -1,5 +1,6 @@
 //! The host's half: keeps the phones, calls and trunks of all followed systems.
 
+mod format_1;
 mod transfer;
 
 use std::cmp::Reverse;
@@ -33,7 +34,8 @@ const DEPARTED_LAST: Duration = Duration::from_secs(30);
 const MAX_GAP: Duration = Duration::from_secs(120);
 /// How often what has expired is removed.
 const SWEEP_EVERY: Duration = Duration::from_secs(10);
-/// Part of the checksum of a saved tracker. Change it with the saved types and with the ids.
+/// Part of the checksum of a saved tracker. Change it with the saved types and with the ids, and
+/// keep a reader for the format of each release.
 const FORMAT: &[u8] = b"phones 3";
 /// Tells a saved tracker from an export in the checksum.
 const KIND: &[u8] = b"tracker";
@@ -351,10 +353,11 @@ impl Tracker {
         Some(sealed(KIND, encode_state(self).ok()?))
     }
 
-    /// The tracker that was saved; `None` if the bytes are damaged or of another format.
+    /// The tracker that was saved; `None` if the bytes are damaged or of an unknown format.
     pub fn restore(bytes: &[u8], now: Timestamp) -> Option<Self> {
-        let state = unsealed(KIND, bytes)?;
-        let mut tracker = Self { is_interrupted: true, ..decode_state(state).ok()? };
+        let saved =
+            unsealed(KIND, bytes).map_or_else(|| format_1::read(bytes), |state| decode_state(state).ok());
+        let mut tracker = Self { is_interrupted: true, ..saved? };
         if !tracker.is_current(now) {
             tracker.resume(now);
         }

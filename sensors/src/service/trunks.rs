@@ -91,7 +91,7 @@ impl Trunks {
                 }
                 let held = self.held.entry(id).or_insert(Held {
                     registrar,
-                    account,
+                    account: account.clone(),
                     state: None,
                     waits_since: None,
                     refusal: None,
@@ -100,7 +100,7 @@ impl Trunks {
                     until: now,
                 });
                 held.waits_since.get_or_insert(now);
-                held.asked_at = now;
+                (held.asked_at, held.account) = (now, account);
                 self.withdrawn.remove(&id);
             }
             TrunkStep::Refused { status } => {

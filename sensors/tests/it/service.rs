@@ -37,6 +37,30 @@ fn a_phone_counts_for_the_time_that_the_system_grants_and_is_then_lapsed_for_a_d
 }
 
 #[test]
+fn phones_calls_and_trunks_that_the_last_release_has_saved_go_on() {
+    let mut host = Host::new();
+    // Phone 1 has refreshed after 50 s, and has done so again during the upgrade. Phone 3 has lapsed.
+    host.wire.wait(Duration::from_secs(115));
+    host.tracker = Tracker::restore(include_bytes!("../../../tests/data/phones-1"), host.wire.now).unwrap();
+    host.place(1, false);
+    let counts = |it: &Summary| (it.phones, it.sources.len(), it.calls, it.failed_percent);
+    let before = host.summary();
+    assert_eq!(counts(&before), (Some(2), 3, Some(1), Some(100)));
+    assert!(before.trunks.iter().any(|trunk| trunk.state == TrunkState::Registered));
+
+    host.register(2, 600);
+    host.register_trunk(&[200]);
+    let bye = host.in_call("lasting", "BYE", false);
+    host.answer(&bye, 200, &[]);
+    let after = host.summary();
+    assert_eq!(counts(&after), (Some(2), 3, Some(0), Some(50)));
+    assert_eq!(
+        Vec::from_iter(after.trunks.iter().map(|trunk| (trunk.account.visible(), trunk.state))),
+        [(String::new(), TrunkState::Refused(403)), ("0".to_owned(), TrunkState::Registered)]
+    );
+}
+
+#[test]
 fn an_account_has_the_contacts_that_the_system_lists() {
     let mut host = Host::new();
     let mut register = |number, listed: &[u16]| {
