@@ -31,7 +31,8 @@ OUTCOME = re.compile(r"ok(?!  )|FAILED|ignored")
 ENDED_IN_BROWSER = re.compile(r"(ok  |FAIL) (.*) \(([0-9.]+) s\)$")
 NOT_RUN = re.compile(r"NOT RUN (.+?): (.*)")
 PANIC = re.compile(r"thread '(.+?)'.* panicked at (\S+)$")
-LONGEST_REASON = 400
+AFTER_PANIC = re.compile(r"$|note: run with|stack backtrace:|test |failures:")
+LONGEST_REASON = 1500
 STEP = re.compile(r"== .*: (done in|FAILED after) \d+ s$")
 
 
@@ -54,7 +55,7 @@ class Tally:
     steps: list[str] = field(default_factory=list)
     seconds: list[tuple[float, str]] = field(default_factory=list)
     failed: list[str] = field(default_factory=list)
-    # The place and the first line of each thread's first panic.
+    # The place and the message of each thread's first panic.
     panics: dict[str, str] = field(default_factory=dict)
     # Tests that returned early, which the harness counts as passed, with their reasons.
     returned: dict[str, set[str]] = field(default_factory=dict)
@@ -66,9 +67,13 @@ class Tally:
         for stamped in COLOUR.sub("", log).split("\n"):
             stamp = STAMP.match(stamped)
             at, threads, line = (float(stamp[1]), int(stamp[2]), stamped[stamp.end() :]) if stamp else (0.0, 1, stamped)
-            if panic:
-                self.panics.setdefault(panic[1], f"{panic[2]} {line[:LONGEST_REASON]}")
-            panic = PANIC.search(line)
+            if found := PANIC.search(line):
+                panic = None if found[1] in self.panics else found[1]
+                self.panics.setdefault(found[1], found[2])
+            elif panic and not AFTER_PANIC.match(line):
+                self.panics[panic] = f"{self.panics[panic]} {line.strip()}"[:LONGEST_REASON]
+            else:
+                panic = None
             if found := NOT_RUN.search(line):
                 self.returned.setdefault(found[1], set()).add(found[2])
             if found := NAME.search(line):

@@ -39,7 +39,7 @@ fn is_slow() {}
 #[test]
 fn breaks_after_a_part_was_left_out() {
     not_run::report("label", "no dig");
-    panic!();
+    panic!("first\\nsecond");
 }
 """
 
@@ -89,7 +89,7 @@ class Sums(unittest.TestCase):
 
     def test_the_summary_says_where_a_test_failed(self) -> None:
         _, lines = self.sum_of(self.log_of("breaks"))
-        self.assertRegex(lines[lines.index("Why tests failed:") + 1], r"breaks_after_a_part_was_left_out: \S+:\d+:\d+: \w")
+        self.assertRegex(lines[lines.index("Why tests failed:") + 1], r"breaks_after_a_part_was_left_out: \S+:\d+:\d+: first second$")
 
     def test_a_failed_test_of_the_console_is_named(self) -> None:
         _, lines = self.sum_of("\x1b[41m FAIL \x1b[49m a.test.ts > it works\n      Tests  1 failed (1)\n")
