@@ -157,7 +157,7 @@ def install(world):
 def engines(world):
     """The machines have no loop devices, so this ends where a pool would be made."""
     one = world.hosts[0]
-    has(one.sh("palisade vps list"), "does not run; run `sudo palisade storage init --loop 8G`")
+    has(one.sh("palisade vps list"), "does not run; run `sudo palisade setup`")
     has(one.says("runuser -u palisade -- palisade storage init --loop 8G 2>&1"), "only root can start")
     has(one.says("palisade storage init --loop 8G 2>&1"), "install btrfs-progs")
     has(one.sh("systemctl is-enabled palisade-engines; systemctl is-active palisade-engines"), "enabled", "active")

@@ -44,7 +44,7 @@ test('the first run asks in short steps, and applies the answers', async ({ watc
   const skip = () => page.getByRole('button', { name: 'Skip this step' }).click();
   const pools = page.getByRole('group', { name: /^Pools of/ }).first();
   await expect(pools).toContainText(/not set up yet.*Its engine service, which needs root, does not run\./s);
-  await expect(pools.getByRole('code')).toContainText('palisade storage init');
+  await expect(pools.getByRole('code')).toContainText('palisade setup');
   await checkLooks(page, 'setup-storage');
   await skip();
   await expect(page.getByRole('form', { name: 'Mail server' })).toBeVisible();

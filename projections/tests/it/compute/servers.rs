@@ -182,7 +182,7 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
         (
             Some(HostCapabilities { pools: Vec::new(), ..survey() }),
             on_two.clone(),
-            "`sudo palisade storage init --loop 8G`",
+            "`sudo palisade storage init --path FOLDER_ON_BTRFS`",
         ),
         (
             Some(HostCapabilities { engines: vec![(EngineKind::Lxc, lack())], ..survey() }),

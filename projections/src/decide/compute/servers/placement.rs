@@ -75,8 +75,8 @@ fn missing_prerequisite(what: &str, remedy: &str) -> MissingPrerequisite {
 
 fn missing_pool(kind: StoreKind) -> MissingPrerequisite {
     let options = match kind {
-        StoreKind::Btrfs => "--loop 8G",
-        StoreKind::Zfs => "--loop 8G --kind zfs",
+        StoreKind::Btrfs => "--path FOLDER_ON_BTRFS",
+        StoreKind::Zfs => "--kind zfs --path DATASET",
         StoreKind::Qcow2 => "--kind qcow2",
         StoreKind::Rbd => "--kind rbd --path CEPH_POOL --ceph-config FILE --ceph-keyring FILE",
     };
@@ -94,10 +94,7 @@ impl Compute {
             Some(_) => {
                 Err(missing_prerequisite(LackSentence::ServiceSilent.text(), "sudo palisade storage init"))
             }
-            None => Err(missing_prerequisite(
-                LackSentence::NoService.text(),
-                "sudo palisade storage init --loop 8G",
-            )),
+            None => Err(missing_prerequisite(LackSentence::NoService.text(), "sudo palisade setup")),
         }
     }
 
