@@ -190,7 +190,8 @@ impl Compute {
 
     /// The certificate of a server.
     pub fn certificate_of(&self, id: VpsId) -> Option<Certificate<'_>> {
-        self.certificates().find(|own| own.server.is_some_and(|vps| vps.id == id))
+        let record = self.certificates.all.get(&Owner::Server(id))?;
+        Some(Certificate { server: Some(self.vps(id)?), record, directory: &self.acme()?.settings.directory })
     }
 
     /// The names that the provider has given to a customer.
