@@ -104,7 +104,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "PUT /vps/{vps}/addresses/{address}"
         | "PUT /vps/{vps}/mac"
         | "POST /vps-tasks/{task}/cancel"
-        | "POST /vps-batches/{batch}/cancel"
+        | "POST /vps-batches/{id}/cancel"
         | "PUT /partitions/{partition}/countries"
         | "PATCH /partitions/{partition}/calls"
         | "POST /partitions/{partition}/blocks/remove"

@@ -145,7 +145,8 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         Some(403)
     } else {
         // These paths name nothing of the caller.
-        let of_servers = ["{vps}", "{task}", "{batch}", "{point}", "{schedule}", "{dataset}", "/holdings"];
+        let of_servers =
+            ["{vps}", "{task}", "/vps-batches/", "{point}", "{schedule}", "{dataset}", "/holdings"];
         let of_hosts = ["load", "history", "servers", "drain", "undrain", "takeover", "failback"];
         let removed = ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence"];
         (is_foreign_token

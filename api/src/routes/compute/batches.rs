@@ -27,8 +27,8 @@ use crate::routes::users::present;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps-batches", |call| Box::pin(list(call))).may(Privilege::VpsRead),
     Route::post("/vps-batches", |call| Box::pin(order(call))).may(Privilege::VpsRead),
-    Route::get("/vps-batches/{batch}", |call| Box::pin(show(call))).may(Privilege::VpsRead),
-    Route::post("/vps-batches/{batch}/cancel", |call| Box::pin(cancel(call))).may(Privilege::VpsRead),
+    Route::get("/vps-batches/{id}", |call| Box::pin(show(call))).may(Privilege::VpsRead),
+    Route::post("/vps-batches/{id}/cancel", |call| Box::pin(cancel(call))).may(Privilege::VpsRead),
 ];
 
 /// Room for the ids of the largest batch, each on a line of its own.
@@ -90,7 +90,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 fn batch_from_path(call: &Call, views: &ReadModels) -> Result<BatchId, ApiError> {
     let rights = call.rights()?;
     let own = views.compute.batches().filter(|batch| batch.is_shown_to(rights));
-    find_by_prefix("batch", own.map(|batch| batch.order.batch), call.path_value("batch"))
+    find_by_prefix("batch", own.map(|batch| batch.order.batch), call.path_value("id"))
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
