@@ -144,6 +144,9 @@ pub struct PoolVitals {
     pub pool: String,
     /// What the last look at the pool found wrong.
     pub fault: Option<PoolFault>,
+    /// Whether one of its disks is missing or has had errors; `None` if that is not known.
+    #[serde(default)]
+    pub has_failing_disk: Option<bool>,
 }
 
 /// Why a pool cannot be used.

@@ -85,6 +85,7 @@ kinds! {
     AudioCarrier = "audio-carrier", Warning, Some(0), "Bad Sound From a Carrier";
     AudioOffice = "audio-office", Warning, Some(0), "Bad Sound From an Office";
     PhonesNotBack = "phones-not-back", Warning, Some(0), "Phones Not Back";
+    PoolDiskFailing = "pool-disk-failing", Warning, Some(0), "Disk of a Pool Failing";
     PoolNearlyFull = "pool-nearly-full", Warning, Some(0), "Pool Nearly Full";
     HostDiskNearlyFull = "host-disk-nearly-full", Warning, Some(30), "Disk of a Host Nearly Full";
     ServerDiskNearlyFull = "server-disk-nearly-full", Warning, Some(30), "Disk of a Server Nearly Full";

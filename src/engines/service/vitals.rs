@@ -20,6 +20,8 @@ use crate::records::held;
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// The same for a pool of ZFS or Ceph, whose check starts a program.
 const SLOW_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// How often the disks of a pool are checked.
+const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How soon a server is looked at again while it changes, or while a request holds its lock.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// How often the service looks for servers that run without being in its table.
@@ -33,6 +35,8 @@ pub(super) struct PoolChecks(Mutex<BTreeMap<String, PoolCheck>>);
 struct PoolCheck {
     fault: Option<PoolFault>,
     next: Option<Instant>,
+    has_failing_disk: Option<bool>,
+    next_for_disks: Option<Instant>,
     is_running: bool,
 }
 
@@ -46,7 +50,11 @@ impl Service {
                 .or((own.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(Pause::Other));
         }
         let checks = held(&self.pool_checks.0);
-        let vitals = |(pool, _)| PoolVitals { fault: checks.get(&pool).and_then(|check| check.fault), pool };
+        let vitals = |(pool, _)| PoolVitals {
+            fault: checks.get(&pool).and_then(|check| check.fault),
+            has_failing_disk: checks.get(&pool).and_then(|check| check.has_failing_disk),
+            pool,
+        };
         Vitals { servers, pools: pools.into_iter().map(vitals).collect() }
     }
 
@@ -116,17 +124,24 @@ impl Service {
             if !check.is_running && check.next.is_none_or(|next| next <= now) {
                 check.next =
                     matches!(kind, StoreKind::Zfs | StoreKind::Rbd).then(|| now + SLOW_CHECK_INTERVAL);
-                check.is_running = spawn_background(self, move |service| service.check_pool(&pool)).is_ok();
+                let with_disks = check.next_for_disks.is_none_or(|next| next <= now);
+                if with_disks {
+                    check.next_for_disks = Some(now + DISK_CHECK_INTERVAL);
+                }
+                check.is_running =
+                    spawn_background(self, move |service| service.check_pool(&pool, with_disks)).is_ok();
             }
         }
     }
 
-    fn check_pool(&self, pool: &str) {
+    fn check_pool(&self, pool: &str, with_disks: bool) {
         let found = self.pools.fault(pool);
         if found == Ok(None) {
             self.resume_machines(pool);
         }
+        let disks = (with_disks && found == Ok(None)).then(|| self.pools.has_failing_disk(pool));
         if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
+            check.has_failing_disk = disks.unwrap_or(check.has_failing_disk);
             // A check that has failed says nothing new.
             (check.fault, check.is_running) = (found.unwrap_or(check.fault), false);
         }

@@ -36,6 +36,39 @@ fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
     site.ends(&[("pool-gone", "")]);
 }
 
+#[test]
+fn a_failed_disk_of_a_mirror_is_told_of_until_it_is_replaced() {
+    let Some(site) = Site::with_pools("a_failed_disk_of_a_mirror", "512M") else { return };
+    let (service, _) = site.lab.mount(Host1);
+    let in_service = |line: &str| {
+        let enter = ["--target", &service.to_string(), "--mount", "sh", "-ec", line];
+        output_of(Command::new("nsenter").args(enter))
+    };
+    // A loop device that is detached while in use goes with its last user.
+    let second = in_service(
+        "mount -t tmpfs -o mode=755 disks /mnt; cd /mnt; truncate -s 300M a b c; mkdir mirror
+         a=$(losetup -f --show a); b=$(losetup -f --show b); mkfs.btrfs -d raid1 -m raid1 $a $b >/dev/null
+         mount -o device=$b $a mirror; losetup -d $a $b; mkdir mirror/pool; echo $b",
+    );
+    site.run("storage init --name mirror --path /mnt/mirror/pool");
+
+    let failing = [("pool-disk-failing", "")];
+    in_service(&format!(
+        "cd /mnt; truncate -s 1M b; losetup -c {}; date >mirror/x; sync -f mirror",
+        second.trim()
+    ));
+    assert!(site.tells_of(&failing)["text"].as_str().unwrap().contains("a disk of the pool mirror"));
+    in_service(
+        "cd /mnt; c=$(losetup -f --show c); btrfs replace start -B -r 2 $c mirror; losetup -d $c
+         btrfs device stats --reset mirror",
+    );
+    site.ends(&failing);
+    // The kernel remembers the devices of a mirror, and could take another test's disk for one.
+    in_service(
+        "btrfs balance start -f -dconvert=single -mconvert=single /mnt/mirror; btrfs device remove 2 /mnt/mirror",
+    );
+}
+
 /// Has the BIOS write one sector to cylinder 30, and halts.
 const WRITER: &[u8] = &[
     0x31, 0xc0, 0x8e, 0xc0, 0xbb, 0x00, 0x7c, // es:bx = this sector

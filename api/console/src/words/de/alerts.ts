@@ -241,6 +241,10 @@ export const alerts: Words['alerts'] = {
       (pools) => `Der Pool ${pools} ist voll oder fast voll.`,
       'Seine Server können vielleicht nicht mehr schreiben. Schaffen Sie Platz, oder ziehen Sie einen Server in einen anderen Pool um.',
     ],
+    'pool-disk-failing': [
+      (pools) => `Eine Platte des Pools ${pools} fehlt oder hat Fehler.`,
+      'Tauschen Sie sie aus, bevor eine weitere ausfällt.',
+    ],
     'pool-read-only': [
       (pools) => `Der Pool ${pools} ist nur lesbar.`,
       'Seine Server können nicht schreiben. Prüfen Sie die Platte darunter, und ob sie voll ist.',

@@ -219,6 +219,10 @@ const kinds = {
     (pools) => `The pool ${pools} is full or nearly full.`,
     'Its servers may be unable to write. Make room on it, or move a server to another pool.',
   ],
+  'pool-disk-failing': [
+    (pools) => `A disk of the pool ${pools} is missing or has errors.`,
+    'Replace it before another one fails.',
+  ],
   'pool-read-only': [
     (pools) => `The pool ${pools} is read-only.`,
     'Its servers cannot write. Check the disk beneath it, and whether that is full.',

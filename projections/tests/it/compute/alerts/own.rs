@@ -22,6 +22,11 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (AlertKind::CephDown, |scene| see_pool(scene, Some(PoolFault::CephFull)), |scene| see_pool(scene, None)),
     (
+        AlertKind::PoolDiskFailing,
+        |scene| scene.facts.pools.as_mut().unwrap()[0].has_failing_disk = Some(true),
+        |scene| scene.facts.pools.as_mut().unwrap()[0].has_failing_disk = Some(false),
+    ),
+    (
         AlertKind::TaskFailing,
         |scene| scene.facts.tasks.push(FailingTask { name: "chapters", problem: "no room".to_owned() }),
         |scene| scene.facts.tasks.clear(),
