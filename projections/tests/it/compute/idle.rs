@@ -109,6 +109,13 @@ fn a_second_wait_for_the_same_server_and_a_bad_deadline_are_refused() {
 }
 
 #[test]
+fn a_restart_cancels_a_stop_that_waits() {
+    let mut cluster = Cluster::awaiting(IdleWork::Stop(None));
+    cluster.grant(ComputeCommand::Restart(cluster.pbx));
+    assert_eq!(Vec::from_iter(cluster.state().open_jobs().map(|job| &job.work)), [&JobKind::Restart]);
+}
+
+#[test]
 fn a_wait_does_not_hold_up_a_failover() {
     for work in ALL_WORK {
         let mut cluster = Cluster::protected(FailoverMode::Automatic);

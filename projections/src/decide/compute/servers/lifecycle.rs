@@ -1,8 +1,8 @@
 //! The rules for creating, cloning, restoring, changing, starting, stopping and deleting servers.
 
 use log_format::event::{
-    AddressFilter, BackupExclusion, EngineKind, GuestSetupSealed, JobKind, JobOutcome, Mac, OwnRules, Point,
-    PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, VpsAdded, VpsChanged, VpsOption,
+    AddressFilter, BackupExclusion, EngineKind, Event, GuestSetupSealed, JobKind, JobOutcome, Mac, OwnRules,
+    Point, PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, VpsAdded, VpsChanged, VpsOption,
     VpsPowerSet, VpsSpec,
 };
 use log_format::ids::{PointId, VpsId};
@@ -355,13 +355,17 @@ impl<'a> Rules<'a> {
         }
         let wanted = if is_on { VpsState::Running } else { VpsState::Stopped };
         let is_so = state == wanted && !self.compute.awaits_power_from_batch(id, !is_on);
-        // The newer order counts, so a start ends a stop that waits for a moment without a call.
-        let is_overruled =
-            |job: &&Job| is_on && job.vps() == Some(id) && matches!(job.work, JobKind::Stop { .. });
-        let waiting = self.compute.open_jobs().filter(is_overruled);
-        let ended = waiting.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor())));
+        let ended = if is_on { self.cancel_waiting_stop(id) } else { Vec::new() };
         let set = (!is_so).then(|| VpsPowerSet { subject: vps.subject(), is_on, grace_seconds }.into());
-        Ok(ended.chain(set).collect())
+        Ok(ended.into_iter().chain(set).collect())
+    }
+
+    /// The newer order counts, so a start or a restart ends a stop that waits for a moment without
+    /// a call.
+    fn cancel_waiting_stop(&self, id: VpsId) -> Vec<Event> {
+        let is_stop = |job: &&Job| job.vps() == Some(id) && matches!(job.work, JobKind::Stop { .. });
+        let waiting = self.compute.open_jobs().filter(is_stop);
+        waiting.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))).collect()
     }
 
     /// Starts a job that stops a server, whose host then starts it again. A server that is switched
@@ -373,7 +377,8 @@ impl<'a> Rules<'a> {
             return self.set_power(id, true, None);
         }
         self.need_active_host(vps.place.host)?;
-        self.start(Some(vps.subject()), vps.place.clone(), JobKind::Restart)
+        let started = self.start(Some(vps.subject()), vps.place.clone(), JobKind::Restart)?;
+        Ok([self.cancel_waiting_stop(id), started].concat())
     }
 
     pub(in crate::decide::compute) fn delete(&self, id: VpsId) -> Decided {

@@ -93,6 +93,14 @@ impl<'a> Rules<'a> {
         if self.compute.is_shared(&vps.place) && self.compute.pool_broken_since(&vps.place).is_some() {
             return None;
         }
+        // A restart would cancel a person's stop.
+        if self
+            .compute
+            .open_jobs()
+            .any(|job| job.vps() == Some(id) && matches!(job.work, JobKind::Stop { .. }))
+        {
+            return None;
+        }
         self.compute.may_restart_when_silent(vps, self.now.log).then(|| self.restart(id).ok())?
     }
 
