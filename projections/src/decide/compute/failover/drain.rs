@@ -195,17 +195,20 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn advance_drains(&self) -> Option<Vec<Event>> {
         self.compute.drains.iter().find_map(|(host, drain)| {
             let progress = self.compute.drain_progress(*host);
-            let is_copying =
-                |state: &DrainState<'_>| matches!(state, DrainState::Moving(job) if job.is_live() || job.is_before(Step::AwaitIdle));
+            let is_copying = |state: &DrainState<'_>| {
+                let DrainState::Moving(job) = state else { return false };
+                job.is_live() || job.is_before(Step::AwaitIdle)
+            };
             if MAX_COPYING_MOVES <= progress.iter().filter(|(_, state)| is_copying(state)).count() {
                 return None;
             }
             let mut queued = progress.iter().filter(|(_, state)| *state == DrainState::Queued);
-            let seconds = u32::try_from(drain.deadline.since(self.now.log).as_secs()).unwrap_or(MAX_DEADLINE_SECONDS);
+            let seconds =
+                u32::try_from(drain.deadline.since(self.now.log).as_secs()).unwrap_or(MAX_DEADLINE_SECONDS);
             queued.find_map(|(vps, _)| {
-let to = self.compute.drain_target(*host, vps, &Loads::of(self.compute))?;
-self.move_for_drain(vps, to, seconds).ok()
-})
+                let to = self.compute.drain_target(*host, vps, &Loads::of(self.compute))?;
+                self.move_for_drain(vps, to, seconds).ok()
+            })
         })
     }
 }

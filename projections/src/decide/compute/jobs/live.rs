@@ -14,7 +14,7 @@
 use engine_protocol::FailureSentence;
 use log_format::event::{
     ComputeEvent, Condition, EngineKind, Event, JobDeadlineSet, JobOutcome, JobPlanned, JobStepDone, Output,
-    Privilege, Problem, ProblemCode, Step,
+    Privilege, Problem, ProblemCode, SnapshotPurpose, Step,
 };
 use log_format::ids::{HostId, VpsId};
 
@@ -55,11 +55,21 @@ impl Compute {
         job.step() == Some(Step::CheckArrival) && job.work.target().is_some_and(|to| self.has_leases(to.host))
     }
 
+    /// A move to the host with a server's recovery points leaves one behind. A live move takes no
+    /// snapshot, so it needs a base for that, which a server lacks after a change of its pool.
+    fn loses_point_if_live(&self, vps: &Vps, to: HostId) -> bool {
+        let mut here = self.points_of(vps.id).iter().filter(|point| point.place == vps.place);
+        !self.is_shared(&vps.place)
+            && self.replicas(vps).any(|point| point.place.host == to)
+            && !here.any(|point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of.host == to))
+    }
+
     /// Whether a drain tries to move a server live. Where its address comes late or changes, the
     /// calls would end all the same.
-    fn suits_live_move(&self, vps: &Vps) -> bool {
+    fn suits_live_move(&self, vps: &Vps, to: HostId) -> bool {
         let last_move = self.jobs().find(|job| job.vps() == Some(vps.id) && job.changes_host());
         self.move_warnings(vps).is_empty()
+            && !self.loses_point_if_live(vps, to)
             && self.networks_of(&vps.profile).all(|network| self.routing_of(network).on_move.is_none())
             && !last_move
                 .is_some_and(|job| job.is_live() && matches!(job.end, Some((_, JobOutcome::Failed(_)))))
@@ -92,7 +102,7 @@ impl Rules<'_> {
 
     /// Starts the move of a drain: live if it can be, or else at a moment without a call.
     pub(in crate::decide::compute) fn move_for_drain(&self, vps: &Vps, to: HostId, seconds: u32) -> Decided {
-        match self.move_live(vps.id, to).ok().filter(|_| self.compute.suits_live_move(vps)) {
+        match self.move_live(vps.id, to).ok().filter(|_| self.compute.suits_live_move(vps, to)) {
             Some(events) => {
                 Ok([events, vec![JobDeadlineSet { job: self.new_job_id(), seconds }.into()]].concat())
             }
