@@ -24,8 +24,12 @@ MOVING = (
     ".state_backed_up_at",
     ".service.calls",
 )
-# The paths at which this version says something else than the last release, each with its reason.
-INTENDED: dict[str, str] = {}
+# The paths at which this version has a value where the last release has null, each with its reason.
+INTENDED: dict[str, str] = {
+    f"{words}.service.{member}": "a member that 0.1.0 lacks is null until the server's own host is upgraded"
+    for words in ("vps list", "vps show pbx")
+    for member in ("longest_registration_seconds", "phones_back")
+}
 
 
 def identity(row: Row) -> str:
@@ -43,8 +47,8 @@ class Difference:
     after: Any
 
     def reason(self) -> str | None:
-        """Why the newer version says something else on purpose."""
-        return INTENDED.get(self.path)
+        """Why the newer version has a value here."""
+        return INTENDED.get(self.path) if self.before is None else None
 
     def __str__(self) -> str:
         return f"{self.path} of {identity(self.row) if self.row else 'the list'}: {self.before!r}, then {self.after!r}"
