@@ -200,22 +200,15 @@ calls: setup-test
 	scripts/cargo.sh build --locked --workspace --bin palisade
 	python3 -B tests/protection/phones.py --palisade target/debug/palisade --calls 1000
 
-# `rustup toolchain install nightly`, `cargo install cargo-fuzz --locked`. What is found goes to sensors/fuzz/artifacts; what is new to
-# a corpus goes to target/fuzz/corpus, from where a small input may be taken into sensors/fuzz/corpus.
 FUZZ_SECONDS ?= 600
 FUZZ_TARGETS ?= authorization datagram dns hep list mmdb packet reassembly records stream tftp websocket
-## 10 minutes for each fuzz target (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)
+## 10 minutes for each fuzz target (FUZZ_SECONDS=60: a minute)
 fuzz:
-	for name in $(FUZZ_TARGETS); do \
-	    mkdir -p target/fuzz/corpus/$$name; \
-	    CARGO_TARGET_DIR=$(CURDIR)/target/fuzz cargo +nightly fuzz run --fuzz-dir sensors/fuzz $$name \
-	        target/fuzz/corpus/$$name $$([ $$name = list ] && echo projections/golden/lists || echo sensors/fuzz/corpus/$$name) \
-	        -- -max_total_time=$(FUZZ_SECONDS) -max_len=8192 -timeout=10 -print_final_stats=1; \
-	done
+	scripts/fuzz.sh sensors/fuzz $(FUZZ_SECONDS) $(FUZZ_TARGETS)
 
-## the same for the readers of what guests and customers send; needs only a compiler for C++
+## the same for the readers of what guests and customers send
 fuzz-guests:
-	scripts/fuzz-guests.sh $(FUZZ_SECONDS)
+	scripts/fuzz.sh tests/fuzz $(FUZZ_SECONDS)
 
 ##@ Long suites: virtual servers (as root)
 
