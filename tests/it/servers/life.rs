@@ -35,7 +35,11 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
     let Some(mut lab) = Lab::bare("a_server_lives_its_whole_life_on_btrfs_and_on_zfs") else { return };
     lab.refused("vps create pbx1", 3, "does not run; run `sudo palisade setup`");
     lab.start_engine_service(Host1, false);
-    lab.refused("vps create pbx1", 3, "it has no pool of btrfs; run `sudo palisade storage init --path");
+    lab.refused(
+        "vps create pbx1",
+        3,
+        "it has no pool of btrfs; run `sudo palisade storage init --path FOLDER_ON_BTRFS`",
+    );
     assert!(lab.rows("storage init --loop 1G")[0]["tasks"][0]["pool"].is_string());
     lab.start_engine_service(Host2, true);
     lab.run_at(Host2, "storage init --loop 1G --kind zfs");

@@ -8,15 +8,23 @@ use traffic::namespaces::Place::Host1;
 use super::Site;
 use crate::support::output_of;
 
+fn run_in_mounts_of(process: u32, script: &str) -> String {
+    output_of(Command::new("nsenter").args([
+        "--target",
+        &process.to_string(),
+        "--mount",
+        "sh",
+        "-ec",
+        script,
+    ]))
+}
+
 #[test]
 fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
     let Some(site) = Site::with_pools("a_pool_that_fills_turns_read_only_or_goes", "512M") else { return };
     site.run("vps create pbx1 --grace 1");
     let (service, mount) = site.lab.mount(Host1);
-    let in_service = |line: &str| {
-        let enter = ["--target", &service.to_string(), "--mount", "sh", "-c", line];
-        output_of(Command::new("nsenter").args(enter))
-    };
+    let in_service = |script: &str| run_in_mounts_of(service, script);
 
     let full = [("pool-nearly-full", "")];
     site.fill_pool(Host1);
@@ -40,10 +48,7 @@ fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
 fn a_failed_disk_of_a_mirror_is_told_of_until_it_is_replaced() {
     let Some(site) = Site::with_pools("a_failed_disk_of_a_mirror", "512M") else { return };
     let (service, _) = site.lab.mount(Host1);
-    let in_service = |line: &str| {
-        let enter = ["--target", &service.to_string(), "--mount", "sh", "-ec", line];
-        output_of(Command::new("nsenter").args(enter))
-    };
+    let in_service = |script: &str| run_in_mounts_of(service, script);
     // A loop device that is detached while in use goes with its last user.
     let second = in_service(
         "mount -t tmpfs -o mode=755 disks /mnt; cd /mnt; truncate -s 300M a b c; mkdir mirror
