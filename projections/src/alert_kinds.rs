@@ -98,6 +98,7 @@ kinds! {
     SiteTookOver = "site-took-over", Warning, Some(0), "Servers Run at a Site";
     SiteLate = "site-late", Warning, SET_UP, "Source Sends No Copies";
     LeftBehind = "left-behind", Warning, SET_UP, "Data Left Behind";
+    CephOrphans = "ceph-orphans", Warning, SET_UP, "Orphaned Images in Ceph";
     TrunksOff = "trunks-off", Warning, SET_UP, "Trunks Off";
     RouteMissing = "route-missing", Warning, SET_UP, "Route Missing";
     NetworkSplit = "network-split", Warning, SET_UP, "Network Split";
@@ -170,9 +171,9 @@ impl AlertKind {
         PARTS.iter().find_map(|(kind, part)| (*kind == self).then_some(*part))
     }
 
-    /// Whether a person can end it, since it rests on what is remembered of traffic.
+    /// Whether a person can end it, since it rests on what is remembered.
     pub fn is_dismissible(self) -> bool {
-        self.part().is_some() || self == Self::TollFraud
+        self.part().is_some() || matches!(self, Self::TollFraud | Self::CephOrphans)
     }
 
     /// The place of an alert in a list: by severity, and then in the order of the table.

@@ -1,6 +1,6 @@
 //! The troubles of replication and backups: jobs that fail, and servers without a fresh copy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{About, AlertKind, Findings, with_error, with_servers};
@@ -65,6 +65,7 @@ pub(super) fn find(
     let unseen = shown.compute.points().filter(|point| shown.compute.is_unseen(point));
     let newest = BTreeMap::from_iter(unseen.map(|point| (point.vps, point)));
     findings.found.extend(newest.into_values().map(|point| left_behind(shown, point)));
+    findings.found.extend(orphans(shown));
     let is_asked = |vps: &Vps| only.is_none_or(|ids| ids.contains(&vps.id));
     for vps in shown.compute.servers().filter(|vps| is_asked(vps) && !is_at_site(shown, vps)) {
         of_server(shown, vps, findings);
@@ -89,6 +90,22 @@ fn left_behind(shown: Hosting<'_>, point: &Point) -> Alert {
         &remedy,
     );
     Alert { host: Some(point.place.host), servers: vec![subject], ..alert }
+}
+
+/// The one alert about all images in shared pools that no host has any more.
+fn orphans(shown: Hosting<'_>) -> Option<Alert> {
+    let all = shown.compute.orphans();
+    let pools = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|(_, place)| place.pool.as_str())));
+    let (name, servers) = (pools.first()?, BTreeSet::from_iter(all.iter().map(|(vps, _)| vps)).len());
+    let whose = if servers == 1 { "a server".to_owned() } else { format!("{servers} servers") };
+    let text = format!("Ceph keeps earlier data of {whose}, but no host has its pool: {}", pools.join(", "));
+    let (about, kind) = (About::cluster(), AlertKind::CephOrphans);
+    let remedy = format!(
+        "`palisade storage init --kind rbd --name {name}` with Ceph's files lets a host clear that up, and brings \
+         the snapshots back. `palisade alerts dismiss {}` gives the data up, and leaves it in Ceph",
+        about.id(kind)
+    );
+    Some(about.alert(kind, &text, &remedy))
 }
 
 fn is_at_site(shown: Hosting<'_>, vps: &Vps) -> bool {

@@ -203,7 +203,7 @@ pub(super) fn silence(
     Ok((is_silenced || 0 < silenced.seconds).then(|| silenced.into()))
 }
 
-/// Ends an alert that rests on what a host remembers of traffic.
+/// Ends an alert that rests on what is remembered.
 pub(super) fn dismiss(
     model: &Model,
     host: HostId,

@@ -32,7 +32,22 @@ impl Cluster {
         cluster
     }
 
-    fn share(&mut self, host: HostId, location: &str) {
+    /// `pbx` has left its snapshot `before` in a pool that only the first host had, and that host is
+    /// removed.
+    pub(super) fn with_an_orphan() -> Self {
+        let mut cluster = Self::new();
+        cluster.share(ONE, "fsid/pbx");
+        cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, shared(ONE), None));
+        cluster.clean(ONE);
+        cluster.complete(ComputeCommand::Snapshot(cluster.pbx, "before".to_owned()));
+        cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, main_pool(THREE), None));
+        cluster.clean(THREE);
+        cluster.lose(ONE);
+        cluster.order(CommandBody::RemoveHost { host: ONE });
+        cluster
+    }
+
+    pub(super) fn share(&mut self, host: HostId, location: &str) {
         let (mut survey, location) = (survey(), location.to_owned());
         survey.pools.push(Pool { name: shared(host).pool, kind: StoreKind::Rbd, location, lack: None });
         self.report(host, Report::Survey(Some(survey), 20));
@@ -205,4 +220,17 @@ fn backups_in_a_repository_outlive_the_image_at_the_place_of_their_dataset() {
     cluster.order(CommandBody::RemoveHost { host: ONE });
     let kept = cluster.state().points().filter(|point| cluster.state().repository_of(point).is_some());
     assert_eq!(Vec::from_iter(kept.map(|point| point.place.host)), [TWO]);
+}
+
+#[test]
+fn an_image_waits_for_the_next_host_that_gets_its_pool() {
+    let mut cluster = Cluster::with_an_orphan();
+    cluster.share(THREE, "fsid/another");
+    assert_eq!(cluster.state().orphans(), [(cluster.pbx, shared(ONE))].into());
+    cluster.share(TWO, "fsid/pbx");
+    assert_eq!(cluster.state().labelled(cluster.pbx, "before").unwrap().place, shared(TWO));
+    assert!(matches!(
+        cluster.actions(TWO)[..],
+        [Action::Request(EngineRequest::Shared(SharedRequest::Inherit(_)), _), ..]
+    ));
 }

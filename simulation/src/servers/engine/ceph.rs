@@ -74,7 +74,7 @@ impl Ceph {
         !self.stalled.contains(&host) && self.clients.iter().any(|own| (own.0, own.1) == (vps, host))
     }
 
-    pub(super) fn remove(&mut self, vps: VpsId) {
+    pub(in crate::servers) fn remove(&mut self, vps: VpsId) {
         self.images.remove(&vps);
         self.claims.remove(&vps);
         self.clients.retain(|own| own.0 != vps);

@@ -1,7 +1,7 @@
 //! The steps that need a shared pool.
 
-use log_format::event::{HostFault, PoolRef};
-use projections::decide::ComputeCommand;
+use log_format::event::{AlertDismissed, AlertsRaised, HostFault, PoolRef};
+use projections::decide::{CommandBody, ComputeCommand};
 
 use super::steps::Choice;
 use super::world::{Side, World};
@@ -17,6 +17,22 @@ impl World {
                 users::shared_pool(host),
             ));
         }
+        Some(())
+    }
+
+    /// Does one of the two things that the alert about orphaned images advises.
+    pub(super) fn tend_orphans(&mut self, choice: &mut Choice) -> Option<()> {
+        let alert = self.alert_about_orphans()?;
+        if choice.chance(500) {
+            return self.share_pool(choice);
+        }
+        let (orphans, id) = (self.images_of_removed_hosts(), alert.id.clone());
+        self.source.ask(CommandBody::mail(AlertsRaised { alerts: vec![alert], is_silenced: false })).ok()?;
+        let dismissal = CommandBody::mail(AlertDismissed { alert: id, kind: String::new() });
+        self.submit(Side::Source, "alerts dismiss; rbd rm", dismissal).ok()?;
+        let held = self.source.site.ceph.store.holdings().filter(|(id, _)| orphans.contains(id));
+        self.give_up(&Vec::from_iter(held.map(|(_, write)| write)), None);
+        orphans.into_iter().for_each(|id| self.source.site.ceph.remove(id));
         Some(())
     }
 

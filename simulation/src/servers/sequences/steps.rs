@@ -48,7 +48,10 @@ const SHARED_KINDS: &[(&str, u64, Play)] = &[
     ("stall_ceph", 3, World::stall_ceph),
 ];
 
-/// The same for the seeds that end in 600 to 699.
+/// It ends each sequence with a shared pool, since the rescue is what loses the pool's last host.
+const LAST_SHARED_KIND: (&str, u64, Play) = ("tend_orphans", 0, World::tend_orphans);
+
+/// The further kinds for the seeds that end in 600 to 699.
 const FURTHER_KINDS: &[(&str, u64, Play)] = &[("batch", 20, World::batch), ("certify", 12, World::certify)];
 
 /// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
@@ -117,6 +120,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
         steps.extend(prng.pick(&urn).map(|kind| Step { kind, seed: prng.next(), pause }));
     }
     steps.push(Step { kind: "rescue", seed: prng.next(), pause: Some(0) });
+    steps.extend(is_shared.then(|| Step { kind: LAST_SHARED_KIND.0, seed: prng.next(), pause: None }));
     steps
 }
 
@@ -226,6 +230,7 @@ impl World {
             .iter()
             .chain(SHARED_KINDS)
             .chain(FURTHER_KINDS)
+            .chain([&LAST_SHARED_KIND])
             .find(|(name, ..)| *name == kind)
             .map(|(.., play)| play);
         let lines = self.judge.verdict.lines.len();

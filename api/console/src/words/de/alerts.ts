@@ -288,6 +288,10 @@ export const alerts: Words['alerts'] = {
         `${names} ${verb(n, 'hat', 'haben')} Daten zurückgelassen, die die letzten Änderungen enthalten können.`,
       'Stellen Sie diese Daten ohne Netz wieder her, um sie anzusehen, oder entfernen Sie sie.',
     ],
+    'ceph-orphans': [
+      () => 'In Ceph liegen frühere Daten von Servern, aber kein Host hat ihren Pool.',
+      'Fügen Sie den Pool unter Speicher einem Host hinzu; damit kommen auch die Snapshots zurück. Wenn Sie diesen Alarm verwerfen, werden die Daten vergessen und bleiben in Ceph.',
+    ],
     'trunks-off': [
       (server) => `Die Trunks von ${server} sind aus.`,
       'Schalten Sie sie ein, sobald kein anderer Server seine Konten benutzt.',

@@ -266,6 +266,10 @@ const kinds = {
       `${names} ${verb(n, 'has', 'have')} left data behind, which may hold ${verb(n, 'its', 'their')} last writes.`,
     'Restore that data without a network to look at it, or remove it.',
   ],
+  'ceph-orphans': [
+    () => 'Ceph keeps earlier data of servers, but no host has its pool.',
+    'Add that pool to a host under Storage, which also brings the snapshots back. If you dismiss this alert, the data is forgotten and stays in Ceph.',
+  ],
   'trunks-off': [
     (server) => `The trunks of ${server} are off.`,
     'Switch them on once no other server uses its accounts.',

@@ -61,8 +61,7 @@ impl Compute {
 
     fn goes_with(&self, point: &Point, host: HostId) -> bool {
         point.place.host == host
-            && !self.is_in_used_image(point.vps, &point.place)
-            && self.heir(point.vps, &point.place).is_none()
+            && !self.is_shared(&point.place)
             && !self.repository_of(point).is_some_and(|name| self.outlives_host(name))
     }
 
@@ -80,7 +79,7 @@ impl Compute {
         for leftover in Vec::from_iter(gone.cloned()) {
             self.forget_leftover(&leftover);
         }
-        self.pass_images_on(host);
+        self.pass_images_on();
         self.bridges.values_mut().for_each(|bridges| _ = bridges.states.remove(&host));
         let gone = self.points().filter(|point| self.goes_with(point, host));
         for (vps, id, place) in Vec::from_iter(gone.map(|point| (point.vps, point.id, point.place.clone()))) {

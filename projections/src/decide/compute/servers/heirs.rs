@@ -1,7 +1,10 @@
 //! An image in a shared pool outlives its host. If its server has left it, another host of the pool
-//! inherits it, with its snapshots and with the duty to remove it.
+//! inherits it, with its snapshots and with the duty to remove it. While no host has the pool, the
+//! image is an orphan, and waits.
 
-use log_format::event::{Leftover, LeftoverKind, Point, PoolRef};
+use std::collections::BTreeSet;
+
+use log_format::event::{Leftover, LeftoverKind, Point, PoolRef, StoreKind};
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 
 use crate::decide::compute::state::Compute;
@@ -18,7 +21,7 @@ impl Compute {
     }
 
     /// Who would get a server's image from this place; `None`: no other host has that pool.
-    pub(in crate::decide::compute) fn heir(&self, vps: VpsId, place: &PoolRef) -> Option<PoolRef> {
+    fn heir(&self, vps: VpsId, place: &PoolRef) -> Option<PoolRef> {
         let has_it = |other: &PoolRef| {
             self.inheritance(vps, place).is_some_and(|own| own.place == *other)
                 || self.snapshots_at(vps, other).next().is_some()
@@ -27,34 +30,61 @@ impl Compute {
         others.min_by_key(|other| (!has_it(other), self.is_away(other.host)))
     }
 
-    pub(in crate::decide::compute) fn pass_images_on(&mut self, host: HostId) {
+    /// The images that have lost both their host and their server, each with that host's pool. Only
+    /// those for which no member has the pool outlast the event that leaves them so.
+    pub fn orphans(&self) -> BTreeSet<(VpsId, PoolRef)> {
+        let has_ceph = |host: &HostId| {
+            self.host(*host)
+                .is_some_and(|own| own.survey.pools.iter().any(|pool| pool.kind == StoreKind::Rbd))
+        };
+        if !self.removed.iter().any(has_ceph) {
+            return BTreeSet::new();
+        }
         let points = self.points_in_pools().map(|point| (point.vps, &point.place));
         let all = points.chain(self.leftovers.keys().map(|own| (own.vps, &own.place)));
-        let own = all.filter(|(_, place)| place.host == host && self.is_shared(place));
-        for (vps, place) in Vec::from_iter(own.map(|(vps, place)| (vps, place.clone()))) {
-            // An open job may turn back to this image. Its end passes the image on.
-            if !self.open_jobs().any(|job| job.vps() == Some(vps) && job.at == place && job.has_own_epoch()) {
-                self.pass_image_on(vps, &place);
-            }
-        }
+        // An open job may turn back to its image. Its end passes the image on.
+        let is_needed = |vps, place: &PoolRef| {
+            self.open_jobs().any(|job| job.vps() == Some(vps) && job.at == *place && job.has_own_epoch())
+        };
+        all.filter(|(vps, place)| self.is_ownerless(*vps, place) && !is_needed(*vps, place))
+            .map(|(vps, place)| (vps, place.clone()))
+            .collect()
+    }
+
+    fn is_ownerless(&self, vps: VpsId, place: &PoolRef) -> bool {
+        self.is_removed(place.host) && self.is_shared(place) && !self.is_in_used_image(vps, place)
+    }
+
+    pub(in crate::decide::compute) fn pass_images_on(&mut self) {
+        self.orphans().iter().for_each(|(vps, place)| self.pass_image_on(*vps, place));
+    }
+
+    /// A person has given the orphans up. Nothing changes in Ceph.
+    pub(in crate::decide::compute) fn forget_orphans(&mut self) {
+        self.orphans().iter().for_each(|(vps, place)| self.forget_image(*vps, place));
     }
 
     /// Does nothing unless the image has lost both its host and its server.
     pub(in crate::decide::compute) fn pass_image_on(&mut self, vps: VpsId, place: &PoolRef) {
-        if !self.is_removed(place.host) || !self.is_shared(place) || self.is_in_used_image(vps, place) {
+        if !self.is_ownerless(vps, place) {
             return;
         }
-        let is_inside = |own: &&Leftover| own.vps == vps && own.place == *place;
-        let has_data = self.leftovers.keys().any(|own| is_inside(&own))
+        let has_data = self.leftovers.keys().any(|own| own.vps == vps && own.place == *place)
             || self.snapshots_at(vps, place).next().is_some();
         let is_used = self.vps(vps).is_some_and(|own| self.is_same_shared_pool(&own.place, place));
-        if let Some(heir) = self.heir(vps, place).filter(|_| has_data && !is_used) {
+        if has_data && !is_used {
+            let Some(heir) = self.heir(vps, place) else { return };
             self.move_snapshots(vps, place, &heir);
             let (point, job) = self.take_volumes(vps, place, &heir).unzip();
             let epoch = self.vps(vps).map_or(Epoch::new(u64::MAX), |own| own.epoch);
             let image = Leftover { place: heir, vps, remains: LeftoverKind::Image(epoch, point) };
             self.leftovers.insert(image, job.flatten());
         }
+        self.forget_image(vps, place);
+    }
+
+    fn forget_image(&mut self, vps: VpsId, place: &PoolRef) {
+        let is_inside = |own: &&Leftover| own.vps == vps && own.place == *place;
         for leftover in Vec::from_iter(self.leftovers.keys().filter(is_inside).cloned()) {
             self.forget_leftover(&leftover);
         }

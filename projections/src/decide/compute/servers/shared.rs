@@ -127,7 +127,7 @@ impl Compute {
 
     /// Whether a server's snapshots at this place lie in the image that it runs from. They outlive
     /// the removal of its host, since a takeover brings them along.
-    pub(in crate::decide::compute) fn is_in_used_image(&self, vps: VpsId, place: &PoolRef) -> bool {
+    pub(super) fn is_in_used_image(&self, vps: VpsId, place: &PoolRef) -> bool {
         self.is_shared(place) && self.vps(vps).is_some_and(|vps| vps.place == *place)
     }
 

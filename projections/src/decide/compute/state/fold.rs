@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use log_format::event::{
     AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, Feature,
     HostEvent, HostSurveyed, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone,
-    LeftoverKind, LeftoversNoted, MembershipEvent, NetworkServicesSet, OLDEST_LEVEL, Output, PoolRef,
-    RunClaimed, Schedule, Selection, Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption,
+    LeftoverKind, LeftoversNoted, MailEvent, MembershipEvent, NetworkServicesSet, OLDEST_LEVEL, Output,
+    PoolRef, RunClaimed, Schedule, Selection, Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption,
     VpsPowerSet, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, JobId, RunId, VpsId};
@@ -18,6 +18,7 @@ use super::defaults::Safety;
 use super::derived::Derived;
 use super::job::{Job, Run, StepResult, Tally};
 use super::{Compute, EngineHost, ScheduleState, Vps};
+use crate::alert_kinds::AlertKind;
 
 /// The most ended jobs that the state keeps. The log has all of them.
 const MAX_ENDED_JOBS: usize = 5_000;
@@ -63,6 +64,12 @@ impl Compute {
                 matches!(**event, AccountEvent::PartitionSuspended(_) | AccountEvent::PartitionResumed(_));
             self.revision += u64::from(is_news);
             self.evolve_partition(event);
+        } else if let Event::Mail(event) = event
+            && let MailEvent::AlertDismissed(dismissed) = &**event
+            && dismissed.kind == AlertKind::CephOrphans.name()
+        {
+            self.revision += 1;
+            self.forget_orphans();
         }
         self.derived = Derived::default();
     }
@@ -351,6 +358,7 @@ impl Compute {
             self.usage.expect(host);
             let failed_at = Timestamp::ZERO;
             self.hosts.insert(host, EngineHost { survey, is_answering: true, failed_at, lease_seconds });
+            self.pass_images_on();
         } else if let Some(known) = self.hosts.get_mut(&host) {
             (known.is_answering, known.failed_at) = (false, at);
         }

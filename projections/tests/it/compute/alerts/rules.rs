@@ -177,3 +177,15 @@ fn the_warning_of_a_limit_begins_at_90_percent_and_ends_below_85() {
         assert_eq!(kinds.map(|kind| scene.recorded(kind).is_some()), expected, "{percent}");
     }
 }
+
+#[test]
+fn a_person_gives_up_the_images_in_a_ceph_that_is_gone() {
+    let mut scene = Scene::new();
+    scene.cluster = Cluster::with_an_orphan();
+    scene.settle();
+    dismiss(&mut scene, AlertKind::CephOrphans).unwrap();
+    scene.settle();
+    let state = scene.cluster.state();
+    assert_eq!(scene.listed(AlertKind::CephOrphans), None);
+    assert_eq!((state.labelled(scene.cluster.pbx, "before"), state.leftovers().count()), (None, 0));
+}

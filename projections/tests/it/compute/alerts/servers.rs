@@ -32,6 +32,11 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::JobEmpty, delete_the_only_server_of_a_job, |scene| _ = scene.cluster.create(new("next"))),
     (AlertKind::CheckFailed, fail_a_check, |scene| scene.cluster.back_up(true, Ok(Output::Tried(true)))),
     (AlertKind::LeftBehind, come_back_after_a_failover, remove_what_was_left),
+    (
+        AlertKind::CephOrphans,
+        |scene| scene.cluster = Cluster::with_an_orphan(),
+        |scene| scene.cluster.share(TWO, "fsid/pbx"),
+    ),
     (AlertKind::RepositoryFailing, fail_to_tidy, |scene| scene.cluster.complete(vault(false))),
     (AlertKind::SiteUnreachable, miss_the_site, |scene| _ = scene.cluster.hear(&[])),
     (AlertKind::SiteTookOver, hear_of_a_takeover, fail_back),

@@ -150,14 +150,14 @@ impl World {
         self.check_repository(before);
         let state = self.source.state();
         // Such a snapshot stays in its image, and rule 1 looks for it in Ceph.
-        let is_inherited = |point: &Point| {
-            let mut listed = state.points_of(point.vps).iter().filter(|own| own.place.host != host);
+        let is_kept = |point: &Point| {
+            let mut listed = state.points_of(point.vps).iter();
             before.is_shared(&point.place)
                 && listed.any(|own| own.id == point.id && state.is_shared(&own.place))
         };
         let is_untold = |point: &&Point| {
             point.place.host == host
-                && !is_inherited(point)
+                && !is_kept(point)
                 && !matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_))
                 && !question.points.contains(&point.id)
         };

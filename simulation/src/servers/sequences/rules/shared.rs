@@ -1,8 +1,12 @@
 //! Rule 1 in a shared pool: the running server has the newest write, no write of a fenced host
 //! arrives, and Ceph holds what the log names. A trouble of Ceph moves no server.
 
-use log_format::event::{HostFault, JobKind, JobOutcome, LeftoverKind, PoolRef};
+use std::collections::BTreeSet;
+
+use log_format::event::{Alert, HostFault, JobKind, JobOutcome, LeftoverKind, PoolRef};
 use log_format::ids::{HostId, VpsId};
+use projections::alerts::{AlertKind, findings};
+use projections::cluster_view::ClusterView;
 use projections::decide::Job;
 
 use crate::servers::engine::SHARED;
@@ -83,7 +87,41 @@ impl World {
             Some(format!("Ceph keeps {} of {}", self.unnamed_in_image(*id)?, self.name((Side::Source, *id))))
         };
         let found = lost.or_else(|| self.stray_on_hosts()).or_else(|| ceph.images.keys().find_map(unnamed));
-        found.into_iter().for_each(|detail| self.find(Check::StrayData, detail));
+        found
+            .or_else(|| self.untended_orphan())
+            .into_iter()
+            .for_each(|detail| self.find(Check::StrayData, detail));
+    }
+
+    /// The servers that have left the shared pool, and whose images the log still names on a removed
+    /// host.
+    pub(in crate::servers::sequences) fn images_of_removed_hosts(&self) -> BTreeSet<VpsId> {
+        let state = self.source.state();
+        let points = state.points_in_pools().map(|point| (point.vps, &point.place));
+        let named = points.chain(state.leftovers().map(|(own, _)| (own.vps, &own.place)));
+        let gone = named.filter(|(_, place)| place.pool == SHARED && !self.source.is_member(place.host));
+        gone.map(|(id, _)| id)
+            .filter(|id| state.vps(*id).is_none_or(|vps| vps.place.pool != SHARED))
+            .collect()
+    }
+
+    pub(in crate::servers::sequences) fn alert_about_orphans(&self) -> Option<Alert> {
+        let views = &self.source.views;
+        let found = findings(views, &ClusterView::from_log(views), self.source.clock()).found;
+        found.into_iter().find(|alert| AlertKind::of(alert) == Some(AlertKind::CephOrphans))
+    }
+
+    /// Such an image may only wait while no member has the pool, and with an alert.
+    fn untended_orphan(&self) -> Option<String> {
+        let name = self.name((Side::Source, self.images_of_removed_hosts().pop_first()?));
+        let has_pool =
+            |host: &HostId| self.source.state().is_shared(&PoolRef { host: *host, pool: SHARED.to_owned() });
+        match self.source.members().into_iter().find(has_pool) {
+            Some(host) => Some(format!("h{host} has the pool, and does not inherit the image of {name}")),
+            None => {
+                self.alert_about_orphans().is_none().then(|| format!("no alert tells of the image of {name}"))
+            }
+        }
     }
 
     fn unnamed_in_image(&self, id: VpsId) -> Option<&'static str> {
