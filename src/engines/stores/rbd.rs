@@ -198,7 +198,9 @@ impl SharedPool {
         self.save(vps, record)?;
         if device.mounted().is_some() {
             let entries = claims.claim(epoch)?;
-            if claims.is_taken(&entries, opened_in) || device.is_dead() {
+            // This host's own fence removes the other's claim, and an idle mount notices no fence.
+            let is_fenced = !claims.has_client(&entries, &device.image);
+            if is_fenced || claims.is_taken(&entries, opened_in) || device.is_dead() {
                 guest.map_or(Ok(()), |end| end()).and_then(|()| self.disconnect(vps, Duration::ZERO))?;
             } else if guest.is_none() {
                 let Capacity { total_bytes, free_bytes } = Capacity::of(&device.mount_point())?;

@@ -64,6 +64,12 @@ impl Claims<'_> {
         entries.0.iter().any(|(host, entry)| *host != self.ceph.host && is_later(entry))
     }
 
+    /// Whether this host has a client of an image that no host has fenced.
+    pub(super) fn has_client(&self, entries: &Entries, image: &str) -> bool {
+        let is_client = |entry: &Entry| matches!(entry, Entry::Client(own, _) if own == image);
+        entries.0.iter().any(|(host, entry)| *host == self.ceph.host && is_client(entry))
+    }
+
     /// Reads the entries, and fails if the server is another host's.
     pub(super) fn check(&self, epoch: Epoch) -> Result<Entries, Problem> {
         let detail = || format!("another host has claimed the image of {} since epoch {epoch}", self.vps);

@@ -91,6 +91,15 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
         a.attach(&attachment(3), None).unwrap();
         assert_eq!(fs::read_to_string(file_in(&hosts[0])).unwrap(), "cached, synced");
 
+        // The first host's mount is idle, and so looks well after its fence.
+        sh(&format!("sync -f {}", file_in(&hosts[0]).display()));
+        b.attach(&attachment(4), None).unwrap();
+        append(&file_in(&hosts[1]), ", elsewhere").unwrap();
+        b.detach(VPS).unwrap();
+        a.fence(attachment(5).fence).unwrap();
+        a.attach(&attachment(5), None).unwrap();
+        assert_eq!(fs::read_to_string(file_in(&hosts[0])).unwrap(), "cached, synced, elsewhere");
+
         a.store(VPS).unwrap().wipe(VPS).unwrap();
         a.remove_if_empty(VPS, true).unwrap();
         assert_eq!(administer("rbd ls pbx; rbd showmapped"), "");
