@@ -45,10 +45,7 @@ impl<'a> ComputeView<'a> {
             DrainState::Moving(job) if job.awaits_idle() => (MoveState::WaitingForCalls, Some(job)),
             DrainState::Moving(job) => (MoveState::Moving, Some(job)),
             DrainState::Failed(job) => (MoveState::Failed, job),
-            DrainState::Done => (
-                MoveState::Done,
-                self.compute.jobs().find(|job| job.changes_host() && job.vps() == Some(vps.id)),
-            ),
+            DrainState::Done => (MoveState::Done, self.compute.last_move_of(vps.id)),
         };
         let target = job.and_then(|job| job.work.target()).map(|place| place.host);
         let to = if state == DrainState::Done { Some(vps.place.host) } else { target };

@@ -452,6 +452,16 @@ impl Compute {
         self.open_jobs().rev().chain(self.ended.iter().rev().filter_map(|id| self.job(*id)))
     }
 
+    /// The newest job that was to give a server another host, however it has ended.
+    pub fn last_move_of(&self, vps: VpsId) -> Option<&Job> {
+        self.jobs().find(|job| job.vps() == Some(vps) && job.changes_host())
+    }
+
+    /// The jobs that stop a server at its next moment without a call.
+    pub(super) fn waiting_stops(&self, vps: VpsId) -> impl Iterator<Item = &Job> {
+        self.open_jobs().filter(move |job| job.vps() == Some(vps) && matches!(job.work, JobKind::Stop { .. }))
+    }
+
     /// The volumes and snapshots that hosts have to remove, each with the job that left it.
     pub fn leftovers(&self) -> impl Iterator<Item = (&Leftover, Option<JobId>)> {
         self.leftovers.iter().map(|(leftover, job)| (leftover, *job))

@@ -126,7 +126,7 @@ impl Handover {
 
 /// How long a server that has come waits for the last answer.
 fn patience(compute: &Compute, this: HostId, id: VpsId) -> Duration {
-    let arrival = compute.jobs().find(|job| job.vps() == Some(id) && job.changes_host());
+    let arrival = compute.last_move_of(id);
     match compute.vps(id).and_then(|vps| source(compute, this, vps)) {
         None => Duration::ZERO,
         Some(_) if arrival.is_some_and(|job| job.has_switched()) => LAST_ANSWER_OF_A_MOVE_TAKES,

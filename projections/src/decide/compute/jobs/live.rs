@@ -67,7 +67,7 @@ impl Compute {
     /// Whether a drain tries to move a server live. Where its address comes late or changes, the
     /// calls would end all the same.
     fn suits_live_move(&self, vps: &Vps, to: HostId) -> bool {
-        let last_move = self.jobs().find(|job| job.vps() == Some(vps.id) && job.changes_host());
+        let last_move = self.last_move_of(vps.id);
         self.move_warnings(vps).is_empty()
             && !self.loses_point_if_live(vps, to)
             && self.networks_of(&vps.profile).all(|network| self.routing_of(network).on_move.is_none())

@@ -363,8 +363,7 @@ impl<'a> Rules<'a> {
     /// The newer order counts, so a start or a restart ends a stop that waits for a moment without
     /// a call.
     fn cancel_waiting_stop(&self, id: VpsId) -> Vec<Event> {
-        let is_stop = |job: &&Job| job.vps() == Some(id) && matches!(job.work, JobKind::Stop { .. });
-        let waiting = self.compute.open_jobs().filter(is_stop);
+        let waiting = self.compute.waiting_stops(id);
         waiting.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))).collect()
     }
 

@@ -94,11 +94,7 @@ impl<'a> Rules<'a> {
             return None;
         }
         // A restart would cancel a person's stop.
-        if self
-            .compute
-            .open_jobs()
-            .any(|job| job.vps() == Some(id) && matches!(job.work, JobKind::Stop { .. }))
-        {
+        if self.compute.waiting_stops(id).next().is_some() {
             return None;
         }
         self.compute.may_restart_when_silent(vps, self.now.log).then(|| self.restart(id).ok())?
