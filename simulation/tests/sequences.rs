@@ -10,9 +10,10 @@ use simulation::sequences::{
 fn the_eight_rules_hold_in_any_order_of_commands() {
     // In 702 snapshots in a shared pool outlive their host, and in 731 an image its partition.
     // In 957 an image outlives the last host of its pool.
+    // In 3,929 a machine is stopped that has arrived live, and whose host has not attached its image.
     // In 3,965 a drain moves a machine that has changed its pool since its last copy.
     // In the last one, a move ends after a power cut during which the site has taken its server over.
-    for seed in (1..=7).chain([702, 731, 957]).chain([3_965, 3_101]) {
+    for seed in (1..=7).chain([702, 731, 957]).chain([3_929, 3_965, 3_101]) {
         let steps = draw(seed);
         if let Some((check, detail)) = judge(&steps).findings.pop_first() {
             panic!("seed {seed}, {check:?}: {detail}\n{}", judge(&shrink(steps, check)).lines.join("\n"));

@@ -385,8 +385,13 @@ fn action_after_renewal(
 }
 
 fn is_shorter_stop(new: &Action, running: &Action) -> bool {
-    matches!(
-        (new, running),
-        (Action::Request(EngineRequest::Stop(_, new), _), Action::Request(EngineRequest::Stop(_, old), _)) if new < old
-    )
+    let grace = |action: &Action| {
+        let (Action::Request(EngineRequest::Stop(_, grace), _)
+        | Action::Both(_, EngineRequest::Stop(_, grace))) = action
+        else {
+            return None;
+        };
+        Some(*grace)
+    };
+    grace(new).zip(grace(running)).is_some_and(|(new, old)| new < old)
 }

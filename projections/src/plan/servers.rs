@@ -664,7 +664,7 @@ fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) ->
         }
         (true, None, _) => Action::Request(start_request(compute, vps), None),
         (false, None, _) if vps.is_reconciled && matches!(known, Condition::Stopped(_)) => return None,
-        (false, None, _) if is_shared => {
+        (false, ..) if is_shared && (running.is_none() || shared::may_run_unattached(compute, vps)) => {
             Action::Both(shared::attach_again(vps), EngineRequest::Stop(fence, vps.stop_grace))
         }
         (false, ..) => Action::Request(EngineRequest::Stop(fence, vps.stop_grace), None),

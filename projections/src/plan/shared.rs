@@ -76,6 +76,13 @@ pub(super) const fn is_unconfirmed(vps: &Vps) -> bool {
     !vps.is_reconciled || matches!(vps.condition.0, Condition::Failed(_))
 }
 
+/// Whether a machine has arrived live, and its move has ended before the start that attaches its
+/// image.
+pub(super) fn may_run_unattached(compute: &Compute, vps: &Vps) -> bool {
+    let has_only_arrived = |job: &Job| job.arrival().is_some() && job.output_of(Step::Start).is_none();
+    compute.last_move_of(vps.id).is_some_and(has_only_arrived)
+}
+
 /// Whether a host has yet to remove the volume that a move between its pools has left.
 pub(super) fn has_second_volume(compute: &Compute, vps: VpsId, host: HostId) -> bool {
     compute.leftovers().any(|(own, _)| {
