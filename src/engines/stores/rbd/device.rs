@@ -20,6 +20,9 @@ const DAEMON: &str = "qemu-storage-daemon";
 const KERNEL_DEVICES: &str = "/sys/bus/rbd/devices";
 /// How long the daemon gets to give the image's lock back.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(10);
+/// With `notreelog`, the sync of one file keeps the finished writes of all files. MariaDB now and then
+/// skips the sync of a table before a checkpoint, and would lose rows: see docs/internals/ceph.md.
+const MOUNT_OPTIONS: &str = "noatime,notreelog,discard=async,_netdev";
 /// Where a btrfs has its magic number, which `mkfs` writes last.
 const MAGIC: (u64, [u8; 8]) = (0x1_0040, *b"_BHRfS_M");
 
@@ -122,7 +125,7 @@ impl Device<'_> {
             run(command("mkfs.btrfs").args(["-q", "-f", "--nodiscard", "-m", "single"]).arg(source))?;
         }
         files::make_folder(&place)?;
-        let options = format!("noatime,discard=async,_netdev{}", if *HAS_KERNEL_RBD { "" } else { ",loop" });
+        let options = format!("{MOUNT_OPTIONS}{}", if *HAS_KERNEL_RBD { "" } else { ",loop" });
         run(command("mount").args(["-t", "btrfs", "-o", &options]).arg(source).arg(&place))?;
         if let Some(own) = self.mounted().filter(|_| !*HAS_KERNEL_RBD) {
             let _else_read_data_is_cached_twice =

@@ -81,6 +81,12 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
         assert!(size < b.store(VPS).unwrap().capacity().unwrap().total_bytes);
         assert_eq!(administer("ceph osd blocklist ls"), "");
         let file = file_in(&hosts[1]);
+        // A database writes a page past the cache, and then syncs only its log.
+        let table = file.with_file_name("table").display().to_string();
+        sh(&format!("yes old | head -c 4096 | dd of={table} conv=fsync 2>&1"));
+        sh(&format!(
+            "yes new | head -c 4096 | dd of={table} bs=4096 iflag=fullblock oflag=direct conv=notrunc 2>&1"
+        ));
         append(&file, ", synced").unwrap();
 
         let fenced = a.fence(attachment(3).fence).unwrap();
@@ -90,6 +96,7 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
         b.detach(VPS).unwrap();
         a.attach(&attachment(3), None).unwrap();
         assert_eq!(fs::read_to_string(file_in(&hosts[0])).unwrap(), "cached, synced");
+        assert!(fs::read_to_string(file_in(&hosts[0]).with_file_name("table")).unwrap().starts_with("new"));
 
         // The first host's mount is idle, and so looks well after its fence.
         sh(&format!("sync -f {}", file_in(&hosts[0]).display()));
