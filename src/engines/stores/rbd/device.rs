@@ -20,8 +20,8 @@ const DAEMON: &str = "qemu-storage-daemon";
 const KERNEL_DEVICES: &str = "/sys/bus/rbd/devices";
 /// How long the daemon gets to give the image's lock back.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// With `notreelog`, the sync of one file keeps the finished writes of all files. MariaDB now and then
-/// skips the sync of a table before a checkpoint, and would lose rows: see docs/internals/ceph.md.
+/// With `notreelog`, the sync of one file keeps what any file has written to the image. MariaDB now
+/// and then skips the sync of a table, and would lose rows: see docs/internals/ceph.md.
 const MOUNT_OPTIONS: &str = "noatime,notreelog,discard=async,_netdev";
 /// Where a btrfs has its magic number, which `mkfs` writes last.
 const MAGIC: (u64, [u8; 8]) = (0x1_0040, *b"_BHRfS_M");
