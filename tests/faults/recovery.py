@@ -50,6 +50,7 @@ class Company:
         self.site, self.exchange = rack.add_host(pool="4G"), Exchange(rack)
         self.exchange.customers += [Customer(rack, name, self.h1, guest) for name in ("acme", "bolt")]
         self.acme, self.bolt = self.exchange.customers
+        self.h1.palisade("server set bolt-pbx --copy-every off")
         self.ring()
         self.repository, self.kept_keys = rack.folder / "repository", rack.folder / "keys"
         self.repository.mkdir(mode=0o700)
