@@ -141,20 +141,21 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
     );
 }
 
-/// Registers a real phone in the office, and has the other cluster's server call it.
+/// Registers a real phone in the office, and has the other cluster's server call it. An account has
+/// one contact, so it is none of the customer's own.
 fn ring_a_phone(lab: &Lab) {
-    let (folder, password) = (Scratch::new("phone"), traffic::registrar::password_of("102"));
+    let (folder, password) = (Scratch::new("phone"), traffic::registrar::password_of("103"));
     let config = "net_interface 10.77.0.50\nmodule_path /usr/lib/baresip/modules\nmodule g711.so\nmodule_app account.so\nmodule_app menu.so\n";
     fs::write(folder.path().join("config"), config).unwrap();
-    fs::write(folder.path().join("accounts"), format!("<sip:102@{PBX}>;auth_pass={password}\n")).unwrap();
+    fs::write(folder.path().join("accounts"), format!("<sip:103@{PBX}>;auth_pass={password}\n")).unwrap();
     let mut baresip = Command::new("setpriv");
     baresip.args(["--pdeathsig", "KILL", "baresip", "-f"]).arg(folder.path());
     let mut phone = baresip.stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
     let ask = |line: &str| lab.shell_at(ELSEWHERE, "pbx", &format!("asterisk -rx '{line}'"));
-    wait("the phone registers", || ask("pjsip show contacts").contains("102/sip:"));
-    ask("channel originate PJSIP/102 application Echo");
+    wait("the phone registers", || ask("pjsip show contacts").contains("103/sip:"));
+    ask("channel originate PJSIP/103 application Echo");
     wait("the phone rings", || {
-        ask("core show channels").lines().any(|line| line.contains("/102-") && line.contains("Ringing"))
+        ask("core show channels").lines().any(|line| line.contains("/103-") && line.contains("Ringing"))
     });
     phone.kill().and_then(|()| phone.wait()).unwrap();
 }
