@@ -104,9 +104,10 @@ def await_quiet() -> None:
 
 
 def version_of(package: str) -> str:
-    asked = ["dpkg-query", "--show", "--showformat=${Status} ${source:Upstream-Version}", package]
+    """Not the version of its source: that of `postgresql` counts Debian's own tools."""
+    asked = ["dpkg-query", "--show", "--showformat=${Status} ${Version}", package]
     answer = subprocess.run(asked, capture_output=True, text=True, check=False).stdout
-    installed = re.search(r"ok installed (\d[\d.]*\d|\d)", answer)
+    installed = re.search(r"ok installed (?:\d+:)?(\d[\d.]*\d|\d)", answer)
     if not installed:
         raise Failed(f"it needs the package {package}: see docs/internals/performance.md")
     return f"{package} {installed[1]}"
