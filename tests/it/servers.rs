@@ -12,6 +12,8 @@ mod defaults;
 mod failover;
 mod figures;
 mod identity;
+#[path = "../../src/engines/tests/conformance/init.rs"]
+mod init;
 mod inside;
 mod kills;
 mod lab;

@@ -277,9 +277,7 @@ fn exec(exec: Exec) -> SessionRequest {
 
 /// Whether a process with this command line runs in container 1.
 fn runs(host: &Host, line: &str) -> bool {
-    let monitor = host.process(1, "pid");
-    let init = fs::read_to_string(format!("/proc/{monitor}/task/{monitor}/children")).unwrap();
-    let mut processes = fs::read_dir(format!("/proc/{}/root/proc", init.trim())).unwrap().flatten();
+    let mut processes = fs::read_dir(format!("/proc/{}/root/proc", host.init(1))).unwrap().flatten();
     let words = format!("{}\0", line.replace(' ', "\0"));
     processes.any(|entry| fs::read_to_string(entry.path().join("cmdline")).is_ok_and(|text| text == words))
 }

@@ -21,9 +21,7 @@ fn a_container_has_its_name_address_and_memory_and_no_root() {
     assert!(host.shell(1, "ip route").contains("default via 10.9.0.254"));
     wait_until("it answers", || host.reaches("10.9.0.1"));
     // The container's cgroup lies below that of the shell which runs this test.
-    let monitor = host.process(1, "pid");
-    let init = fs::read_to_string(format!("/proc/{monitor}/task/{monitor}/children")).unwrap();
-    let cgroups = fs::read_to_string(format!("/proc/{}/cgroup", init.trim())).unwrap();
+    let cgroups = fs::read_to_string(format!("/proc/{}/cgroup", host.init(1))).unwrap();
     let path = |controller| cgroups.lines().find_map(|line| Some(line.split_once(controller)?.1));
     let limit = match path(":memory:") {
         Some(of_version_1) => format!("memory{of_version_1}/memory.limit_in_bytes"),

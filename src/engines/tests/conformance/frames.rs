@@ -11,7 +11,7 @@ use log_format::event::{
 };
 
 use crate::host::{Host, fence, mac, make_template, need_root, output_of, wait_until};
-use crate::ports::{filtered, in_mode, init_of, reconfigure};
+use crate::ports::{filtered, in_mode, reconfigure};
 
 /// Sends frames from one processor, so that they stay in order.
 const SEND: &str = "import os, socket, sys
@@ -158,7 +158,7 @@ fn hidden() -> Vec<(&'static str, Frame)> {
 fn send(host: &Host, frames: impl Iterator<Item = (Mac, Frame)>) {
     let frames = frames.map(|(to, frame)| HEXLOWER.encode(&[&to.0[..], &frame].concat()));
     let mut python = Command::new("nsenter");
-    output_of(python.args(["--net", "--target", &init_of(host, 1), "python3", "-c", SEND]).args(frames));
+    output_of(python.args(["--net", "--target", &host.init(1), "python3", "-c", SEND]).args(frames));
 }
 
 /// Sends frames from the guest. Returns the names of those that reach the bridge: first the ones

@@ -18,6 +18,7 @@ use log_format::ids::{Epoch, PointId, VpsId};
 use rustix::fs::Uid;
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::init::init_below;
 use crate::layout::Layout;
 
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_engines-under-test");
@@ -27,6 +28,8 @@ pub(crate) const USER: u32 = 65_534;
 pub(crate) const POOL: &str = "main";
 /// Longest wait for a condition that must be reached: far more than a loaded machine needs.
 const DEADLINE: Duration = Duration::from_secs(180);
+/// Shortest and longest pause between two looks. Pauses grow, because many looks start programs.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(250));
 /// What `ip netns exec` does to /sys: the cgroups are gone afterwards.
 const NEW_SYS: &str = r#"umount --no-mtab --lazy /sys && mount --no-mtab -t sysfs sysfs /sys && exec "$@""#;
 
@@ -261,6 +264,16 @@ impl Host {
         fs::read_to_string(self.folder(number).join(file)).unwrap().trim().to_owned()
     }
 
+    /// The PID of a container's first process. Waits for it while the container reboots.
+    pub(crate) fn init(&self, number: u8) -> String {
+        let mut init = None;
+        wait_until("the container has its first process", || {
+            init = init_below(&self.process(number, "pid"));
+            init.is_some()
+        });
+        init.unwrap()
+    }
+
     /// The folder in which a server is defined.
     pub(crate) fn folder(&self, number: u8) -> PathBuf {
         self.client.directory().join("servers").join(vps(number).to_string())
@@ -308,20 +321,9 @@ impl Host {
 
     /// Runs a script as a running container's root.
     pub(crate) fn shell(&self, number: u8, script: &str) -> String {
-        let monitor = self.process(number, "pid");
-        let init = fs::read_to_string(format!("/proc/{monitor}/task/{monitor}/children")).unwrap();
+        let init = self.init(number);
         let mut command = Command::new("nsenter");
-        command.args([
-            "--user",
-            "--mount",
-            "--net",
-            "--uts",
-            "--pid",
-            "--root",
-            "--wd",
-            "--target",
-            init.trim(),
-        ]);
+        command.args(["--user", "--mount", "--net", "--uts", "--pid", "--root", "--wd", "--target", &init]);
         output_of(command.args(["/bin/sh", "-c", script]).env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin"))
     }
 }
@@ -406,6 +408,6 @@ pub(crate) fn wait_until(what: &str, mut is_reached: impl FnMut() -> bool) {
     let start = Instant::now();
     while !is_reached() {
         assert!(start.elapsed() < DEADLINE, "not reached in {DEADLINE:?}: {what}");
-        std::thread::park_timeout(Duration::from_millis(20));
+        std::thread::park_timeout((start.elapsed() / 10).clamp(PAUSES.0, PAUSES.1));
     }
 }

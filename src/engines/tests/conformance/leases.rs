@@ -11,7 +11,7 @@ use rustix::process::Signal;
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::host::{Host, fence, mac, need_root, output_of, running, vps, wait_until};
-use crate::ports::{in_guest, in_mode, init_of, reboot, reconfigure};
+use crate::ports::{in_guest, in_mode, reboot, reconfigure};
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
 pub(crate) const SOON: Duration = Duration::from_millis(500);
@@ -111,7 +111,7 @@ fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back
     host.ok(EngineRequest::Start(fence(1), definition.clone()));
     host.start(2);
     assert_eq!(classifiers(&host), 0);
-    let init = init_of(&host, 1);
+    let init = host.init(1);
     renew(&host, HOUR, &[1, 2]);
     is_plugged(&host);
 
@@ -145,7 +145,7 @@ fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back
     is_unplugged(&host);
     renew(&host, HOUR, &[1]);
     is_plugged(&host);
-    assert_eq!((init_of(&host, 1), host.read(1, "boots")), (init, "\n".to_owned()));
+    assert_eq!((host.init(1), host.read(1, "boots")), (init, "\n".to_owned()));
 
     revoke(&host, 1);
     is_unplugged(&host);

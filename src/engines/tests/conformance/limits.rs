@@ -64,13 +64,9 @@ fn limited(host: &Host, memory_mib: u64) -> RunConfig {
 }
 
 fn reboot_from_inside(host: &Host) {
-    let monitor = host.process(1, "pid");
-    let first = || fs::read_to_string(format!("/proc/{monitor}/task/{monitor}/children")).unwrap();
-    let before = first();
+    let before = host.init(1);
     host.shell(1, "(while [ -e /proc/$$ ]; do :; done; reboot -f -n) <&- >&- 2>&- &");
-    wait_until("it has rebooted", || {
-        ![String::new(), before.clone()].contains(&first()) && host.reaches("10.9.0.1")
-    });
+    wait_until("it has rebooted", || host.init(1) != before && host.reaches("10.9.0.1"));
 }
 
 #[test]

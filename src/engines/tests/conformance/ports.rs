@@ -41,15 +41,9 @@ pub(crate) fn filtered(host: &Host, number: u8) -> Vec<Filtered> {
     filtered_under(host, &Isolation::default(), number)
 }
 
-/// The PID of a container's first process.
-pub(crate) fn init_of(host: &Host, number: u8) -> String {
-    let monitor = host.process(number, "pid");
-    fs::read_to_string(format!("/proc/{monitor}/task/{monitor}/children")).unwrap().trim().to_owned()
-}
-
 /// Does something in a container's network.
 pub(crate) fn in_guest<T: Send>(host: &Host, number: u8, work: impl FnOnce() -> T + Send) -> T {
-    let network = fs::File::open(format!("/proc/{}/ns/net", init_of(host, number))).unwrap();
+    let network = fs::File::open(format!("/proc/{}/ns/net", host.init(number))).unwrap();
     let inside = || {
         rustix::thread::move_into_link_name_space(network.as_fd(), None).unwrap();
         work()
@@ -76,7 +70,7 @@ fn has_dropped_the_claim(host: &Host) {
 
 pub(crate) fn reboot(host: &Host) {
     let boots = host.read(1, "boots");
-    output_of(std::process::Command::new("busybox").args(["kill", &init_of(host, 1)]));
+    output_of(std::process::Command::new("busybox").args(["kill", &host.init(1)]));
     wait_until("it has booted again", || host.read(1, "boots") != boots);
 }
 

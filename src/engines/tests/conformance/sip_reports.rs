@@ -21,9 +21,7 @@ pub(crate) fn next_report(session: &Session) -> (VpsId, Vec<u8>) {
 
 /// The network namespace of a running container.
 fn network_of(host: &Host, number: u8) -> File {
-    let monitor = host.process(number, "pid");
-    let init = fs::read_to_string(format!("/proc/{monitor}/task/{monitor}/children")).unwrap();
-    File::open(format!("/proc/{}/ns/net", init.trim())).unwrap()
+    File::open(format!("/proc/{}/ns/net", host.init(number))).unwrap()
 }
 
 fn in_network<T: Send>(network: &File, work: impl FnOnce() -> T + Send) -> T {

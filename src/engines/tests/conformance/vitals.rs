@@ -8,7 +8,6 @@ use engine_protocol::{EndingCause, EngineRequest, EngineResponse, Pause, PoolFau
 use log_format::event::{PoolSite, StoreKind};
 
 use crate::host::{Host, POOL, fence, make_template, need_root, output_of, point, vps, wait_until};
-use crate::ports::init_of;
 
 /// Runs the line that is written to /next, once.
 const OBEDIENT: &str = "trap 'exit 0' TERM; for n in 1 2 3 4 5 6; do echo line $n; done
@@ -77,7 +76,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     }
     host.start(1);
     host.kill_service();
-    kill(&init_of(&host, 1));
+    kill(&host.init(1));
     host.start_engine_service(&[]);
     let (success, memory) = (EndingCause::Exit(0), EndingCause::OutOfMemory);
     assert_eq!(
@@ -107,11 +106,11 @@ fn a_reboot_begins_a_run_and_neither_a_new_service_nor_the_end_of_a_lease_is_an_
     host.start_engine_service(&[]);
     assert!(before <= vitals(&host, 1).unwrap().run_millis);
 
-    let first = init_of(&host, 1);
+    let first = host.init(1);
     tell(&host, "busybox reboot -f -n");
-    wait_until("it has rebooted", || ![first.as_str(), ""].contains(&init_of(&host, 1).as_str()));
+    wait_until("it has rebooted", || host.init(1) != first);
     let rebooted = vitals_once(&host, 1, |server| server.run_millis.is_some());
-    assert!(rebooted.endings.is_empty() && rebooted.run_millis.unwrap() <= age_millis(&init_of(&host, 1)));
+    assert!(rebooted.endings.is_empty() && rebooted.run_millis.unwrap() <= age_millis(&host.init(1)));
 
     host.ok(EngineRequest::Lease { millis: 0, renewed: vec![(vps(1), 0)], released: Vec::new() });
     wait_until("the watchdog has stopped it", || host.running().is_empty());

@@ -6,6 +6,7 @@ use std::process::{Child, Command, Stdio};
 use traffic::namespaces::Place::{self, Host1, Host2, Office};
 
 use super::Lab;
+use crate::servers::init::init_below;
 use crate::support::{output_of, wait_until};
 use crate::wire_cluster::binary;
 
@@ -46,8 +47,12 @@ impl Guest {
         let vps = lab.vps(name);
         let folder = lab.cluster.data(place).with_file_name("data-engines/servers");
         let monitor = fs::read_to_string(folder.join(vps["id"].as_str().unwrap()).join("pid")).unwrap();
-        let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", monitor.trim())).unwrap();
-        let network = format!("--net=/proc/{}/ns/net", children.split(' ').next().unwrap());
+        let mut init = None;
+        wait_until("the container has its first process", || {
+            init = init_below(monitor.trim());
+            init.is_some()
+        });
+        let network = format!("--net=/proc/{}/ns/net", init.unwrap());
         Self { address: vps["address"].as_str().unwrap().to_owned(), network }
     }
 
