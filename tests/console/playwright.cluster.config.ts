@@ -9,7 +9,7 @@ import base from './playwright.config.ts';
 export default defineConfig(base, {
   testDir: 'cluster',
   // On a busy machine each of the several pages of a test takes its time.
-  timeout: 480_000,
+  timeout: 240_000,
   reporter: [['./cluster/reporter.ts']],
   // The other tests may run at the same time, and empty their own folder.
   outputDir: 'cluster/test-results',

@@ -13,9 +13,8 @@ export default defineConfig({
   workers: 1,
   retries: 0,
   forbidOnly: true,
-  timeout: 240_000,
-  // Only a failure waits this long. On busy cores, a first page has taken more than 15 s.
-  expect: { timeout: 60_000 },
+  timeout: 120_000,
+  expect: { timeout: 15_000 },
   reporter: [['./support/reporter.ts']],
   outputDir: 'test-results',
   globalSetup: './support/sign-in.ts',

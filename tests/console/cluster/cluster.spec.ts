@@ -66,7 +66,7 @@ test('the moment before a block does not show it and cannot be changed', async (
 
   await page.getByRole('link', { name: 'Back to now' }).click();
   await expect(rowOf(page, later)).toBeVisible();
-  await expect(rowOf(page, earlier)).toContainText(/5\d min/);
+  await expect(rowOf(page, earlier)).toContainText(/59 min/);
   await expect(page.getByRole('main')).toHaveCSS('box-shadow', 'none');
 });
 

@@ -52,7 +52,7 @@ test('an address blocked by hand counts down and reaches every host', async ({ w
   await expect(row).toContainText('by hand');
   await expect(row).toContainText('a test of the console');
   await expect(row).toContainText(EVERYWHERE);
-  await expect(row).toContainText(/[5-9] min \d+ s/);
+  await expect(row).toContainText(/9 min \d+ s/);
   await picture(page, 'blocked-by-hand');
 });
 
@@ -64,12 +64,12 @@ test('an unblocked row disappears, and undo restores the block for the remaining
   await row.getByRole('button', { name: 'Unblock 198.51.100.23' }).click();
   const undo = await holdUndo(page, '198.51.100.23 is unblocked.');
   await expect.poll(saidUnblocked).toBe(true);
-  await expect(undo).toHaveText(/^Undo: block again for (5\d min|1 h)/);
+  await expect(undo).toHaveText(/^Undo: block again for (59 min|1 h)/);
   await picture(page, 'unblock-undo');
   await expect(row).toBeHidden();
   await undo.click();
-  await expect(page.getByText(/198\.51\.100\.23 is blocked again, for (5\d min|1 h)/)).toBeVisible();
-  await expect(row).toContainText(/5\d min/);
+  await expect(page.getByText(/198\.51\.100\.23 is blocked again, for (59 min|1 h)/)).toBeVisible();
+  await expect(row).toContainText(/59 min/);
 });
 
 test(
@@ -259,7 +259,7 @@ test(
     await expect(page.getByRole('dialog')).toBeHidden();
     await picture(page, 'reconnecting');
     await page.unroute('**/api/v1/events');
-    await expect(page.getByText('Live', { exact: true })).toBeVisible();
+    await expect(page.getByText('Live', { exact: true })).toBeVisible({ timeout: 20_000 });
     await expect(add).toHaveAttribute('aria-disabled', 'false');
   },
 );

@@ -29,7 +29,7 @@ test('a blocked customer is let in for good with three clicks', async ({ watch }
   await expect(page.getByRole('heading', { name: 'Always allowed' })).toBeVisible();
   await expect(page.getByRole('button', { name: 'Always allowed' })).toHaveAttribute('aria-disabled', 'true');
   await undo.click();
-  await expect(page.getByRole('heading', { name: /^Blocked for another 5\d min/ })).toBeVisible();
+  await expect(page.getByRole('heading', { name: /^Blocked for another 59 min/ })).toBeVisible();
   await page.getByRole('button', { name: 'Unblock', exact: true }).click();
   await expect(page.getByRole('heading', { name: 'Not blocked' })).toBeVisible();
 });

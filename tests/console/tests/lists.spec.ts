@@ -36,7 +36,7 @@ test('pasted lines are denied, and the form says first which ones cannot be', as
   await expect(dialog).toBeHidden();
   await expect(rowOf(page, '198.51.100.40')).toContainText('noisy');
   await expect(rowOf(page, '198.51.100.44/30')).toContainText('a test of the console');
-  await expect(rowOf(page, '198.51.100.44/30')).toContainText(/23 h 5\d min|1 d/);
+  await expect(rowOf(page, '198.51.100.44/30')).toContainText(/23 h 59 min|1 d/);
   await picture(page, 'denylist');
   await removeFound(page);
 });
