@@ -29,9 +29,12 @@ mod users;
 
 use std::fs::{self, OpenOptions};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::ops::Range;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{self as unix, UnixDatagram};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::Mutex;
 
 use config::Config;
 use config::provision::{self, FirewallSwitch, NewCluster, NewHost};
@@ -118,6 +121,12 @@ impl Cluster {
         });
     }
 
+    /// Waits until a new host has replaced its first key and certificate, as it does soon after its
+    /// start. Until then, a test that changes or copies those files races with the host.
+    pub(crate) fn wait_for_own_key(&self, host: usize) {
+        wait_until("the host has renewed its certificate", || self.log(host).contains("certificate renewed"));
+    }
+
     fn leader_of_whole(&self, host: usize) -> Option<String> {
         let status = self.status(host)?;
         let hosts = status["hosts"].as_array()?;
@@ -145,8 +154,7 @@ impl Cluster {
 
     /// The cluster's status according to this host; `None` if it does not respond.
     pub(crate) fn status(&self, host: usize) -> Option<Value> {
-        let answer = self.api(host).call("GET", "/cluster?state_hash=true").ok()?;
-        (answer.status == 200).then_some(answer.body)
+        self.api(host).get("/cluster?state_hash=true")
     }
 
     /// The last applied entry and the state hash of a host.
@@ -353,19 +361,29 @@ fn new_host(number: usize) -> NewHost {
     }
 }
 
-/// A free loopback address. A killed host must find its port free again, so the port is outside of
-/// the kernel's range for outgoing connections and for port 0 (32768 and above).
+/// A free loopback address that no other test gets, in this process or in another one.
 pub(crate) fn free_address() -> SocketAddr {
-    const FIRST: u16 = 20_000;
-    const PORTS: u16 = 10_000;
-    static TRIED: AtomicU16 = AtomicU16::new(0);
-    // Test processes that run at the same time start at different ports.
-    let start = u16::try_from(std::process::id() % u32::from(PORTS)).unwrap();
-    (0..PORTS)
-        .map(|_| {
-            let next = TRIED.fetch_add(1, Ordering::Relaxed);
-            SocketAddr::from((Ipv4Addr::LOCALHOST, FIRST + start.wrapping_add(next) % PORTS))
-        })
-        .find(|address| TcpListener::bind(address).is_ok())
-        .expect("one of ten thousand ports is free")
+    static UNUSED: Mutex<Range<u16>> = Mutex::new(0..0);
+    let mut unused = UNUSED.lock().unwrap();
+    loop {
+        let mut addresses = unused.by_ref().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+        match addresses.find(|address| TcpListener::bind(address).is_ok()) {
+            Some(address) => return address,
+            None => *unused = reserve_ports(),
+        }
+    }
+}
+
+/// Reserves ports until this process ends, since a killed host must find its own free again. The
+/// lock is an abstract socket: like a port, it belongs to the network namespace and to no user.
+fn reserve_ports() -> Range<u16> {
+    /// Below the kernel's range for outgoing connections and for port 0, which begins at 32768.
+    const PORTS: Range<u16> = 20_000..30_000;
+    const AT_ONCE: u16 = 50;
+    let reserve = |first: &u16| {
+        let name = unix::SocketAddr::from_abstract_name(format!("palisade-test-ports-{first}")).unwrap();
+        UnixDatagram::bind_addr(&name).map(std::mem::forget).is_ok()
+    };
+    let first = PORTS.step_by(AT_ONCE.into()).find(reserve).expect("other tests have left some ports");
+    first..first + AT_ONCE
 }

@@ -124,7 +124,7 @@ fn strict_clients_accept_first_and_renewed_certificates() {
         |days: u32| openssl(&format!("x509 -in host.pem -checkend {}", days * 86_400)).output().unwrap();
     assert_eq!([360, 367].map(|days| lasts(days).status.success()), [true, false]);
     cluster.restart(0);
-    wait_until("the certificate is renewed", || cluster.log(0).contains("certificate renewed"));
+    cluster.wait_for_own_key(0);
     output_of(&mut openssl(strictly));
 }
 

@@ -9,8 +9,8 @@ use cli::Answer;
 use config::LOCAL_TOKEN;
 use serde_json::Value;
 
-/// Longer than a host keeps a command waiting for a leader, also with a small share of a core.
-const TIMEOUT: Duration = Duration::from_secs(90);
+/// Longer than a host keeps a command waiting for a leader.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A client of one host.
 #[derive(Debug, Clone)]
@@ -38,6 +38,11 @@ impl ApiClient {
     /// The URL that all paths start with.
     pub(crate) fn url(&self) -> String {
         format!("http://{}/api/v1", self.address)
+    }
+
+    /// The body of a successful read; `None` if the host refuses it or does not respond.
+    pub(crate) fn get(&self, path: &str) -> Option<Value> {
+        self.call("GET", path).ok().filter(|answer| answer.status == 200).map(|answer| answer.body)
     }
 
     /// Sends a request without a body.

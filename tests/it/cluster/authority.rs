@@ -33,6 +33,7 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     assert!(String::from_utf8_lossy(&early.stdout).contains("one authority"), "{early:?}");
 
     // One host is down while the others change to the new authority.
+    cluster.wait_for_own_key(off);
     cluster.kill9(off);
     let old = fs::read(cluster.folder(off).join("host.pem")).unwrap();
     let rotated = cluster.palisade(one, &["cluster", "authority", "rotate"]);
@@ -83,7 +84,7 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     let count = |host: usize| cluster.log(host).matches(&arrival).count();
     let connected = [count(leader), count(one)];
     wait_until("the refused host knows no leader", || {
-        cluster.palisade(off, &["cluster", "status"]).status.code() == Some(4)
+        cluster.status(off).is_some_and(|status| status["leader"].is_null())
     });
     wait_until("the others see it as inactive", || cluster.status_of(one, off)["status"] == "inactive");
     assert_eq!([count(leader), count(one)], connected, "no host accepted its connection");
@@ -102,9 +103,7 @@ fn old_certificates_are_renewed_without_a_restart() {
     // The first certificates are dated back by more than 30 days.
     let before: Vec<_> = (0..3).map(|host| certificate(&cluster, host)).collect();
     (0..3).for_each(|host| cluster.restart(host));
-    wait_until("every host has renewed its certificate", || {
-        (0..3).all(|host| cluster.log(host).contains("certificate renewed"))
-    });
+    (0..3).for_each(|host| cluster.wait_for_own_key(host));
     for (host, before) in before.into_iter().enumerate() {
         let now = certificate(&cluster, host);
         assert_ne!(now, before);

@@ -18,7 +18,7 @@ fn a_sensor_only_host_reports_and_changes_nothing() {
     cluster.configure(1, |text| text.replace("[console]\n", "[console]\nplain = true\n"));
     cluster.restart(1);
     wait_until("its own reports are taken", || cluster.dump(0).matches("HostKeyAnnounced").count() == 2);
-    wait_until("it knows the leader", || cluster.palisade(1, &["cluster", "status"]).status.success());
+    wait_until("it knows the leader", || cluster.leader(1).is_some());
     for words in [
         "cluster token issue",
         "settings mode watch",
@@ -89,6 +89,7 @@ fn a_joiner_gets_only_the_addresses_that_it_shows() {
 #[test]
 fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
     let mut cluster = Cluster::start(1);
+    cluster.wait_for_own_key(0);
     assert!(cluster.term(0).success());
     cluster.configure(0, |text| text + "\n[outside]\nwebhook_key = \"0123456789abcdef0123456789abcdef\"\n");
     let (checkpoints, log) =

@@ -49,9 +49,7 @@ fn sign_ins_are_in_the_log_and_any_host_ends_a_session() {
     cluster.kill9(2);
     wait_until("a session outlives its host", || holds(&cluster, 2, 0));
     cluster.restart(2);
-    wait_until("and holds there after a restart", || {
-        cluster.palisade(2, &["cluster", "status"]).status.success() && is_open(&cluster, 2)
-    });
+    wait_until("and holds there after a restart", || cluster.leader(2).is_some() && is_open(&cluster, 2));
     assert!(send(&cluster, 0, "DELETE /api/v1/session", &sessions[2], "").starts_with("HTTP/1.1 204"));
     assert!(!holds(&cluster, 2, 0));
     wait_until("signing out at one host ends it at the others", || !is_open(&cluster, 2));
