@@ -1,6 +1,5 @@
 //! The console in a real browser: Playwright drives Chromium with the tests in `tests/console`,
 //! against a real demo, a cluster that loses a host, and hosts that run containers.
-//! Tests start in the order of their names, and these take longest.
 //! Only a share of the browser's tests runs, unless `PALISADE_ALL_BROWSER_TESTS=1` is set.
 
 #![cfg(test)]
@@ -82,6 +81,7 @@ fn the_consoles_of_a_cluster_agree_and_outlive_the_leader() {
 #[test]
 fn the_console_clones_replicates_and_restores_a_server() {
     let Some(lab) = has_browser(OF_SERVERS).then(|| Lab::start(OF_SERVERS)).flatten() else { return };
+    lab.without_default_copies("The story adds jobs of its own, and ends by switching the defaults on.");
     // A container's port would get a link-local address, at which Chromium aborts its requests.
     let no_ipv6 = "echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6";
     output_of(lab.cluster.network.run_in(Host1, "/bin/sh").args(["-c", no_ipv6]));

@@ -134,30 +134,24 @@ fn heal(cluster: &WireCluster, place: Place) {
 fn leader(cluster: &WireCluster) -> Place {
     let mut leader = None;
     wait_until("a host names the leader", || {
-        leader =
-            status(cluster, Place::Host1).and_then(|status| status["leader"].as_str()?.parse::<usize>().ok());
+        leader = cluster.status(Place::Host1)["leader"].as_str().and_then(|id| id.parse::<usize>().ok());
         leader.is_some()
     });
     Place::HOSTS[leader.unwrap() - 1]
-}
-
-fn status(cluster: &WireCluster, place: Place) -> Option<Value> {
-    let output = cluster
-        .palisade(place, &["cluster", "status", "--state-hash", "--format", "jsonl"])
-        .output()
-        .unwrap();
-    serde_json::from_slice(&output.stdout).ok()
 }
 
 /// Waits until all hosts have the same state at the same entry, and returns its index.
 fn wait_for_one_state(cluster: &WireCluster) -> u64 {
     let mut states = Vec::new();
     wait_until("all hosts have the same state", || {
-        let state = |place| Some(status(cluster, place)?["state_hash"].clone());
+        let state = |place| cluster.get(place, "/cluster?state_hash=true")["state_hash"].take();
         states = Place::HOSTS.into_iter().map(state).collect();
-        states.iter().all(|state| *state == states[0] && state.as_ref().is_some_and(Value::is_object))
+        states.iter().all(|state| *state == states[0] && state.is_object())
     });
-    states[0].as_ref().unwrap()["index"].as_u64().unwrap()
+    let words = ["cluster", "status", "--state-hash", "--format", "jsonl"];
+    let printed = cluster.palisade(Place::Host1, &words).output().unwrap().stdout;
+    assert!(serde_json::from_slice::<Value>(&printed).unwrap()["state_hash"]["hash"].is_string());
+    states[0]["index"].as_u64().unwrap()
 }
 
 fn end_and_dump(cluster: &mut WireCluster, place: Place, entries: usize) -> Vec<Value> {

@@ -6,16 +6,16 @@
     reason = "tests are shells: they start programs and threads and read what is printed"
 )]
 
+use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::SocketAddr;
+use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use serde_json::Value;
-
-use crate::cluster::free_address;
+use crate::cluster::{ApiClient, free_address};
 use crate::support::{may_make_namespaces, output_of, wait_for, wait_until};
 use crate::wire_cluster::{binary, dropped_by_rules, dropped_early};
 
@@ -221,20 +221,20 @@ impl Demo {
 
     /// Packets that the kernel of a host has dropped.
     fn dropped(&self, host: u8) -> u64 {
-        let configuration = self.folder().join(format!("cluster/host{host}/palisade.toml"));
-        let inside = |words: &[&str]| {
-            let mut command = Command::new("/usr/sbin/ip");
-            command.args(["netns", "exec", &format!("palisade-demo-{}-host{host}", self.process.id())]);
-            command.args(words);
-            command
+        let data = self.folder().join(format!("cluster/host{host}/data"));
+        let api = ApiClient::new(
+            config::load(&data.with_file_name("palisade.toml")).unwrap().console.listen,
+            &data,
+        );
+        let network =
+            File::open(format!("/run/netns/palisade-demo-{}-host{host}", self.process.id())).unwrap();
+        let look = move || {
+            rustix::thread::move_into_link_name_space(network.as_fd(), None).unwrap();
+            (api.get("/cluster").unwrap(), output_of(Command::new("/usr/sbin/nft").args(["list", "ruleset"])))
         };
-        let binary = binary();
-        let status = [binary.to_str().unwrap(), "cluster", "status", "--format", "jsonl", "--config"];
-        // During an election the command fails, but prints the status.
-        let output = inside(&status).arg(configuration).output().unwrap();
-        let status: Value = serde_json::from_slice(&output.stdout).unwrap();
+        let (status, rules) = thread::spawn(look).join().unwrap();
         let said = status["hosts"][usize::from(host - 1)]["firewall"]["reason"].as_str().unwrap();
-        dropped_early(said) + dropped_by_rules(&output_of(&mut inside(&["/usr/sbin/nft", "list", "ruleset"])))
+        dropped_early(said) + dropped_by_rules(&rules)
     }
 
     fn kill_host(&self, host: u8) {

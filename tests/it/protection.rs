@@ -65,7 +65,7 @@ fn a_country_block_that_affects_the_operator_needs_confirmation() {
     // Until then, an installed database may give other countries.
     let digest = digest_of(&file);
     wait_until("every host uses the database", || {
-        run(&["cluster", "status", "--format", "jsonl"]).matches(&digest).count() == 3
+        cluster.status(Place::Host1).to_string().matches(&digest).count() == 3
     });
     let refused = run(&["settings", "geo", "deny", "CN", "DE"]);
     assert!(refused.contains(refusal), "{refused}");

@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::fs;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc;
@@ -15,30 +16,44 @@ use traffic::namespaces::{Namespaces, Place};
 
 /// Longest wait for a condition that must be reached.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
-/// Added to each wait: beside browsers and containers, a test gets a small share of a core.
-const FOR_LOAD: Duration = Duration::from_secs(120);
 /// Shortest and longest pause between two looks at a condition.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(120));
-/// The longest pause of a wait for the clock.
+/// The longest pause of a wait for the clock, and after a look that has started programs.
 const LONG_PAUSE: Duration = Duration::from_secs(1);
+/// A pause lasts so many times the processor time of the programs that the look has started.
+const PAUSE_PER_COST: u32 = 15;
+/// The unit of the times in `/proc`.
+const TICK: Duration = Duration::from_millis(10);
 
-/// Waits until the condition is true; fails the test after [`DEADLINE`] and [`FOR_LOAD`].
+/// Waits until the condition is true; fails the test after [`DEADLINE`].
 pub(crate) fn wait_until(what: &str, reached: impl FnMut() -> bool) {
     wait_for(1, what, reached);
 }
 
 /// The same with so many deadlines, for a condition that has to wait for the clock.
 pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> bool) {
-    let (deadline, longest) =
-        (DEADLINE * deadlines + FOR_LOAD, if deadlines == 1 { PAUSES.1 } else { LONG_PAUSE });
+    let (deadline, longest) = (DEADLINE * deadlines, if deadlines == 1 { PAUSES.1 } else { LONG_PAUSE });
     // The channel has no messages: the receive timeout serves as a pause.
     let (_sender, pause) = mpsc::channel::<()>();
-    let start = Instant::now();
+    let (start, mut spent) = (Instant::now(), time_of_programs());
     while !reached() {
         assert!(start.elapsed() < deadline, "not reached in {deadline:?}: {what}");
-        // Most looks start a program. Without growing pauses, a waiting test takes a whole core.
-        let _over = pause.recv_timeout((start.elapsed() / 15).clamp(PAUSES.0, longest));
+        let before = std::mem::replace(&mut spent, time_of_programs());
+        let earned = ((spent - before) * PAUSE_PER_COST).min(LONG_PAUSE);
+        let _over = pause.recv_timeout((start.elapsed() / 15).clamp(PAUSES.0, longest).max(earned));
     }
+    if deadline / 2 < start.elapsed() {
+        // Unlike `eprintln!`, this shows although the test passes.
+        writeln!(io::stderr(), "slow wait: {:.0?} of {deadline:?}: {what}", start.elapsed()).unwrap();
+    }
+}
+
+/// The processor time of the programs that this process has run to their end.
+fn time_of_programs() -> Duration {
+    let stat = fs::read_to_string("/proc/self/stat").unwrap();
+    // The fields `cutime` and `cstime` of proc(5).
+    let ticks = stat.rsplit(')').next().unwrap().split_whitespace().skip(13).take(2);
+    TICK * ticks.map(|ticks| ticks.parse::<u32>().unwrap()).sum()
 }
 
 /// Whether this process may create network namespaces. If not, reports that the test was not run:

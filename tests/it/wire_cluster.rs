@@ -14,7 +14,7 @@ use serde_json::Value;
 use traffic::namespaces::{Namespaces, Place};
 
 use crate::cluster::ApiClient;
-use crate::support::{Scratch, output_of, print_last_lines, wait_until};
+use crate::support::{Scratch, output_of, print_last_lines, thread_in, wait_until};
 
 /// The program under test: the one built beside this test, or the one that `PALISADE_BINARY` names.
 pub(crate) fn binary() -> PathBuf {
@@ -90,8 +90,30 @@ impl WireCluster {
     /// The cluster's status according to a host, also during an election; `null` if the host does
     /// not respond.
     pub(crate) fn status(&self, place: Place) -> Value {
-        let output = self.palisade(place, &["cluster", "status", "--format", "jsonl"]).output().unwrap();
-        serde_json::from_slice(&output.stdout).unwrap_or_default()
+        self.get(place, "/cluster")
+    }
+
+    /// Reads from a host's API, which costs far less than a command; `null` if the host refuses or
+    /// does not respond.
+    pub(crate) fn get(&self, place: Place, path: &str) -> Value {
+        let (api, path) = (self.api(place), path.to_owned());
+        thread_in(&self.network, place, move || api.get(&path)).join().unwrap().unwrap_or_default()
+    }
+
+    /// The first 200 items of a list of the API. Waits until the host answers.
+    pub(crate) fn items(&self, place: Place, path: &str) -> Vec<Value> {
+        let path = format!("{path}{}per=200", if path.contains('?') { '&' } else { '?' });
+        serde_json::from_value(self.answer(place, &path)["items"].take()).unwrap()
+    }
+
+    /// Like [`Self::get`], but waits until the host answers.
+    pub(crate) fn answer(&self, place: Place, path: &str) -> Value {
+        let mut answer = Value::Null;
+        wait_until(&format!("{place} answers {path}"), || {
+            answer = self.get(place, path);
+            !answer.is_null()
+        });
+        answer
     }
 
     pub(crate) fn is_whole(&self) -> bool {
@@ -182,8 +204,7 @@ impl WireCluster {
 
     /// The blocks that a host lists.
     pub(crate) fn blocks(&self, place: Place) -> Vec<Value> {
-        let lines = output_of(&mut self.palisade(place, &["blocks", "--format", "jsonl"]));
-        lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+        self.items(place, "/blocks")
     }
 
     /// Whether an address is in one of the sets that this host's kernel drops.
@@ -205,7 +226,9 @@ impl WireCluster {
 
     /// The nftables rules of a host's kernel.
     pub(crate) fn rules(&self, place: Place) -> String {
-        output_of(self.network.run_in(place, "/usr/sbin/nft").args(["list", "ruleset"]))
+        // `ip netns exec` would be a second program, and would copy all mounts.
+        let list = || output_of(Command::new("/usr/sbin/nft").args(["list", "ruleset"]));
+        thread_in(&self.network, place, list).join().unwrap()
     }
 }
 

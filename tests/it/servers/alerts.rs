@@ -49,11 +49,9 @@ impl Site {
     /// The same, with the seconds after which a matter of set-up is mailed.
     fn with_patience(test: &str, seconds: u32) -> Option<Self> {
         let folder = Scratch::new("alerts");
-        // No lease ends during a test, and no country database of this machine counts.
+        // No country database of this machine counts.
         let geo = format!("[geo]\ndatabase = {:?}\n", set_up::write_countries(&folder));
-        let sections = format!(
-            "[vps]\nlease_seconds = 600\n[alerts]\npatience_seconds = {seconds}\n{geo}[outside]\n{ALLOW_OPERATOR}"
-        );
+        let sections = format!("[alerts]\npatience_seconds = {seconds}\n{geo}[outside]\n{ALLOW_OPERATOR}");
         let (lab, (place, address)) = (Lab::bare_with(test, &sections)?, OPERATOR);
         let start = move || (SmtpServer::start_at(address), webhook::Server::start_at(address));
         let (mail, webhook) = thread_in(&lab.cluster.network, place, start).join().unwrap();
@@ -138,9 +136,10 @@ impl Site {
         mails.iter().map(|mail| one_line(&mail["text"])).filter(tells).count()
     }
 
-    /// Whether the list, `status` and the metrics have an alert.
-    fn shown(&self, alert: &Value) -> [bool; 3] {
-        let listed = self.lab.rows("alerts").into_iter().find(|row| row["id"] == alert["id"]);
+    /// Whether the list, the metrics and `status` all have an alert, or all lack it.
+    fn all_show(&self, alert: &Value, is_open: bool) -> bool {
+        let listed =
+            self.lab.cluster.items(Host1, "/alerts").into_iter().find(|row| row["id"] == alert["id"]);
         let name = alert["subject"]["name"].as_str().unwrap();
         // Subjects with the same trouble share a line.
         let text = listed.as_ref().unwrap_or(alert)["text"].as_str().unwrap();
@@ -148,11 +147,9 @@ impl Site {
         let is_its_line =
             |line: &str| line.contains(trouble.unwrap_or(text)) && (trouble.is_none() || line.contains(name));
         let series = format!("palisade_alert{{id={}", alert["id"]);
-        [
-            listed.is_some(),
-            self.lab.attempt(Host1, "status").1.lines().any(is_its_line),
-            metrics::of_first_host(&self.lab.cluster).contains(&series),
-        ]
+        listed.is_some() == is_open
+            && metrics::of_first_host(&self.lab.cluster).contains(&series) == is_open
+            && self.lab.attempt(Host1, "status").1.lines().any(is_its_line) == is_open
     }
 
     /// Waits until each alert has reached all places, and returns the last one.
@@ -177,7 +174,7 @@ impl Site {
         let alert = self.posted(expected, has_ended).unwrap();
         wait("mail", &|| 0 < self.mails_about(&alert, has_ended));
         println!("{:6.1} s to the mail about {what}: {}", start.elapsed().as_secs_f32(), alert["text"]);
-        wait("the list, status and the metrics", &|| self.shown(&alert) == [!has_ended; 3]);
+        wait("the list, status and the metrics", &|| self.all_show(&alert, !has_ended));
         alert
     }
 }

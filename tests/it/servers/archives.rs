@@ -34,7 +34,7 @@ impl Lab {
     }
 
     fn names_at(&self, place: Place) -> Vec<Value> {
-        self.rows_at(place, "vps list").iter().map(|vps| vps["name"].clone()).collect()
+        self.cluster.items(place, "/vps").iter().map(|vps| vps["name"].clone()).collect()
     }
 }
 
@@ -71,9 +71,7 @@ fn an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of
     lab.run_at(ELSEWHERE, &format!("vps export pbx1 --out {}.2", archive.display()));
     lab.run(&format!("vps import {}.2 --as back --isolated", archive.display()));
     assert_eq!(lab.shell_at(Host1, "back", LIST_FILES), files);
-    lab.settle();
-    let left = [Host1, Host2].map(|place| lab.subvolumes(place).len());
-    assert_eq!(left.iter().sum::<usize>(), 2, "only the two volumes are left");
+    lab.wait_until_nothing_is_left_over();
 }
 
 #[test]
@@ -146,6 +144,7 @@ fn a_damaged_archive_makes_no_server(lab: &Lab, archive: &Path) {
 #[test]
 fn a_new_cluster_adopts_pools_with_and_without_manifests() {
     let Some(mut lab) = Lab::start("a_new_cluster_adopts_pools_with_and_without_manifests") else { return };
+    lab.without_default_copies("Each server must be in only one of the two pools that are adopted.");
     lab.run(&format!(
         "vps create pbx1 --host host1 --template registrar --grace 1 --memory 96M --address {ADDRESS}"
     ));

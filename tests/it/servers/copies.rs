@@ -31,6 +31,7 @@ fn kinds(lab: &Lab) -> Vec<String> {
 #[test]
 fn a_server_is_replicated_taken_over_and_brought_back() {
     let Some(lab) = Lab::start("a_server_is_replicated_taken_over_and_brought_back") else { return };
+    lab.without_default_copies("The test counts the recovery points of a job of its own.");
     lab.run("vps create pbx1 --template registrar --address 10.77.0.19 --cpus 1.5");
     assert!(
         lab.run(&format!("vps address change pbx1 10.77.0.19 {ADDRESS}"))
@@ -104,6 +105,7 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     else {
         return;
     };
+    lab.without_default_copies("The server must wait until a person takes it over.");
     lab.run(&format!("vps create pbx1 --template registrar --grace 1 --address {ADDRESS}"));
     lab.run("replication add offsite --to host2 --every 24h --no-measure");
     lab.run("replication run offsite");
@@ -113,7 +115,7 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     };
     wait_until("the server answers", answers_its_host);
     lab.set_cable(Host1, "down");
-    wait_until("the others notice", || lab.rows_at(Host3, "vps list")[0]["state"] == "unknown");
+    wait_until("the others notice", || lab.cluster.items(Host3, "/vps")[0]["state"] == "unknown");
     let (code, failed) = lab.attempt(Host3, "replication run offsite");
     assert!(code == 1 && failed.contains("pbx1: host host1 does not answer"), "{failed}");
     lab.run_at(Host3, "vps takeover pbx1 --to host2 --no-wait");
@@ -130,8 +132,7 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
 fn in_a_cluster_of_two_the_loss_of_the_target_does_not_keep_the_source_from_running() {
     let Some(mut lab) = Lab::start("in_a_cluster_of_two_the_loss_of_the_target") else { return };
     lab.run(&format!("vps create pbx1 --template registrar --address {ADDRESS}"));
-    lab.run("replication add offsite --to host2 --every 24h --no-measure");
-    lab.run("replication run offsite");
+    lab.wait_until_it_is_safe("pbx1");
     lab.run("cluster remove host3");
     let dump = || output_of(&mut lab.command(Host1, "log dump"));
     let is_given_up = |line: &str| line.contains("HostSurveyed host=1 ") && line.contains("lease_seconds=0");
@@ -160,7 +161,7 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     lab.run("backup dataset add empty");
     // The first slot is up to a minute away.
     let last_run = || lab.rows("backup job list")[0]["last_run"].clone();
-    let is_checked = || lab.rows("tasks").iter().any(|task| task["kind"] == "drill");
+    let is_checked = || lab.items("/vps-tasks").iter().any(|task| task["kind"] == "drill");
     wait_for(3, "the job runs by itself, and its backup is checked", is_checked);
     lab.run("backup job pause nightly");
     // A run is claimed some time before its first task starts, so the tasks alone do not tell.
@@ -199,7 +200,7 @@ fn the_list_keeps_its_servers_during_a_move(lab: &Lab) {
     let before = ids(&lab.rows("vps list"));
     lab.run("vps move pbx1 --to host1 --no-wait");
     wait_until("it runs on its new host", || {
-        let rows = lab.rows("vps list");
+        let rows = lab.items("/vps");
         assert_eq!(ids(&rows), before);
         rows[0]["host"]["name"] == "host1" && rows[0]["state"] == "running"
     });

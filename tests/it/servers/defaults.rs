@@ -12,15 +12,16 @@ use crate::support::wait_until;
 #[test]
 fn a_new_customer_is_copied_at_once_and_fails_over_as_readiness_says() {
     let test = "a_new_customer_is_copied_at_once_and_fails_over_as_readiness_says";
-    let Some(mut lab) = Lab::with_defaults(test, "[vps]\nlease_seconds = 10\n") else { return };
+    let Some(mut lab) = Lab::bare(test) else { return };
     lab.add_pools_at(&READY, "--loop 1G", false);
     lab.run("vps create own --host host2 --memory 64M --grace 1");
     assert!(lab.run("partition add acme --template registrar").contains("copied by acme-copies"));
-    let answer = || serde_json::from_str::<Value>(&lab.attempt(Host3, "readiness --format json").1).unwrap();
     wait_until("both servers would fail over", || {
-        let hosts = answer()["hosts"].take();
+        let hosts = lab.cluster.get(Host3, "/readiness")["hosts"].take();
         [&hosts[0]["fail_over"], &hosts[1]["fail_over"]] == [&json!(["acme-pbx"]), &json!(["own"])]
     });
+    let printed: Value = serde_json::from_str(&lab.attempt(Host3, "readiness --format json").1).unwrap();
+    assert_eq!(printed["hosts"][1]["fail_over"], json!(["own"]));
     lab.refused("readiness", 1, "acme-pbx, own: not backed up");
 
     let points = || lab.rows("vps points own").into_iter().filter(|point| point["kind"] == "replica").count();
@@ -35,9 +36,7 @@ fn a_new_customer_is_copied_at_once_and_fails_over_as_readiness_says() {
     fs::write(lab.file("acme-pbx", "mark"), "copied").unwrap();
     lab.run("vps replicate acme-pbx");
     let address = lab.vps("acme-pbx")["address"].as_str().unwrap().to_owned();
-    lab.set_cable(Host1, "down");
-    lab.kill(Host1);
-    assert!(lab.shut_down(Host1));
+    lab.cut_power(Host1);
     lab.wait_until_it_runs("acme-pbx", Host2);
     lab.register_at(&address);
     let mark = lab.directory(Host2).with_extension("mark");

@@ -10,14 +10,14 @@ use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
 
 use super::Lab;
 use super::telephone::{Call, create_pbx};
-use crate::support::{thread_in, wait_for, wait_until};
+use crate::support::{output_of, thread_in, wait_for, wait_until};
 
 const ADDRESS: &str = "10.77.0.20";
 
 impl Lab {
     /// A server as the third host knows it, which no test here stops.
     fn listed(&self, name: &str) -> Value {
-        self.rows_at(Host3, "vps list").into_iter().find(|vps| vps["name"] == name).unwrap()
+        self.cluster.items(Host3, "/vps").into_iter().find(|vps| vps["name"] == name).unwrap()
     }
 
     pub(super) fn wait_until_it_runs(&self, name: &str, place: Place) {
@@ -31,33 +31,56 @@ impl Lab {
     fn wait_until_copied_to(&self, place: Place) {
         wait_for(2, &format!("the copy is on {place}"), || {
             let (own, mut points) =
-                (self.listed("pbx1")["host"].clone(), self.rows_at(Host3, "vps points pbx1"));
+                (self.listed("pbx1")["host"].clone(), self.cluster.items(Host3, "/vps/pbx1/points"));
             points.retain(|point| point["kind"] == "replica" && point["host"]["name"] != own["name"]);
             !points.is_empty() && points.iter().all(|point| point["host"]["name"] == place.name())
         });
     }
 
     fn newest_task(&self, kind: &str) -> Value {
-        self.rows_at(Host3, "tasks").into_iter().find(|task| task["kind"] == kind).unwrap()
+        self.cluster
+            .items(Host3, "/vps-tasks?consistency=linearizable")
+            .into_iter()
+            .find(|task| task["kind"] == kind)
+            .unwrap()
     }
 }
 
 #[test]
 fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_cut() {
     let test = "a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_cut";
-    let Some(mut lab) = Lab::bare_with_lease(test, 10) else { return };
-    lab.add_pools("1G");
-    lab.start_engine_service(Host3, false);
-    lab.run_at(Host3, "storage init --loop 1G");
-    lab.run(&format!("vps create pbx1 --template registrar --grace 1 --address {ADDRESS}"));
-    fs::write(lab.file("pbx1", "mark"), "copied").unwrap();
+    let Some(mut lab) = Lab::start(test) else { return };
+    create_marked(&lab);
+    lab.run("vps replicate pbx1");
+    stop_palisade_for_longer_than_the_lease(&mut lab);
+    // The defaults change the target with the next copy, which is up to five minutes away.
+    fail_over_and_back(&mut lab, |lab| {
+        lab.settle();
+        lab.run("vps replicate pbx1");
+    });
+}
+
+#[test]
+fn a_third_host_stands_in_as_the_target_of_a_job_until_the_dead_one_is_back() {
+    let Some(mut lab) = Lab::start("a_third_host_stands_in_as_the_target_of_a_job") else { return };
+    lab.without_default_copies("A job with a fixed target has its own rules for a host that stands in.");
+    create_marked(&lab);
     lab.run("replication add offsite --to host2 --every 24h --failover automatic --no-measure");
     wait_until("the job has run", || lab.attempt(Host1, "replication run offsite").0 == 0);
-    stop_palisade_for_longer_than_the_lease(&mut lab);
+    fail_over_and_back(&mut lab, |_| ());
+}
 
-    lab.set_cable(Host1, "down");
-    lab.kill(Host1);
-    assert!(lab.shut_down(Host1));
+fn create_marked(lab: &Lab) {
+    lab.run(&format!("vps create pbx1 --template registrar --grace 1 --address {ADDRESS}"));
+    fs::write(lab.file("pbx1", "mark"), "copied").unwrap();
+}
+
+/// The first host dies and returns. Meanwhile the third one keeps the copy.
+fn fail_over_and_back(lab: &mut Lab, cause_next_copy: fn(&Lab)) {
+    lab.start_engine_service(Host3, false);
+    lab.run_at(Host3, "storage init --loop 1G");
+    lab.wait_until_it_is_safe("pbx1");
+    lab.cut_power(Host1);
     lab.wait_until_it_runs("pbx1", Host2);
     lab.register_at(ADDRESS);
     assert_eq!(lab.newest_task("takeover")["automatic"], true);
@@ -65,6 +88,8 @@ fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_c
 
     lab.set_cable(Host1, "up");
     lab.revive(Host1);
+    wait_until("the host is back", || lab.cluster.is_whole());
+    cause_next_copy(lab);
     lab.wait_until_copied_to(Host1);
     lab.settle();
     assert_eq!(lab.newest_task("replicate")["sync"], "incremental");
@@ -74,17 +99,20 @@ fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_c
     lab.wait_until_it_runs("pbx1", Host1);
     lab.register_at(ADDRESS);
     assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "copied");
+    cause_next_copy(lab);
     lab.wait_until_copied_to(Host2);
-    lab.settle();
-    assert!(lab.subvolumes(Host3).is_empty(), "the host that stood in keeps nothing");
+    wait_until("the host that stood in keeps nothing", || lab.subvolumes(Host3).is_empty());
 }
 
-/// The others take a host for silent after 15 s, which is longer than this test's lease.
+/// The others take a host for silent after 15 s, as long as a lease lasts. The pings outlast both.
 fn stop_palisade_for_longer_than_the_lease(lab: &mut Lab) {
     let since = lab.listed("pbx1")["since"].clone();
     lab.cluster.signal(Host1, "TERM");
     wait_until("the process ends", || lab.cluster.has_exited(Host1));
     wait_until("the others miss the host", || lab.listed("pbx1")["state"] == "unknown");
+    let mut ping = lab.cluster.network.run_in(Office, "busybox");
+    let pinged = output_of(ping.args(["ping", "-c", "6", ADDRESS]));
+    assert!(pinged.contains("6 packets received"), "{pinged}");
     lab.register_at(ADDRESS);
     lab.cluster.restart(Host1);
     lab.wait_until_it_runs("pbx1", Host1);
@@ -110,7 +138,7 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
             call.hears_its_echo();
             lab.run("cluster drain host1 --no-wait");
             wait_for(3, "the move waits for the call", || {
-                lab.rows("tasks").iter().any(|task| task["idle"]["calls"] == 1)
+                lab.items("/vps-tasks").iter().any(|task| task["idle"]["calls"] == 1)
             });
             lab.refused("vps create other --host host1", 3, "palisade host undrain host1");
             // That takes longer than the gap for which a move waits.

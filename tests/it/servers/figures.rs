@@ -7,16 +7,15 @@ use serde_json::Value;
 use traffic::namespaces::Place::{self, Host1, Host2, Host3};
 
 use super::Lab;
-use crate::support::{thread_in, wait_until};
+use crate::support::wait_until;
 
 const TEST: &str = "a_history_fills_survives_a_restart_and_follows_its_server";
 const MEASURED: [&str; 5] =
     ["cpu_percent", "memory_bytes", "disk_bytes", "received_bits_per_second", "sent_bits_per_second"];
 
 /// The history of the server, asked at the host that never has it; empty if it is unknown.
-fn history(lab: &Lab, step: &str) -> Vec<Value> {
-    let (_, said) = lab.attempt(Host3, &format!("vps history pbx --step {step} --format jsonl"));
-    said.lines().filter_map(|row| serde_json::from_str(row).ok()).collect()
+fn history(lab: &Lab) -> Vec<Value> {
+    answer(lab, "/vps/pbx/history?step=minute")["items"].as_array().cloned().unwrap_or_default()
 }
 
 fn files(lab: &Lab, place: Place) -> usize {
@@ -24,24 +23,22 @@ fn files(lab: &Lab, place: Place) -> usize {
     files.filter(|file| file.file_name() != "host").count()
 }
 
-fn answer(lab: &Lab, path: &'static str) -> Value {
-    let api = lab.cluster.api(Host3);
-    let answer = thread_in(&lab.cluster.network, Host3, move || api.call("GET", path)).join().unwrap();
-    answer.map(|answer| answer.body).unwrap_or_default()
+fn answer(lab: &Lab, path: &str) -> Value {
+    lab.cluster.get(Host3, path)
 }
 
 fn load(lab: &Lab) -> Value {
-    let (_, said) = lab.attempt(Host3, "cluster load host1 --format json");
-    serde_json::from_str(&said).unwrap_or_default()
+    answer(lab, "/hosts/host1/load")
 }
 
 #[test]
 fn a_history_fills_survives_a_restart_and_follows_its_server() {
     let Some(mut lab) = Lab::start(TEST) else { return };
+    lab.without_default_copies("The server must stay on its dead host, whose last figures the test reads.");
     lab.run("vps create pbx --template registrar --memory 64M --address 10.77.0.20");
     let is_full = |row: &Value| MEASURED.iter().all(|key| row[key].is_number());
-    wait_until("all figures are measured", || history(&lab, "minute").iter().any(is_full));
-    assert!(history(&lab, "hour").iter().any(is_full));
+    wait_until("all figures are measured", || history(&lab).iter().any(is_full));
+    assert!(lab.rows_at(Host3, "vps history pbx --step hour").iter().any(is_full));
     assert!(lab.run("vps history pbx").contains("bps"));
     let metrics = crate::metrics::checked(&lab.cluster);
     for series in [r#"palisade_vps_memory_bytes{server="pbx","#, "\npalisade_host_memory_used_bytes "] {
@@ -59,7 +56,7 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
     // A server that stands still has no new processor time, so these can only be the old figures.
     lab.run("vps stop pbx");
     let used = |lab: &Lab| {
-        let rows = history(lab, "minute").into_iter().filter(|row| row["cpu_percent"].is_number());
+        let rows = history(lab).into_iter().filter(|row| row["cpu_percent"].is_number());
         Vec::from_iter(rows.map(|row| (row["at"].clone(), row["cpu_percent"].clone())))
     };
     let before = used(&lab);
@@ -67,7 +64,7 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
     lab.kill(Host1);
     assert_eq!(lab.attempt(Host3, "vps history pbx").0, 1);
     wait_until("the last load is shown as stale", || load(&lab)["stale_since"].is_string());
-    let last = load(&lab);
+    let last = lab.rows_at(Host3, "cluster load host1").remove(0);
     assert!(last["processes"][0].is_object(), "{last}");
     lab.revive(Host1);
     wait_until("the history is back", || used(&lab) == before);

@@ -5,7 +5,7 @@ use std::fs;
 use traffic::namespaces::Place::{self, Host1};
 
 use super::Lab;
-use super::lab::{ELSEWHERE, READY};
+use super::lab::{ELSEWHERE, EMULATION_STARVES_HOSTS, READY};
 use crate::support::wait_for;
 
 const DISK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/cloud-disk/disk.qcow2");
@@ -50,11 +50,13 @@ fn after(lab: &Lab, place: Place, line: &str, name: &str) -> String {
 #[test]
 #[ignore = "boots Debian seven times under emulation: make test-hosting"]
 fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
-    let Some(mut lab) =
-        Lab::bare_with_lease("a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new", 600)
-    else {
+    let test = "a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new";
+    let Some(mut lab) = Lab::bare_with_long_lease(test, "", EMULATION_STARVES_HOSTS) else {
         return;
     };
+    lab.without_default_copies(
+        "Each of the machines that come back would be copied in full, and is deleted at once.",
+    );
     lab.add_pools_at(&READY, "--kind qcow2", false);
     lab.add_other_cluster(false);
     lab.run_at(ELSEWHERE, "storage init --kind qcow2");

@@ -1,7 +1,6 @@
-//! Hosts are killed in the middle of jobs, with their engine services. The simulator does that at
-//! every moment; here the engines and stores are real.
+//! Hosts are killed in the middle of jobs and of routine copies, with their engine services. The
+//! simulator does that at every moment; here the engines and stores are real.
 
-use std::collections::BTreeSet;
 use std::fs;
 
 use serde_json::Value;
@@ -9,7 +8,7 @@ use traffic::namespaces::Place::{self, Host1, Host2, Host3};
 
 use super::Lab;
 use super::lab::READY;
-use crate::support::{thread_in, wait_until};
+use crate::support::wait_until;
 
 /// Each job, and the step before whose end a host is killed. `OTHER` is the host without `pbx1`.
 const KILLS: [(&str, u64, Victim); 24] = [
@@ -28,9 +27,9 @@ const KILLS: [(&str, u64, Victim); 24] = [
     ("vps move pbx1 --to OTHER", 8, Victim::Other),
     ("vps move pbx1 --to OTHER", 9, Victim::Other),
     ("vps move pbx1 --to OTHER", 10, Victim::Other),
-    ("replication run to-OTHER", 0, Victim::Owner),
-    ("replication run to-OTHER", 1, Victim::Owner),
-    ("replication run to-OTHER", 1, Victim::Other),
+    ("vps replicate pbx1", 0, Victim::Owner),
+    ("vps replicate pbx1", 1, Victim::Owner),
+    ("vps replicate pbx1", 1, Victim::Other),
     ("vps takeover pbx1 --to OTHER", 0, Victim::Other),
     ("vps takeover pbx1 --to OTHER", 1, Victim::Owner),
     ("vps takeover pbx1 --to OTHER", 2, Victim::Other),
@@ -38,6 +37,13 @@ const KILLS: [(&str, u64, Victim); 24] = [
     ("vps drill pbx1 --on OTHER", 1, Victim::Other),
     ("backup restore POINT --as new", 0, Victim::Other),
 ];
+
+/// The new data of a routine copy: enough that the target keeps a spool.
+const NOISE_MIB: u64 = 24;
+/// At this rate that takes 20 s, and a kill comes after the first few MiB.
+const SLOW_MBPS: u32 = 10;
+const FAST_MBPS: u32 = 1_000;
+const ARRIVED_BYTES: u64 = 2 << 20;
 
 #[derive(Debug, Clone, Copy)]
 enum Victim {
@@ -53,19 +59,20 @@ fn a_job_whose_host_is_killed_ends_done_or_undone() {
         std::env::var("PALISADE_KILL_ROUNDS").map_or(2, |rounds| KILLS.len().max(rounds.parse().unwrap()));
     lab.run("vps create pbx1 --grace 5");
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
-    for host in READY {
-        lab.run(&format!("replication add to-{host} --to {host} --every 24h --vps pbx1 --no-measure"));
-        lab.run(&format!("replication pause to-{host}"));
-    }
+    lab.run("vps replicate pbx1");
     for (job, step, victim) in KILLS.into_iter().cycle().take(rounds) {
         let owner = READY.into_iter().find(|place| lab.vps("pbx1")["host"]["name"] == place.name()).unwrap();
         let other = if owner == Host1 { Host2 } else { Host1 };
         let line = prepare(&lab, job, owner, other);
-        let known: Vec<Value> = lab.rows_at(Host3, "tasks").iter().map(|task| task["id"].clone()).collect();
+        lab.settle();
+        let known = Vec::from_iter(tasks(&lab).iter().map(|task| task["id"].clone()));
         lab.run_at(Host3, &format!("{line} --no-wait"));
-        let task =
-            |lab: &Lab| lab.rows_at(Host3, "tasks").into_iter().find(|task| !known.contains(&task["id"]));
-        let done = watch(&lab, known.clone(), step);
+        // The defaults copy a server that is new or has moved, with a task of their own.
+        let is_it = |task: &Value| {
+            !known.contains(&task["id"]) && (task["kind"] == "replicate") == job.contains("replicate")
+        };
+        let task = |lab: &Lab| tasks(lab).into_iter().find(is_it);
+        let done = watch(&lab, is_it, step);
         let victim = if matches!(victim, Victim::Owner) { owner } else { other };
         lab.kill(victim);
         lab.revive(victim);
@@ -80,8 +87,92 @@ fn a_job_whose_host_is_killed_ends_done_or_undone() {
     }
 }
 
+#[test]
+fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing() {
+    let Some(mut lab) = Lab::start("a_host_that_is_killed_inside_a_routine_copy") else { return };
+    lab.run("vps create pbx1 --host host1 --grace 1");
+    lab.inside("pbx1", "printf kept >/mark; echo first >/noise");
+    lab.run("vps replicate pbx1");
+    for victim in [Host2, Host1] {
+        let (_, written) = strike_inside_a_routine_copy(&mut lab, |lab| lab.kill(victim));
+        lab.revive(victim);
+        wait_until("the run ends by itself", || !is_copying(&lab));
+        check(&lab);
+        assert!(newest_copy_of_noise(&lab) == written, "the copy lacks data after {victim} was killed");
+        assert!(fs::read(lab.file("pbx1", "noise")).unwrap() == written);
+    }
+
+    // The source stays dead, so the server goes on from the last whole copy.
+    let (copied, written) = strike_inside_a_routine_copy(&mut lab, |lab| lab.cut_power(Host1));
+    lab.wait_until_it_runs("pbx1", Host2);
+    lab.set_cable(Host1, "up");
+    lab.revive(Host1);
+    lab.wait_until_it_is_safe("pbx1");
+    check(&lab);
+    assert!(fs::read(lab.file("pbx1", "noise")).unwrap() == copied);
+    assert!(noise_in(&lab, Host1, "diverged") == written, "the source has not kept what it could not send");
+}
+
+/// Writes new data, and strikes while a routine copy has brought a part of it to the second host.
+/// Returns the data of the last whole copy, and the new data.
+fn strike_inside_a_routine_copy(lab: &mut Lab, strike: impl FnOnce(&mut Lab)) -> (Vec<u8>, Vec<u8>) {
+    // A round by the clock would copy half of the data.
+    lab.run("replication pause default_copies");
+    wait_until("no copy is at work", || !is_copying(lab));
+    lab.inside("pbx1", &format!("head -c {NOISE_MIB}m /dev/urandom >/noise; sync -f /noise"));
+    let data = (newest_copy_of_noise(lab), fs::read(lab.file("pbx1", "noise")).unwrap());
+    let (known, points) = (tasks(lab).len(), point_ids(lab));
+    lab.cluster.network.shape(Host2, SLOW_MBPS).unwrap();
+    lab.run("replication run default_copies --no-wait");
+    lab.run("replication resume default_copies");
+    wait_until("a part of the copy is at the target", || {
+        spools(lab, Host2).any(|bytes| ARRIVED_BYTES < bytes)
+    });
+    assert_eq!(tasks(lab).len(), known, "only a routine copy has no task");
+    strike(lab);
+    assert_eq!(point_ids(lab), points, "the copy has ended before the kill");
+    lab.cluster.network.shape(Host2, FAST_MBPS).unwrap();
+    data
+}
+
+fn is_copying(lab: &Lab) -> bool {
+    lab.items("/schedules")[0]["last_run"]["state"] == "running"
+}
+
+fn point_ids(lab: &Lab) -> Vec<Value> {
+    lab.cluster.items(Host3, "/vps/pbx1/points").iter().map(|point| point["id"].clone()).collect()
+}
+
+/// The id of the newest point of this kind.
+fn newest_point(lab: &Lab, kind: &str) -> String {
+    let point = lab.items("/vps/pbx1/points").into_iter().find(|point| point["kind"] == kind).unwrap();
+    point["id"].as_str().unwrap().to_owned()
+}
+
+fn newest_copy_of_noise(lab: &Lab) -> Vec<u8> {
+    noise_in(lab, Host2, "replica")
+}
+
+/// The file `/noise` in the newest point of this kind, read from a host's pool.
+fn noise_in(lab: &Lab, place: Place, kind: &str) -> Vec<u8> {
+    let id = newest_point(lab, kind);
+    let path = lab.subvolumes(place).into_iter().find(|path| path.contains(&id)).unwrap();
+    fs::read(lab.pool(place).join(path).join("rootfs/noise")).unwrap()
+}
+
+/// The sizes of the unfinished streams in a host's pool.
+fn spools(lab: &Lab, place: Place) -> impl Iterator<Item = u64> {
+    let files = fs::read_dir(lab.pool(place).join("palisade/spools")).unwrap().flatten();
+    files.filter_map(|file| Some(file.metadata().ok()?.len()))
+}
+
 fn servers(lab: &Lab) -> Vec<Value> {
-    lab.rows_at(Host3, "vps list")
+    lab.items("/vps")
+}
+
+/// The tasks according to the third host, which no test kills.
+fn tasks(lab: &Lab) -> Vec<Value> {
+    lab.cluster.items(Host3, "/vps-tasks")
 }
 
 /// Makes what a job needs, and returns its command.
@@ -94,30 +185,24 @@ fn prepare(lab: &Lab, job: &str, owner: Place, other: Place) -> String {
     }
     let mut point = String::new();
     if ["takeover", "drill", "restore"].iter().any(|word| job.contains(word)) {
-        lab.run(&format!("replication run to-{other}"));
-        point = lab.rows("vps points pbx1")[0]["id"].as_str().unwrap().to_owned();
+        lab.run("vps replicate pbx1");
+        point = newest_point(lab, "replica");
     }
     job.replace("OWNER", owner.name()).replace("OTHER", other.name()).replace("POINT", &point)
 }
 
-/// Waits until the new job has done so many steps, and returns how many it has. Steps take
-/// milliseconds, so this asks the API without a command in between.
-pub(super) fn watch(lab: &Lab, known: Vec<Value>, steps: u64) -> u64 {
-    let api = lab.cluster.api(Host3);
-    let watching = thread_in(&lab.cluster.network, Host3, move || {
-        let mut done = None;
-        wait_until("the job reaches its step", || {
-            let tasks = api.call("GET", "/vps-tasks?per=5").map(|answer| answer.body).unwrap_or_default();
-            let new =
-                tasks["items"].as_array().into_iter().flatten().find(|task| !known.contains(&task["id"]));
-            done = new
-                .filter(|task| task["state"] != "running" || Some(steps) <= task["steps_done"].as_u64())
-                .cloned();
-            done.is_some()
-        });
-        done.unwrap()["steps_done"].as_u64().unwrap()
+/// Waits until a job has done so many steps, and returns how many it has.
+pub(super) fn watch(lab: &Lab, is_it: impl Fn(&Value) -> bool, steps: u64) -> u64 {
+    let mut done = None;
+    wait_until("the job reaches its step", || {
+        let tasks = lab.cluster.get(Host3, "/vps-tasks?per=5");
+        let task = tasks["items"].as_array().into_iter().flatten().find(|task| is_it(task));
+        done = task
+            .filter(|task| task["state"] != "running" || Some(steps) <= task["steps_done"].as_u64())
+            .cloned();
+        done.is_some()
     });
-    watching.join().unwrap()
+    done.unwrap()["steps_done"].as_u64().unwrap()
 }
 
 /// Every server runs once, on its host, and the pools hold what the log names and nothing else.
@@ -129,18 +214,12 @@ fn check(lab: &Lab) {
     });
     for place in READY {
         let is_here = |row: &&Value| row["host"]["name"] == place.name();
-        let (servers, points) = (servers(lab), lab.rows_at(Host3, "vps points pbx1"));
+        let servers = servers(lab);
         wait_until("each container runs on its host alone", || {
             lab.containers(place) == servers.iter().filter(is_here).count()
         });
-        let named: BTreeSet<&str> =
-            servers.iter().chain(&points).filter(is_here).map(|row| row["id"].as_str().unwrap()).collect();
-        let held = lab.subvolumes(place);
-        let has = |id: &&str| held.iter().any(|path| path.contains(*id));
-        assert!(
-            held.len() == named.len() && named.iter().all(has),
-            "{place} holds {held:?}; the log names {named:?}"
-        );
+        wait_until("no spool is left", || spools(lab, place).next().is_none());
     }
+    lab.wait_until_nothing_is_left_over();
     assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "kept");
 }

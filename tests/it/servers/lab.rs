@@ -1,4 +1,6 @@
 //! Three hosts on a wire, of which the first two have an engine service and a pool.
+//!
+//! A lab has the copies and the lease of a new cluster. A test that needs others gives its reason.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -13,14 +15,18 @@ use traffic::namespaces::Place::{self, Host1, Host2};
 use traffic::phones::office::{self, OfficeOptions};
 use traffic::stop::Stop;
 
-use crate::support::{may_make_namespaces, output_of, print_last_lines, thread_in, wait_until};
+use crate::support::{may_make_namespaces, output_of, print_last_lines, thread_in, wait_for, wait_until};
 use crate::wire_cluster::{WireCluster, binary};
 
 const WITH_ZFS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/with-zfs.sh");
+/// Makes a read wait until its host has caught up with the cluster.
+const UP_TO_DATE: &str = "consistency=linearizable";
 /// The hosts with an engine service.
 pub(super) const READY: [Place; 2] = [Host1, Host2];
 /// The place of the host `spare`, which is a cluster of its own.
 pub(crate) const ELSEWHERE: Place = Place::Attacker;
+/// The reason for a long lease in the tests that boot Linux under emulation.
+pub(super) const EMULATION_STARVES_HOSTS: &str = "Emulation can starve the hosts for longer than a lease.";
 /// The section of a configuration that lets a host use servers on the wire.
 pub(super) const OWN_SERVERS: &str = "[outside]\nallow = [\"10.77.0.0/24\"]\n";
 
@@ -34,22 +40,31 @@ pub(crate) struct Lab {
 impl Lab {
     /// Hosts with bridges and no engine service; `None` without root.
     pub(super) fn bare(test: &str) -> Option<Self> {
-        Self::bare_with_lease(test, 15)
-    }
-
-    pub(super) fn bare_with_lease(test: &str, seconds: u32) -> Option<Self> {
-        Self::bare_with(test, &format!("[vps]\nlease_seconds = {seconds}\n"))
+        Self::bare_with(test, "")
     }
 
     /// Like [`Self::bare`], with more sections in each host's configuration.
     pub(super) fn bare_with(test: &str, sections: &str) -> Option<Self> {
-        // These tests count the copies and tasks that they have asked for.
-        Self::with_defaults(test, sections)
-            .inspect(|lab| drop(lab.run("readiness defaults --copy-every off")))
+        assert!(
+            !sections.contains("lease_seconds"),
+            "another lease needs a reason: use `bare_with_long_lease`"
+        );
+        Self::configured(test, sections)
     }
 
-    /// The same with the defaults of a new cluster.
-    pub(super) fn with_defaults(test: &str, sections: &str) -> Option<Self> {
+    /// The same with a lease of an hour.
+    pub(super) fn bare_with_long_lease(test: &str, sections: &str, why: &str) -> Option<Self> {
+        leave_default("lease", why);
+        Self::configured(test, &format!("[vps]\nlease_seconds = 3600\n{sections}"))
+    }
+
+    /// No server is copied or fails over, except by a job that the test adds.
+    pub(crate) fn without_default_copies(&self, why: &str) {
+        leave_default("copies", why);
+        self.run("readiness defaults --copy-every off");
+    }
+
+    fn configured(test: &str, sections: &str) -> Option<Self> {
         may_make_namespaces(test).then(|| {
             let network = Namespaces::create().unwrap();
             Place::HOSTS.into_iter().for_each(|place| network.add_bridge(place).unwrap());
@@ -197,7 +212,7 @@ impl Lab {
         assert!(ended.0 == code && ended.1.contains(words), "`palisade {line}`: {ended:?}");
     }
 
-    /// The rows of a list, according to a host.
+    /// The rows that a command prints at a host. A wait uses [`Self::items`] instead.
     pub(super) fn rows_at(&self, place: Place, line: &str) -> Vec<Value> {
         let output = output_of(&mut self.command(place, &format!("{line} --format jsonl")));
         output.lines().map(|row| serde_json::from_str(row).unwrap()).collect()
@@ -207,10 +222,28 @@ impl Lab {
         self.rows_at(Host1, line)
     }
 
+    /// A list of the first host's API, with every change that any host has acknowledged.
+    pub(super) fn items(&self, path: &str) -> Vec<Value> {
+        self.cluster.items(Host1, &format!("{path}?{UP_TO_DATE}"))
+    }
+
     /// A server with its figures.
     pub(super) fn vps(&self, name: &str) -> Value {
-        serde_json::from_str(&output_of(&mut self.command(Host1, &format!("vps show {name} --format json"))))
-            .unwrap()
+        self.cluster.answer(Host1, &format!("/vps/{name}?{UP_TO_DATE}"))
+    }
+
+    /// Waits until a server has a copy from which it would fail over.
+    pub(super) fn wait_until_it_is_safe(&self, name: &str) {
+        wait_for(2, &format!("{name} would fail over"), || {
+            self.vps(name)["survival"]["fate"] == "fails_over"
+        });
+    }
+
+    /// A host loses its cable and its power.
+    pub(super) fn cut_power(&mut self, place: Place) {
+        self.set_cable(place, "down");
+        self.kill(place);
+        assert!(self.shut_down(place));
     }
 
     /// Waits until a phone of the office has registered at this address.
@@ -246,10 +279,17 @@ impl Lab {
         phone.join().unwrap();
     }
 
+    /// The bytes that a running host has got from the wire.
+    pub(super) fn received_bytes(&self, place: Place) -> u64 {
+        let devices =
+            fs::read_to_string(format!("/proc/{}/net/dev", self.cluster.process_id(place))).unwrap();
+        devices.split_once(" eth0:").unwrap().1.split_whitespace().next().unwrap().parse().unwrap()
+    }
+
     /// The number of containers that are attached to a host's bridge.
     pub(super) fn containers(&self, place: Place) -> usize {
-        let mut ports = self.cluster.network.run_in(place, "/usr/sbin/ip");
-        output_of(ports.args(["-o", "link", "show", "master", "br0"])).lines().count() - 1
+        let list = || output_of(Command::new("/usr/sbin/ip").args(["-o", "link", "show", "master", "br0"]));
+        thread_in(&self.cluster.network, place, list).join().unwrap().lines().count() - 1
     }
 
     /// The process of a host's engine service, and where it has mounted its pool of btrfs.
@@ -297,14 +337,37 @@ impl Lab {
         pool.join(volume.unwrap()).join("rootfs").join(file)
     }
 
+    /// Waits until both pools hold the volumes and snapshots that the log names, and nothing else.
+    pub(super) fn wait_until_nothing_is_left_over(&self) {
+        self.settle();
+        let mut last = String::new();
+        let mut is_tidy = |place: Place| {
+            let servers = self.items("/vps");
+            let points = |vps: &Value| self.items(&format!("/vps/{}/points", vps["name"].as_str().unwrap()));
+            let points = Vec::from_iter(servers.iter().flat_map(points));
+            let here = servers.iter().chain(&points).filter(|row| row["host"]["name"] == place.name());
+            let named = BTreeSet::from_iter(here.map(|row| row["id"].as_str().unwrap()));
+            let held = self.subvolumes(place);
+            let is_tidy =
+                held.len() == named.len() && named.iter().all(|id| held.iter().any(|path| path.contains(id)));
+            let found = format!("{place} holds {held:?}; the log names {named:?}");
+            if !is_tidy && found != last {
+                println!("{found}");
+                last = found;
+            }
+            is_tidy
+        };
+        // Routine copies make and remove snapshots without a task.
+        wait_until("the pools hold what the log names", || READY.into_iter().all(&mut is_tidy));
+    }
+
     /// Waits until no task is at work and hosts have removed all that tasks have left.
     pub(super) fn settle(&self) {
         let is_over = |task: &Value| task["state"] != "running" && task["cleaning_up"] == false;
         // Commands go to either of these hosts, and the other one may not know of them yet.
         for place in [Place::Host3, Host1] {
-            wait_until("the host answers", || self.attempt(place, "tasks").0 == 0);
             wait_until("all tasks have ended", || {
-                self.rows_at(place, "tasks --limit 200").iter().all(is_over)
+                self.cluster.items(place, &format!("/vps-tasks?{UP_TO_DATE}")).iter().all(is_over)
             });
         }
     }
@@ -324,4 +387,10 @@ impl Drop for Lab {
             let _waited = service.wait();
         }
     }
+}
+
+/// Says in the test's output why it does not run as a user's cluster would.
+fn leave_default(what: &str, why: &str) {
+    assert!(why.starts_with(char::is_uppercase) && why.ends_with('.'), "'{why}' is no sentence");
+    println!("Without the default {what}: {why}");
 }

@@ -80,7 +80,7 @@ fn a_result_has_the_task_and_the_server(lab: &Lab, result: &Value, address: &str
 
 fn a_server_shows_its_host_and_its_storage(lab: &Lab, place: Place) {
     wait_until("the volume is counted", || !lab.vps("pbx")["storage"]["referenced_bytes"].is_null());
-    let vps = lab.vps("pbx");
+    let vps = lab.rows("vps show pbx").remove(0);
     assert_eq!((&vps["state"], &vps["host"]["name"]), (&"running".into(), &place.name().into()));
     let [used, room] =
         ["referenced_bytes", "provisioned_bytes"].map(|key| vps["storage"][key].as_u64().unwrap());
@@ -160,6 +160,5 @@ fn protection_knows_a_server_and_a_host_that_restarts_brings_it_back() {
     assert_eq!(lab.containers(Host1), 0);
     lab.revive(Host1);
     lab.register_at("10.77.0.20");
-    wait_until("the host has caught up", || lab.attempt(Host1, "vps show pbx1").0 == 0);
     assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "kept");
 }

@@ -3,9 +3,11 @@
 use std::sync::Barrier;
 use std::thread;
 
+use serde_json::json;
 use traffic::namespaces::Place::{self, Host1, Host2, Office};
 
 use super::Lab;
+use crate::cluster::Request;
 use crate::support::wait_until;
 
 const FLOATING: &str = "10.77.0.90";
@@ -56,9 +58,7 @@ fn limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot() {
     lab.run(&format!("vps set pbx --disk 32M --processes 64 --allow-address {FLOATING}"));
     lab.assert_is_limited("pbx");
 
-    lab.run("replication add offsite --to host2 --every 24h --vps pbx --no-measure");
-    lab.run("replication pause offsite");
-    lab.run("replication run offsite");
+    lab.run("vps replicate pbx");
     lab.run("vps clone pbx clone --address 10.77.0.21");
     wait_until("the clone runs", || lab.succeeds_inside("clone", "true"));
     assert!(!lab.is_answered_as("clone", FLOATING), "only the provider shares an address");
@@ -91,13 +91,17 @@ fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
     lab.run("partition set acme --servers 7");
     let start = Barrier::new(200);
     let create = |number: usize| {
-        let line = format!("vps create s{number} --partition acme --memory 16M --no-start --no-wait");
+        let (place, name) = (Place::HOSTS[number % 3], format!("s{number}"));
+        let body = json!({ "name": name, "partition": "acme", "memory_bytes": 16 << 20, "start": false });
+        let request = Request { method: "POST", path: "/vps", key: &name, body: &body };
         let mut ended = (0, String::new());
+        lab.cluster.network.door(place).unwrap().enter().unwrap();
         start.wait();
         // A host that is busy or has no leader has done nothing, so the request is repeated.
         wait_until("the request is decided", || {
-            ended = lab.attempt(Place::HOSTS[number % 3], &line);
-            ended.0 == 0 || ended.1.contains("quota") || ended.1.contains("exists already")
+            let answer = lab.cluster.api(place).send(&request);
+            ended = answer.map(|answer| (answer.status, answer.body.to_string())).unwrap_or_default();
+            (200..500).contains(&ended.0) && ended.0 != 429
         });
         ended
     };
@@ -109,6 +113,7 @@ fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
     assert_eq!(refused.count(), 193, "{ended:?}");
     lab.settle();
     assert_eq!(lab.rows("vps list").len(), 7);
+    lab.refused("vps create more --partition acme --memory 16M", 3, "quota of acme for servers is 7");
     let shown = lab.run("partition show acme");
     assert!(shown.lines().any(|line| line.split_whitespace().eq(["servers", "7", "7"])), "{shown}");
 }
@@ -116,6 +121,7 @@ fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
 #[test]
 fn a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go() {
     let Some(lab) = Lab::start("a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go") else { return };
+    lab.without_default_copies("The second pool must be empty, so that it can be removed.");
     lab.refused("vps create huge --memory 15T", 3, "15 TiB of memory do not fit");
     lab.run("vps create pbx --memory 64M --grace 1");
     lab.refused("vps set pbx --disk 2G", 3, "less than a disk of 2 GiB");

@@ -34,6 +34,9 @@ impl Machines {
     /// The machine boots from an ISO that the other host has added.
     fn start(test: &str) -> Option<Self> {
         let (mut lab, folder) = (Lab::bare(test)?, Scratch::new(test));
+        lab.without_default_copies(
+            "A failover from a host that is cut off would boot the machine a second time.",
+        );
         for place in READY {
             lab.start_engine_service(place, false);
             lab.run_at(place, "storage init --kind qcow2");
@@ -103,10 +106,11 @@ impl Machines {
     /// Strikes the source or the target once a live move has done so many steps.
     fn suffer(&mut self, steps: u64, side: usize, blow: Blow) {
         let hosts = self.hosts();
-        let known = Vec::from_iter(self.lab.rows_at(Host3, "tasks").iter().map(|task| task["id"].clone()));
+        let known =
+            Vec::from_iter(self.lab.cluster.items(Host3, "/vps-tasks").iter().map(|task| task["id"].clone()));
         let line = format!("vps move vm --to {} --live --no-wait", hosts[1]);
         wait_until("the host that was struck last is back", || self.lab.attempt(Host3, &line).0 == 0);
-        let done = watch(&self.lab, known, steps);
+        let done = watch(&self.lab, |task| !known.contains(&task["id"]), steps);
         if done == 2 {
             wait_until("the target has a QEMU", || {
                 count(&self.folder(hosts[1])).is_some() || self.newest_task()["state"] != "running"
@@ -137,9 +141,7 @@ impl Machines {
     }
 
     fn newest_task(&self) -> Value {
-        let output = self.lab.command(Host3, "tasks --format jsonl").output().unwrap().stdout;
-        let first = output.split(|byte| *byte == b'\n').next().unwrap();
-        serde_json::from_slice(first).unwrap_or_else(|_| serde_json::json!({"state": "running"}))
+        self.lab.cluster.answer(Host3, "/vps-tasks?per=1")["items"][0].take()
     }
 }
 
@@ -222,8 +224,8 @@ fn a_machine_is_billed_taken_over_by_a_site_and_fails_over() {
         |row: &Value| ["running_hours", "cpu_seconds"].iter().all(|name| row[name].as_f64() > Some(0.0));
     wait_for(3, "the machine has usage", || lab.rows("usage").iter().any(is_billed));
     machines.write(Host1, 4);
-    lab.run("replication add near --to host2 --every 24h --failover automatic --no-measure");
-    wait_until("the job has run", || lab.attempt(Host1, "replication run near").0 == 0);
+    lab.run("readiness defaults --copy-every 5m");
+    lab.wait_until_it_is_safe("vm");
     lab.set_cable(Host1, "down");
     lab.wait_until_it_runs("vm", Host2);
     machines.runs_with(Host2, 4);

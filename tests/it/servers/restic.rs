@@ -54,8 +54,9 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
     let backup = lab.rows("backup list").remove(0);
     assert_eq!(lab.run(&format!("vps cp pbx1:/mark - --from {}", backup["id"].as_str().unwrap())), "saved\n");
     wait_for(2, "the state is backed up after the run", || {
-        let at = lab.rows("backup dataset list")[0]["repository"]["state_backed_up_at"].clone();
-        let tidied = lab.rows("tasks").into_iter().find(|task| task["kind"] == "tidy_repository").unwrap();
+        let at = lab.items("/datasets")[0]["repository"]["state_backed_up_at"].clone();
+        let tidied =
+            lab.items("/vps-tasks").into_iter().find(|task| task["kind"] == "tidy_repository").unwrap();
         let ended = tidied["ended_at"].as_str();
         at.as_str() > ended && ended > backup["taken_at"].as_str()
     });
@@ -92,7 +93,7 @@ fn recover(lab: &mut Lab, state: &Path) {
     assert!(lab.attempt(ELSEWHERE, &line).1.contains("has users already"));
     lab.cluster.restart(ELSEWHERE);
     wait_for(2, "the repository's backup is listed", || {
-        lab.attempt(ELSEWHERE, "backup list").1.contains("pbx1")
+        lab.cluster.get(ELSEWHERE, "/backups").to_string().contains("pbx1")
     });
     assert_eq!(lab.rows_at(ELSEWHERE, "user list")[0]["email"], "ada@example.net");
     wait_for(2, "the attacker stays out", || lab.cluster.kernel_holds(ELSEWHERE, [203, 0, 113, 9].into()));

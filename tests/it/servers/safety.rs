@@ -78,6 +78,7 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
     let Some(lab) = Lab::start("a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed") else {
         return;
     };
+    lab.without_default_copies("The test deletes recovery points, and no round may make new ones meanwhile.");
     lab.run("vps create pbx1 --grace 1");
     lab.run("replication add offsite --to host2 --every 24h --no-measure");
     let replicas = || {

@@ -45,7 +45,7 @@ impl Lab {
     }
 
     fn server_at(&self, place: Place) -> Value {
-        self.rows_at(place, "vps list").pop().unwrap_or_default()
+        self.cluster.items(place, "/vps").pop().unwrap_or_default()
     }
 }
 

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `PALISADE_STORE` | `btrfs` (the default), `zfs`, or `qcow2` for a virtual machine |
 //! | `PALISADE_GUEST` | the image, if it is not in `target/tools` |
-//! | `PALISADE_PATIENCE` | multiplies the limit of each wait, the lease and the pauses of the customer, for an emulated host |
+//! | `PALISADE_PATIENCE` | multiplies the limit of each wait and the pauses of the customer, and makes the lease long, for an emulated host |
 
 mod call;
 mod customer;
@@ -27,6 +27,7 @@ use traffic::namespaces::Place::{self, Host1, Office};
 pub(super) use self::call::Call;
 use self::customer::{Customer, Point};
 use super::Lab;
+use super::lab::EMULATION_STARVES_HOSTS;
 use crate::real_systems;
 use crate::support::{may_make_namespaces, output_of, wait_for};
 
@@ -40,6 +41,15 @@ fn patience() -> u32 {
 /// Waits as long as the guest may need to boot on a busy machine.
 fn wait(what: &str, reached: impl FnMut() -> bool) {
     wait_for(3 * patience(), what, reached);
+}
+
+/// Hosts with these sections in their configuration. Only emulation gets them a long lease.
+fn bare_lab(test: &str, sections: &str) -> Option<Lab> {
+    if 1 < patience() || Store::chosen().is_machine {
+        Lab::bare_with_long_lease(test, sections, EMULATION_STARVES_HOSTS)
+    } else {
+        Lab::bare_with(test, sections)
+    }
 }
 
 /// What differs between the stores.
@@ -88,7 +98,10 @@ pub(super) fn create_pbx(lab: &Lab) {
 #[test]
 fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
     let test = "a_telephone_system_is_copied_moved_and_restored_and_loses_nothing";
-    let Some(mut lab) = Lab::bare_with_lease(test, (60 * patience()).min(3_600)) else { return };
+    let Some(mut lab) = bare_lab(test, "") else { return };
+    lab.without_default_copies(
+        "The test must know which rows the newest copy holds, so no round may make another.",
+    );
     let store = Store::chosen();
     store.add_pools(&mut lab, &Place::HOSTS);
     create(&lab, &store);
@@ -124,11 +137,11 @@ fn create(lab: &Lab, store: &Store) {
 /// Runs a command, and returns the tasks that it has caused. None may have needed a second attempt,
 /// or another base than the newest.
 fn act(lab: &Lab, line: &str) -> Vec<Value> {
-    let before: Vec<Value> = lab.rows("tasks --limit 200").iter().map(|task| task["id"].clone()).collect();
+    let before: Vec<Value> = lab.items("/vps-tasks").iter().map(|task| task["id"].clone()).collect();
     let start = Instant::now();
     lab.run(line);
     println!("{:6.1} s  {line}", start.elapsed().as_secs_f32());
-    let mut tasks = lab.rows("tasks --limit 200");
+    let mut tasks = lab.items("/vps-tasks");
     tasks.retain(|task| !before.contains(&task["id"]));
     for task in &tasks {
         assert!(task["attempt"] == 1 && task["fallback_reason"].is_null(), "`palisade {line}`: {task}");

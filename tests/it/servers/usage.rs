@@ -78,9 +78,7 @@ fn watch(id: &str, until: &mpsc::Receiver<()>) -> Figures {
 }
 
 fn usage(lab: &Lab, month: Month) -> Value {
-    let (api, path) = (lab.cluster.api(Host3), format!("/usage?partition=acme&month={month}"));
-    let answer = thread_in(&lab.cluster.network, Host3, move || api.call("GET", &path)).join().unwrap();
-    answer.map(|answer| answer.body).unwrap_or_default()
+    lab.cluster.get(Host3, &format!("/usage?partition=acme&month={month}"))
 }
 
 /// The sum of a figure in this month and the next.
@@ -133,7 +131,7 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     if !Path::new(FAKETIME).exists() {
         return not_run(TEST, "libfaketime is not installed");
     }
-    let Some(mut lab) = Lab::bare_with_lease(TEST, 10) else { return };
+    let Some(mut lab) = Lab::bare(TEST) else { return };
     let minutes = std::env::var("PALISADE_MINUTES").map_or(0, |text| text.parse().unwrap());
     // The month ends during the third run, unless the machine is slow.
     let month = Month::at(now());
@@ -149,12 +147,9 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     work(&lab, month, minutes);
 
     lab.run("vps move pbx --to host1");
-    lab.run("replication add copies --to host2 --every 24h --failover automatic --no-measure");
-    wait_until("the job has run", || lab.attempt(Host1, "replication run copies").0 == 0);
+    lab.wait_until_it_is_safe("pbx");
     work(&lab, month, minutes);
-    lab.set_cable(Host1, "down");
-    lab.kill(Host1);
-    assert!(lab.shut_down(Host1));
+    lab.cut_power(Host1);
     lab.wait_until_it_runs("pbx", Host2);
 
     work(&lab, month, minutes);

@@ -19,6 +19,9 @@ fn limit_link(site: &Site, rate: &str) {
 #[test]
 fn copies_that_fail_or_are_missing_are_told_of() {
     let Some(site) = Site::with_pools("copies_that_fail_or_are_missing_are_told_of", "1G") else { return };
+    site.lab.without_default_copies(
+        "The alerts are about a job with a fixed target, and a server that it leaves out.",
+    );
     site.run("vps create pbx1 --template registrar --grace 1 --address 10.77.0.20");
     site.lab.register_at("10.77.0.20");
     site.run("backup dataset add vault --keep-last 1 --check");
@@ -48,6 +51,7 @@ fn copies_that_fail_or_are_missing_are_told_of() {
 #[ignore = "waits seven minutes until a copy is late: make test-alerts"]
 fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
     let Some(site) = Site::with_pools("copies_that_find_no_room_or_a_slow_link", "1G") else { return };
+    site.lab.without_default_copies("The alerts are about a job whose cycle the test changes.");
     site.run("vps create pbx1 --grace 1");
     site.run("replication add offsite --to host2 --every 24h --vps pbx1 --no-measure");
     site.run("replication run offsite");

@@ -17,8 +17,7 @@ impl Site {
 #[test]
 fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     let Some(mut site) = Site::bare("one_mail_says_which_servers_of_a_dead_host") else { return };
-    site.reconfigure(Host2, "lease_seconds = 600", "lease_seconds = 15");
-    wait_until("the host is back", || site.lab.cluster.is_whole());
+    site.lab.without_default_copies("One of the servers must have no recovery point.");
     site.lab.add_pools("1G");
     for (name, failover) in [("auto", "automatic"), ("held", "automatic"), ("manual", "manual")] {
         site.run(&format!("vps create {name} --host host2 --template registrar --check sip --grace 1"));
@@ -33,7 +32,8 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
         |mail: &&serde_json::Value| mail["subject"].to_string().contains("Servers Without Failover");
     let mails =
         |site: &Site| site.mail.mails_to(RECIPIENT, "").iter().filter(|mail| !is_notice(mail)).count();
-    let is_noticed = || site.run("alerts").contains("the failover waits for a person");
+    let is_noticed =
+        || site.lab.cluster.get(Host1, "/alerts").to_string().contains("the failover waits for a person");
     wait_until("the notice about the manual failover is open", is_noticed);
     let before = mails(&site);
 

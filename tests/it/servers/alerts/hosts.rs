@@ -14,6 +14,7 @@ use crate::wire_cluster::binary;
 #[test]
 fn a_dead_host_is_told_of_with_its_servers_and_customers() {
     let Some(mut site) = Site::with_pools("a_dead_host_is_told_of", "1G") else { return };
+    site.lab.without_default_copies("The server must stay on its dead host.");
     site.run("partition add acme");
     site.run("vps create pbx1 --host host2 --partition acme --template registrar --check sip --grace 1");
     let engines = [("engines-down", "host2")];
@@ -54,7 +55,7 @@ fn a_host_that_does_not_protect_is_told_of() {
         ("reports", "[sensor]\n", "[sensor]\nhep = \"10.77.0.99:9060\"\nhep_key = \"kV3-tq9x-Lw7p\"\n"),
         ("countries", "countries.mmdb", "missing.mmdb"),
         ("webhook", ALLOW_OPERATOR, "allow = []\n"),
-        ("task-failing", "[vps]", "[syslog]\nserver = \"10.77.0.66\"\nca = \"ca.pem\"\n[vps]"),
+        ("task-failing", "[alerts]", "[syslog]\nserver = \"10.77.0.66\"\nca = \"ca.pem\"\n[alerts]"),
     ];
     for (kind, right, wrong) in changes {
         site.reconfigure(Host3, right, wrong);

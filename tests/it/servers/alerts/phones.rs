@@ -78,13 +78,12 @@ impl Site {
 }
 
 #[test]
-#[ignore = "takes more than two minutes: make test-alerts"]
 fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
     let Some(site) = Site::with_pools("a_blocked_office_and_a_refused_trunk", "3G") else { return };
     let office = Office.ipv4().unwrap();
     site.add_asterisk_with_trunk("forgotten");
     let _phones = Phones::register_at(&site, "10.77.0.20");
-    wait_for(DEADLINES, "its phones are known", || site.lab.rows("vps phones pbx").len() == 3);
+    wait_for(DEADLINES, "its phones are known", || site.lab.items("/vps/pbx/phones").len() == 3);
 
     site.run(&format!("block {office}"));
     let troubles = [("phones-blocked", "pbx"), ("trunk-unregistered", "pbx")];
@@ -114,21 +113,20 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
 }
 
 #[test]
-#[ignore = "waits until registrations have expired: make test-alerts"]
 fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
     let Some(site) = Site::bare("a_named_system_that_is_silent_or_loses_its_phones") else { return };
     site.run("settings endpoints set 10.77.0.11 Switchboard");
     let system = registrar(&site);
     let phones = Phones::register_at(&site, "10.77.0.11");
-    let count = || site.lab.rows("settings endpoints")[0]["service"]["phones"].as_u64();
+    let count = || site.lab.items("/endpoints")[0]["service"]["phones"].as_u64();
     wait_for(DEADLINES, "its phones are known", || Some(3) <= count());
+    assert!(Some(3) <= site.lab.rows("settings endpoints")[0]["service"]["phones"].as_u64());
     drop(system);
     site.tells_of(&[("system-silent", "")]);
     let _system = registrar(&site);
     site.ends(&[("system-silent", "")]);
 
-    let serves =
-        || site.lab.rows("settings endpoints")[0]["service"]["state"] == "answering" && Some(3) <= count();
+    let serves = || site.lab.items("/endpoints")[0]["service"]["state"] == "answering" && Some(3) <= count();
     wait_for(DEADLINES, "its phones are back", serves);
     drop(phones);
     site.tells_of(&[("phones-gone", "")]);
@@ -141,6 +139,6 @@ fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
     site.run(&format!("alerts dismiss {}", alert["id"].as_str().unwrap()));
     site.ends(&[("phones-gone", "")]);
     wait_for(DEADLINES, "the host forgets the office", || {
-        site.lab.rows("settings endpoints")[0]["service"]["state"] != "failing"
+        site.lab.items("/endpoints")[0]["service"]["state"] != "failing"
     });
 }

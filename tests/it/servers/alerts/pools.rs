@@ -22,6 +22,7 @@ fn run_in_mounts_of(process: u32, script: &str) -> String {
 #[test]
 fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
     let Some(site) = Site::with_pools("a_pool_that_fills_turns_read_only_or_goes", "512M") else { return };
+    site.lab.without_default_copies("A copy at work would keep the pool from being mounted read-only.");
     site.run("vps create pbx1 --grace 1");
     let (service, mount) = site.lab.mount(Host1);
     let in_service = |script: &str| run_in_mounts_of(service, script);

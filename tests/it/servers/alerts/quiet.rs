@@ -16,13 +16,11 @@ use crate::support::wait_for;
 const CALL: Duration = Duration::from_secs(20);
 
 #[test]
-#[ignore = "takes minutes: make test-alerts"]
 fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
     let Some(mut site) = Site::with_patience("honest_traffic_raises_no_alert", 300) else { return };
     site.lab.add_pools("3G");
     site.add_asterisk_with_trunk("Kx7-110-vQ");
     site.run("vps create pbx2 --template registrar --grace 1 --address 10.77.0.22");
-    site.run("replication add offsite --to host2 --every 1m --vps pbx --no-measure");
     let _phones = [("10.77.0.20", 41_000), ("10.77.0.22", 42_000)]
         .map(|(address, first_port)| Phones::from_port(&site, address, first_port));
     let minutes = env::var("PALISADE_MINUTES").map_or(0, |text| text.parse().expect("a number of minutes"));

@@ -88,7 +88,6 @@ pub(super) fn registrar(site: &Site) -> KilledOnDrop {
 }
 
 #[test]
-#[ignore = "waits five minutes for a first report: make test-alerts"]
 fn traffic_that_is_not_protected_is_told_of() {
     let Some(mut site) = Site::bare("traffic_that_is_not_protected_is_told_of") else { return };
     let reports = "[sensor]\nhep = \"127.0.0.1:9060\"\n";
@@ -108,9 +107,9 @@ fn traffic_that_is_not_protected_is_told_of() {
     wait_until("the failed test is posted", || {
         site.webhook.bodies().iter().any(|body| body["type"] == "unprotected")
     });
-    let listed = || site.lab.rows("alerts").into_iter().find(|alert| alert["kind"] == "unprotected");
+    let listed = || site.lab.items("/alerts").into_iter().find(|alert| alert["kind"] == "unprotected");
     wait_until("it is mailed and shown", || {
-        listed().is_some_and(|alert| site.mails_about(&alert, false) == 1 && site.shown(&alert) == [true; 3])
+        listed().is_some_and(|alert| site.mails_about(&alert, false) == 1 && site.all_show(&alert, true))
     });
     site.run("settings mode block");
     wait_until("the test passes", || site.lab.attempt(Host1, "selftest").0 == 0);

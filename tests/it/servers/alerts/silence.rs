@@ -46,7 +46,6 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
 }
 
 #[test]
-#[ignore = "waits until a server has had its time to boot: make test-alerts"]
 fn a_restart_that_does_not_help_does_not_end_the_alert() {
     let Some(site) = Site::with_pools("a_restart_that_does_not_help", "1G") else { return };
     site.run("vps create pbx1 --template registrar --grace 5 --check sip");

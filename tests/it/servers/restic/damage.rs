@@ -36,7 +36,7 @@ impl Lab {
     }
 
     fn has_failing_repository(&self) -> bool {
-        self.attempt(Host1, "alerts --format jsonl").1.contains("repository-failing")
+        self.items("/alerts").iter().any(|alert| alert["kind"] == "repository-failing")
     }
 }
 

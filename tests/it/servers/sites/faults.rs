@@ -40,15 +40,8 @@ fn write_noise(lab: &Lab) {
     );
 }
 
-fn received_bytes(lab: &Lab) -> u64 {
-    let mut read = lab.cluster.network.run_in(ELSEWHERE, "/usr/sbin/ip");
-    let links: Value =
-        serde_json::from_str(&output_of(read.args(["-j", "-s", "link", "show", "eth0"]))).unwrap();
-    links[0]["stats64"]["rx"]["bytes"].as_u64().unwrap()
-}
-
 fn newest_copy(lab: &Lab) -> Value {
-    lab.rows("tasks").into_iter().find(|task| task["site"] == "offsite").unwrap()
+    lab.items("/vps-tasks").into_iter().find(|task| task["site"] == "offsite").unwrap_or_default()
 }
 
 fn cause(lab: &mut Lab, fault: Fault) {
@@ -116,10 +109,10 @@ fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         let at = (state >> 33) % (NOISE_MIB << 20);
         write_noise(&lab);
-        let (before, known) = (received_bytes(&lab), lab.rows("tasks").remove(0)["id"].clone());
+        let (before, known) = (lab.received_bytes(ELSEWHERE), newest_copy(&lab)["id"].clone());
         output_of(lab.command(Host1, "replication run geo --no-wait").stderr(Stdio::null()));
-        wait_for(2, "the task begins", || lab.rows("tasks")[0]["id"] != known);
-        wait_for(2, "the transfer reaches its place", || before + at <= received_bytes(&lab));
+        wait_for(2, "the task begins", || newest_copy(&lab)["id"] != known);
+        wait_for(2, "the transfer reaches its place", || before + at <= lab.received_bytes(ELSEWHERE));
         cause(&mut lab, fault);
         lab.settle();
         let task = newest_copy(&lab);

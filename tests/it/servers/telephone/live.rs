@@ -11,6 +11,7 @@ use std::time::Duration;
 use traffic::namespaces::Place::{self, Host1, Host2, Office};
 
 use super::{Call, Customer, Lab, PBX, TOOLS, act, copy, take_over, wait};
+use crate::servers::lab::EMULATION_STARVES_HOSTS;
 use crate::servers::small_machine::{is_running, monitor};
 use crate::support::{Scratch, output_of};
 
@@ -30,7 +31,10 @@ const ROUNDS: usize = 21;
 const MAX_GAP_RATIO: f64 = 1.2;
 
 fn lab_for_machines(test: &str) -> Option<Lab> {
-    let mut lab = Lab::bare_with_lease(test, 180)?;
+    let mut lab = Lab::bare_with_long_lease(test, "", EMULATION_STARVES_HOSTS)?;
+    lab.without_default_copies(
+        "A round would replace the copy whose rows are known, or lengthen a measured gap.",
+    );
     for place in Place::HOSTS {
         lab.start_engine_service(place, false);
         lab.run_at(place, "storage init --kind qcow2");

@@ -8,14 +8,14 @@ use std::process::{Child, Command, Stdio};
 use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
 
 use super::customer::{Customer, Point};
-use super::{Lab, PBX, Store, act, create, wait};
+use super::{Lab, PBX, Store, act, bare_lab, create, wait};
 use crate::servers::lab::{ELSEWHERE, OWN_SERVERS, READY};
 use crate::servers::restic::protected::RestServer;
 use crate::support::{Scratch, wait_until};
 
 /// Runs `story` in the office, with a customer whose telephone system works.
 fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut Customer) + Send) {
-    let Some(mut lab) = Lab::bare_with(test, &format!("[vps]\nlease_seconds = 600\n{OWN_SERVERS}")) else {
+    let Some(mut lab) = bare_lab(test, OWN_SERVERS) else {
         return;
     };
     let store = Store::chosen();
@@ -62,6 +62,9 @@ fn a_new_cluster_restores_the_telephone_system_from_the_one_pool_that_is_left() 
     with_customer(
         "a_new_cluster_restores_the_telephone_system_from_the_one_pool_that_is_left",
         |lab, customer| {
+            lab.without_default_copies(
+                "The test must know which rows the newest copy holds, so no round may make another.",
+            );
             lab.run("replication add geo --to host2 --every 24h --vps pbx --no-measure");
             lab.run("replication pause geo");
             let point = copy_and_lose_hosts(lab, customer, "replication run geo");

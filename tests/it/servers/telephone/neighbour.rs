@@ -11,7 +11,7 @@ use std::thread;
 use traffic::namespaces::Place::{self, Host1, Office};
 
 use super::customer::Customer;
-use super::{Lab, PBX, Store, TOOLS, create, patience, wait};
+use super::{Lab, PBX, Store, TOOLS, bare_lab, create, patience, wait};
 use crate::support::{Scratch, output_of};
 
 const SCRIPT: &str = include_str!("../../../guest/neighbour.sh");
@@ -29,7 +29,7 @@ const PACK_MACHINE: &str = r#"set -e; umask 022; mkdir -p root/bin root/proc roo
 #[test]
 fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
     let test = "a_call_and_its_database_lose_nothing_beside_the_worst_neighbour";
-    let Some(mut lab) = Lab::bare_with_lease(test, 3_600) else { return };
+    let Some(mut lab) = bare_lab(test, "") else { return };
     let store = Store::chosen();
     let is_machine = store.is_machine || env::var("PALISADE_NEIGHBOUR").is_ok_and(|kind| kind == "machine");
     lab.start_engine_service(Host1, store.needs_zfs_fuse);
