@@ -35,10 +35,13 @@ RESTIC_PASSWORD = "a password of the upgrade test"
 # A short call waits for so many echoes, which takes about five seconds.
 ECHOES = 16
 RESTART = "systemctl restart palisade-engines"
-# Debian asks this script before the package restarts a service. It holds the first restart, that of
-# the engine service, until the test lets it go on; the answer 101 forbids it.
+# Debian asks this script before the package stops or restarts a service. It holds the first step, the stop of the host,
+# until the test lets it go on. The answer 101 forbids the restart of the engine service.
 POLICY = """#!/bin/sh
-case "$*" in *palisade-engines*restart*) touch /run/waits; read -r _ </run/go; exit {answer} ;; esac
+case "$*" in
+*palisade.service*stop*) touch /run/waits; read -r _ </run/go ;;
+*palisade-engines*restart*) systemctl is-active palisade >/run/host-was; exit {answer} ;;
+esac
 """
 
 
@@ -230,6 +233,8 @@ def install_older(cluster: Cluster) -> None:
     site.sh(f"palisade setup --from new/{site.name}; systemctl enable --now palisade")
     site.wait_for("palisade cluster status", "enforcing")
     cluster.wait_until_whole()
+    # Only the servers of the jobs below are copied, and only by these: no row may change or leave a list by itself.
+    one.sh("palisade readiness defaults --copy-every off")
     for host in cluster.machines:
         host.sh("palisade storage init --path /srv/pool")
     print("    " + "; ".join(one.sh("palisade --version; btrfs --version | sed -n 1p; lxc-start --version").splitlines()))
@@ -321,8 +326,9 @@ def install_during_a_copy(host: Machine, source: Machine, target: Machine, keeps
             asked.sh(f"palisade replication run {name} --no-wait")
             wait("the copy is at work", lambda: any(task["kind"] == "replicate" and task["done_bytes"] for task in rows(asked, f"tasks --vps {name}")))
         finally:
-            host.sh("rm /usr/sbin/policy-rc.d; if [ -e /run/waits ]; then echo >/run/go; fi")
+            host.sh("if [ -e /run/waits ]; then echo >/run/go; fi")
         has(installed.result(), "Unpacking palisade", "\nactive\n")
+    assert host.sh("rm /usr/sbin/policy-rc.d; cat /run/host-was") == "inactive\n", "the old host needs its engine service to stop"
 
 
 def upgrade(cluster: Cluster, host: Machine, slow_copy: tuple[Machine, Machine], keeps_engines: bool = False) -> None:

@@ -29,6 +29,9 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
 pub(super) const MISSED_AFTER: Duration = Duration::from_secs(5);
 /// How often a host that stops asks for a majority before it gives up its long lease.
 const MAX_ATTEMPTS_TO_LEAVE: u8 = 2;
+/// How often it sends the long lease to an engine service that does not confirm it, and the pause
+/// between two attempts. A restart of that service takes a second or two.
+const LAST_GRANTS: (u8, Duration) = (20, Duration::from_millis(500));
 
 /// What a host knows at one moment.
 #[derive(Debug, Clone, Copy)]
@@ -81,7 +84,20 @@ struct Leaving {
     /// The terms that its report replaces, and when that report was first made.
     reported: Option<(Timestamp, Duration)>,
     failed_attempts: u8,
+    failed_grants: u8,
+    /// When the long lease is sent again, after a failure.
+    next_grant: Option<Duration>,
+    has_long_lease: bool,
     has_left: bool,
+}
+
+impl Leaving {
+    fn note_grant(&mut self, is_applied: bool, now: Duration) {
+        self.failed_grants = self.failed_grants.saturating_add((!is_applied).into());
+        self.next_grant = Some(now + LAST_GRANTS.1);
+        self.has_long_lease = is_applied;
+        self.has_left = is_applied || LAST_GRANTS.0 <= self.failed_grants;
+    }
 }
 
 /// The leases of one host's process.
@@ -153,20 +169,34 @@ impl Leases {
 
     /// Begins a stop of the process in order.
     pub(super) fn leave(&mut self, absence: Absence) {
-        self.leaving = Some(Leaving { absence, reported: None, failed_attempts: 0, has_left: false });
+        self.leaving = Some(Leaving {
+            absence,
+            reported: None,
+            failed_attempts: 0,
+            failed_grants: 0,
+            next_grant: None,
+            has_long_lease: false,
+            has_left: false,
+        });
         self.began = None;
     }
 
     /// Whether the process may end: the log knows of its stop and its servers have their long
-    /// lease, or no majority answers.
+    /// lease, or a majority or the engine service does not answer.
     pub fn has_left(&self) -> bool {
         self.leaving.as_ref().is_some_and(|leaving| leaving.has_left)
+    }
+
+    /// Whether the engine service has confirmed the lease that the log promises for this stop.
+    pub fn has_long_lease(&self) -> bool {
+        self.leaving.as_ref().is_some_and(|leaving| leaving.has_long_lease)
     }
 
     /// When there is something to do, unless the state changes or an answer comes before.
     pub(super) fn next_time(&self) -> Option<Duration> {
         let is_resting = matches!(self.phase, Phase::Resting) && !self.has_left();
-        is_resting.then(|| self.began.map_or(Duration::ZERO, |(at, _)| at + RENEWAL_INTERVAL))
+        let renewal = self.began.map_or(Duration::ZERO, |(at, _)| at + RENEWAL_INTERVAL);
+        is_resting.then(|| self.leaving.as_ref().and_then(|leaving| leaving.next_grant).unwrap_or(renewal))
     }
 
     pub(super) fn advance(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
@@ -323,6 +353,7 @@ impl Leases {
             false => reported,
         };
         match (reported, leaving.absence) {
+            (Some(_), _) if Some(at.now) < leaving.next_grant => {}
             (Some((_, asked)), Absence::Stopped(seconds)) => {
                 let grant = lists().into_grant(asked + Duration::from_secs(seconds.into()));
                 self.send(at, grant, Purpose::Last, effects);
@@ -369,7 +400,9 @@ impl Leases {
         }
         match (purpose, answer) {
             (Purpose::Release, _) => {}
-            (Purpose::Last, _) => self.end_leaving(),
+            (Purpose::Last, answer) => {
+                self.leaving.iter_mut().for_each(|leaving| leaving.note_grant(answer.is_ok(), at.now));
+            }
             (Purpose::Renewal { asked, .. }, Err(problem)) => self.note_outcome(asked, Err(problem)),
             (Purpose::Renewal { asked, known, seconds, mut resumed }, Ok(_)) => {
                 self.unrenewed_since = None;

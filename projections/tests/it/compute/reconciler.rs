@@ -276,6 +276,28 @@ fn a_process_that_stops_takes_the_long_lease_only_once_the_log_knows_of_it() {
 }
 
 #[test]
+fn a_long_lease_that_the_engine_service_has_missed_is_sent_again() {
+    for (failures, is_granted) in [(1, true), (19, true), (20, false)] {
+        let mut cluster = Cluster::protected(Manual);
+        let mut process = Process::settled(&mut cluster);
+        process.reconciler.leave(Absence::Stopped(3_600));
+        process.round(&mut cluster);
+        for _ in 0..failures {
+            process.advance(&cluster, 1);
+            process.take_lease().unwrap();
+            let (at, problem) = (process.at(&cluster), Problem::new(ProblemCode::EnginesUnreachable, "down"));
+            process.reconciler.leases.granted(at, Err(problem), &mut process.effects);
+            process.advance(&cluster, 0);
+            assert_eq!(process.take_lease(), None, "it pauses");
+        }
+        let left = process.renew(&cluster, false).map(|grant| process.seconds_left(&grant));
+        assert_eq!(left, is_granted.then_some(3_600 - failures - 2), "its end stays");
+        let leases = &process.reconciler.leases;
+        assert_eq!((leases.has_left(), leases.has_long_lease()), (true, is_granted));
+    }
+}
+
+#[test]
 fn a_process_that_stops_without_a_majority_gets_no_long_lease() {
     let mut cluster = Cluster::protected(Manual);
     let mut process = Process::settled(&mut cluster);

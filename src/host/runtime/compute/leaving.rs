@@ -10,14 +10,14 @@ use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;
 
-/// How long the engine service may take to show that it answers.
-const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long the engine service may take to show that it answers. It may just be restarting.
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long it may take to stop all servers: the longest grace period, and a minute.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(660);
 /// How long the last copies of the stopped servers may take. Their phones wait meanwhile.
 const LAST_COPIES_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long the host tries to take its long lease.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long the host tries to take its long lease: from a majority, and then from the engine service.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(18);
 /// How long the host stays for the others, and how often it looks at them.
 const LINGER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_millis(50));
 
@@ -33,11 +33,19 @@ impl EngineHost {
         if !is_of_use {
             return;
         }
-        let absence = if self.stop_servers_at_shutdown().await {
+        let has_leases = self.reconcile(|_, at, _| {
+            let mut own = at.compute.servers().filter(|vps| vps.place.host == self.local_host_id());
+            own.any(|vps| vps.is_on && at.compute.is_leased(vps))
+        });
+        let is_answering = timeout(ENGINE_TIMEOUT, self.reach_engine_service(has_leases)).await == Ok(true);
+        let absence = if is_answering && self.stop_servers_at_shutdown().await {
             if timeout(LAST_COPIES_TIMEOUT, self.copy_last_writes()).await != Ok(true) {
                 tracing::warn!("has not copied the last writes of all servers");
             }
             Absence::ShutDown
+        } else if has_leases && !is_answering {
+            // The usual lease: a long one that the kernel never gets would only hold the failover up.
+            Absence::Stopped(0)
         } else {
             Absence::Stopped(self.long_lease_seconds)
         };
@@ -47,7 +55,12 @@ impl EngineHost {
                 .await,
         );
         let terms = self.host.views().compute.leases_of(self.local_host_id()).terms;
+        let is_granted = self.reconcile(|reconciler, _, _| reconciler.leases.has_long_lease());
         match terms.absence {
+            Some(Absence::Stopped(_)) if has_leases && !(is_answering && is_granted) => tracing::error!(
+                "the engine service has confirmed no long lease, so replicated servers leave the network; \
+                 start palisade-engines and palisade again"
+            ),
             Some(Absence::Stopped(seconds)) => {
                 tracing::info!("replicated servers run on for up to {seconds} s")
             }
@@ -59,11 +72,19 @@ impl EngineHost {
         drop(timeout(LINGER.0, self.await_other_hosts()).await);
     }
 
+    /// Whether the engine service answers. If leases depend on it, this waits until it does.
+    async fn reach_engine_service(&self, has_leases: bool) -> bool {
+        while self.client.order(EngineRequest::Version).await.is_err() {
+            if !has_leases {
+                return false;
+            }
+            sleep(LINGER.1).await;
+        }
+        true
+    }
+
     /// Whether the machine shuts down, and its servers have stopped.
     async fn stop_servers_at_shutdown(&self) -> bool {
-        if !matches!(timeout(ENGINE_TIMEOUT, self.client.order(EngineRequest::Version)).await, Ok(Ok(_))) {
-            return false;
-        }
         let answer = timeout(SHUTDOWN_TIMEOUT, self.client.order(EngineRequest::ShutDown)).await;
         answer == Ok(Ok(EngineResponse::ShutDown { has_stopped: true }))
     }
