@@ -26,6 +26,7 @@ use super::clocks::Clocks;
 use super::peers::donors::PeerDonors;
 use super::storage::data_dir::DataDirectory;
 use super::storage::{fold, log};
+use super::supervisor::Progress;
 use crate::checkpoints::Checkpoints;
 
 /// The witness key's file below the directory of keys.
@@ -58,7 +59,7 @@ impl RestoredHost {
         let WalIdentity { cluster, host, incarnation } = identity;
         let own = Identity { cluster, host, incarnation, spooled, start, hosts: known.collect() };
         let mut node = compose(config, own, restored, &wal.reader(), clocks)?;
-        let (checkpoints, saved) = restore_checkpoint(config, &mut node, &wal.reader())?;
+        let (checkpoints, saved) = restore_checkpoint(config, &mut node, &wal.reader(), clocks)?;
         Ok(Self { identity, wal, spool, node, checkpoints, saved })
     }
 }
@@ -171,6 +172,7 @@ fn restore_checkpoint(
     config: &Config,
     node: &mut Node,
     log: &WalReader<StdDisk>,
+    clocks: &Clocks,
 ) -> anyhow::Result<(Checkpoints, [LogIndex; 2])> {
     let (mut checkpoints, mut folded) = Checkpoints::open(&config.data);
     let (ahead, commit) = (folded.farthest(), node.consensus().commit);
@@ -182,8 +184,12 @@ fn restore_checkpoint(
     let saved = [folded.model.applied(), folded.views.applied()];
     tracing::info!(saved = %folded.applied(), %commit, "folding the log from its checkpoint");
     let earlier = crate::checkpoints::Earlier::of_host(&config.data);
-    let seen =
-        fold::at_start(&history(&config.data, log), &mut folded, commit, &earlier).context("fold the log")?;
+    let mut progress = Progress::default();
+    let report = |index| {
+        progress.note(clocks.now().monotonic, format_args!("reading the log: entry {index} of {commit}"));
+    };
+    let seen = fold::at_start(&history(&config.data, log), &mut folded, commit, &earlier, report)
+        .context("fold the log")?;
     node.restore(folded, seen.open_bytes);
     begin(node)?;
     tracing::info!(%commit, "folded the log");

@@ -4,6 +4,28 @@ use std::io;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::time::Duration;
+
+/// How often a start reports its progress at most.
+const PROGRESS_EVERY: Duration = Duration::from_secs(1);
+/// How long a start may go on after its last progress: the unit's `TimeoutStartSec`.
+const START_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+
+/// Keeps systemd from ending a start that advances. One that hangs still runs into the limit.
+#[derive(Default)]
+pub(crate) struct Progress {
+    next: Duration,
+}
+
+impl Progress {
+    /// The start has advanced, at this time of the monotonic clock.
+    pub(crate) fn note(&mut self, now: Duration, status: std::fmt::Arguments<'_>) {
+        if self.next <= now {
+            self.next = now + PROGRESS_EVERY;
+            notify(&format!("EXTEND_TIMEOUT_USEC={}\nSTATUS={status}", START_TIMEOUT.as_micros()));
+        }
+    }
+}
 
 /// Says what the host is doing, for `systemctl status`.
 pub(crate) fn status(text: &str) {

@@ -176,11 +176,7 @@ fn a_late_address_is_awaited_and_a_missing_optional_one_is_named() {
     let socket = cluster.folder(0).join("notify");
     let supervisor = UnixDatagram::bind(&socket).unwrap();
     supervisor.set_read_timeout(Some(DEADLINE)).unwrap();
-    let next = || {
-        let mut message = [0; 256];
-        let length = supervisor.recv(&mut message).unwrap();
-        String::from_utf8_lossy(&message[..length]).into_owned()
-    };
+    let next = || notification(&supervisor);
     let mut serve = Command::new("unshare");
     serve.args(["--net", "sh", "-c", "ip link set lo up && exec \"$0\" \"$@\""]).arg(binary());
     serve.args(cluster.serve(0).get_args()).env("NOTIFY_SOCKET", &socket);
@@ -198,6 +194,30 @@ fn a_late_address_is_awaited_and_a_missing_optional_one_is_named() {
     wait_until("the host names what is off", || cluster.log(0).contains(reason));
     assert!(cluster.term(0).success());
     assert!(next().starts_with("STOPPING=1\n"));
+}
+
+#[test]
+fn a_start_that_folds_the_log_asks_systemd_for_more_time() {
+    let mut cluster = Cluster::make(1);
+    cluster.restart(0);
+    cluster.wait_until_whole();
+    assert!(cluster.palisade(0, &["deny", "192.0.2.7"]).status.success());
+    assert!(cluster.term(0).success());
+    std::fs::remove_dir_all(cluster.data(0).join("projections.sled")).unwrap();
+    let socket = cluster.folder(0).join("notify");
+    let supervisor = UnixDatagram::bind(&socket).unwrap();
+    supervisor.set_read_timeout(Some(DEADLINE)).unwrap();
+    let mut serve = cluster.serve(0);
+    serve.env("NOTIFY_SOCKET", &socket);
+    cluster.restart_as(0, serve);
+    let [_, second] = [(); 2].map(|()| notification(&supervisor));
+    assert!(second.starts_with("EXTEND_TIMEOUT_USEC=1800000000\nSTATUS=reading the log: entry "), "{second}");
+}
+
+fn notification(supervisor: &UnixDatagram) -> String {
+    let mut message = [0; 256];
+    let length = supervisor.recv(&mut message).unwrap();
+    String::from_utf8_lossy(&message[..length]).into_owned()
 }
 
 #[test]

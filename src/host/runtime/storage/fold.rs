@@ -42,12 +42,13 @@ pub(crate) struct Seen {
     pub(crate) open_bytes: u64,
 }
 
-/// Folds up to this entry on several cores: a starting host does nothing else.
+/// Folds up to this entry on several cores: a starting host does nothing else. It reports its progress.
 pub(crate) fn at_start<D: Disk>(
     history: &History<D>,
     folded: &mut Folded,
     upto: LogIndex,
     earlier: &Earlier,
+    mut report: impl FnMut(LogIndex),
 ) -> anyhow::Result<Seen> {
     let from = folded.applied();
     if upto <= from {
@@ -61,7 +62,10 @@ pub(crate) fn at_start<D: Disk>(
         let reading = thread::Builder::new().name("fold-read".to_owned()).spawn_scoped(scope, reading)?;
         let viewing = move || for_views.iter().for_each(|block| fold_views(views, &block, earlier));
         let viewing = thread::Builder::new().name("fold-views".to_owned()).spawn_scoped(scope, viewing)?;
-        for_model.iter().for_each(|block| fold_block(model, &block));
+        for block in &for_model {
+            fold_block(model, &block);
+            block.last().into_iter().for_each(|(index, _)| report(*index));
+        }
         viewing.join().map_err(|_| anyhow!("the thread that folds the read models panicked"))?;
         reading.join().map_err(|_| anyhow!("the thread that reads the log panicked"))?
     })

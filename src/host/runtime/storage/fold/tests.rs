@@ -20,7 +20,8 @@ fn both_ways_of_folding_reach_the_state_of_one_entry_after_the_other() {
     let (data, expected) = log("same", |_| None);
     let history = data.history();
     let (mut fast, mut slow) = (Folded::default(), Folded::default());
-    let seen = at_start(&history, &mut fast, LogIndex::new(ENTRIES), &data.earlier()).expect("it is folded");
+    let seen =
+        at_start(&history, &mut fast, LogIndex::new(ENTRIES), &data.earlier(), drop).expect("it is folded");
     assert_eq!(
         beside(&history, &mut slow, LogIndex::new(ENTRIES), &data.earlier(), |_| {}).expect("it is folded"),
         seen
@@ -40,7 +41,7 @@ fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
     };
     for (model, views) in [(2_999, 7), (7, 2_999), (0, 1_000), (ENTRIES, 0), (ENTRIES, ENTRIES)] {
         let mut folded = Folded { model: upto(model).model, views: upto(views).views };
-        at_start(&history, &mut folded, LogIndex::new(ENTRIES), &data.earlier()).expect("it is folded");
+        at_start(&history, &mut folded, LogIndex::new(ENTRIES), &data.earlier(), drop).expect("it is folded");
         assert!(same(&folded, &expected), "from {model} and {views}");
     }
 }
@@ -48,8 +49,9 @@ fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
 #[test]
 fn an_entry_that_does_not_decode_is_named() {
     let (data, _) = log("undecodable", |index| (index == 2_000).then(|| b"no envelope".to_vec()));
-    let error = at_start(&data.history(), &mut Folded::default(), LogIndex::new(ENTRIES), &data.earlier())
-        .unwrap_err();
+    let error =
+        at_start(&data.history(), &mut Folded::default(), LogIndex::new(ENTRIES), &data.earlier(), drop)
+            .unwrap_err();
     assert!(format!("{error:#}").starts_with("decode committed entry 2000: "), "{error:#}");
 }
 
@@ -74,13 +76,14 @@ fn bytes_are_counted_from_the_last_cut_on() {
         let entries = history.iter(LogIndex::new(from), LogIndex::new(ENTRIES + 1));
         entries.map(|entry| entry.expect("an entry").data.len() as u64).sum()
     };
-    let seen = at_start(&data.history(), &mut Folded::default(), LogIndex::new(ENTRIES), &data.earlier())
-        .expect("folded");
+    let seen =
+        at_start(&data.history(), &mut Folded::default(), LogIndex::new(ENTRIES), &data.earlier(), drop)
+            .expect("folded");
     assert_eq!(seen.open_bytes, bytes(2_990));
     let mut folded = Folded::default();
     beside(&data.history(), &mut folded, LogIndex::new(2_995), &data.earlier(), |_| {})
         .expect("it is folded");
-    let seen = at_start(&data.history(), &mut folded, LogIndex::new(ENTRIES), &data.earlier())
+    let seen = at_start(&data.history(), &mut folded, LogIndex::new(ENTRIES), &data.earlier(), drop)
         .expect("it is folded");
     assert_eq!(seen.open_bytes, bytes(2_996));
 }
@@ -89,7 +92,7 @@ fn bytes_are_counted_from_the_last_cut_on() {
 fn a_fold_leaves_checkpoints_from_which_the_same_state_follows() {
     let (data, expected) = log("earlier", |_| None);
     let (history, earlier) = (data.history(), data.earlier());
-    at_start(&history, &mut Folded::default(), LogIndex::new(ENTRIES), &earlier).expect("it is folded");
+    at_start(&history, &mut Folded::default(), LogIndex::new(ENTRIES), &earlier, drop).expect("it is folded");
     // The state is large for its few entries, so the second checkpoint is not due.
     let [saved] = earlier.list()[..] else { panic!("{:?}", earlier.list()) };
     let mut past = earlier.read(saved).expect("it is whole");
