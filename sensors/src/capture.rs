@@ -35,6 +35,9 @@ const LONG_MIB: [i32; 2] = [4, 1];
 /// Longer frames go to both buffers. The kernel counts without the VLAN tag and the header that
 /// libpcap may add.
 const LONG_FROM: u32 = SHORT.unsigned_abs() - 32;
+/// The most port ranges in the kernel's filter, to try in turn. Each takes up to 2.5 KB of
+/// `net.core.optmem_max`, which is 20 KB before Linux 6.8. The rest of the filter takes half of that.
+const MAX_RANGES: [usize; 5] = [16, 8, 5, 3, 1];
 /// How long [`LiveCapture::next`] waits for a frame.
 const WAIT: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
 
@@ -57,9 +60,9 @@ pub enum OpenCapture {
         /// The cause.
         source: pcap::Error,
     },
-    /// The kernel rejects the filter that shows marks.
-    #[error("capture the marks of forged packets on {device}")]
-    Marks {
+    /// The kernel rejects even the smallest filter, so all frames are captured.
+    #[error("the kernel refuses the capture filter on {device}")]
+    Unfiltered {
         /// The device.
         device: String,
         /// The cause.
@@ -95,6 +98,7 @@ pub struct LiveCapture {
     buffer_mib: i32,
     /// Whether the last read returned nothing. Only then does the next one wait.
     is_dry: bool,
+    is_filtered: bool,
     pace: Pace,
 }
 
@@ -113,30 +117,50 @@ impl LiveCapture {
             count: 0,
             buffer_mib: short_mib + long_mib,
             is_dry: true,
+            is_filtered: false,
             pace: Pace::default(),
         };
-        opened.set_ports(ports)?;
-        Ok(opened)
+        match opened.watch(ports, false) {
+            Ok(()) | Err(OpenCapture::Unfiltered { .. }) => Ok(opened),
+            Err(error) => Err(error),
+        }
     }
 
-    /// Changes the ports while capturing.
-    pub fn set_ports(&mut self, ports: &[PortRange]) -> Result<(), OpenCapture> {
-        let program = filter(self.link, ports);
-        let long = self.long.filter(&format!("greater {LONG_FROM} and ({program})"), true);
-        long.and_then(|()| self.short.filter(&program, true))
-            .map_err(|source| OpenCapture::Filter { device: self.device.clone(), source })
-    }
-
-    /// Makes [`is_marked`] recognise the frames that port filters have marked, until the ports are
-    /// set again. Only Ethernet devices can do that: for others, libpcap rewrites its program.
-    pub fn show_marks(&mut self, ports: &[PortRange]) -> Result<(), OpenCapture> {
-        if self.link != LinkType::Ethernet {
+    /// Changes the ports while capturing. If the kernel has no room for all of them, the ports
+    /// between the nearest ones are captured too.
+    ///
+    /// With `has_marks`, [`is_marked`] recognises the frames that port filters have marked. Only
+    /// Ethernet devices can do that: for others, libpcap rewrites its program.
+    pub fn watch(&mut self, ports: &[PortRange], has_marks: bool) -> Result<(), OpenCapture> {
+        let failed = |source| OpenCapture::Filter { device: self.device.clone(), source };
+        let is_ethernet = self.link == LinkType::Ethernet;
+        let mut programs = Vec::from(MAX_RANGES.map(|most| filter(self.link, &joined(ports, most))));
+        programs.dedup();
+        self.is_filtered = false;
+        let mut source = std::io::ErrorKind::OutOfMemory.into();
+        for program in programs {
+            // libpcap would hide a refusal. Other links have no VLANs, so their filter is a third as long.
+            if is_ethernet {
+                let compiled = self.short.compile(&program, true).map_err(failed)?;
+                if let Err(refusal) = marks::attach(&self.short, &compiled) {
+                    source = refusal;
+                    continue;
+                }
+            }
+            self.long.filter(&format!("greater {LONG_FROM} and ({program})"), true).map_err(failed)?;
+            if !(is_ethernet && has_marks) {
+                self.short.filter(&program, true).map_err(failed)?;
+            }
+            self.is_filtered = true;
             return Ok(());
         }
-        let device = || self.device.clone();
-        let program = self.short.compile(&filter(self.link, ports), true);
-        let program = program.map_err(|source| OpenCapture::Filter { device: device(), source })?;
-        marks::attach(&self.short, &program).map_err(|source| OpenCapture::Marks { device: device(), source })
+        self.long.filter(&format!("greater {LONG_FROM}"), true).map_err(failed)?;
+        Err(OpenCapture::Unfiltered { device: self.device.clone(), source })
+    }
+
+    /// Whether the kernel has the filter that was last asked for.
+    pub const fn is_filtered(&self) -> bool {
+        self.is_filtered
     }
 
     /// The next frame; `None` if none arrived for a moment, so that the caller can do other work.
@@ -229,6 +253,20 @@ fn is_promiscuous(device: &str) -> bool {
     device != "any"
 }
 
+/// At most so many ranges that hold all these ports, and as few others as possible.
+fn joined(ports: &[PortRange], most: usize) -> Vec<PortRange> {
+    let mut ranges = ports.to_vec();
+    ranges.sort_by_key(|range| range.first);
+    loop {
+        let gaps =
+            ranges.iter().zip(ranges.iter().skip(1)).map(|(low, high)| high.first.saturating_sub(low.last));
+        let nearest = gaps.zip(0_usize..).min().filter(|(gap, _)| *gap == 0 || most < ranges.len());
+        let Some((_, place)) = nearest else { return ranges };
+        let high = ranges.remove(place + 1);
+        ranges.get_mut(place).into_iter().for_each(|low| low.last = low.last.max(high.last));
+    }
+}
+
 /// Protocols that can carry any port: IP in IP and GRE. The kernel's filter cannot look inside.
 const TUNNELS: [u8; 3] = [4, 41, 47];
 /// A payload that starts with "SIP/": a response, on any port. libpcap's `udp[]` and `tcp[]` read
@@ -242,9 +280,12 @@ const RESPONSES: &str = "(udp[8:4] = 0x5349502f) or (tcp[(tcp[12] & 0xf0) >> 2:4
 /// every later offset of the expression, so the plain case comes first.
 pub fn filter(link: LinkType, ports: &[PortRange]) -> String {
     let has_tftp = ports.iter().any(|range| (range.first..=range.last).contains(&TFTP));
-    let ports: Vec<String> =
-        ports.iter().map(|range| format!("portrange {}-{}", range.first, range.last)).collect();
-    let ports = if ports.is_empty() { "portrange 5060-5060".to_owned() } else { ports.join(" or ") };
+    // A port takes half the instructions of a range.
+    let term = |PortRange { first, last }: &PortRange| {
+        if first == last { format!("port {first}") } else { format!("portrange {first}-{last}") }
+    };
+    let ports: Vec<String> = ports.iter().map(term).collect();
+    let ports = if ports.is_empty() { "port 5060".to_owned() } else { ports.join(" or ") };
     let tunnels =
         TUNNELS.map(|protocol| format!("(ip proto {protocol}) or (ip6 proto {protocol})")).join(" or ");
     let wanted =
@@ -328,6 +369,17 @@ mod tests {
             assert_eq!(with.filter(&udp(operation, payload)), is_wanted, "{operation} {payload}");
             assert!(!without.filter(&udp(operation, payload)));
         }
+    }
+
+    #[test]
+    fn the_nearest_ports_are_joined_first() {
+        let ports = [(5060, 5070), (80, 80), (5061, 5061), (5080, 5080), (53, 53)];
+        let ports = ports.map(|(first, last)| PortRange { first, last });
+        let shown = |most| Vec::from_iter(joined(&ports, most).iter().map(PortRange::to_string)).join(",");
+        assert_eq!(
+            [16, 3, 2, 1].map(shown),
+            ["53,80,5060-5070,5080", "53,80,5060-5080", "53-80,5060-5080", "53-5080"]
+        );
     }
 
     #[test]

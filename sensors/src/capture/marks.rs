@@ -51,6 +51,7 @@ pub fn is_marked(frame: &Frame<'_>) -> bool {
 }
 
 /// Gives the kernel this program for Ethernet frames, extended so that it cuts marked ones.
+/// If the kernel has no room for it, all frames are captured.
 pub(super) fn attach(capture: &Capture<Active>, program: &BpfProgram) -> io::Result<()> {
     let instructions = program.get_instructions();
     // The bindings show the fields of an instruction only as text.
@@ -60,7 +61,12 @@ pub(super) fn attach(capture: &Capture<Active>, program: &BpfProgram) -> io::Res
     let mut filter: Vec<SockFilter> = redirected.collect::<Result<_, _>>()?;
     filter.reverse();
     filter.extend(TAIL);
-    SockRef::from(capture).attach_filter(&filter)
+    let socket = SockRef::from(capture);
+    // The old filter counts against `net.core.optmem_max` until the new one is in place.
+    socket.attach_filter(&filter).or_else(|_| {
+        socket.attach_filter(&TAIL)?;
+        socket.attach_filter(&filter)
+    })
 }
 
 /// Reads an instruction. One that accepts the frame becomes a jump over the `to_tail` later ones.

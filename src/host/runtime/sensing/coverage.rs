@@ -36,6 +36,8 @@ pub(crate) struct Clues {
     held: BTreeMap<Coverage, Held>,
     /// The addresses of virtual servers that report to this host, and when that was last known.
     reporting_servers: BTreeMap<IpAddr, Timestamp>,
+    /// Why the kernel has refused its filter, for each running sensor that has none.
+    unfiltered: BTreeMap<usize, String>,
     reports: u64,
     last_report: Option<Timestamp>,
 }
@@ -62,6 +64,21 @@ impl Clues {
     /// Whether the engine service listens for the reports of the server with this address.
     pub(super) fn is_reporting_server(&self, address: IpAddr, now: Timestamp) -> bool {
         self.reporting_servers.get(&address).is_some_and(|last| now.since(*last) < LASTS)
+    }
+
+    /// Notes whether the kernel has taken the filter of this sensor; returns whether that is news.
+    pub(super) fn note_filter(&mut self, sensor: usize, set: Result<(), String>) -> bool {
+        match set {
+            Ok(()) => self.unfiltered.remove(&sensor).is_some(),
+            Err(why) => self.unfiltered.insert(sensor, why).is_none(),
+        }
+    }
+
+    /// The warning about a sensor without its filter, and its remedy.
+    pub(crate) fn filter_warning(&self) -> Option<(String, String)> {
+        let why = self.unfiltered.values().next()?;
+        let remedy = "Run `sysctl -w net.core.optmem_max=131072`, and keep that in /etc/sysctl.d";
+        Some((format!("a sensor must read all traffic, and may miss attacks: {why}"), remedy.to_owned()))
     }
 
     /// Counts reports that were accepted.

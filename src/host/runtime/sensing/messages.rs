@@ -66,8 +66,8 @@ pub(super) enum Report {
         count: u64,
         reason: String,
     },
-    /// Something failed, and the sensor goes on.
-    Problem(String),
+    /// Whether the kernel has taken the capture's filter. The sensor goes on in either case.
+    Filter(Result<(), String>),
     /// The packets have ended, perhaps with an error.
     Ended(Result<(), String>),
 }

@@ -31,6 +31,8 @@ use crate::runtime::workers::worker::{Link, Starting};
 const STRIKES_EVERY: Duration = Duration::from_millis(500);
 /// How often active and flooded telephone systems are listed.
 const SYSTEMS_EVERY: Duration = Duration::from_secs(5);
+/// How often a filter is tried again that the kernel has refused.
+const FILTER_EVERY: Duration = Duration::from_secs(10);
 /// Frames between two checks of the clock under load.
 const FRAMES_AT_ONCE: u32 = 64;
 /// Orders that wait for the next packet at most; further ones wait in the host.
@@ -56,14 +58,6 @@ struct Watched {
 impl Watched {
     fn of(policy: &Policy) -> Self {
         Self { ports: policy.watched_ports(), has_marks: !policy.servers.is_empty() }
-    }
-
-    fn apply(&self, capture: &mut LiveCapture) -> anyhow::Result<()> {
-        capture.set_ports(&self.ports).context("capture the new ports")?;
-        if self.has_marks {
-            capture.show_marks(&self.ports)?;
-        }
-        Ok(())
     }
 }
 
@@ -266,6 +260,7 @@ fn watch_device(device: &str, starting: Starting, settings: Settings) -> anyhow:
 fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<()> {
     let (mut frames, mut is_alarmed) = (0, false);
     let mut watched = Watched { has_marks: false, ..sensor.watched.clone() };
+    let mut next_filter = Duration::ZERO;
     let is_attack = |finding: &Finding| matches!(finding, Finding::Attack(_));
     loop {
         let mut is_capture_empty = true;
@@ -292,11 +287,13 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
         if sensor.housekeeping()? == Due::Yes {
             sensor.lost = capture.lost().unwrap_or(sensor.lost);
         }
-        if watched != sensor.watched {
+        if watched != sensor.watched || (!capture.is_filtered() && next_filter <= sensor.next_report) {
             watched.clone_from(&sensor.watched);
-            if let Err(error) = watched.apply(capture) {
-                sensor.host.send(&Report::Problem(format!("{error:#}")))?;
-            }
+            next_filter = sensor.next_report + FILTER_EVERY;
+            let set = capture.watch(&watched.ports, watched.has_marks);
+            sensor
+                .host
+                .send(&Report::Filter(set.map_err(|error| format!("{:#}", anyhow::Error::from(error)))))?;
         }
     }
 }

@@ -187,6 +187,7 @@ impl Relay {
         loop {
             let next = self.tools.host.clocks.now().monotonic + START_EVERY;
             let error = self.run(socket, &mut subscriber).err().map(|error| format!("{error:#}"));
+            self.tools.shared.clues().note_filter(self.number, Ok(()));
             if self.is_stopped() {
                 self.tools.host.state.measures.set_tables(&self.name(), Default::default());
                 return self.tools.shared.set_systems(&self.name(), Vec::new());
@@ -334,7 +335,11 @@ impl Relay {
             Report::Refused { count, reason: error } => {
                 tracing::warn!(error, count, "refused reports of a telephone system");
             }
-            Report::Problem(error) => tracing::error!(device, error, "the sensor has a problem"),
+            Report::Filter(set) => {
+                if let (true, Err(error)) = (shared.clues().note_filter(self.number, set.clone()), set) {
+                    tracing::error!(device, error, "the sensor has a problem");
+                }
+            }
             Report::Ended(_) => {}
         }
     }

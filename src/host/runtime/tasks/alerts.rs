@@ -110,7 +110,10 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
         let all: Vec<_> = own.iter().chain(others).collect();
         [
             (AlertKind::Tls, clues.tls_warning(&all, now.wall)),
-            (AlertKind::Ports, clues.ports_warning(&policy, now.wall).map(without_remedy)),
+            (
+                AlertKind::Ports,
+                clues.filter_warning().or_else(|| clues.ports_warning(&policy, now.wall).map(without_remedy)),
+            ),
             (
                 AlertKind::NoReports,
                 own.as_ref()
