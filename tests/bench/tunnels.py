@@ -75,8 +75,8 @@ def own_ways(rack: Rack, network: str) -> dict[str, list[str]]:
     first, _, front = rack.hosts
     first.palisade(f"network add INSIDE 10.1.0.0/24 {'--nat' if network == 'nat' else ''}")
     for host, address in zip(rack.hosts, (NEAR, FAR, BEHIND)):
-        # Without a failover they need no lease, and stay on the network when `serve` has ended.
-        first.palisade(f"vps create on-{host.name} --host {host.name} --address {address} --memory 64M --copy-every off --failover manual")
+        first.palisade(f"vps create on-{host.name} --host {host.name} --address {address} --memory 64M --copy-every off --failover manual"
+                       "  # Without a lease they stay on the network when `serve` has ended.")
     first.palisade(f"vps forward add on-{front.name} udp {PORTS} --at {front.address}")
     near, far, behind = (host.first_process(f"on-{host.name}") for host in rack.hosts)
     return {"across": path(near, far, FAR, FAR), "forward": path(os.getpid(), behind, BEHIND, front.address)}
@@ -85,7 +85,9 @@ def own_ways(rack: Rack, network: str) -> dict[str, list[str]]:
 def measure(sender: Path, paths: list[str], options: argparse.Namespace) -> dict[str, float]:
     wait("both ways are open", lambda: not subprocess.run([sender, "1", "1", *paths], stdout=subprocess.DEVNULL, check=False).returncode, 60)
     turns = [[*map(float, line.split())] for line in run(sender, str(options.turns), str(options.packets), *paths).splitlines()]
-    return {"bare_ns": round(median(bare for bare, _ in turns) / 2), "times_bare": round(median(own / bare for bare, own in turns), 3)}
+    bare_ns, times_bare = round(median(bare for bare, _ in turns) / 2), round(median(own / bare for bare, own in turns), 3)
+    # A call has 50 packets of RTP a second in each direction.
+    return {"bare_ns": bare_ns, "times_bare": times_bare, "calls_a_core": round(1e9 / (100 * bare_ns * times_bare))}
 
 
 def bench(rack: Rack, network: str, options: argparse.Namespace) -> None:
