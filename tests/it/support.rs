@@ -35,16 +35,17 @@ pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> 
     let (deadline, longest) = (DEADLINE * deadlines, if deadlines == 1 { PAUSES.1 } else { LONG_PAUSE });
     // The channel has no messages: the receive timeout serves as a pause.
     let (_sender, pause) = mpsc::channel::<()>();
-    let (start, mut spent) = (Instant::now(), time_of_programs());
+    let (start, mut waited, mut spent) = (Instant::now(), Duration::ZERO, time_of_programs());
     while !reached() {
-        assert!(start.elapsed() < deadline, "not reached in {deadline:?}: {what}");
+        waited = start.elapsed();
+        assert!(waited < deadline, "not reached in {deadline:?}: {what}");
         let before = std::mem::replace(&mut spent, time_of_programs());
         let earned = ((spent - before) * PAUSE_PER_COST).min(LONG_PAUSE);
-        let _over = pause.recv_timeout((start.elapsed() / 15).clamp(PAUSES.0, longest).max(earned));
+        let _over = pause.recv_timeout((waited / 15).clamp(PAUSES.0, longest).max(earned));
     }
-    if deadline / 2 < start.elapsed() {
+    if deadline / 2 < waited {
         // Unlike `eprintln!`, this shows although the test passes.
-        writeln!(io::stderr(), "slow wait: {:.0?} of {deadline:?}: {what}", start.elapsed()).unwrap();
+        writeln!(io::stderr(), "slow wait: {waited:.0?} of {deadline:?}: {what}").unwrap();
     }
 }
 
