@@ -54,7 +54,7 @@ async def office(trial):
             return all([await trial.register(phone, account) == 200 for account, phone in enumerate(phones)])
 
         async def are_followed():
-            service = await work() and (await rows(trial, "settings", "endpoints"))[0]["service"]
+            service = await work() and (await trial.host.rows("/endpoints"))[0].get("service")
             return bool(service) and len(phones) <= (service["phones"] or service["at_least_phones"] or 0)
 
         trial.check("nine phones of an office are followed", await within(PATIENCE, are_followed, 1))
@@ -79,9 +79,9 @@ async def crowds(place, program):
         trial.check("ten phones register through one port of a proxy", all(works))
 
         async def is_listed():
-            return any(row["accounts"] == 8 for row in await rows(trial, "partners", "list", PROXY))
+            return any(row["accounts"] == 8 for row in await trial.host.rows(f"/partners?q={PROXY}"))
 
-        trial.check("partners list shows its standing", await within(PATIENCE, is_listed))
+        trial.check("partners list shows its standing", await within(PATIENCE, is_listed) and bool(await rows(trial, "partners", "list", PROXY)))
         await trial.host.restart()
         await guess_behind(trial, proxy)
         trial.check("after a restart, a guesser behind it cuts nobody off", await is_spared(trial, proxy, 0))

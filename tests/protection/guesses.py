@@ -92,7 +92,7 @@ class Guesses:
         return outcome
 
     async def is_reported(self, address):
-        return address in await self.host.command("attacks", f"from:{address}", "--format", "jsonl")
+        return any(attack["source"] == address for attack in await self.host.rows(f"/attacks?q=from:{address}"))
 
     async def rehearse(self, case, system):
         async def never(*_):

@@ -2,16 +2,18 @@
 
 import asyncio
 import contextlib
-import json
+import itertools
+import math
 import re
 import time
 from pathlib import Path
 
-from lab import LONG, SetupError, run, within
+from lab import LONG, SetupError, ask_api, run, within
 
 DROPPING_SET = re.compile(r"set (?:blocked|provisional|soft|narrow|denied|system_ports|around_phones)4 \{(.*?)\n\t\}", re.DOTALL)
 SPARED_SET = re.compile(r"set spared_phones4 \{(.*?)\n\t\}", re.DOTALL)
 LOOK_AFTER = 0.2
+ROWS_A_PAGE = 200
 # An address, perhaps a system, perhaps a port.
 ELEMENT = re.compile(r"(\d+\.\d+\.\d+\.\d+)(?: \. \d+\.\d+\.\d+\.\d+)?(?: \. (\d+))?")
 
@@ -22,7 +24,7 @@ class Host:
         run(self.program, "cluster", "init", "--out", lab.folder / "cluster",
             "--host", "pbx=127.0.0.1:7100", "--device", "eth0")
         self.configuration = lab.folder / "cluster/pbx/palisade.toml"
-        self.process = None
+        self.data, self.process = self.configuration.with_name("data"), None
         self.dropped, self.spared, self.next_look, self.looking = set(), set(), 0, asyncio.Lock()
 
     async def start(self):
@@ -34,7 +36,8 @@ class Host:
             self.check()
             # The sensor starts after the firewall.
             is_watching = captures < log.read_text().count("capture started")
-            return is_watching and "enforcing" in (await self.ask("cluster", "status"))[1]
+            cluster = is_watching and await self.get("/cluster")
+            return cluster and any((host.get("firewall") or {}).get("mode") == "enforcing" for host in cluster["hosts"])
 
         if not await within(LONG, enforces, 0.2):
             raise self.lab.failure("palisade", "does not enforce")
@@ -57,9 +60,22 @@ class Host:
             raise SetupError(f"palisade {' '.join(words)}: {said}")
         return said
 
-    async def blocks(self, *options):
-        said = await self.command("blocks", *options, "--format", "jsonl")
-        return [json.loads(line) for line in said.splitlines() if line.startswith("{")]
+    async def get(self, path):
+        return await asyncio.to_thread(
+            ask_api, self.process.pid, "127.0.0.1", path, data=self.data, ca=self.configuration.with_name("ca.pem"), seconds=LONG)
+
+    async def rows(self, path):
+        if not (answer := await self.get(path)):
+            raise self.lab.failure("palisade", f"does not answer GET {path}")
+        return answer["items"]
+
+    async def blocks(self, most=math.inf):
+        """The newest come first. One that comes meanwhile can make another appear twice."""
+        found = []
+        for page in itertools.count(1):
+            found += await self.rows(f"/blocks?per={ROWS_A_PAGE}&page={page}")
+            if len(found) < page * ROWS_A_PAGE or most <= len(found):
+                return found
 
     async def rationed(self):
         """The packets that the kernel dropped because a system counts as flooded."""

@@ -10,9 +10,12 @@ Neither namespace has a way out of this machine.
 import asyncio
 import contextlib
 import ctypes
+import http.client
+import json
 import os
 import shutil
 import signal
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -26,6 +29,8 @@ JUDGE = "172.16.255.1"
 # Seconds for what must happen anyway. Only a fault uses them up.
 LONG = 60
 SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+CLONE_NEWNET = 0x40000000
+LIBC = ctypes.CDLL(None)
 
 
 class SetupError(Exception):
@@ -37,6 +42,30 @@ def run(*words, given=None):
     if done.returncode:
         raise SetupError(f"{' '.join(map(str, words))}: {done.stderr or done.stdout}")
     return done.stdout
+
+
+@contextlib.contextmanager
+def inside(process):
+    """Puts this thread into the network namespace of a process."""
+    with open("/proc/thread-self/ns/net") as own, open(f"/proc/{process}/ns/net") as other:
+        if LIBC.setns(other.fileno(), CLONE_NEWNET):
+            raise SetupError(f"cannot enter the network of process {process}")
+        try:
+            yield
+        finally:
+            LIBC.setns(own.fileno(), CLONE_NEWNET)
+
+
+def ask_api(process, address, path, *, data, ca, seconds):
+    """The answer to a GET in the network of a process, or None. Waits use it, since a start of the CLI costs far more."""
+    try:
+        token, tls = (data / "local-token").read_text().strip(), ssl.create_default_context(cafile=ca)
+        with inside(process), contextlib.closing(http.client.HTTPSConnection(address, 8443, timeout=seconds, context=tls)) as api:
+            api.request("GET", f"/api/v1{path}", headers={"authorization": f"Bearer {token}"})
+            answer = api.getresponse()
+            return json.load(answer) if answer.status == 200 else None
+    except (OSError, http.client.HTTPException):
+        return None
 
 
 async def within(seconds, reached, pause=0.05):
@@ -61,7 +90,7 @@ class Lab:
         self.connect()
         # Before any socket or thread exists, so that no packet can start from another place.
         with open(f"/run/netns/{self.outside}") as space:
-            if ctypes.CDLL(None).setns(space.fileno(), 0):
+            if LIBC.setns(space.fileno(), 0):
                 raise SetupError(f"cannot enter {self.outside}")
 
     def connect(self):

@@ -16,6 +16,7 @@ import argparse
 import asyncio
 import contextlib
 import itertools
+import math
 import time
 from collections import defaultdict, deque
 from collections.abc import AsyncIterator
@@ -198,8 +199,8 @@ class Offices:
             return ""
         return f"{outcome.count} passwords checked, {budget} allowed"
 
-    async def list_blocks(self, *options: str) -> None:
-        for block in await self.host.blocks(*options):
+    async def list_blocks(self, most: float = math.inf) -> None:
+        for block in await self.host.blocks(most):
             self.blocks[block["address"]].add(f"{block['rule']}, {block['evidence']}, {block['scope']}")
             if block["sanction"] == "permanent":
                 self.permanent.add(block["address"])
@@ -210,9 +211,9 @@ class Offices:
             scan = sip.request("OPTIONS", "100", (scanner, 5060), SYSTEM)
             scan.headers["User-Agent"] = "friendly-scanner"
             send_raw((scanner, 5060), SYSTEM, bytes(scan))
-            # Each list starts a process, so the offices that wait share one.
+            # The offices that wait meanwhile share the next scanner.
             await asyncio.sleep(1)
-            await self.list_blocks("--limit", "200")
+            await self.list_blocks(most=200)
             return scanner in self.blocks
 
         asked_at = time.monotonic()

@@ -7,7 +7,6 @@ Needs root. Exits with 1 if a check fails, and with 2 if it cannot run.
 import argparse
 import asyncio
 import contextlib
-import json
 import re
 import stat
 
@@ -148,23 +147,13 @@ class Trial:
         (self.asterisk.etc / "pjsip.conf").write_text(pjsip_conf())
         (self.asterisk.etc / "extensions.conf").write_text(DIALPLAN)
         self.phones = [lines.enter_context(Phone(account)) for account in ACCOUNTS]
-        self.data = self.host.configuration.parent / "data"
 
     def check(self, what, holds, seen=""):
         self.failed += not holds
         print(f"{'ok' if holds else 'FAILED'}: {what}" + (f": {seen}" if seen else ""))
 
-    async def get(self, path):
-        token = (self.data / "local-token").read_text().strip()
-        status, said = await self.lab.ask(
-            "curl", "-sSf", "--noproxy", "*", "--cacert", self.host.configuration.with_name("ca.pem"),
-            "-H", f"Authorization: Bearer {token}", f"https://127.0.0.1:8443/api/v1{path}")
-        if status:
-            raise SetupError(f"GET {path}: {said}")
-        return json.loads(said)["items"]
-
     async def service(self):
-        return (await self.get("/endpoints"))[0].get("service") or {"phones": None, "calls": None, "trunks": []}
+        return (await self.host.rows("/endpoints"))[0].get("service") or {"phones": None, "calls": None, "trunks": []}
 
     async def console(self, line):
         return (await self.lab.ask(*self.asterisk.command("-rx", line)))[1]
@@ -237,7 +226,7 @@ class Trial:
         await self.start()
         await self.register(lines)
         await self.compare("phones that expire, sign off, move or share an account", 36, 0)
-        lapsed = sorted(row["account"] for row in await self.get(f"/phones?system={SYSTEM}") if not row["registered"])
+        lapsed = sorted(row["account"] for row in await self.host.rows(f"/phones?system={SYSTEM}") if not row["registered"])
         self.check("the expired ones are listed as lapsed", lapsed == ACCOUNTS[2:5], lapsed)
         held = [(phone, await phone.call(number, 200))
                 for phone, number in zip(self.phones[11:15], (ANSWERS, ANSWERS, "115", "116"), strict=True)]
@@ -248,7 +237,7 @@ class Trial:
             (trunk["registrar"], trunk["state"], trunk["status"]) for trunk in service["trunks"]])
         await self.host.restart()
         await self.compare("after a restart of Palisade", 36, 4)
-        mode = stat.S_IMODE((self.data / "phones").stat().st_mode)
+        mode = stat.S_IMODE((self.host.data / "phones").stat().st_mode)
         self.check("only its user can read the file", mode == 0o600, oct(mode))
         await self.make_calls(calls - calls // 2)
         for phone, bye in held[1:3]:
@@ -261,7 +250,7 @@ class Trial:
     async def damage_file(self):
         self.host.process.terminate()
         await asyncio.to_thread(self.host.process.wait, LONG)
-        file = self.data / "phones"
+        file = self.host.data / "phones"
         file.write_bytes(file.read_bytes()[:-20])
         await self.host.start()
         await self.phones[0].sign_on(3600)
