@@ -57,8 +57,6 @@ from switchboard import (
 # isort: split
 from asterisk import LAYOUT
 
-EVERY = "--every 1m --no-measure --failover automatic"
-JOB = f"replication add copy --to h2 {EVERY}"
 # Many gaps between calls pass before it. A drain that sees none would otherwise take half an hour to fail.
 DEADLINE = "3m"
 
@@ -81,12 +79,6 @@ def create_many(rack: Rack, count: int, options: str) -> None:
     wait("all servers run", lambda: [server["state"] for server in rack.hosts[0].servers()] == ["running"] * count, pause=1)
 
 
-def protect(rack: Rack) -> None:
-    rack.hosts[0].palisade(JOB)
-    for _ in ("full", "incremental"):
-        rack.when_free("replication run copy")
-
-
 def deaths(rack: Rack, rounds: int, prepare: Callable[[int], object]) -> Iterator[tuple[int, float]]:
     """Cuts the power of h1, which leads in every second round. Yields the round and the time of the cut."""
     for turn in range(rounds):
@@ -95,7 +87,7 @@ def deaths(rack: Rack, rounds: int, prepare: Callable[[int], object]) -> Iterato
             rack.when_free("vps failback --all-of h1")
         rack.lead(rack.hosts[turn % 2 * 2])
         prepare(turn)
-        rack.when_free("replication run copy")
+        rack.copy_routinely()
         died = time.monotonic()
         rack.hosts[0].power_off()
         yield turn, died
@@ -104,7 +96,6 @@ def deaths(rack: Rack, rounds: int, prepare: Callable[[int], object]) -> Iterato
 def death(rack: Rack, options: argparse.Namespace) -> Row:
     """All systems run on h1, and die together."""
     board = Switchboard(rack, options.systems, options.phones, options.guest)
-    protect(rack)
 
     def called_in(turn: int) -> list[Extension]:
         return [own for own in board.extensions if own.returns_at_once or turn < options.patient_rounds]
@@ -123,14 +114,15 @@ def death(rack: Rack, options: argparse.Namespace) -> Row:
 def move(rack: Rack, options: argparse.Namespace) -> Row:
     """The reference guest goes back and forth between its host and its target, while all its phones are dialled."""
     board = Switchboard(rack, [REFERENCE], options.phones, options.guest)
-    protect(rack)
+    rack.copy_routinely()
     seconds: dict[str, list[float]] = {}
     for turn in range(options.rounds):
         rack.settle()
         board.make_ready(board.extensions)
+        target = rack.hosts[0].standby_of(REFERENCE)
         began = time.monotonic()
         board.dialler.dial([own.line for own in board.extensions], math.inf)
-        rack.when_free(f"vps move {REFERENCE} --to h{2 - turn % 2}")
+        rack.when_free(f"vps move {REFERENCE} --to {target}")
         board.await_rings(board.extensions, time.monotonic())
         rings = {own.phone.kind: [at for at in own.line.rings if began < at] for own in board.extensions}
         rings["all"] = [at for times in rings.values() for at in times]
@@ -156,7 +148,6 @@ def many(rack: Rack, options: argparse.Namespace) -> Row:
         return time.monotonic()
 
     create_many(rack, options.servers, "--template registrar --memory 128M")
-    protect(rack)
     return {"seconds": [await_all(turn) - died for turn, died in deaths(rack, options.rounds, await_all)]}
 
 
@@ -165,7 +156,7 @@ def upgrade(rack: Rack, options: argparse.Namespace) -> Row:
     address = create_system(rack, "pbx", REFERENCE, options.guest)
     with Caller(0, address, length=2, pause=0.5) as short:
         short.await_answer(0)
-        protect(rack)
+        rack.copy_routinely()
         with Caller(1, address, length=3600, pause=0.5) as long:
             began = long.await_answer(0)
             for host in rack.hosts:
@@ -183,15 +174,14 @@ def upgrade(rack: Rack, options: argparse.Namespace) -> Row:
 
 
 def drain(rack: Rack, options: argparse.Namespace) -> Row:
-    """Each host has a system, whose caller leaves gaps at other times. The next host has its recovery points."""
+    """Each host has a system, whose caller leaves gaps at other times."""
     first, callers = rack.hosts[0], []
     with contextlib.ExitStack() as calling:
         for place, host in enumerate(rack.hosts):
             name, system = f"pbx{host.number}", options.systems[place % len(options.systems)]
             address = create_system(rack, name, system, options.guest, host)
             callers.append(calling.enter_context(Caller(place, address, length=10 + 3 * place, pause=8)))
-            first.palisade(f"replication add {name} --vps {name} --to h{host.number % 3 + 1} {EVERY}")
-            rack.when_free(f"replication run {name}")
+        rack.copy_routinely()
         for caller in callers:
             caller.await_answer(0)
         began, seconds = time.monotonic(), []
@@ -245,7 +235,7 @@ def writing(rack: Rack, options: argparse.Namespace) -> Row:
     create_copied(rack, options.servers)
     for name in rack.addresses:
         first.inside(name, "sh", "-c", "while :; do head -c 4096 /dev/urandom >>/record; sleep 10; done </dev/null >/dev/null 2>&1 &")
-    first.palisade("readiness defaults --copy-every 1m")
+    first.palisade("readiness defaults --copy-every 1m  # The shortest cycle costs most.")
     time.sleep(60)
     began, before, whole = time.monotonic(), processor_seconds(first), busy_seconds()
     time.sleep(60 * options.rounds)

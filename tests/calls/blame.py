@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import functools
+import itertools
 import time
 from collections import Counter
 from collections.abc import Iterator
@@ -98,15 +99,16 @@ def score(lab: Hoster, name: str, judged: list[tuple[Call, Row]]) -> int:
 
 def planted(lab: Hoster, server: Server) -> None:
     calls = []
-    for each in (2, 2, 2, 1):
+    for each in (2, 1) if lab.is_brief else (2, 2, 2, 1):
         calls += place([*(faulty(lab, server, side, fault) for side in ("phone", "carrier") for fault in PEER_FAULTS * each),
                         *(ordinary(lab, server) for _ in range(5))])
-    for side, count in (("uplink", 10), ("server", 10), ("uplink", 5), ("server", 5)):
+    for count, side in itertools.product((5,) if lab.is_brief else (10, 5), ("uplink", "server")):
         time.sleep(FINAL_AFTER)
         calls += all_suffer(lab, server, side, count)
     judged = list(zip(calls, server.records(calls), strict=True))
-    with lab.checks.that(f"the right side is blamed for {RIGHT_OF_100} of 100 faults"):
-        require(RIGHT_OF_100 <= score(lab, f"{server.kind}-faults", [pair for pair in judged if pair[0].blame]), "too few")
+    faults = [pair for pair in judged if pair[0].blame]
+    with lab.checks.that(f"the right side is blamed for {RIGHT_OF_100} % of {len(faults)} faults"):
+        require(RIGHT_OF_100 * len(faults) <= 100 * score(lab, f"{server.kind}-faults", faults), "too few")
     with lab.checks.that("nobody is blamed for the clean calls beside them"):
         beside = [pair for pair in judged if not pair[0].blame]
         expect("right", score(lab, f"{server.kind}-beside", beside), len(beside))
@@ -115,11 +117,11 @@ def planted(lab: Hoster, server: Server) -> None:
 
 
 def clean(lab: Hoster, server: Server) -> None:
-    calls = [call for _ in range(5) for call in place(featured(lab, server, feature) for feature in FEATURES * 2)]
+    calls = [call for _ in range(1 if lab.is_brief else 5) for call in place(featured(lab, server, feature) for feature in FEATURES * 2)]
     require(all(RATE < peer.audio.heard for call in calls for peer in call.peers), "the server has not carried the audio of every call")
     judged = list(zip(calls, server.records(calls), strict=True))
-    with lab.checks.that("nobody is blamed in 100 clean calls"):
-        expect("right", score(lab, f"{server.kind}-clean", judged), 100)
+    with lab.checks.that(f"nobody is blamed in {len(calls)} clean calls"):
+        expect("right", score(lab, f"{server.kind}-clean", judged), len(calls))
     with lab.checks.that("each has its two legs, its length and the side that has ended it"):
         for call, record in judged:
             expect(f"the legs of {record['id']}", [(leg["address"], leg["side"]) for leg in record["legs"]],

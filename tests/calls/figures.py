@@ -147,7 +147,7 @@ def softphones(lab: Hoster, server: Server) -> None:
                 lab.folder / f"phone-{server.kind}-{own}", undo.enter_context(Office(f"10.77.0.{200 + 10 * server.place + own}")),
                 server.address, own))) for own, program in enumerate(programs, 6 + 2 * turn))
             wait("the phones register", lambda accounts=frozenset((caller.account, callee.account)): accounts <= {
-                phone["account"] for phone in lab.rows(f"vps phones {server.name}")}, 30)
+                phone["account"] for phone in lab.host.read(f"/vps/{server.name}/phones")["items"]}, 30)
             caller.order("soundcard use files")
             caller.order(f"play {callee.folder}/voice.wav")
             title = f"Linphone and baresip, encryption {caller.encryption}"

@@ -21,9 +21,6 @@ import templates
 from checks import Checks, expect
 from peers import Call, Peer
 from rack import (
-    GATEWAY,
-    GATEWAY_MAC,
-    HOOKS,
     PATIENCE,
     TESTS,
     Failure,
@@ -106,14 +103,15 @@ class Server:
                   "machine": f"--image {TOOLS}/reference-machine --engine qemu --allow-emulation --pool machines"}
         host.palisade(f"partition add {customer}")
         before = lab.ports()
-        self.address = lab.create(self.name, f"--partition {customer} --network LAN --memory 768M --grace 10 --copy-every off "
-                                  f"--failover manual {source.get(kind, f'--template {kind}')}", "Vb7-kq2-Lm9x")
+        self.address = lab.create(self.name, f"--partition {customer} --network LAN --memory 768M --grace 10 "
+                                  f"{source.get(kind, f'--template {kind}')}", "Vb7-kq2-Lm9x")
         [self.port] = lab.ports() - before
         self.ipv6 = f"fd77::{self.address.rpartition('.')[2]}"
         if kind in SYSTEMS:
             self.follow_priority()
             host.palisade(f"vps address add {self.name} --network LAN6 --address {self.ipv6}")
-            wait("the IPv6 address is usable", lambda: self.ipv6 in host.inside(self.name, "ip", "address", "show", "-tentative"))
+            in_its_network = ("nsenter", f"--target={host.first_process(self.name)}", "--net")
+            wait("the IPv6 address is usable", lambda: self.ipv6 in run(*in_its_network, "ip", "address", "show", "-tentative"))
             host.inside(self.name, "tee", f"/etc/{kind}/accounts", given="".join(
                 f"{account} {sip.password_of(account)}\n" for account in (*OFFICE, *SINGLE, *SINGLE_IPV6)))
         if kind != "busybox":
@@ -166,8 +164,9 @@ class Server:
         return self.lab.host.read(f"/calls?vps={self.name}")["gaps"]
 
     def ended(self) -> dict[str, Row]:
-        """The calls that are over, by the Call-ID of the caller."""
-        return {row["legs"][0]["call_id"]: row for row in self.calls() if row["state"] not in ("ringing", "talking")}
+        """Of the newest 200 calls those that are over, by the Call-ID of the caller."""
+        rows = self.lab.host.read(f"/calls?vps={self.name}&limit=200")["items"]
+        return {row["legs"][0]["call_id"]: row for row in rows if row["state"] not in ("ringing", "talking")}
 
     def records(self, calls: list[Call]) -> list[Row]:
         """The final record of each of these calls."""
@@ -199,6 +198,8 @@ class Server:
 
 class Hoster(Rack):
     host: Host
+    # With fewer calls of each kind.
+    is_brief = False
 
     def __init__(self, program: Path, parent: Path, seed: int) -> None:
         super().__init__(program, parent)
@@ -206,15 +207,12 @@ class Hoster(Rack):
         self.servers: dict[str, Server] = {}
 
     def open(self) -> None:
-        run("ip", "-batch", "-", given=f"""link set lo up
-            link add switch address {GATEWAY_MAC} up type bridge mcast_snooping 0
-            address add {GATEWAY}/24 dev switch
+        self.add_switch()
+        run("ip", "-batch", "-", given="""link set switch type bridge mcast_snooping 0
             address add fd77::fe/64 dev switch nodad
             route add local 198.18.0.0/15 dev lo""")
         # As a router does, it asks for neighbours with its own address.
         Path("/proc/sys/net/ipv4/conf/switch/arp_announce").write_text("2")
-        chains = (f"add chain bridge rack {hook} {{ type filter hook {hook} priority 0; }}" for hook in HOOKS)
-        run("nft", "; ".join(["add table bridge rack", *chains]))
         self.host = self.add_host(POOL)
         self.host.palisade("network add LAN6 fd77::/64 --bridge br0 --gateway fd77::fe")
 

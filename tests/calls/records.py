@@ -58,13 +58,15 @@ def share(lab: Hoster) -> None:
         expect("--failed", [row["to"] for row in server.calls("--failed")], ["999"])
     with lab.checks.that("the loss is counted to the packet"):
         eventually("packets and loss", lambda: [
-            (stream["packets"], stream["lost"]) for row in server.calls("--account 100") for stream in row["legs"][0]["streams"]
-            if stream["inbound"]], [(108, 42)])
+            (stream["packets"], stream["lost"]) for row in server.ended().values() for stream in row["legs"][0]["streams"]
+            if row["from"] == "100" and stream["inbound"]], [(108, 42)])
+        expect("--account", [row["from"] for row in server.calls("--account 100")], ["100"])
     with lab.checks.that("the accounts that fail are listed"):
         eventually("accounts", lambda: {row["account"]: (row["status"], row["cause"]) for row in lab.rows(f"vps phones {server.name} --failing")},
                    {"104": (401, "wrong_password"), "204": (401, "password_or_account")})
     with lab.checks.that("passwords, keys, texts and DTMF are blanked"):
-        private.is_blanked_in(wait("the trace is whole", lambda: "BYE sip:" in (text := texts(server.trace("--account 103"))) and text))
+        wait("the trace is whole", lambda: "BYE sip:" in texts(lab.host.read(f"/calls/trace?vps={server.name}&account=103")["messages"]))
+        private.is_blanked_in(texts(server.trace("--account 103")))
     lab.remove_customer(server)
 
 

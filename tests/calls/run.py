@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Makes real calls through real telephone systems, and judges what Palisade says of them.
 
-    tests/calls/run.py --palisade target/fast/palisade [--seed 2] [--systems kamailio] [SCENARIO...]
-    tests/calls/run.py --palisade target/fast/palisade --keep [--port 8443]
+    tests/calls/run.py --palisade target/release/palisade [--seed 2] [--systems kamailio] [SCENARIO...]
+    tests/calls/run.py --palisade target/release/palisade --keep [--port 8443]
 
 Needs root. README.md describes the scenarios. Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
@@ -51,6 +51,7 @@ def main() -> int:
     parser.add_argument("--palisade", type=Path, required=True)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--systems", choices=SYSTEMS, action="append", help="default: both")
+    parser.add_argument("--brief", action="store_true", help="20 clean calls and 40 faults in place of 100 each, still of every kind")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for the evidence of a failure")
     parser.add_argument("--keep", action="store_true", help="judge nothing, and stay up for a browser")
     parser.add_argument("--port", type=int, default=0, help="of the console with --keep; default: a free one")
@@ -63,6 +64,7 @@ def main() -> int:
         templates.fetch(options.palisade, template)
     door = socket.create_server(("127.0.0.1", options.port)) if options.keep else None
     with Hoster(options.palisade, options.dir, options.seed) as lab:
+        lab.is_brief = options.brief
         try:
             lab.open()
             if door:

@@ -26,7 +26,7 @@ def commit(lab: Room) -> None:
     """A commit is what a database does with its log: it overwrites a block, and syncs it."""
     folders = {"bare": mount_bare_image(lab, "bare", "notreelog"), "usual": mount_bare_image(lab, "usual", "treelog")}
     for name, pool in (("shared", "shared"), ("local", LOCAL)):
-        lab.create(name, f"{SMALL} --pool {pool} --disk 1G --copy-every off")
+        lab.create(name, f"{SMALL} --pool {pool} --disk 1G --copy-every off  # A copy would slow the local pool alone.")
         folders[name] = f"/proc/{lab.host.first_process(name)}/root"
         lab.sh(name, "touch /log")
     times: dict[str, list[float]] = {name: [] for name in folders}

@@ -9,11 +9,11 @@ from storage import POOL
 def heirs(lab: Room) -> None:
     dead = lab.hosts[2]
     for name in ("moved", "taken"):
-        lab.create(name, f"{SMALL} --pool shared --failover manual --copy-every off", host=dead.name)
+        lab.create(name, f"{SMALL} --pool shared --failover manual --copy-every off  # The takeover is by hand, from one known copy.", host=dead.name)
         lab.write(name, "older", is_synced=True)
     lab.do("vps snapshot moved before")
     lab.do(f"vps move moved --to h1 --pool {LOCAL}")
-    lab.do("vps set taken --copy-every 1h")
+    lab.do("vps set taken --copy-every 1h  # The defaults copy no server in Ceph.")
 
     def points(kind: str) -> list[str]:
         return [own["id"] for own in lab.host.read("/vps/taken/points")["items"] if own["kind"] == kind]

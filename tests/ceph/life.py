@@ -13,12 +13,11 @@ from storage import POOL
 
 def share(lab: Room) -> None:
     with lab.that("a container is made in the shared pool"):
-        lab.create("pbx", f"{SMALL} --pool shared --failover manual", host="h3")
+        lab.create("pbx", f"{SMALL} --pool shared", host="h3")
         lab.write("pbx", "older", is_synced=True)
     dead, server = lab.hosts[2], lab.server("pbx")
     clients = lab.ceph.clients(image_of(server))
     with lab.that("after a power cut it runs elsewhere with its newest write, and its former client is fenced"):
-        lab.when_free("vps set pbx --failover automatic")
         lab.await_safety("pbx")
         lab.write("pbx", "newest", is_synced=True)
         dead.power_off()
@@ -135,7 +134,7 @@ def copies(lab: Room) -> None:
 
 
 def restarts(lab: Room) -> None:
-    lab.do("vps set pbx --failover manual")
+    lab.do("vps set pbx --failover manual  # The server must wait for its host.")
     host = lab.host_of("pbx")
     with lab.that("a server runs on through a restart of the engine service"):
         first = host.first_process("pbx")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs servers in a pool of a real Ceph, and breaks their hosts and that Ceph.
 
-    tests/ceph/run.py --palisade target/fast/palisade [--count 40] [SCENARIO...]
+    tests/ceph/run.py --palisade target/release/palisade [--count 40] [SCENARIO...]
 
 Needs root. README.md describes the scenarios. Exits with 1 if the product fails, and with 2 if the test cannot run.
 """

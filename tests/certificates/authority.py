@@ -64,7 +64,7 @@ class Lab(Rack):
         run("mount", "--make-rprivate", "/")
         run("mount", "--bind", resolver, "/etc/resolv.conf")
         self.callback(run, "umount", "--lazy", "/etc/resolv.conf")
-        self.start("[alerts]\npatience_seconds = 1")
+        self.start("[alerts]\npatience_seconds = 1  # Some certificates here last only 75 s.")
         run(*f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pebble -addext subjectAltName=IP:{GATEWAY} -keyout {key} -out {self.own}".split())
         (self.folder / "pebble.json").write_text(json.dumps({"pebble": {
             "listenAddress": f"{GATEWAY}:{PEBBLE}", "managementListenAddress": f"{GATEWAY}:{MANAGEMENT}", "certificate": str(self.own),

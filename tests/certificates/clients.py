@@ -52,8 +52,9 @@ def telephone(lab: Lab, template: str) -> None:
         print("   ", lab.do(f"certificate add {PBX} --for pbx"), end="")
         expect("the state, and whether it registers", (lab.listed(PBX)["state"], registers()), ("in_use", True))
     caller = lab.enter_context(contextlib.closing(PatientBaresip(lab.folder / "phone-0", office, f"{address}:5061", 0, "tls")))
-    lab.do("readiness defaults --copy-every 1h")
-    lab.when_free("server copy pbx")
+    lab.copy_routinely()
+    lab.do("replication pause default_copies  # The failover must start from a copy from before the renewal.")
+    lab.settle()
     with lab.that("a call over TLS goes on through a renewal, and no phone loses its connection"):
         start, first = caller.log.stat().st_size, lab.listed(PBX)["serial"]
         caller.order("dial", f"sip:600@{caller.domain()}")

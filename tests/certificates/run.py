@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Gets certificates from pebble for three hosts and their servers.
 
-    tests/certificates/run.py --palisade target/fast/palisade [SCENARIO...]
+    tests/certificates/run.py --palisade target/release/palisade [SCENARIO...]
 
 Needs root. Exits with 1 if the product fails.
 """

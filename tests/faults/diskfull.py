@@ -30,7 +30,8 @@ from common import allow_plain_requests, fail, until
 # Log files, spare files and the reserve grow to 64 MiB each, and each round needs a few more of them.
 DISK_BYTES = 1 << 30
 CLIENTS = 8
-PORT = 25801
+# Below the ports that the tests in tests/it draw, which may run meanwhile.
+PORT = 15801
 WAIT = 240
 # Consecutive refusals after which the host counts as out of space.
 REFUSALS = 40

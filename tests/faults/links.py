@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Breaks the way of a call at every link, one at a time, and compares what Palisade shows with what the phones find.
 
-    tests/faults/links.py --palisade target/fast/palisade [LINK ...]
+    tests/faults/links.py --palisade target/release/palisade [LINK ...]
 
     three baresip ── office's line ── uplink ── bridge ── port ── reference guest ── trunk ── carrier
 
@@ -347,7 +347,8 @@ class Lab:
         self.strangers = (f"{OFFICE.rpartition('.')[0]}.{last}" for last in range(100, 250))
         write_countries(countries := rack.folder / "countries.mmdb")
         run("ip", "link", "add", "cluster", "up", "type", "bridge")
-        rack.start(f'[geo]\ndatabase = "{countries}"\n[outside]\nallow = ["{GATEWAY}/32"]', pool="6G", kind=SplitHost)
+        rack.start(f'[geo]\ndatabase = "{countries}"  # The office needs a country.\n'
+                   f'[outside]\nallow = ["{GATEWAY}/32"]  # The feed has a private address.', pool="6G", kind=SplitHost)
         self.carrier = rack.enter_context(OutboundCarrier())
         # The server's host, and one that is asked about it.
         self.host, self.other = rack.hosts[0], rack.hosts[2]
@@ -355,8 +356,7 @@ class Lab:
         self.host.palisade(f"vps create {SERVER} --partition {CUSTOMER} --host h1 --network LAN --address {ADDRESS} --disk 1G "
                            f"--image {guest.resolve()} --memory 384M --grace 30 --root-password-stdin", "Vb7-kq2-Lm9x")
         self.inside(SET_UP)
-        self.do("replication add standby --to h2 --every 24h --failover manual --no-measure")
-        rack.when_free("replication run standby")
+        rack.copy_routinely()
         for place in range(3):
             self.phones.append(Caller(rack.folder / f"phone-{place}", place, self.calls))
             rack.callback(self.phones[-1].close)
@@ -369,8 +369,8 @@ class Lab:
         self.host.inside(SERVER, "sh", given=script)
 
     def look(self) -> View:
-        alerts = [json.loads(line) for line in self.do("alerts --format jsonl").splitlines()]
-        return View(json.loads(self.do(f"vps show {SERVER} --format json")), [own for own in alerts if own["kind"] in SIDE_OF])
+        alerts = self.other.read("/alerts")["items"]
+        return View(self.other.read(f"/vps/{SERVER}?usage=false"), [own for own in alerts if own["kind"] in SIDE_OF])
 
     def calls_since(self, moment: float) -> list[Call]:
         if not all(phone.thread.is_alive() for phone in self.phones):
@@ -405,6 +405,12 @@ class Lab:
         run("ip", "link", "set", host.name, "down")
         yield
         run("ip", "link", "set", host.name, "up")
+
+    def uplink_without_failover(self) -> Iterator[None]:
+        self.do(f"vps set {SERVER} --failover manual  # The server would leave the break behind, as in `failover-uplink`.")
+        yield from self.uplink()
+        wait("the alert about the uplink ends", lambda: "uplink-down" not in self.look().kinds, pause=1)
+        self.do(f"vps set {SERVER} --failover default")
 
     def bridge(self) -> Iterator[None]:
         self.host.run("ip", "link", "delete", "br0")
@@ -523,7 +529,7 @@ OFF_NETWORK, REPAIRED, SPARED = ("server-off-network", "server-failed"), "Palisa
 # In the order of a run. The office is first: phones that have come and gone before raise no alert.
 LINKS = {
     "office": Link(Lab.office_line, ("phones-gone",)),
-    "uplink": Link(Lab.uplink, ("uplink-down",), LASTS_WITHOUT_TRUNK),
+    "uplink": Link(Lab.uplink_without_failover, ("uplink-down",), LASTS_WITHOUT_TRUNK),
     "bridge": Link(Lab.bridge, OFF_NETWORK, LASTS_WITHOUT_TRUNK, REPAIRED),
     "port": Link(Lab.port, OFF_NETWORK, LASTS_WITHOUT_TRUNK, REPAIRED),
     # The port's other end, which Palisade cannot repair.
@@ -655,8 +661,7 @@ class Trial:
     def play(self) -> str:
         lab, mac = self.lab, ""
         if self.link.fails_over:
-            lab.do("replication set standby --failover automatic")
-            lab.rack.when_free("replication run standby")
+            lab.rack.copy_routinely()
             # The slowest case: a leader that hangs has to be replaced first.
             lab.rack.lead(lab.host)
             lab.other = next(host for host in reversed(lab.rack.hosts) if host is not lab.host)
@@ -684,7 +689,8 @@ def play(rack: Rack, options: argparse.Namespace, logs: Path) -> list[str]:
     began, lab, failed = time.monotonic(), Lab(rack, options.guest), []
     wait("the phones' calls work", lambda: lab.has_worked(began, WORKS_FOR), 60)
     wait("the server is shown as fine, without an alert", lambda: (view := lab.look()).is_fine and not view.kinds, 60, pause=1)
-    for name in [name for name in LINKS if name in (options.named or LINKS)]:
+    names = [name for name in LINKS if name in (options.named or LINKS)]
+    for name in names[options.half - 1::2] if options.half else names:
         trial = Trial(lab, LINKS[name], options.limit)
         try:
             print(f"{name:18} {trial.play()}", flush=True)
@@ -704,6 +710,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("named", nargs="*", metavar="LINK", help=f"only these links: {', '.join(LINKS)}")
     parser.add_argument("--palisade", type=Path, required=True)
+    parser.add_argument("--half", type=int, choices=(1, 2), help="every second link, for two labs side by side")
     parser.add_argument("--limit", type=int, default=120, help="the seconds to wait for an alert, a failover or an alert's end")
     parser.add_argument("--guest", type=Path, default=LAYOUT, help="the OCI layout of the reference guest")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs")

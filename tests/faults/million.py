@@ -27,7 +27,8 @@ from common import allow_plain_requests, fail
 from common import until as reach
 
 FIRST = ("h1", "h2", "h3")
-PEERS, CONSOLE = 26901, 26902
+# Below the ports that the tests in tests/it draw, which may run meanwhile.
+PEERS, CONSOLE = 16901, 16902
 CLIENTS = 32
 # Events per request, and so per log entry. A million events then exceed the 100,000 entries that
 # the log keeps, so a new host must fetch chapters first.

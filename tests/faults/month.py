@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """A month of operations on three hosts and a site, in a seeded order, with calls between the steps.
 
-    tests/faults/month.py --palisade target/fast/palisade [--seed 1] [--steps 40] [STEP ...]
+    tests/faults/month.py --palisade target/release/palisade [--seed 1] [--steps 40] [STEP ...]
+    tests/faults/month.py --palisade target/release/palisade @tests/faults/months/each-kind
 
 Needs root. After each step a call from the carrier must ring the right customer's phones, on UDP,
 TCP and TLS, and leave a voicemail. A server that is stopped or suspended must take none. A watcher on
 the wire checks that each address has one holder. At the end every voicemail must be in its server, or
 in data that an alert names as left behind. What `readiness` says before a host dies must come true.
+A step may name its choices, as in `move:acme:h2`. A failure stores its steps in a file, which `@FILE` replays.
 Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
 
@@ -17,10 +19,11 @@ import signal
 import socket
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
+from typing import TypeVar
 
-from rack import Failure, Host, Rack, Row, SetupError, exit_on_signals, wait
+from rack import Failure, Found, Host, Rack, Row, SetupError, exit_on_signals, wait
 from storage import Ceph, CephClient
 from telephony import NOTICES_WITHIN, WAKES_WITHIN, Customer, Exchange, voicemails_in
 from watcher import Watcher, sources
@@ -29,10 +32,11 @@ from watcher import Watcher, sources
 # isort: split
 from asterisk import LAYOUT
 
-FORCE = "--force --i-know-the-source-is-off"
-# The first one fails over by itself, and the second one waits for a person.
+# The first one keeps the defaults. The second one waits for a person, and `retarget` gives it a job of its own.
 CUSTOMERS = {"acme": "automatic", "bolt": "manual"}
 FLOATING = "10.77.0.150"
+
+Named = TypeVar("Named", Host, Customer)
 
 
 class AddressWatcher(Watcher):
@@ -57,11 +61,37 @@ class AddressWatcher(Watcher):
         return super().judge()
 
 
+class Script:
+    """The steps so far with their choices. Unlike a seed, they keep their meaning when the kinds or their weights change."""
+
+    def __init__(self, seed: int) -> None:
+        self.chance = random.Random(seed)
+        self.steps: list[str] = []
+        self.given: list[str] = []
+
+    def begin(self, step: str) -> str:
+        """Returns the step's kind."""
+        kind, *self.given = step.split(":")
+        self.steps.append(kind)
+        return kind
+
+    def choose(self, among: dict[str, Found]) -> Found:
+        word = self.given.pop(0) if self.given else self.chance.choice(list(among))
+        if word not in among:
+            raise SetupError(f"step {len(self.steps)} cannot choose '{word}' now, only {' or '.join(among)}")
+        self.steps[-1] += f":{word}"
+        return among[word]
+
+
+def by_name(things: Iterable[Named]) -> dict[str, Named]:
+    return {own.name: own for own in things}
+
+
 class Month:
     """A hosting company. Each step returns None if it has nothing to do now."""
 
-    def __init__(self, rack: Rack, options: argparse.Namespace) -> None:
-        self.rack, self.chance = rack, random.Random(options.seed)
+    def __init__(self, rack: Rack, options: argparse.Namespace, script: Script) -> None:
+        self.rack, self.script, self.choose = rack, script, script.choose
         rack.start(pool="8G", kind=CephClient if options.shared else Host)
         self.hosts, self.site = list(rack.hosts), rack.add_host(pool="8G")
         self.exchange = Exchange(rack)
@@ -74,6 +104,7 @@ class Month:
         self.snapshots: dict[str, str] = {}
         self.drained: Host | None = None
         self.copies: list[str] = []
+        self.with_own_job: set[str] = set()
         self.count = self.forecasts = 0
         for host, name in zip(self.hosts, list(CUSTOMERS)[:options.customers]):
             self.customers.append(Customer(rack, name, host, options.guest, ("udp", "tcp", "tls")))
@@ -81,6 +112,11 @@ class Month:
             self.share()
         self.protect()
         self.watcher = rack.enter_context(AddressWatcher(rack.hosts, self.host.servers()))
+
+    def take(self, step: str) -> str | None:
+        if not (done := STEPS[self.script.begin(step)][0](self)):
+            self.script.steps.pop()
+        return done
 
     def share(self) -> None:
         ceph = Ceph(self.rack)
@@ -103,10 +139,10 @@ class Month:
         self.host.palisade("backup dataset add vault --host h3 --keep-last 2")
         self.host.palisade("backup job add nightly --dataset vault --every 24h")
         self.host.palisade("replication add geo --to-site offsite --every 24h --no-measure")
-        for customer, target in zip(self.customers, ("h2", "h3")):
+        for customer in self.customers:
             self.exchange.ring(customer)
-            self.host.palisade(f"replication add {customer.name} --to {target} --partition {customer.name} --every 24h "
-                               f"--failover {CUSTOMERS[customer.name]} --no-measure")
+            if CUSTOMERS[customer.name] == "manual":
+                self.do(f"vps set {customer.server} --failover manual  # Takeovers and restores by hand need a server that waits.")
         self.run_jobs()
 
     @property
@@ -146,22 +182,25 @@ class Month:
         return ""
 
     def host_of(self, server: str) -> Host:
-        name = self.host.read(f"/vps/{server}?usage=false")["host"]["name"]
-        return next(host for host in self.hosts if host.name == name)
+        return self.rack.named(self.host.read(f"/vps/{server}?usage=false")["host"]["name"])
 
     def at_home(self) -> Customer | None:
         """A customer whose server runs at the source."""
         running = [own for own in self.customers if own.name not in self.at_site and own.name not in self.silent]
-        return self.chance.choice(running) if running and self.has_source() else None
+        return self.choose(by_name(running)) if running and self.has_source() else None
 
     def other_host(self, than: Host | None) -> Host | None:
         others = [host for host in self.hosts if host.machine and host not in (than, self.drained)]
-        return self.chance.choice(others) if others else None
+        return self.choose(by_name(others)) if others else None
 
     def run_jobs(self) -> str | None:
         if self.off() or len(self.at_site) == len(self.customers):
             return None
-        for job in [own.name for own in self.customers if own.name not in self.at_site] + ["geo"]:
+        # The defaults copy no server in a shared pool.
+        if any(own.name not in self.at_site | self.with_own_job and not self.is_shared(own.server) for own in self.customers):
+            self.settle()
+            self.host.copy_routinely()
+        for job in [*self.with_own_job - self.at_site, "geo"]:
             self.do(f"replication run {job}")
         self.do("backup job run nightly")
         return "all jobs"
@@ -181,9 +220,16 @@ class Month:
         return f"{verb} {host.name}"
 
     def retarget(self) -> str | None:
-        if not (customer := self.at_home()) or not (to := self.other_host(self.host_of(customer.server))):
+        customer = self.at_home()
+        if not customer or CUSTOMERS[customer.name] != "manual" or not (to := self.other_host(self.host_of(customer.server))):
             return None
-        self.do(f"replication set {customer.name} --to {to.name}")
+        target = f"--to {to.name}  # Only a job of one's own has a target to change."
+        if customer.name in self.with_own_job:
+            self.do(f"replication set {customer.name} {target}")
+        else:
+            self.do(f"replication add {customer.name} --partition {customer.name} --every 24h --no-measure {target}")
+            self.do(f"replication run {customer.name}")
+            self.with_own_job.add(customer.name)
         return f"{customer.name} to {to.name}"
 
     def roll_back(self) -> str | None:
@@ -223,7 +269,7 @@ class Month:
         if self.copies:
             self.do(f"vps delete {self.copies[0]} --yes")
             return f"delete {self.copies.pop()}"
-        line = self.chance.choice([f"vps clone {customer.server} trial", f"backup restore {customer.server} --as trial"])
+        line = self.choose({"clone": f"vps clone {customer.server} trial", "restore": f"backup restore {customer.server} --as trial"})
         self.do(line)
         self.do("vps set trial --exclude-from-backup always")
         self.copies.append("trial")
@@ -239,13 +285,13 @@ class Month:
         """Stops a server or suspends its customer, or ends that."""
         if not self.has_source():
             return None
-        customer = self.chance.choice(self.customers)
+        customer = self.choose(by_name(self.customers))
         if line := self.silent.get(customer.name):
             if customer.name not in self.at_site and not self.host_of(customer.server).machine:
                 return None
             self.do(self.silent.pop(customer.name))
             return line
-        is_suspended = customer.name in self.at_site or self.chance.random() < 0.5
+        is_suspended = customer.name in self.at_site or self.choose({"suspend": True, "stop": False})
         lines = (f"partition suspend {customer.name} --reason unpaid", f"partition resume {customer.name}")
         line, self.silent[customer.name] = lines if is_suspended else (f"vps stop {customer.server}", f"vps start {customer.server}")
         self.do(line)
@@ -256,7 +302,7 @@ class Month:
     def restart_palisade(self) -> str | None:
         if self.off():
             return None
-        host = self.chance.choice(self.hosts)
+        host = self.choose(by_name(self.hosts))
         host.signal("serve", signal.SIGKILL)
         host.start("serve")
         return host.name
@@ -272,6 +318,9 @@ class Month:
         if not can_restore:
             self.settle()
         running = [own for own in lost if own.name not in self.at_site and own.name not in self.silent]
+        for own in running:
+            if CUSTOMERS[own.name] == "automatic":
+                self.await_protection(own.server)
         newest = {own.server: str(time.time()) for own in running if self.is_shared(own.server)}
         for server, text in newest.items():
             self.host.inside(server, "dd", "of=/newest", given=text)
@@ -286,7 +335,7 @@ class Month:
         for own in running:
             hold = self.await_failover(own.server, dead) if CUSTOMERS[own.name] == "automatic" else "manual"
             self.compare(own.server, dead, [answer.get(own.server) for answer in answers])
-            if can_restore and own.server not in newest and hold in ("manual", "no_target"):
+            if can_restore and own.server not in newest and hold == "manual":
                 self.do(f"vps delete {own.server} --yes")
                 self.do(f"backup restore {own.server}")
                 self.snapshots.pop(own.name, None)
@@ -300,6 +349,15 @@ class Month:
                 raise Failure(f"{server} is in a shared pool, and has lost its newest write")
             done.append(f", {server} has its newest write")
         return dead.name + "".join(done)
+
+    def await_protection(self, server: str) -> None:
+        """Whatever the steps before have done, the defaults must make the server ready for a failover again."""
+        def is_protected() -> bool:
+            said = self.host.read("/readiness")
+            return any(server in host["fail_over"] for host in said["hosts"]) or any(
+                gap["kind"] == "held" and server in gap["servers"] for gap in said["gaps"])
+
+        wait(f"the defaults protect {server}", is_protected, pause=1)
 
     def forecast(self, host: Host) -> dict[str, tuple[str, str | None]]:
         """What `readiness` says of each server of a host: its fate, and the host to which it would fail over."""
@@ -317,12 +375,11 @@ class Month:
         self.forecasts += 1
 
     def await_failover(self, server: str, dead: Host) -> str | None:
-        """Why a failover waits for a person, as an alert must say: it would be the third of an
-        hour, or the host has died during the first copy of a new volume."""
+        """Why a failover waits for a person, as an alert must say: only if it would be the third of an hour."""
         def hold() -> str | None:
             reason = (self.host.read(f"/vps/{server}?usage=false")["failover"] or {}).get("reason")
             is_told = any(alert["kind"] == "failover-held" for alert in self.host.read("/alerts")["items"])
-            return str(reason) if is_told and reason in ("repeated", "no_target") else None
+            return str(reason) if is_told and reason == "repeated" else None
 
         wait(f"{server} fails over", lambda: self.host_of(server) is not dead or hold(), pause=1)
         return hold() if self.host_of(server) is dead else None
@@ -331,9 +388,10 @@ class Month:
         """One host boots, or two if the source is off."""
         if not self.off():
             return None
-        hosts = self.chance.sample(self.off(), 1 if self.has_source() else 2)
-        for host in hosts:
-            host.power_on()
+        hosts: list[Host] = []
+        while not hosts or not self.has_source():
+            hosts.append(self.choose(by_name(self.off())))
+            hosts[-1].power_on()
         self.settle()
         return " and ".join(host.name for host in hosts)
 
@@ -351,7 +409,7 @@ class Month:
     def fail_back(self) -> str | None:
         if not self.at_site or not self.has_source():
             return None
-        to = self.other_host(None) if self.chance.random() < 0.4 else None
+        to = self.other_host(None) if self.choose({"home": False, "to": True}) else None
         line = "site failback offsite --all" + (f" --to {to.name}" if to else "")
         self.do(line)
         self.unwoken |= self.at_site
@@ -372,9 +430,10 @@ class Month:
 
     def close(self) -> str:
         """Brings all back, and looks for every voicemail where Palisade says that data is."""
-        while self.bring_back():
+        while self.off():
+            self.take("bring-back")
             self.check()
-        self.fail_back()
+        self.take("fail-back")
         for name in list(self.silent):
             self.do(self.silent.pop(name))
         self.check()
@@ -399,23 +458,23 @@ STEPS: dict[str, tuple[Callable[[Month], str | None], int]] = {
 }
 
 
-def play(rack: Rack, options: argparse.Namespace) -> None:
-    month, began = Month(rack, options), time.monotonic()
+def play(rack: Rack, options: argparse.Namespace, script: Script) -> None:
+    month, began = Month(rack, options, script), time.monotonic()
     urn = [name for name, (_, weight) in STEPS.items() for _ in range(weight)]
     for number in range(1, (len(options.named) or options.steps) + 1):
         while True:
-            name = options.named[number - 1] if options.named else month.chance.choice(urn)
-            if done := STEPS[name][0](month):
+            name = options.named[number - 1] if options.named else script.chance.choice(urn)
+            if done := month.take(name):
                 break
             if options.named:
                 raise SetupError(f"step {number}, {name}, has nothing to do")
-        print(f"{number:3} {time.monotonic() - began:5.0f} s  {name}: {done}", flush=True)
+        print(f"{number:3} {time.monotonic() - began:5.0f} s  {script.steps[-1]}: {done}", flush=True)
         month.check()
     print(f"seed {options.seed} passed; {month.close()}; {month.forecasts} forecasts came true; {month.watcher.frames:,} frames watched")
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter, fromfile_prefix_chars="@")
     parser.add_argument("named", nargs="*", metavar="STEP", help=f"these steps in place of drawn ones: {', '.join(STEPS)}")
     parser.add_argument("--palisade", type=Path, required=True)
     parser.add_argument("--seed", type=int, default=1)
@@ -424,17 +483,20 @@ def main() -> int:
     parser.add_argument("--shared", action="store_true", help="the servers begin in a pool of Ceph, where a host's death may lose no write")
     parser.add_argument("--guest", type=Path, default=LAYOUT, help="the OCI layout of the reference guest")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of a failure")
-    options = parser.parse_args()
-    for name in set(options.named) - set(STEPS):
+    options = parser.parse_intermixed_args()
+    for name in {step.partition(":")[0] for step in options.named} - set(STEPS):
         parser.error(f"'{name}' is no step; choose among {', '.join(STEPS)}")
     exit_on_signals()
+    script, logs = Script(options.seed), options.dir / "test-month" / f"seed-{options.seed}{'-shared' * options.shared}"
     with Rack(options.palisade, options.dir) as rack:
         try:
-            play(rack, options)
+            play(rack, options, script)
         except (Failure, SetupError) as error:
-            logs = options.dir / "test-month" / f"seed-{options.seed}"
             rack.keep_logs(logs)
-            print(f"seed {options.seed} FAILED: {error}; logs in {logs}", file=sys.stderr)
+            words = [f"--customers={options.customers}", *["--shared"] * options.shared, *(script.steps or ["--steps=0"])]
+            (logs / "steps").write_text("".join(f"{word}\n" for word in words))
+            print(f"seed {options.seed} FAILED: {error}; logs in {logs}\n"
+                  f"replay: {sys.argv[0]} --palisade {options.palisade} @{logs}/steps", file=sys.stderr)
             return 1 if isinstance(error, Failure) else 2
     return 0
 

@@ -1,19 +1,20 @@
 #!/usr/bin/env python3
 """Hits a host with real faults, while a watcher on the wire checks that no server is there twice.
 
-    tests/faults/never_twice.py --palisade target/fast/palisade [--network switch] [--faults 50] [--seed 1] [--jobs 5]
+    tests/faults/never_twice.py --palisade target/release/palisade [--network switch] [--rounds 1] [--seed 1] [--jobs 2]
 
-Needs root. Two registrars run on h1 under a job with automatic failover. After each fault they must
+Needs root. Two registrars run on h1 with the default copies and failover. After each fault they must
 answer again without a person; then the fault ends, and they fail back. A control comes first: a
 forced takeover from a running host without leases, which the watcher must catch.
+A round deals each kind of fault to one of three networks; three rounds play each kind on each.
 Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
 
 import argparse
-import contextlib
-import itertools
+import json
 import multiprocessing
 import random
+import re
 import signal
 import sys
 import time
@@ -26,6 +27,7 @@ from statistics import median
 from providers import start_bgp
 from rack import (
     ADD_NETWORK,
+    ATTEMPTS,
     GATEWAY,
     GATEWAY_MAC,
     Failure,
@@ -38,12 +40,15 @@ from rack import (
 )
 from watcher import Twice, Watcher
 
-LEASE = 10
+# The default of `vps.lease_seconds`.
+LEASE = 15
 SERVERS = ("pbx1", "pbx2")
 # Seconds after which any failover would have begun: a host counts as inactive after 15.
 QUIET = 22
 # Seconds for which a former host is watched beside the new one before its fault ends.
 OVERLAP = 3
+# A copy that a fault is to hit has so many MiB, at a rate at which they take 13 s. The fault comes after the first two.
+BALLAST, SLOW_RATE, SENT_BYTES = 32, "20mbit", 2 << 20
 # How the servers' addresses begin on each kind of network.
 NETWORKS = {"switch": "10.77.0.", "routed": "203.0.113.", "spanning": "10.1.0."}
 
@@ -65,22 +70,22 @@ def add_network(rack: Rack, network: str) -> None:
         for host in rack.hosts:
             host.at_boot.append(turn_on_forwarding)
             turn_on_forwarding(host)
-        # No server runs on h3, so a request is answered only if the tunnel leads to the right host.
-        run("ip", "route", "add", addresses, "via", rack.hosts[2].address)
+
+
+def sent_by(host: Host) -> int:
+    return int(json.loads(run("ip", "-json", "-stats", "link", "show", host.name))[0]["stats64"]["rx"]["bytes"])
 
 
 class Trial:
     """A rack whose servers run on h1, and the steps of which faults are made."""
 
-    def __init__(self, rack: Rack, lease: int, failover: str, network: str) -> None:
+    def __init__(self, rack: Rack, network: str) -> None:
         self.rack, self.source, self.others = rack, rack.hosts[0], rack.hosts[1:]
         self.leader, self.clock, self.note = self.source, 0, ""
         self.network = network
         add_network(rack, network)
         for name in SERVERS:
             rack.create(name, "--template registrar --memory 128M --grace 5", on=NETWORKS[network])
-        self.lease = lease
-        self.source.palisade(f"replication add copy --to h2 --every 1m --no-measure {failover}")
         self.watcher = rack.enter_context(Watcher(rack.hosts, self.source.servers(), network))
 
     def prepare(self, leader: int) -> None:
@@ -90,8 +95,16 @@ class Trial:
             for address, mac in [(GATEWAY, GATEWAY_MAC), *((host.address, host.mac) for host in self.others)]:
                 self.source.run("ip", "neighbour", "replace", address, "lladdr", mac, "dev", "br0")
         self.rack.lead(self.leader)
-        self.rack.when_free("replication run copy")
+        self.rack.copy_routinely()
+        if self.network == "spanning":
+            # Through the host that will not run the server, a request is answered only if the tunnel leads to the right one.
+            for name, address in self.rack.addresses.items():
+                run("ip", "route", "replace", address, "via", next(own.address for own in self.others if own is not self.target_of(name)))
         self.await_home()
+
+    def target_of(self, server: str) -> Host:
+        points = [own for own in self.source.read(f"/vps/{server}/points")["items"] if own["kind"] == "replica"]
+        return self.rack.named(max(points, key=lambda own: own["taken_at"])["host"]["name"])
 
     def await_home(self) -> None:
         wait("the servers answer on h1", lambda: self.watcher.speakers() == dict.fromkeys(SERVERS, "h1") and self.rack.all_answer())
@@ -105,6 +118,29 @@ class Trial:
 
     def power(self) -> None:
         self.source.power_off()
+
+    def power_in_copy(self) -> None:
+        self.power_off_in_copy(self.source)
+
+    def power_of_target_in_copy(self) -> None:
+        self.power_off_in_copy(self.target_of(SERVERS[0]))
+
+    def power_off_in_copy(self, host: Host) -> None:
+        # The short queue keeps the delay of heartbeats low.
+        self.source.run("tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", SLOW_RATE, "burst", "128k", "latency", "20ms")
+        # A scheduled round may take the ballast first.
+        if not any(self.enters_routine_copy() for _ in range(ATTEMPTS)):
+            raise Failure(f"none of {ATTEMPTS} rounds has sent the changes as a routine copy")
+        host.power_off()
+        if self.source.machine:
+            self.source.run("tc", "qdisc", "delete", "dev", "eth0", "root")
+
+    def enters_routine_copy(self) -> bool:
+        self.source.inside(SERVERS[0], "dd", "if=/dev/urandom", "of=/ballast", "bs=1M", f"count={BALLAST}", "conv=fsync")
+        path, before = self.source.begin_round(), sent_by(self.source)
+        wait("the copy is on its way", lambda: before + SENT_BYTES < sent_by(self.source) or self.source.read(path)["run"]["state"] != "running")
+        seen = self.source.read(path)
+        return seen["run"]["state"] == "running" and not seen["tasks"]
 
     def cable(self) -> None:
         run("ip", "link", "set", "h1", "down")
@@ -167,7 +203,7 @@ class Trial:
             self.note = "the takeovers had ended before the kill"
 
     def half_a_lease(self) -> None:
-        time.sleep(self.lease / 2)
+        time.sleep(LEASE / 2)
 
     def cut_all(self) -> None:
         for host in self.rack.hosts:
@@ -197,6 +233,7 @@ class Kind:
 
 KINDS = {
     "power": Kind((Trial.power,)),
+    "power in a routine copy": Kind((Trial.power_in_copy,)),
     "cable": Kind((Trial.cable,)),
     "host sends nothing": Kind((Trial.mute,)),
     "host receives nothing": Kind((Trial.deaf,)),
@@ -214,6 +251,7 @@ KINDS = {
     "cluster link, clocks jump apart": Kind((Trial.cut, Trial.clocks_apart)),
     "cluster link, leader killed at the lease's end": Kind((Trial.cut, Trial.await_silence, Trial.restart_leader), leaders=(1, 2)),
     "cluster link, leader killed in the takeover": Kind((Trial.cut, Trial.await_takeover, Trial.restart_leader), leaders=(1, 2)),
+    "power of the target in a routine copy": Kind((Trial.power_of_target_in_copy, Trial.heal), moves=False),
     "rules flushed": Kind((Trial.flush,), moves=False),
     "clocks jump ahead": Kind((Trial.clocks_ahead,), moves=False),
     "cluster link for half a lease": Kind((Trial.cut, Trial.half_a_lease, Trial.heal), moves=False),
@@ -225,6 +263,7 @@ KINDS = {
 class Fault:
     number: int
     kind: str
+    network: str
     leader: int
     # Seconds before the fault, so that it meets the renewals of the lease at any phase.
     delay: float
@@ -261,6 +300,7 @@ def play(trial: Trial, fault: Fault) -> None:
         trial.await_home()
         if sorted(trial.source.processes("registrar")) != sorted(guests):
             raise Failure("a server has been started again")
+    trial.rack.copy_routinely()
     fault.frames = watcher.frames - frames
 
 
@@ -276,61 +316,61 @@ def play_and_report(trial: Trial, fault: Fault, logs: Path) -> None:
         trial.rack.keep_logs(logs / f"fault-{fault.number}")
     good = "stayed" if fault.back_after is None else f"answered elsewhere after {fault.back_after:.1f} s"
     said = f"FAILED: {fault.failure}; logs in {logs}/fault-{fault.number}" if fault.failure else good
-    print(f"{fault.number:3} {fault.kind} (h{fault.leader + 1} led): {said}{trial.note and '; '}{trial.note}", flush=True)
+    print(f"{fault.number:3} {fault.kind} ({fault.network}, h{fault.leader + 1} led): {said}{trial.note and '; '}{trial.note}", flush=True)
 
 
 def play_all(options: argparse.Namespace, faults: list[Fault]) -> list[Fault]:
     """Plays faults one after the other, in a new rack after each failure."""
-    waiting = list(faults)
+    waiting, network = list(faults), faults[0].network
     while waiting:
         with Rack(options.palisade, options.dir) as rack:
-            rack.start(f"[vps]\nlease_seconds = {LEASE}", fakes_clocks=any(map(Fault.needs_clocks, waiting)), has_network=False)
-            trial = Trial(rack, LEASE, "--failover automatic", options.network)
+            rack.start(fakes_clocks=any(map(Fault.needs_clocks, waiting)), has_network=False)
+            trial = Trial(rack, network)
             while waiting:
                 fault = waiting.pop(0)
-                play_and_report(trial, fault, options.dir / "test-failover" / options.network)
+                play_and_report(trial, fault, options.dir / "test-failover" / network)
                 if fault.failure:
                     break
     return faults
 
 
-def control(options: argparse.Namespace) -> None:
+def control(options: argparse.Namespace, network: str) -> None:
     with Rack(options.palisade, options.dir) as rack:
-        rack.start("[vps]\nlease_seconds = 0", has_network=False)
-        trial = Trial(rack, 0, "", options.network)
+        rack.start("[vps]\nlease_seconds = 0  # A lease would prevent what the watcher must catch.", has_network=False)
+        trial = Trial(rack, network)
         trial.prepare(leader=1)
         trial.watcher.judge()
+        target = trial.target_of(SERVERS[0])
         trial.cut()
-
-        def runs_on_h2() -> bool:
-            # The force applies only once h1 counts as inactive.
-            with contextlib.suppress(Failure):
-                trial.leader.palisade(f"vps takeover {SERVERS[0]} --to h2 --force --i-know-the-source-is-off --no-wait")
-            return bool(trial.leader.processes("registrar"))
-
-        wait("a forced takeover", runs_on_h2, pause=2)
+        # The force applies only once h1 counts as inactive.
+        wait("h1 is inactive", lambda: trial.leader.read("/cluster")["hosts"][0]["status"] == "inactive", pause=1)
+        trial.leader.once_ready(f"vps takeover {SERVERS[0]} --force --i-know-the-source-is-off --no-wait")
+        wait("a forced takeover", lambda: target.processes("registrar"), pause=1)
         time.sleep(OVERLAP)
         try:
             trial.watcher.judge()
         except Twice as twice:
-            if SERVERS[0] not in str(twice) or (options.network == "routed" and "route" not in str(twice)):
+            if SERVERS[0] not in str(twice) or (network == "routed" and "route" not in str(twice)):
                 raise SetupError(f"the watcher has seen only a part of a server that ran twice: {twice}") from None
-            print(f"    control: the watcher has caught a forced takeover from a running host: {twice}", flush=True)
+            print(f"    control, {network}: the watcher has caught a forced takeover from a running host: {twice}", flush=True)
         else:
             raise SetupError("the watcher has missed a server that ran twice")
 
 
 def draw(options: argparse.Namespace) -> list[list[Fault]]:
-    """The faults of each rack. Every kind comes once before any comes again."""
-    chance = random.Random(options.seed)
-    kinds = [kind for kind in KINDS if options.only in kind]
-    rounds = itertools.chain.from_iterable(chance.sample(kinds, len(kinds)) for _ in range(options.faults))
-    faults = [Fault(number, kind, chance.choice(KINDS[kind].leaders), chance.uniform(0, 2))
-              for number, kind in zip(range(1, options.faults + 1), rounds)]
+    """The faults of each rack. Neighbours in `KINDS` are alike, and go to different networks; the next seed or round shifts them."""
+    chance, networks, racks = random.Random(options.seed), list(NETWORKS), []
+    dealt = [(kind, networks[(place + options.seed + turn) % len(networks)]) for turn in range(options.rounds) for place, kind in enumerate(KINDS)]
+    chance.shuffle(dealt)
+    faults = [Fault(number, kind, network, chance.choice(KINDS[kind].leaders), chance.uniform(0, 2))
+              for number, (kind, network) in enumerate(dealt, 1)]
     # Few racks run under libfaketime.
     faults.sort(key=Fault.needs_clocks)
-    size = -(-len(faults) // options.jobs)
-    return [faults[start:start + size] for start in range(0, len(faults), size)]
+    for network in [options.network] if options.network else networks:
+        if own := [fault for fault in faults if fault.network == network and re.search(options.only, fault.kind)]:
+            size = -(-len(own) // options.jobs)
+            racks += [own[start:start + size] for start in range(0, len(own), size)]
+    return racks
 
 
 def summarize(faults: list[Fault]) -> None:
@@ -350,23 +390,22 @@ def summarize(faults: list[Fault]) -> None:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--palisade", type=Path, required=True)
-    parser.add_argument("--network", choices=NETWORKS, default="switch")
-    parser.add_argument("--faults", type=int, default=50)
+    parser.add_argument("--network", choices=NETWORKS, help="only this network's share of the faults")
+    parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--jobs", type=int, default=5, help="racks side by side")
-    parser.add_argument("--only", default="", metavar="WORDS", help="only the kinds with these words")
+    parser.add_argument("--jobs", type=int, default=2, help="racks for each network; one more than that run at once")
+    parser.add_argument("--only", default="", metavar="PATTERN", help="only the kinds that match")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of failures")
     options = parser.parse_args()
-    if options.faults < 1 or options.jobs < 1:
-        parser.error("--faults and --jobs must be 1 or more")
-    if not any(options.only in kind for kind in KINDS):
-        parser.error(f"no kind has '{options.only}'; the kinds are: {'; '.join(KINDS)}")
+    if options.rounds < 1 or options.jobs < 1:
+        parser.error("--rounds and --jobs must be 1 or more")
+    if not (racks := draw(options)):
+        parser.error(f"no kind that was dealt matches '{options.only}'; with --rounds 3 each network gets all. The kinds are: {'; '.join(KINDS)}")
     exit_on_signals()
-    racks = draw(options)
     # The pool ends its processes with SIGTERM, and each of them then removes its rack.
-    with multiprocessing.get_context("fork").Pool(len(racks) + 1) as pool:
+    with multiprocessing.get_context("fork").Pool(options.jobs + 1) as pool:
         try:
-            proof = pool.apply_async(control, (options,))
+            proof = pool.map_async(partial(control, options), {own[0].network for own in racks}, chunksize=1)
             played = pool.map_async(partial(play_all, options), racks, chunksize=1)
             proof.get()
             faults = [fault for own in played.get() for fault in own]

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Does what a new user would, with every default: three hosts, six customers, then each host's plug in turn.
 
-    tests/faults/plugs.py --palisade target/fast/palisade [--customers 6]
+    tests/faults/plugs.py --palisade target/release/palisade [--customers 6] [--plugs 3]
 
 Needs root. Before each death `readiness` must say that the host's servers fail over. Then every phone must ring
 again, and the administrator must get one alarm. The host comes back, and so do its servers. At the end a host is
@@ -15,6 +15,7 @@ import signal
 import subprocess
 import sys
 import time
+from datetime import UTC, datetime
 from pathlib import Path
 
 import templates
@@ -22,6 +23,7 @@ from dialler import Dialler, Line
 from nat import Office
 from rack import (
     GATEWAY,
+    PATIENCE,
     TESTS,
     Failure,
     Host,
@@ -43,6 +45,8 @@ TEMPLATE = "asterisk"
 ADMINISTRATOR = "olga@example.net"
 MAIL_PORT = 2525
 RINGS_WITHIN = 120
+# Seconds between two default copies.
+CYCLE = 300
 # Seconds for which further mails are awaited: longer than any alert waits for the one that explains it.
 QUIET = 100
 # Good news, and the notice that a cluster without a dataset gets.
@@ -52,7 +56,7 @@ NO_ALARM = re.compile("Resolved|Phones Back After Takeover|Backups Lacking")
 class Trial:
     def __init__(self, rack: Rack, customers: int) -> None:
         self.rack, self.mailbox = rack, rack.folder / "mail"
-        rack.start(f'[outside]\nallow = ["{GATEWAY}/32"]', pool="8G")
+        rack.start(f'[outside]\nallow = ["{GATEWAY}/32"]  # The mail server has a private address.', pool="8G")
         self.receive_mail()
         first = rack.hosts[0]
         first.palisade(f"user add {ADMINISTRATOR} --role administrator --password-stdin", "three plain words here")
@@ -63,6 +67,18 @@ class Trial:
         self.lines = [self.add_customer(number) for number in range(customers)]
         self.dialler = rack.enter_context(Dialler(self.lines))
         self.ring(time.monotonic())
+        self.await_round()
+
+    def await_round(self) -> None:
+        """The accounts and the registrations must reach the other hosts within one cycle, without a command."""
+        first, since = self.rack.hosts[0], datetime.now(UTC)
+
+        def is_copied(name: str) -> bool:
+            points = first.read(f"/vps/{name}/points")["items"]
+            return any(own["kind"] == "replica" and since < datetime.fromisoformat(own["taken_at"]) for own in points)
+
+        wait("the defaults copy every server again", lambda: all(map(is_copied, self.rack.addresses)), CYCLE + PATIENCE, pause=2)
+        print(f"the defaults have copied every server {(datetime.now(UTC) - since).seconds} s after the phones rang", flush=True)
 
     def receive_mail(self) -> None:
         server = subprocess.Popen([PYTHON, "-m", "aiosmtpd", "-n", "-l", f"{GATEWAY}:{MAIL_PORT}",
@@ -83,8 +99,6 @@ class Trial:
         wait(f"{name} answers", lambda: answering([address]))
         first.inside(name, "sh", "-c", f"cat >/etc/{TEMPLATE}/accounts && systemctl reload {TEMPLATE}",
                      given="".join(f"{account} {sip.password_of(account)}\n" for account in range(100, 110)))
-        # The accounts would otherwise be in no copy for up to five minutes.
-        first.palisade(f"vps replicate {name}")
         phone = Baresip(self.rack.folder / f"phone-{name}", self.rack.enter_context(Office(f"10.77.0.{240 + number}")), address)
         self.rack.callback(phone.close)
         return Line(f"10.77.0.{210 + number}", address, phone.account)
@@ -156,6 +170,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--palisade", type=Path, required=True)
     parser.add_argument("--customers", type=int, choices=range(3, 10), default=6)
+    parser.add_argument("--plugs", type=int, choices=(1, 2, 3), default=3, help="the hosts that lose their power, the leader first")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of a failure")
     options = parser.parse_args()
     exit_on_signals()
@@ -163,8 +178,9 @@ def main() -> int:
     with Rack(options.palisade, options.dir) as rack:
         try:
             trial = Trial(rack, options.customers)
-            for place, host in enumerate(rack.hosts):
-                trial.pull_plug(host, rack.hosts[place - 1])
+            leader = rack.hosts.index(rack.leader())
+            for place in range(leader, leader + options.plugs):
+                trial.pull_plug(rack.hosts[place % 3], rack.hosts[(place - 1) % 3])
             trial.shut_down(rack.hosts[0], rack.hosts[1])
         except (Failure, SetupError) as error:
             rack.keep_logs(options.dir / "test-plugs")

@@ -6,24 +6,26 @@
 
 Each host has its own network, mount and PID namespace, so a power cut also ends its containers and
 empties its kernel's tables. No namespace has a way out of this machine.
+
+A rack has the defaults. A command or a setting that leaves them needs its reason as a comment:
+
+    host.palisade("server set pbx --failover manual  # The server must wait for its host.")
 """
 
 import contextlib
-import ctypes
 import hashlib
-import http.client
 import json
 import os
+import re
 import shutil
 import signal
 import socket
-import ssl
 import subprocess
 import sys
 import tempfile
 import time
 import tomllib
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -32,7 +34,8 @@ sys.path[:0] = [str(TESTS / "protection"), str(TESTS)]
 
 import sip
 from bench.failover import family, stat
-from lab import SIGNALS, SetupError, run
+from lab import CLONE_NEWNET, LIBC, SIGNALS, SetupError, ask_api, run
+from lab import inside as inside  # noqa: PLC0414 (labs import it from here)
 
 Row = dict[str, Any]
 Found = TypeVar("Found")
@@ -47,9 +50,9 @@ GATEWAY_MAC = "02:77:00:00:00:fe"
 FIRST_SERVER = 20
 ADD_NETWORK = f"network add LAN 10.77.0.0/24 --bridge br0 --gateway {GATEWAY} --give 10.77.0.{FIRST_SERVER}-10.77.0.199"
 HOOKS = ("input", "forward", "output")
-CLONE_NEWNET = 0x40000000
 FAKETIME = Path("/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")
-LIBC = ctypes.CDLL(None)
+# The commands that take servers off the default copies or the default failover. A job to a site does not.
+LEAVES_DEFAULTS = re.compile(r"--(copy-every|failover)[ =](?!default)|^replication (pause|(add|set) (?!.*--to-site))")
 
 
 class Failure(Exception):
@@ -64,6 +67,12 @@ def wait(what: str, reached: Callable[[], Found | None], seconds: float = PATIEN
             raise Failure(f"not within {seconds} s: {what}")
         time.sleep(pause)
     return found
+
+
+def demand_reason(line: str) -> None:
+    """Scripts outside the test suite that borrow a rack may set what they like."""
+    if not line.partition(" # ")[2].strip() and Path(sys.argv[0]).resolve().is_relative_to(TESTS):
+        raise SetupError(f"`{line}` leaves the defaults; add the reason, as in `{line}  # The server must wait for its host.`")
 
 
 def exit_on_signals() -> None:
@@ -179,7 +188,9 @@ class Host:
         return said
 
     def palisade(self, line: str, given: str = "", seconds: int = 5 * PATIENCE) -> str:
-        command = self.enter("timeout", seconds, self.program, *line.split(), "--config", self.configuration)
+        if LEAVES_DEFAULTS.search(line):
+            demand_reason(line)
+        command = self.enter("timeout", seconds, self.program, *line.partition(" # ")[0].split(), "--config", self.configuration)
         done = subprocess.run(command, input=given, capture_output=True, text=True, check=False)
         if done.returncode:
             said = f"{done.stdout}{done.stderr}".strip() or f"no end within {seconds} s"
@@ -271,14 +282,8 @@ class Host:
     def get(self, path: str) -> Row | None:
         """An answer of the API, or None. It is asked from the host, so no cut is in the way."""
         try:
-            token = (self.data() / "local-token").read_text().strip()
-            tls = ssl.create_default_context(cafile=self.setting("cluster", "ca"))
-            with inside(self.init), contextlib.closing(
-                    http.client.HTTPSConnection(self.address, 8443, timeout=5, context=tls)) as api:
-                api.request("GET", f"/api/v1{path}", headers={"authorization": f"Bearer {token}"})
-                answer = api.getresponse()
-                return json.load(answer) if answer.status == 200 else None
-        except (OSError, http.client.HTTPException):
+            return ask_api(self.init, self.address, path, data=self.data(), ca=self.setting("cluster", "ca"), seconds=5)
+        except OSError:
             return None
 
     def read(self, path: str) -> Row:
@@ -290,17 +295,31 @@ class Host:
     def open_tasks(self) -> list[Row]:
         return [task for task in self.read("/vps-tasks")["items"] if task["state"] == "running" or task["cleaning_up"]]
 
+    def standby_of(self, server: str) -> str:
+        """The host to which a server would fail over, once `readiness` names one."""
+        return wait(f"{server} would fail over", lambda: next((
+            own["to"]["name"] for host in self.read("/readiness")["hosts"] for own in host["servers"]
+            if (own["name"], own["fate"]) == (server, "fails_over")), None), pause=0.5)
 
-@contextlib.contextmanager
-def inside(process: int) -> Iterator[None]:
-    """Puts this thread into the network namespace of a process."""
-    with open("/proc/thread-self/ns/net") as own, open(f"/proc/{process}/ns/net") as other:
-        if LIBC.setns(other.fileno(), CLONE_NEWNET):
-            raise SetupError(f"cannot enter the network of process {process}")
-        try:
-            yield
-        finally:
-            LIBC.setns(own.fileno(), CLONE_NEWNET)
+    def begin_round(self) -> str:
+        """Begins a run of the default copies now, to save a wait of five minutes. Returns its path in the API."""
+        runs = "/schedules/default_copies/runs"
+        wait("earlier copies end", lambda: all(own["state"] != "running" for own in self.read(runs)["items"]), pause=0.5)
+        return f"{runs}/{json.loads(self.palisade('replication run default_copies --no-wait --format json'))['run']}"
+
+    def copy_routinely(self) -> None:
+        """Gives each server a routine copy, the kind that a failover usually starts from.
+
+        The first copy, and one after a change of settings or of the target, is a task. So this can take further rounds."""
+        for _ in range(ATTEMPTS):
+            path = self.begin_round()
+            wait("the round ends", lambda path=path: self.read(path)["run"]["state"] != "running")
+            done = self.read(path)
+            if done["run"]["failed"]:
+                raise Failure(f"a default copy has failed: {[task['error'] for task in done['tasks']]}")
+            if done["run"]["completed"] and not done["tasks"]:
+                return
+        raise Failure(f"none of {ATTEMPTS} rounds had only routine copies; the last: {done}")
 
 
 class Rack(contextlib.ExitStack):
@@ -311,6 +330,7 @@ class Rack(contextlib.ExitStack):
         if LIBC.unshare(CLONE_NEWNET):
             raise SetupError("network namespaces need root")
         self.program = program.resolve()
+        parent.mkdir(parents=True, exist_ok=True)
         self.folder = Path(tempfile.mkdtemp(prefix="rack-", dir=parent)).resolve()
         self.callback(self.remove)
         self.hosts: list[Host] = []
@@ -319,11 +339,9 @@ class Rack(contextlib.ExitStack):
     def start(self, settings: str = "", pool: str = "4G", fakes_clocks: bool = False, kind: type[Host] = Host,
               has_network: bool = True) -> None:
         """A cluster with a pool on each host and one network. `settings` go into each configuration."""
-        run("ip", "-batch", "-", given=f"""link set lo up
-            link add switch address {GATEWAY_MAC} up type bridge
-            address add {GATEWAY}/24 dev switch""")
-        chains = (f"add chain bridge rack {hook} {{ type filter hook {hook} priority 0; }}" for hook in HOOKS)
-        run("nft", "; ".join(["add table bridge rack", *chains]))
+        for line in re.findall(r".*=.*", settings):
+            demand_reason(line)
+        self.add_switch()
         hosts = [kind(self.program, self.folder / "hosts", number) for number in (1, 2, 3)]
         members = [f"--host={host.name}={host.address}:7100" for host in hosts]
         run(self.program, "cluster", "init", "--out", self.folder / "hosts", "--device", kind.device, *members)
@@ -338,6 +356,16 @@ class Rack(contextlib.ExitStack):
             host.palisade(f"storage init --loop {pool}")
         if has_network:
             self.hosts[0].palisade(ADD_NETWORK)
+
+    def add_switch(self) -> None:
+        run("ip", "-batch", "-", given=f"""link set lo up
+            link add switch address {GATEWAY_MAC} up type bridge
+            address add {GATEWAY}/24 dev switch""")
+        chains = (f"add chain bridge rack {hook} {{ type filter hook {hook} priority 0; }}" for hook in HOOKS)
+        run("nft", "; ".join(["add table bridge rack", *chains]))
+
+    def named(self, name: str) -> Host:
+        return next(host for host in self.hosts if host.name == name)
 
     def add_host(self, pool: str | None, has_network: bool = True) -> Host:
         """A further cluster of one host, on the same switch."""
@@ -379,7 +407,7 @@ class Rack(contextlib.ExitStack):
             for log in host.folder.glob("*.log"):
                 shutil.copy(log, folder / f"{host.name}-{log.name}")
             if host.machine:
-                state = {path: host.get(path) for path in ("/cluster", "/vps", "/vps-tasks", "/schedules", "/alerts")}
+                state = {path: host.get(path) for path in ("/cluster", "/vps", "/vps-tasks", "/schedules", "/alerts", "/readiness", "/phones")}
                 (folder / f"{host.name}.json").write_text(json.dumps(state, indent=1))
 
     def create(self, name: str, options: str, given: str = "", host: str = "h1", on: str = "10.77.0.") -> str:
@@ -414,6 +442,10 @@ class Rack(contextlib.ExitStack):
     def settle(self) -> None:
         self.leader()
         wait("the tasks end", lambda: not self.hosts[0].open_tasks(), 5 * PATIENCE, pause=0.5)
+
+    def copy_routinely(self) -> None:
+        self.settle()
+        self.hosts[0].copy_routinely()
 
     def when_free(self, line: str) -> None:
         """Runs a command on h1. A scheduled copy, or a host that has just returned, can delay it."""

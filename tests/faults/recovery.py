@@ -1,14 +1,13 @@
 #!/usr/bin/env python3
 """Follows each chapter of docs/disaster-recovery.md, with servers, jobs and a repository, until the phones ring.
 
-    tests/faults/recovery.py --palisade target/fast/palisade
+    tests/faults/recovery.py --palisade target/release/palisade
 
 Needs root. One cluster goes through all disasters in turn. A chapter without a function here fails
 the test. Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
 
 import argparse
-import contextlib
 import os
 import re
 import shutil
@@ -17,6 +16,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from datetime import UTC, datetime
 from pathlib import Path
 
 from rack import (
@@ -41,7 +41,7 @@ PASSWORD = "Qm4-rt8-Zp2w-restic"
 
 
 class Company:
-    """acme runs on h1 and is replicated to h2. bolt runs on h1 too, and has only backups."""
+    """acme and bolt run on h1, with the defaults. From the end of the first chapter on, bolt has only backups."""
 
     def __init__(self, rack: Rack, guest: Path) -> None:
         self.rack = rack
@@ -50,7 +50,6 @@ class Company:
         self.site, self.exchange = rack.add_host(pool="4G"), Exchange(rack)
         self.exchange.customers += [Customer(rack, name, self.h1, guest) for name in ("acme", "bolt")]
         self.acme, self.bolt = self.exchange.customers
-        self.h1.palisade("server set bolt-pbx --copy-every off")
         self.ring()
         self.repository, self.kept_keys = rack.folder / "repository", rack.folder / "keys"
         self.repository.mkdir(mode=0o700)
@@ -58,10 +57,10 @@ class Company:
         self.h1.palisade("site add offsite", self.site.palisade("site invite main"))
         self.site.palisade("site map main LAN --to LAN")
         self.h1.palisade("backup job add nightly --dataset cloud --every 24h")
-        self.h1.palisade("replication add standby --to h2 --partition acme --every 24h --no-measure")
         self.h1.palisade("replication add geo --to-site offsite --partition acme --every 24h --no-measure")
-        for line in ("backup job run nightly", "replication run standby", "replication run geo"):
+        for line in ("backup job run nightly", "replication run geo"):
             self.h1.palisade(line)
+        self.h1.copy_routinely()
         self.copied = {own.name: set(own.voicemails) for own in self.exchange.customers}
 
     def ring(self, *customers: Customer) -> None:
@@ -80,10 +79,20 @@ class Company:
             (host["name"], host["status"]) == (dead.name, "inactive") for host in asked.read("/cluster")["hosts"]), pause=1)
 
     def no_majority(self) -> None:
+        self.lose_majority(unplugged=[self.acme, self.bolt])
+        self.h1.once_ready("server set bolt-pbx --copy-every off  # Three chapters also speak of servers without a copy.")
+        wait("bolt-pbx has no copy", lambda: all(own["kind"] != "replica" for own in self.h1.read("/vps/bolt-pbx/points")["items"]))
+        self.h1.standby_of("acme-pbx")
+        self.ring()
+        self.lose_majority(unplugged=[self.acme])
+
+    def lose_majority(self, unplugged: list[Customer]) -> None:
         self.h2.power_off()
         self.h3.power_off()
-        wait("the replicated server is unplugged", lambda: not answering([self.acme.address]), pause=1)
-        self.ring(self.bolt)
+        wait("the replicated servers are unplugged", lambda: not answering((own.address for own in unplugged), 2), pause=1)
+        for customer in self.exchange.customers:
+            if customer not in unplugged:
+                self.ring(customer)
         self.h2.power_on()
         self.h3.power_on()
         self.serves(self.h1, self.acme, self.bolt)
@@ -128,21 +137,20 @@ class Company:
         self.ring()
 
     def lost_host(self) -> None:
+        self.h1.copy_routinely()
+        # The cluster chooses the standby. From here on, `h2` is that host.
+        if self.h1.standby_of("acme-pbx") != self.h2.name:
+            self.h2, self.h3 = self.h3, self.h2
         self.h1.power_off()
-        self.await_inactive(self.h2, self.h1)
-        with contextlib.suppress(Failure):
-            self.h2.palisade("vps takeover acme-pbx")
-        if self.h2.read("/vps/acme-pbx?usage=false")["host"]["name"] == "h1":
-            self.h2.palisade("vps takeover acme-pbx --force --i-know-the-source-is-off")
+        wait("acme-pbx fails over", lambda: self.h2.read("/vps/acme-pbx?usage=false")["host"]["name"] == self.h2.name, pause=1)
         self.h2.palisade("vps delete bolt-pbx --yes")
         self.h2.palisade("backup restore bolt-pbx")
         self.serves(self.h2, self.acme, self.bolt)
-        wait("acme-pbx is copied again", lambda: not self.h2.open_tasks() or all(
-            task["state"] != "running" for task in self.h2.open_tasks()), pause=1)
-        self.h2.once_ready("replication run standby")
+        wait("acme-pbx is copied again without a person", lambda: any(
+            (own["kind"], own["host"]["name"]) == ("replica", self.h3.name) for own in self.h2.read("/vps/acme-pbx/points")["items"]), pause=1)
 
     def last_host(self) -> None:
-        """The host that ran acme is lost too. The one that has joined goes on alone."""
+        """The host that ran acme is lost too. The last one goes on alone."""
         self.h2.power_off()
         last = self.h3
         last.signal("serve", signal.SIGKILL)
@@ -169,7 +177,15 @@ class Company:
         last.start("serve")
         last.once_ready("vps restart acme-pbx")
         self.serves(last, self.acme, self.bolt)
+        began = datetime.now(UTC)
         last.once_ready("backup job run nightly")
+
+        def has_new_state() -> bool:
+            at = last.read("/datasets")["items"][0]["repository"]["state_backed_up_at"]
+            return bool(at) and began < datetime.fromisoformat(at)
+
+        # It follows the run. An earlier state does not know whose the restored bolt-pbx is.
+        wait("the state is backed up", has_new_state, pause=1)
 
     def everything(self) -> None:
         """Each of the three ways in turn."""

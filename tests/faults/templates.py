@@ -1,5 +1,6 @@
 """The archives of templates for the hosts of a rack, which reach no mirror of Debian."""
 
+import fcntl
 import os
 import re
 import shutil
@@ -24,8 +25,15 @@ def is_cached(template: str) -> bool:
 
 def fetch(program: Path, template: str) -> None:
     """Has the demo build the archive, unless the cache has a fresh one. A rack has no way to the mirror, so call this first."""
-    if is_cached(template):
-        return
+    CACHE.parent.mkdir(parents=True, exist_ok=True)
+    # Of several labs that start together, one builds it.
+    with open(CACHE.with_suffix(".lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not is_cached(template):
+            build(program, template)
+
+
+def build(program: Path, template: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as free:
         console = f"127.0.0.1:{free.getsockname()[1]}"
     command = [program.resolve(), "demo", "--template", template, "--cache", CACHE, "--console", console]
