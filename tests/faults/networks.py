@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Calls both templates from behind NAT on each kind of network, before and after a move and a failover.
 
-    tests/faults/networks.py --palisade target/fast/palisade [LAB...]
+    tests/faults/networks.py --palisade target/release/palisade [LAB...]
 
 Needs root. Each lab has three hosts of its own; docs/internals/testing/networks.md describes them.
 Exits with 1 if the product fails, and with 2 if the test cannot run.
@@ -225,6 +225,10 @@ class Lab:
                 wait("an answer", lambda size=size, client=client: client.is_answered(size), 4)
 
     def check(self, moment: str) -> None:
+        self.check_phones(moment)
+        self.check_ways()
+
+    def check_phones(self, moment: str) -> None:
         print(f"  {moment}", flush=True)
         for system in self.systems:
             self.await_answer(system)
@@ -234,6 +238,9 @@ class Lab:
                 self.ring([system], time.monotonic(), SOON)
             with self.checks.that(f"{system.name}: the phone is listed there"):
                 self.check_listing(system)
+
+    def check_ways(self) -> None:
+        for system in self.systems:
             with self.checks.that(f"{system.name}: a guesser at port {system.port} is dropped and named"):
                 self.check_guesser(system)
             with self.checks.that(f"{system.name}: it is shown as reachable"):
@@ -249,14 +256,17 @@ class Lab:
             self.rack.when_free(f"vps move {system.name} --to h2")
             if system.audio and system is self.systems[0]:
                 self.check("two hosts have a server behind the one address")
-        self.check("both have moved to h2")
+        self.check_phones("both have moved to h2")
+        # No registration is to lapse during the failover. They are renewed here, and not just before it: a standby
+        # asks for phones every 4 s, so it would only know the earlier ones. Each guesser below takes 4 s at least.
+        for phone in self.phones.values():
+            phone.restart()
+        self.check_ways()
 
     def fail_over(self) -> list[float]:
-        # The times of two labs are compared, so neither has an election or a registration that lapses.
+        # The times of two labs are compared, so neither has an election.
         self.rack.lead(self.first)
-        for system in self.systems:
-            self.phones[system.name].restart()
-            self.rack.when_free(f"vps replicate {system.name}")
+        self.rack.copy_routinely()
         wait("`readiness` says that both would fail over", lambda: any(
             set(host["fail_over"]) == set(self.phones) for host in self.first.read("/readiness")["hosts"]), pause=1)
         died = time.monotonic()
