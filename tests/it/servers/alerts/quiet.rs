@@ -21,6 +21,12 @@ fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
     site.lab.add_pools("3G");
     site.add_asterisk_with_trunk("Kx7-110-vQ");
     site.run("vps create pbx2 --template registrar --grace 1 --address 10.77.0.22");
+    // A server without a backup rightly earns a notice after five minutes, unless it needs none.
+    for name in ["pbx", "pbx2", "carrier"] {
+        site.run(&format!("vps set {name} --exclude-from-backup always"));
+    }
+    let (_, gaps) = site.lab.attempt(Host1, "readiness");
+    assert!(!gaps.contains("not backed up"), "{gaps}");
     let _phones = [("10.77.0.20", 41_000), ("10.77.0.22", 42_000)]
         .map(|(address, first_port)| Phones::from_port(&site, address, first_port));
     let minutes = env::var("PALISADE_MINUTES").map_or(0, |text| text.parse().expect("a number of minutes"));
