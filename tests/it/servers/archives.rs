@@ -42,7 +42,7 @@ impl Lab {
 fn an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of_pool() {
     let test = "an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of_pool";
     let Some(mut lab) = Lab::start(test) else { return };
-    lab.run(&format!("vps create pbx1 --template registrar --grace 1 --address {ADDRESS}"));
+    lab.run(&format!("vps create pbx1 --grace 1 --address {ADDRESS}"));
     lab.shell_at(Host1, "pbx1", MAKE_FILES);
     rustix::fs::setxattr(
         lab.file("pbx1", "data/plain"),
@@ -64,7 +64,7 @@ fn an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of
     let mut export = lab.command(Host1, "vps export pbx1 --out -").stdout(Stdio::piped()).spawn().unwrap();
     output_of(lab.command(ELSEWHERE, "vps import -").stdin(export.stdout.take().unwrap()));
     assert!(export.wait().unwrap().success());
-    lab.register_at(ADDRESS);
+    lab.ping(ADDRESS);
     assert_eq!(lab.rows_at(ELSEWHERE, "vps list")[0]["mac"], mac);
     assert_eq!(lab.shell_at(ELSEWHERE, "pbx1", LIST_FILES), files);
 

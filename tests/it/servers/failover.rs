@@ -50,11 +50,11 @@ impl Lab {
 fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_cut() {
     let test = "a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_cut";
     let Some(mut lab) = Lab::start(test) else { return };
-    create_marked(&lab);
+    create_marked(&lab, "registrar");
     lab.run("vps replicate pbx1");
     stop_palisade_for_longer_than_the_lease(&mut lab);
     // The defaults change the target with the next copy, which is up to five minutes away.
-    fail_over_and_back(&mut lab, |lab| {
+    fail_over_and_back(&mut lab, Lab::register_at, |lab| {
         lab.settle();
         lab.run("vps replicate pbx1");
     });
@@ -64,25 +64,25 @@ fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_c
 fn a_third_host_stands_in_as_the_target_of_a_job_until_the_dead_one_is_back() {
     let Some(mut lab) = Lab::start("a_third_host_stands_in_as_the_target_of_a_job") else { return };
     lab.without_default_copies("A job with a fixed target has its own rules for a host that stands in.");
-    create_marked(&lab);
+    create_marked(&lab, "busybox");
     lab.run("replication add offsite --to host2 --every 24h --failover automatic --no-measure");
     wait_until("the job has run", || lab.attempt(Host1, "replication run offsite").0 == 0);
-    fail_over_and_back(&mut lab, |_| ());
+    fail_over_and_back(&mut lab, Lab::ping, |_| ());
 }
 
-fn create_marked(lab: &Lab) {
-    lab.run(&format!("vps create pbx1 --template registrar --grace 1 --address {ADDRESS}"));
+fn create_marked(lab: &Lab, template: &str) {
+    lab.run(&format!("vps create pbx1 --template {template} --grace 1 --address {ADDRESS}"));
     fs::write(lab.file("pbx1", "mark"), "copied").unwrap();
 }
 
 /// The first host dies and returns. Meanwhile the third one keeps the copy.
-fn fail_over_and_back(lab: &mut Lab, cause_next_copy: fn(&Lab)) {
+fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_next_copy: fn(&Lab)) {
     lab.start_engine_service(Host3, false);
     lab.run_at(Host3, "storage init --loop 1G");
     lab.wait_until_it_is_safe("pbx1");
     lab.cut_power(Host1);
     lab.wait_until_it_runs("pbx1", Host2);
-    lab.register_at(ADDRESS);
+    reach(lab, ADDRESS);
     assert_eq!(lab.newest_task("takeover")["automatic"], true);
     lab.wait_until_copied_to(Host3);
 
@@ -97,7 +97,7 @@ fn fail_over_and_back(lab: &mut Lab, cause_next_copy: fn(&Lab)) {
 
     lab.run("vps failback --all-of host1");
     lab.wait_until_it_runs("pbx1", Host1);
-    lab.register_at(ADDRESS);
+    reach(lab, ADDRESS);
     assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "copied");
     cause_next_copy(lab);
     lab.wait_until_copied_to(Host2);

@@ -246,6 +246,14 @@ impl Lab {
         assert!(self.shut_down(place));
     }
 
+    /// Waits until this address answers the office. The template `registrar` holds the whole
+    /// program, so a test that copies a server often, and needs no SIP, uses `busybox` and this.
+    pub(super) fn ping(&self, address: &str) {
+        let mut ping = self.cluster.network.run_in(Place::Office, "busybox");
+        ping.args(["ping", "-c", "1", "-W", "1", address]);
+        wait_until("the server answers a ping", || ping.output().unwrap().status.success());
+    }
+
     /// Waits until a phone of the office has registered at this address.
     pub(super) fn register_at(&self, address: &str) {
         self.with_phone_at(address, || ());
