@@ -151,6 +151,10 @@ impl Deadlines {
     /// Makes `port-up` give a server's new ports their deadline, if its lease has one.
     pub(super) fn prepare(&self, place: &InstanceDir) -> Result<(), Problem> {
         let (_turn, path) = (held(&self.writing), place.folder.join(HOOK_FILE));
+        // A server without a folder cannot run, and must not fail the renewal of all leases.
+        if !place.folder.is_dir() {
+            return Ok(());
+        }
         if !self.leases.has_deadline(place.vps) {
             return records::remove(&path).doing("remove the note of a lease");
         }

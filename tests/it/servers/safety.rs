@@ -50,7 +50,6 @@ fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
 #[test]
 fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
     let Some(lab) = Lab::start("a_server_stays_at_its_source_if_the_target_cannot_run_it") else { return };
-    lab.without_default_copies("A known fault: with a lease, the file in the way makes the move hang.");
     lab.run("vps create pbx1 --grace 1");
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
     let since = lab.vps("pbx1")["since"].clone();
