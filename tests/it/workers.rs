@@ -317,3 +317,60 @@ fn long_and_short_frames_are_captured_whole_and_in_order() {
     };
     thread_in(&network, HOST, capture).join().unwrap();
 }
+
+/// Limits the filters of each socket in the host's namespace. Before Linux 6.8 there is only one
+/// limit for the machine.
+fn limit_filters(network: &Namespaces, bytes: u32) -> bool {
+    let limit = move || fs::write("/proc/sys/net/core/optmem_max", bytes.to_string()).is_ok();
+    thread_in(network, HOST, limit).join().unwrap()
+}
+
+#[test]
+fn the_filter_for_any_ports_fits_the_kernel_of_debian_12() {
+    if !may_make_namespaces("the_filter_for_any_ports_fits_the_kernel_of_debian_12") {
+        return;
+    }
+    let network = Namespaces::create().unwrap();
+    // A kernel without a limit for each namespace has this value already.
+    limit_filters(&network, 20_480);
+    let capture = || {
+        let usual = sensors::Policy::default().watched_ports();
+        let more = (0..64).map(|number| PortRange { first: 6_000 + 10 * number, last: 6_001 + 10 * number });
+        let most = [usual.clone(), more.collect()].concat();
+        let socket = UdpSocket::bind("127.0.0.1:30000").unwrap();
+        let mut capture = LiveCapture::open("lo", &usual).unwrap();
+        for (ports, has_marks, port) in [(&usual, true, 5060), (&most, true, 6_631), (&most, false, 6_000)] {
+            capture.watch(ports, has_marks).unwrap();
+            let system = UdpSocket::bind(("127.0.0.1", port)).unwrap();
+            socket.send_to(b"some audio", socket.local_addr().unwrap()).unwrap();
+            socket.send_to(b"signalling", system.local_addr().unwrap()).unwrap();
+            wait_until("a frame comes", || {
+                capture
+                    .next()
+                    .unwrap()
+                    .inspect(|frame| assert!(frame.bytes.ends_with(b"signalling")))
+                    .is_some()
+            });
+        }
+    };
+    thread_in(&network, HOST, capture).join().unwrap();
+}
+
+#[test]
+fn a_filter_that_the_kernel_refuses_is_an_alert_until_it_fits() {
+    const TEST: &str = "a_filter_that_the_kernel_refuses_is_an_alert_until_it_fits";
+    if !may_make_namespaces(TEST) {
+        return;
+    }
+    let network = Namespaces::create().unwrap();
+    if !limit_filters(&network, 2_048) {
+        return crate::support::not_run(TEST, "it needs Linux 6.8");
+    }
+    let cluster = WireCluster::start_on(network, |configuration| configuration);
+    let is_told = || cluster.answer(HOST, "/alerts").to_string().contains("refuses the capture filter");
+    wait_until("the alert is open", is_told);
+    let doctor = cluster.palisade(HOST, &["doctor"]).output().unwrap();
+    assert!(String::from_utf8_lossy(&doctor.stdout).contains("net.core.optmem_max"), "{doctor:?}");
+    limit_filters(&cluster.network, 20_480);
+    wait_until("the alert has ended", || !is_told());
+}
