@@ -1,7 +1,7 @@
 //! Defects that can be built into the product to prove that the checks find them. `bugs.txt` lists
 //! them.
 
-/// One defect in each line: its name and its description.
+/// One defect in each line: its name, its seed and its description.
 const LIST: &str = include_str!("../bugs.txt");
 
 /// A planted defect.
@@ -9,6 +9,8 @@ const LIST: &str = include_str!("../bugs.txt");
 pub struct Bug {
     /// Its name, as in `--cfg bug="name"`.
     pub name: &'static str,
+    /// The seed that last found it.
+    pub seed: Option<u64>,
     /// Its description.
     pub what: &'static str,
 }
@@ -17,12 +19,13 @@ impl Bug {
     /// Every defect of the list, whether this build has it or not.
     pub fn all() -> impl Iterator<Item = Self> {
         LIST.lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
-            let (name, what) = line.trim().split_once(char::is_whitespace)?;
-            Some(Self { name, what: what.trim_start() })
+            let (name, rest) = line.split_once(' ')?;
+            let (seed, what) = rest.trim_start().split_once(' ')?;
+            Some(Self { name, seed: seed.parse().ok(), what: what.trim() })
         })
     }
 
-    /// Whether a scenario or the matrix of kills is to find it, and not a seed.
+    /// Whether a scenario is to find it, and not a seed.
     pub fn is_of_jobs(self) -> bool {
         self.what.starts_with("jobs:")
     }

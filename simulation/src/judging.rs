@@ -1,13 +1,15 @@
 //! The command line of the sequence judge.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
-use std::thread;
+use std::{fs, thread};
 
 use simulation::bugs;
-use simulation::sequences::{Check, Excuse, draw, judge, shrink};
+use simulation::sequences::{Check, Excuse, Stored, draw, judge, shrink};
 
 use crate::{Arguments, commit};
 
@@ -21,7 +23,8 @@ struct Tally {
     failed: u64,
     steps: usize,
     findings: BTreeMap<Check, u64>,
-    excuses: BTreeMap<Excuse, u64>,
+    /// How many seeds have needed each excuse, in all and for each check.
+    excuses: BTreeMap<Excuse, (u64, BTreeMap<Check, u64>)>,
     /// The shortened sequences that were printed, without their names and numbers.
     shown: BTreeSet<(Check, String)>,
 }
@@ -41,7 +44,10 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let Tally { done, failed, steps, findings, excuses, .. } =
         tally.into_inner().unwrap_or_else(PoisonError::into_inner);
     findings.iter().for_each(|(check, seeds)| println!("rule {}, {check:?}: {seeds} seeds", check.rule()));
-    excuses.iter().for_each(|(excuse, seeds)| println!("excused in {seeds} seeds: {}", excuse.text()));
+    for (excuse, text) in Excuse::ALL {
+        let (seeds, checks) = excuses.get(excuse).cloned().unwrap_or_default();
+        println!("excused in {seeds:>4} seeds: {text} {checks:?}");
+    }
     println!("{done} seeds with {steps} steps, {failed} failed; commit {}", commit());
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
@@ -67,14 +73,58 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
                 .iter()
                 .filter(|line| arguments.trace || arguments.whole || !line.starts_with(' '));
             lines.for_each(|line| println!("    {line}"));
+            let comment = format!("Rule {}, {check:?}: {detail}", check.rule());
+            let stored = Stored { comment, steps, actions: short.actions };
+            store(&stored, format!("{seed}-{check:?}.steps").as_ref(), arguments);
         }
     }
     if arguments.trace && verdict.findings.is_empty() {
         verdict.lines.iter().for_each(|line| println!("{line}"));
     }
+    if arguments.seed.is_some() {
+        let stored = Stored { comment: String::new(), steps: steps.clone(), actions: verdict.actions };
+        store(&stored, format!("{seed}.steps").as_ref(), arguments);
+    }
     let mut tally = lock();
     (tally.done, tally.steps) = (tally.done + 1, tally.steps + steps.len());
     tally.failed += u64::from(!verdict.findings.is_empty());
-    verdict.excuses.iter().for_each(|excuse| *tally.excuses.entry(*excuse).or_default() += 1);
+    for (excuse, checks) in verdict.excuses {
+        let (seeds, by_check) = tally.excuses.entry(excuse).or_default();
+        *seeds += 1;
+        checks.into_iter().for_each(|check| *by_check.entry(check).or_default() += 1);
+    }
     verdict.findings.is_empty()
+}
+
+pub(crate) fn replay(arguments: &Arguments) -> ExitCode {
+    bugs::switch(arguments.bug);
+    let mut failed = 0;
+    for path in &arguments.replay {
+        if let Err(why) = replay_file(path, arguments) {
+            failed += 1;
+            println!("{}: {why}", path.display());
+        }
+    }
+    println!("{} stored sequences, {failed} failed; commit {}", arguments.replay.len(), commit());
+    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn replay_file(path: &Path, arguments: &Arguments) -> Result<(), String> {
+    let stored: Stored = fs::read_to_string(path).map_err(|error| error.to_string())?.parse()?;
+    let verdict = judge(&stored.steps);
+    verdict.lines.iter().filter(|_| arguments.trace).for_each(|line| println!("{line}"));
+    if let Some((check, detail)) = verdict.findings.first_key_value() {
+        return Err(format!("breaks rule {}, {check:?}: {detail}", check.rule()));
+    }
+    let Some(deviation) = stored.deviation(&verdict) else { return Ok(()) };
+    store(&Stored { actions: verdict.actions, ..stored }, path.file_name().unwrap_or_default(), arguments);
+    Err(deviation)
+}
+
+fn store(stored: &Stored, name: &OsStr, arguments: &Arguments) {
+    let path = arguments.store.join(name);
+    match fs::create_dir_all(&arguments.store).and_then(|()| fs::write(&path, stored.to_string())) {
+        Ok(()) => println!("the steps are in {}", path.display()),
+        Err(error) => println!("write {}: {error}\n{stored}", path.display()),
+    }
 }

@@ -39,6 +39,7 @@ mod host;
 mod network;
 mod planted;
 mod prng;
+mod regressions;
 mod servers;
 mod spoil;
 mod spool;
@@ -52,7 +53,8 @@ mod world;
 pub use check::{Checker, Violation};
 pub use faults::Class;
 pub use planted::Planted;
-pub use servers::{Flaw, Work, matrix, run_servers, scenarios, sequences, shared_matrix};
+pub use regressions::regressions;
+pub use servers::{Excused, Flaw, Work, matrix, run_servers, scenarios, sequences, shared_matrix};
 pub use trace::Echo;
 pub use world::{
     Failure, Figures, Options, Report, is_panic_caught, run, run_with, run_with_servers, shrink,

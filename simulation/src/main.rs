@@ -8,6 +8,8 @@
 //! simulation --seeds 1..2001 --nodes      (virtual servers over real nodes)
 //! simulation --seeds 1..2001 --servers    (the matrix of kills, then virtual servers alone)
 //! simulation --seeds 1..5001 --sequences  (the sequence judge)
+//! simulation --regressions                (the clusters that failed once)
+//! simulation --replay FILE...             (stored sequences)
 //! ```
 
 #![expect(
@@ -17,22 +19,24 @@
     reason = "the command line: it prints, and reads the clock to say how fast it was"
 )]
 
+mod finding;
 mod judging;
 
 use std::cell::Cell;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::process::{Command, ExitCode};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Instant;
 
-use clap::Parser;
+use clap::{ArgGroup, Parser};
 use mimalloc::MiMalloc;
 use simulation::bugs::{self, Bug};
 use simulation::{
-    Checker, Echo, Failure, Figures, Planted, Report, Work, matrix, run, run_servers, run_with_servers,
-    scenarios, sequences, shared_matrix, shrink,
+    Echo, Failure, Figures, Planted, Report, Work, matrix, regressions, run, run_servers, run_with_servers,
+    scenarios, shared_matrix, shrink,
 };
 
 /// Simulated hosts allocate as much as real ones do.
@@ -46,15 +50,26 @@ thread_local! {
 
 /// Simulate clusters from seeds; a failure prints its seed, its check and the end of its trace
 #[derive(Debug, Parser)]
+#[command(group(ArgGroup::new("input").required(true)))]
 struct Arguments {
     /// Run this seed
-    #[arg(long, required_unless_present = "seeds", conflicts_with = "seeds")]
+    #[arg(long, group = "input")]
     seed: Option<u64>,
     /// Run the seeds from FROM up to, but not including, TO
-    #[arg(long, value_name = "FROM..TO", value_parser = parse_range)]
+    #[arg(long, group = "input", value_name = "FROM..TO", value_parser = parse_range)]
     seeds: Option<Range<u64>>,
+    /// Run the seeds of seeds/regression.txt
+    #[arg(long, group = "input", conflicts_with_all = ["bugs", "servers", "nodes", "sequences"])]
+    regressions: bool,
+    /// Judge the sequences that these files store
+    #[arg(long, group = "input", value_name = "FILE", num_args = 1..)]
+    #[arg(conflicts_with_all = ["bugs", "servers", "nodes", "planted"])]
+    replay: Vec<PathBuf>,
+    /// Write the steps of failed sequences into this directory, and those of a single seed
+    #[arg(long, value_name = "DIRECTORY", default_value = "target/sequences")]
+    store: PathBuf,
     /// Print every line of the trace
-    #[arg(long, requires = "seed")]
+    #[arg(long, conflicts_with_all = ["seeds", "regressions"])]
     trace: bool,
     /// Plant a defect in the simulator itself
     #[arg(long, value_parser = parse_planted, default_value = "nothing")]
@@ -62,12 +77,12 @@ struct Arguments {
     /// Switch on a defect of the product, in a build that has them
     #[arg(long, value_parser = parse_bug)]
     bug: Option<Bug>,
-    /// Search for every defect of the product until it is found
-    #[arg(long, requires = "seeds", conflicts_with = "bug")]
+    /// Find every planted defect, or that of --bug: by its recorded seed, or else by a search
+    #[arg(long, conflicts_with = "seed")]
     bugs: bool,
     /// Kill hosts at every step of every job, then run the seeds with virtual servers over a plain
     /// log
-    #[arg(long, requires = "seeds", conflicts_with = "bugs")]
+    #[arg(long, conflicts_with_all = ["seed", "bugs"])]
     servers: bool,
     /// Run each seed with virtual servers over real nodes, and nothing else
     #[arg(long, conflicts_with_all = ["bugs", "servers", "planted"])]
@@ -92,7 +107,7 @@ impl Arguments {
         match (self.seed, &self.seeds) {
             (Some(seed), _) => seed..seed.saturating_add(1),
             (None, Some(seeds)) => seeds.clone(),
-            (None, None) => 0..0, // The parser asks for one of them.
+            (None, None) => 0..0,
         }
     }
 
@@ -109,7 +124,10 @@ fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     if let (true, Some(seeds)) = (arguments.bugs, &arguments.seeds) {
-        return find_bugs(seeds, arguments.threads());
+        return finding::find_bugs(arguments.bug, seeds, arguments.threads());
+    }
+    if !arguments.replay.is_empty() {
+        return judging::replay(&arguments);
     }
     if arguments.sequences {
         return judging::run(&arguments);
@@ -126,7 +144,14 @@ fn main() -> ExitCode {
         eprintln!("seed {} panics; --seed with --trace shows how", SEED.get());
         usual(panic);
     }));
-    run_seeds(&arguments)
+    match arguments.regressions.then(regressions) {
+        None => run_seeds(arguments.all_seeds(), &arguments),
+        Some(Ok(seeds)) => run_seeds(seeds.into_iter(), &arguments),
+        Some(Err(error)) => {
+            eprintln!("read seeds/regression.txt: {error}");
+            ExitCode::FAILURE
+        }
+    }
 }
 
 /// Results of the seeds so far.
@@ -137,18 +162,13 @@ struct Tally {
     sum: Figures,
 }
 
-fn run_seeds(arguments: &Arguments) -> ExitCode {
-    let seeds = arguments.all_seeds();
+fn run_seeds(seeds: impl Iterator<Item = u64> + Send, arguments: &Arguments) -> ExitCode {
     let (started, threads) = (Instant::now(), arguments.threads());
-    let (next, is_over, tally) =
-        (AtomicU64::new(seeds.start), AtomicBool::new(false), Mutex::new(Tally::default()));
+    let (seeds, is_over, tally) = (Mutex::new(seeds), AtomicBool::new(false), Mutex::new(Tally::default()));
     let work = || {
         bugs::switch(arguments.bug); // A switch of this thread.
         while !is_over.load(Ordering::Relaxed) {
-            let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seeds.end <= seed {
-                return;
-            }
+            let Some(seed) = seeds.lock().unwrap_or_else(PoisonError::into_inner).next() else { return };
             SEED.set(seed);
             let holds = run_seed(seed, arguments, &tally);
             is_over.fetch_or(!holds && !arguments.keep_going, Ordering::Relaxed);
@@ -189,10 +209,11 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
 
 fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
     let (mut failed, mut sum) = (0, Work::default());
-    match scenarios().and_then(|_| Ok(shared_matrix(1)?.into_iter().chain(matrix()?))) {
+    match scenarios().and_then(|_| Ok(shared_matrix(1)?.into_iter().chain(matrix(1)?))) {
         Ok(kinds) => {
-            for (kind, Work { done, undone, kills, .. }) in kinds {
+            for (kind, Work { done, undone, kills, excused, .. }) in kinds {
                 println!("{kind:<24} {:>4} cases, {kills:>4} kills, {undone:>4} undone", done + undone);
+                sum.excused.add(&excused);
             }
         }
         Err(violation) => {
@@ -215,53 +236,6 @@ fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
     }
     println!("{sum:?}; {failed} failed");
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-/// Prints which seed finds each defect, and by which check.
-fn find_bugs(seeds: &Range<u64>, threads: usize) -> ExitCode {
-    // A planted defect may also cause a panic.
-    std::panic::set_hook(Box::new(|_| {}));
-    println!("{:<28} {:>6}  {:<13} what is wrong", "bug", "seed", "checker");
-    let (bugs, missed) = (Mutex::new(Bug::all()), AtomicU64::new(0));
-    let next = || bugs.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let look = || {
-        while let Some(bug) = next() {
-            bugs::switch(Some(bug)); // A switch of this thread.
-            let found = search(bug, seeds);
-            missed.fetch_add(u64::from(found.is_none()), Ordering::Relaxed);
-            let (seed, checker) = match found {
-                Some((seed, checker)) => (seed, format!("{checker:?}")),
-                None => ("-".to_owned(), "NOT FOUND".to_owned()),
-            };
-            println!("{:<28} {seed:>6}  {checker:<13} {}", bug.name, bug.what);
-        }
-    };
-    thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(look))));
-    let missed = missed.into_inner();
-    let found = Bug::all().count() as u64 - missed;
-    println!("{found} planted bugs found, {missed} not found in {} seeds each", seeds.end - seeds.start);
-    if missed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-/// Where a defect is found, and by which check.
-fn search(bug: Bug, seeds: &Range<u64>) -> Option<(String, Checker)> {
-    if bug.is_of_jobs() {
-        let found = scenarios().err().map(|violation| ("script", violation));
-        let (name, violation) = found.or_else(|| Some(("matrix", matrix().err()?)))?;
-        return Some((name.to_owned(), violation.checker));
-    }
-    if bug.what.starts_with("sequences:") {
-        let seed =
-            seeds.clone().find(|seed| sequences::judge(&sequences::draw(*seed)).breaks_rule(bug.rule()))?;
-        return Some((seed.to_string(), Checker::Sequences));
-    }
-    if bug.what.starts_with("servers:") {
-        return seeds
-            .clone()
-            .find_map(|seed| Some((seed.to_string(), run_servers(seed, None, None).err()?.checker)));
-    }
-    let failure = seeds.clone().find_map(|seed| run(seed, Planted::Nothing, None).err())?;
-    Some((failure.seed.to_string(), failure.violation.checker))
 }
 
 fn print_report(report: &Report) {

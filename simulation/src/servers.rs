@@ -73,11 +73,33 @@ pub struct Work {
     pub failovers: u64,
     /// Processes, engine services and machines that were killed.
     pub kills: u64,
+    /// Exemptions from the checks.
+    pub excused: Excused,
+}
+
+/// How many runs have needed each exemption from the checks of virtual servers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Excused {
+    /// A server ran twice after a forced takeover.
+    pub forced: u64,
+    /// A server ran twice because an older engine service, which had to stop it, was dead.
+    pub unwatched: u64,
+    /// A rollback ended while it replaced a volume, so that its server may have none.
+    pub interrupted_rollback: u64,
+}
+
+impl Excused {
+    /// Adds the counters of another run.
+    pub fn add(&mut self, Self { forced, unwatched, interrupted_rollback }: &Self) {
+        self.forced += forced;
+        self.unwatched += unwatched;
+        self.interrupted_rollback += interrupted_rollback;
+    }
 }
 
 impl Work {
     /// Adds the counters of another run.
-    pub fn add(&mut self, Self { done, undone, moves, takeovers, lapses, failovers, kills }: &Self) {
+    pub fn add(&mut self, Self { done, undone, moves, takeovers, lapses, failovers, kills, excused }: &Self) {
         self.done += done;
         self.undone += undone;
         self.moves += moves;
@@ -85,6 +107,7 @@ impl Work {
         self.lapses += lapses;
         self.failovers += failovers;
         self.kills += kills;
+        self.excused.add(excused);
     }
 }
 

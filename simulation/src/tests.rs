@@ -2,17 +2,13 @@
 
 use mimalloc::MiMalloc;
 
-use super::{Checker, Failure, Figures, Planted, Report, run};
+use super::{Checker, Failure, Figures, Planted, Report, regressions, run};
 
 /// The allocator of the product.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-/// Seeds that failed once.
-const REGRESSIONS: &str = include_str!("../seeds/regression.txt");
-/// `make seeds` runs all seeds up to this one.
-const RUN_BY_MAKE_SEEDS: u64 = 2_000;
-/// How many of the seeds that once failed every test run repeats.
+/// How many of the seeds that once failed every test run repeats. `--regressions` runs all.
 const REGRESSIONS_IN_CI: usize = 4;
 /// Number of seeds within which a planted defect must be found.
 const PATIENCE: u64 = 60;
@@ -27,22 +23,10 @@ fn hold(seed: u64) -> Report {
     }
 }
 
-/// The seeds that once failed, and that the range of `make seeds` lacks.
-fn regressions() -> Vec<u64> {
-    let lines = REGRESSIONS.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
-    let seeds = lines.filter(|line| !line.is_empty()).map(|line| line.parse().expect("a seed"));
-    seeds.filter(|seed| RUN_BY_MAKE_SEEDS < *seed).collect()
-}
-
 #[test]
 fn the_seeds_that_failed_last_hold() {
-    assert_eq!(regressions().into_iter().rev().take(REGRESSIONS_IN_CI).map(hold).count(), REGRESSIONS_IN_CI);
-}
-
-#[test]
-#[ignore = "takes minutes without an optimised build: make seeds"]
-fn all_seeds_that_once_failed_hold() {
-    assert!(REGRESSIONS_IN_CI < regressions().into_iter().map(hold).count());
+    let last = regressions().expect("seeds").into_iter().rev().take(REGRESSIONS_IN_CI);
+    assert_eq!(last.map(hold).count(), REGRESSIONS_IN_CI);
 }
 
 #[test]

@@ -1,24 +1,57 @@
-//! A share of the sequence judge's seeds, and the proof that it draws every command.
+//! A share of the sequence judge's seeds, its stored sequences, and the proof that it draws every
+//! command.
+
+#![expect(clippy::disallowed_methods, reason = "tests are shells: this one reads the stored sequences")]
 
 use std::collections::BTreeSet;
+use std::fs;
 
 use simulation::sequences::{
-    COMMANDS, Check, draw, every_step, in_order, judge, judge_without_fence, shrink,
+    COMMANDS, Check, Excuse, Stored, draw, every_step, in_order, judge, judge_without_fence, shrink,
 };
 
 #[test]
 fn the_eight_rules_hold_in_any_order_of_commands() {
-    // In 702 snapshots in a shared pool outlive their host, and in 731 an image its partition.
-    // In 957 an image outlives the last host of its pool.
-    // In 3,929 a machine is stopped that has arrived live, and whose host has not attached its image.
-    // In 3,965 a drain moves a machine that has changed its pool since its last copy.
-    // In the last one, a move ends after a power cut during which the site has taken its server over.
-    for seed in (1..=7).chain([702, 731, 957]).chain([3_929, 3_965, 3_101]) {
+    for seed in 1..=7 {
         let steps = draw(seed);
         if let Some((check, detail)) = judge(&steps).findings.pop_first() {
             panic!("seed {seed}, {check:?}: {detail}\n{}", judge(&shrink(steps, check)).lines.join("\n"));
         }
     }
+}
+
+#[test]
+fn the_sequences_that_once_failed_hold_and_do_what_they_did() {
+    let files = Vec::from_iter(fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/sequences")).unwrap());
+    assert!(!files.is_empty());
+    for path in files.into_iter().map(|file| file.unwrap().path()) {
+        let stored: Stored = fs::read_to_string(&path).unwrap().parse().unwrap();
+        let verdict = judge(&stored.steps);
+        assert_eq!(verdict.findings, [].into(), "simulation --trace --replay {}", path.display());
+        assert_eq!(stored.deviation(&verdict), None, "simulation --replay {}", path.display());
+    }
+}
+
+#[test]
+fn a_stored_sequence_is_read_back_and_a_changed_meaning_is_found() {
+    let steps = in_order(&["create", "stop"], 1);
+    let verdict = judge(&steps);
+    let stored = Stored { comment: "Two\nlines".to_owned(), steps, actions: verdict.actions.clone() };
+    assert_eq!(stored.to_string().parse(), Ok(stored.clone()));
+    let changed: Stored = stored.to_string().replace("vps stop", "vps start").parse().unwrap();
+    assert!(changed.deviation(&verdict).unwrap().starts_with("the step 'stop "));
+    for text in ["# No step.", "halt 1 rest", "stop 1", "stop one rest", "stop 1 soon"] {
+        assert!(text.parse::<Stored>().is_err(), "{text}");
+    }
+}
+
+#[test]
+fn an_excuse_is_counted_only_where_a_check_needs_it() {
+    assert_eq!(judge(&in_order(&["create", "stall_ceph"], 1)).excuses, [].into());
+    let mut all = (1..20).map(|seed| judge(&in_order(&["create", "power_off"], seed)).excuses);
+    assert!(
+        all.any(|own| own.get(&Excuse::HostAway).is_some_and(|checks| checks.contains(&Check::StaysOff)))
+    );
 }
 
 #[test]

@@ -4,7 +4,7 @@ use simulation::{Flaw, Work, matrix, run_servers, scenarios, shared_matrix};
 
 #[test]
 fn every_job_ends_done_or_undone_whatever_is_killed() {
-    let kinds = matrix().unwrap_or_else(|violation| panic!("{violation}"));
+    let kinds = matrix(1).unwrap_or_else(|violation| panic!("{violation}"));
     assert_eq!(kinds.len(), 21);
     assert!(kinds.values().all(|work| 0 < work.done && 0 < work.undone && 0 < work.kills), "{kinds:?}");
 }
@@ -16,7 +16,7 @@ fn every_job_with_a_shared_pool_ends_done_or_undone() {
 
 #[test]
 fn each_rule_of_leases_failover_and_maintenance_holds_in_its_scenario() {
-    assert_eq!(scenarios().unwrap_or_else(|violation| panic!("{violation}")), 21);
+    assert_eq!(scenarios().unwrap_or_else(|violation| panic!("{violation}")), 22);
 }
 
 #[test]

@@ -137,7 +137,10 @@ impl Checks {
             | Kind::Stop { .. }
             | Kind::Restart => is_done,
             Kind::Snapshot { label } => job.vps().and_then(|vps| state.labelled(vps, label)).is_some(),
-            Kind::Rollback { .. } if is_interrupted(job) => is_done,
+            Kind::Rollback { .. } if is_interrupted(job) => {
+                self.work.excused.interrupted_rollback = 1;
+                is_done
+            }
             Kind::Rollback { .. } => {
                 let volume = job.vps().and_then(|vps| machines.store(&job.at)?.volume(vps, &job.at.pool));
                 job.cause.is_none() && volume.is_some_and(|volume| volume.epoch == job.epoch)
@@ -194,16 +197,25 @@ impl Checks {
     }
 
     /// Checks that no server is on the network from two hosts, or written by two.
-    pub(super) fn look(&self, machines: Machines<'_>, now: Duration) -> Result<(), Violation> {
+    pub(super) fn look(&mut self, machines: Machines<'_>, now: Duration) -> Result<(), Violation> {
         let foreign = machines.ceph.foreign_write;
         holds(foreign.is_none(), || format!("two hosts write into one image: {foreign:?}"))?;
         let mut hosts: BTreeMap<VpsId, HostId> = BTreeMap::new();
-        let is_spared = |engine: &Engine| self.spares_unwatched && engine.is_older && !engine.is_up();
-        for (host, engine) in machines.engines.iter().filter(|(_, engine)| !is_spared(engine)) {
-            let plugged_in = engine.guests.keys().filter(|vps| engine.is_plugged_in(**vps, now));
-            for vps in plugged_in.filter(|vps| !self.forced.contains(&(**vps, *host))) {
-                let other = hosts.insert(*vps, *host);
-                holds(other.is_none(), || format!("{vps} is on the network from {host} and from {other:?}"))?;
+        for (host, engine) in machines.engines {
+            for vps in engine.guests.keys().filter(|vps| engine.is_plugged_in(**vps, now)) {
+                let is_twice = || {
+                    machines.engines.iter().any(|(other, its)| other != host && its.is_plugged_in(*vps, now))
+                };
+                if self.forced.contains(&(*vps, *host)) {
+                    self.work.excused.forced |= u64::from(is_twice());
+                } else if self.spares_unwatched && engine.is_older && !engine.is_up() {
+                    self.work.excused.unwatched |= u64::from(is_twice());
+                } else {
+                    let other = hosts.insert(*vps, *host);
+                    holds(other.is_none(), || {
+                        format!("{vps} is on the network from {host} and from {other:?}")
+                    })?;
+                }
             }
         }
         Ok(())

@@ -24,7 +24,7 @@ pub(super) struct Flight {
     planned: PlannedAction,
     since: Duration,
     /// When the request next advances: it begins, or it ends.
-    due: Duration,
+    pub(super) due: Duration,
     /// Which run of the engine service took the request. A restarted service does not answer it.
     life: u32,
     pub(super) has_begun: bool,

@@ -100,13 +100,13 @@ enum Hit {
     Blow(HostId, Blow, Duration),
 }
 
-/// Runs every case. Returns for each kind of job how its cases ended.
-pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
+/// Runs one in so many cases. Returns for each kind of job how its cases ended.
+pub fn matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
     let ready = prepare()?;
-    run(KINDS.map(|kind| (kind, &ready, "")), 1)
+    run(KINDS.map(|kind| (kind, &ready, "")), one_in)
 }
 
-/// The same for the jobs with a shared pool, of whose cases it runs one in so many.
+/// The same for the jobs with a shared pool.
 pub fn shared_matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
     let mut beside = prepare()?;
     [HOME, STANDBY, VAULT].into_iter().try_for_each(|host| submit(&mut beside, users::shared_pool(host)))?;
@@ -345,5 +345,11 @@ fn suffer(plain: &mut Plain, id: JobId, hit: Hit) -> Result<Work, Violation> {
     plain.settle()?;
     let is_done = matches!(job(plain, id)?.end, Some((_, JobOutcome::Completed)));
     let kills = matches!(hit, Hit::Blow(_, Blow::PowerCut | Blow::Process | Blow::Service, _)).into();
-    Ok(Work { done: is_done.into(), undone: (!is_done).into(), kills, ..Work::default() })
+    Ok(Work {
+        done: is_done.into(),
+        undone: (!is_done).into(),
+        kills,
+        excused: plain.site.work().excused,
+        ..Work::default()
+    })
 }

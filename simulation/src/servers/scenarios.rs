@@ -8,9 +8,11 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{ComputeCommand, IdleWork, NewVps, Report, Vps, VpsChange};
+use projections::plan::servers::ActionKey;
 
 use super::matrix::{HOME, STANDBY, VAULT, absent, prepare, submit, until};
 use super::plain::{Blow, Plain};
+use super::shell::Moment;
 use super::users;
 use crate::check::{Checker, Violation, ensure};
 
@@ -40,6 +42,7 @@ const SCENARIOS: &[Scenario] = named![
     many_silent_hosts_cause_no_failover,
     an_old_point_needs_a_person,
     the_room_goes_to_the_highest_priority,
+    a_start_that_arrives_after_the_stop_of_a_move_is_refused,
     a_move_waits_for_a_gap_or_its_deadline,
     a_drain_empties_a_host_and_keeps_new_servers_off,
     copies_run_side_by_side_within_their_bound,
@@ -118,6 +121,13 @@ impl Scene {
         let (vps, reason) = (self.pbx, String::new());
         let takeover = ComputeCommand::Takeover { vps, to, point: None, is_forced: false, reason };
         Ok(self.plain.ask(to, takeover)?.is_none())
+    }
+
+    /// Sets the time at which the engine service at `HOME` carries out the start that it has got.
+    fn delay_start(&mut self, due: Duration) -> Checked {
+        let flight =
+            self.plain.site.shells.get_mut(&HOME).and_then(|shell| shell.flight(&ActionKey::Power(self.pbx)));
+        flight.map(|flight| flight.due = due).ok_or_else(|| absent("the start"))
     }
 
     fn vps(&self) -> Result<&Vps, Violation> {
@@ -319,6 +329,23 @@ fn the_room_goes_to_the_highest_priority(scene: &mut Scene) -> Checked {
     scene.pass(40)?;
     let hosts = [first, last].map(|vps| serving_host(&scene.plain, vps));
     expect(hosts == [Some(STANDBY), None], "only the server with the priority has failed over")
+}
+
+/// The reconciler drops an outdated start that it has not sent yet. Only the epoch refuses one that
+/// is on its way, and the matrix has no request that is slow enough for that.
+fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(scene: &mut Scene) -> Checked {
+    let (pbx, start) = (scene.pbx, ActionKey::Power(scene.pbx));
+    scene.ask(ComputeCommand::Move(pbx, Some(VAULT)))?;
+    // The server crashes during the first copy, so its host starts it again.
+    scene.plain.site.engines.entry(HOME).and_modify(|engine| engine.guests.clear());
+    scene.until(|plain| {
+        plain.site.shells.get(&HOME).is_some_and(|shell| shell.moment(&start) == Some(Moment::Middle))
+    })?;
+    scene.delay_start(Duration::MAX)?;
+    scene.until(|plain| plain.state().open_jobs().any(|job| job.result_of(Step::Stop).is_some()))?;
+    scene.delay_start(scene.plain.now)?;
+    scene.expect_after(1, None)?;
+    scene.expect_after(30, Some(VAULT))
 }
 
 fn a_move_waits_for_a_gap_or_its_deadline(scene: &mut Scene) -> Checked {

@@ -12,6 +12,7 @@ mod certificates;
 mod cluster;
 mod commands;
 mod copies;
+mod excuses;
 mod hosts;
 mod link;
 mod messages;
@@ -22,13 +23,16 @@ mod safety;
 mod servers;
 mod shared;
 mod steps;
+mod stored;
 mod world;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::commands::COMMANDS;
+pub use self::excuses::Excuse;
 pub use self::steps::{Step, draw, every_step, in_order};
+pub use self::stored::Stored;
 use self::world::World;
 
 /// A check of one of the eight rules.
@@ -106,40 +110,15 @@ impl Check {
     }
 }
 
-/// A loss that the manual tells its readers. No check excuses another one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Excuse {
-    /// A forced takeover from a host that is on.
-    Forced,
-    /// A host that reaches nobody starts its servers.
-    Alone,
-    /// A source and its site do not reach each other.
-    SiteUnheard,
-    /// A disk is gone with the newest writes.
-    DiskGone,
-}
-
-impl Excuse {
-    /// What the manual says, and on which page.
-    pub const fn text(self) -> &'static str {
-        match self {
-            Self::Forced => {
-                "after a forced takeover from a host that is on, a server runs twice (takeover.md)"
-            }
-            Self::Alone => "a host that is alone starts its servers 30 s after its boot (takeover.md)",
-            Self::SiteUnheard => "source and site act apart until they reach each other (sites.md)",
-            Self::DiskGone => "what a server wrote after its last copy goes with its disk (takeover.md)",
-        }
-    }
-}
-
 /// What the judge has found in one sequence.
 #[derive(Debug, Clone, Default)]
 pub struct Verdict {
     /// The first violation of each check.
     pub findings: BTreeMap<Check, String>,
-    /// The excuses that were needed.
-    pub excuses: BTreeSet<Excuse>,
+    /// The excuses that were needed, each with the checks that it has covered.
+    pub excuses: BTreeMap<Excuse, BTreeSet<Check>>,
+    /// The commands and faults of each step, without their times and the texts of refusals.
+    pub actions: Vec<Vec<String>>,
     /// The names, as in [`COMMANDS`], of the commands that a cluster has accepted.
     pub accepted: BTreeSet<&'static str>,
     /// How often a server has had the fate that `readiness` had said.

@@ -66,6 +66,11 @@ impl Shell {
         self.flights.into_values()
     }
 
+    /// The request of an action, while it is on its way to the engine service or at work there.
+    pub(super) fn flight(&mut self, name: &ActionKey) -> Option<&mut Flight> {
+        self.flights.get_mut(name)
+    }
+
     pub(super) fn moment(&self, name: &ActionKey) -> Option<Moment> {
         match self.flights.get(name) {
             Some(flight) if flight.has_begun => Some(Moment::Middle),

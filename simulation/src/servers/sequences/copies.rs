@@ -6,6 +6,7 @@ use log_format::event::{
 use log_format::ids::{PointId, VpsId};
 use projections::decide::{ComputeCommand, RemoteCommand, SourceChange};
 
+use super::Excuse;
 use super::cluster::Power;
 use super::link::{SITE, SOURCE, secret};
 use super::messages;
@@ -75,7 +76,7 @@ impl World {
     pub(super) fn remove_job(&mut self, choice: &mut Choice) -> Option<()> {
         let name = self.any_schedule(choice, |_| true)?.name;
         self.ask(Side::Source, &format!("job remove {name}"), ComputeCommand::RemoveSchedule(name)).ok()?;
-        self.excuse_moves();
+        self.excuse_moves(None, Excuse::CopiesChanged);
         Some(())
     }
 
@@ -104,7 +105,7 @@ impl World {
             (format!("vps points --remove {}", describe(&point)), self.contents(Side::Source, &point));
         self.ask(Side::Source, &line, ComputeCommand::RemovePoint(point.id)).ok()?;
         self.give_up(data.as_slice(), None);
-        self.excuse_moves();
+        self.excuse_moves(Some(point.vps), Excuse::CopiesChanged);
         Some(())
     }
 

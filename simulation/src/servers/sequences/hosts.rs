@@ -9,6 +9,7 @@ use super::link::SITE_HOST;
 use super::messages::question_for_removal;
 use super::steps::Choice;
 use super::world::{Side, World};
+use super::{Check, Excuse};
 
 /// The most hosts that the source ever has, removed ones included.
 const MOST_HOSTS: usize = 5;
@@ -26,7 +27,11 @@ impl World {
                 Power::Off => "loses its power",
                 Power::Gone => "is gone for good",
             };
-            let forecast = self.forecast(host).filter(|_| side == Side::Source && power != Power::On);
+            let is_death = side == Side::Source && power != Power::On;
+            let forecast = self.forecast(host).filter(|_| is_death);
+            if is_death && forecast.is_none() {
+                self.excuse(Check::ForecastWrong, Excuse::NoForecast);
+            }
             self.note_fault(&format!("{}h{host} {verb}", side.prefix()));
             self.judge.forecast = forecast;
             if power == Power::Gone {
@@ -188,7 +193,7 @@ impl World {
             .ok()?;
         self.fault_at = self.now;
         self.give_up(&named, None);
-        self.excuse_moves();
+        self.excuse_moves(None, Excuse::HostRemoved);
         self.check_removal(host, &before, &question);
         Some(())
     }
@@ -215,7 +220,7 @@ impl World {
         let before = self.source.state().clone();
         self.source.go_on_alone(survivor);
         self.note_fault(&format!("recover --force-new-cluster on h{survivor}"));
-        self.excuse_moves();
+        self.excuse_moves(None, Excuse::HostRemoved);
         self.check_repository(&before);
         Some(())
     }

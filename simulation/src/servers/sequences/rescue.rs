@@ -5,13 +5,13 @@ use log_format::event::{Point, SnapshotPurpose};
 use log_format::ids::VpsId;
 use projections::decide::{ComputeCommand, NicRequest, Vps};
 
-use super::Check;
 use super::cluster::Power;
 use super::link::{SITE_HOST, SOURCE, other_id};
 use super::messages;
 use super::rules::Wish;
 use super::steps::Choice;
 use super::world::{Side, World};
+use super::{Check, Excuse};
 
 /// More rounds than the longest way out takes.
 const MOST_ROUNDS: usize = 8;
@@ -34,7 +34,11 @@ impl World {
         for _ in 0..MOST_ROUNDS {
             wanted.retain(|id| !self.runs_at_home(*id));
             wanted.first()?;
+            let before = wanted.len();
             wanted = wanted.into_iter().filter_map(|id| self.follow_advice(id)).collect();
+            if wanted.len() < before {
+                self.excuse(Check::DeadEnd, Excuse::NoCopyLeft);
+            }
             self.come_to_rest();
         }
         let stuck = wanted.into_iter().find(|id| !self.runs_at_home(*id))?;
@@ -79,7 +83,7 @@ impl World {
             let is_there = self.link.up_since.is_some()
                 && self.site.state().servers_of_source(SOURCE).any(|(own, _)| own == other_id(id));
             self.site.state().points_from_site(other_id(id)).next().filter(|_| is_there)?;
-            self.take_over_at_site(&vps.profile.name, other_id(id), None)?;
+            self.take_over_at_site(&vps.profile.name, other_id(id), None);
         }
         Some(id)
     }

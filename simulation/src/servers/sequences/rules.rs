@@ -66,8 +66,8 @@ pub(super) struct Judge {
     /// The data that a rollback or a failback has given each server, and the jobs that have tried
     /// to copy it since.
     replaced: BTreeMap<VpsId, (Write, BTreeSet<String>)>,
-    /// How many hosts had a recovery point when each open move began.
-    moves: BTreeMap<JobId, usize>,
+    /// How many hosts had a recovery point when each open move began, and why fewer may remain.
+    moves: BTreeMap<JobId, (usize, Option<Excuse>)>,
     /// What `readiness` said before the last death, until something else happens.
     pub(super) forecast: Option<Forecast>,
 }
@@ -78,10 +78,6 @@ impl World {
             self.judge.verdict.lines.push(format!(" {}s {check:?}: {detail}", self.now.as_secs()));
             self.judge.verdict.findings.insert(check, detail);
         }
-    }
-
-    fn excuse(&mut self, excuse: Excuse) {
-        self.judge.verdict.excuses.insert(excuse);
     }
 
     /// Looks at the entries that the logs have got since the last call.

@@ -3,6 +3,7 @@
 use log_format::event::{Destination, Schedule, Selection};
 use projections::decide::{ComputeCommand, IdleWork, VpsChange};
 
+use super::Excuse;
 use super::cluster::Power;
 use super::steps::Choice;
 use super::world::{CUSTOMERS, Side, World};
@@ -17,7 +18,7 @@ impl World {
             ComputeCommand::SetDefaults(change),
         )
         .ok()?;
-        self.excuse_moves();
+        self.excuse_moves(None, Excuse::CopiesChanged);
         Some(())
     }
 
@@ -27,7 +28,7 @@ impl World {
         let line = format!("vps set {} {option:?}", vps.profile.name);
         self.ask(Side::Source, &line, ComputeCommand::Change(vps.id, VpsChange::default(), vec![option]))
             .ok()?;
-        self.excuse_moves();
+        self.excuse_moves(Some(vps.id), Excuse::CopiesChanged);
         Some(())
     }
 

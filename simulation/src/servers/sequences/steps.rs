@@ -1,6 +1,8 @@
 //! The kinds of steps, and how a seed becomes a sequence of them.
 
+use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::str::FromStr;
 
 use log_format::event::Point;
 use log_format::ids::HostId;
@@ -83,6 +85,30 @@ impl Step {
     pub const fn name(self) -> &'static str {
         self.kind
     }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { kind, seed, pause } = self;
+        write!(out, "{kind} {seed} {}", pause.map_or("rest".to_owned(), |pause| pause.to_string()))
+    }
+}
+
+impl FromStr for Step {
+    type Err = String;
+
+    fn from_str(line: &str) -> Result<Self, String> {
+        let wrong = || format!("'{line}' is not a step; write kind, seed and pause, such as 'stop 7 rest'");
+        let [name, seed, pause] = Vec::from_iter(line.split_whitespace()).try_into().map_err(|_| wrong())?;
+        let (kind, ..) = kind_named(name).ok_or_else(|| format!("'{name}' is not a kind of step"))?;
+        let pause = (pause != "rest").then(|| pause.parse()).transpose().map_err(|_| wrong())?;
+        Ok(Self { kind, seed: seed.parse().map_err(|_| wrong())?, pause })
+    }
+}
+
+fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
+    let all = KINDS.iter().chain(SHARED_KINDS).chain(FURTHER_KINDS).chain([&LAST_SHARED_KIND]);
+    all.copied().find(|(own, ..)| *own == name)
 }
 
 /// The sequence of a seed. Each seed leaves some kinds out, so that the others meet more often.
@@ -226,15 +252,9 @@ impl Choice {
 impl World {
     pub(super) fn play(&mut self, Step { kind, seed, pause }: Step) {
         let mut choice = Choice { prng: Prng::new(seed), salt: seed >> 1 };
-        let play = KINDS
-            .iter()
-            .chain(SHARED_KINDS)
-            .chain(FURTHER_KINDS)
-            .chain([&LAST_SHARED_KIND])
-            .find(|(name, ..)| *name == kind)
-            .map(|(.., play)| play);
+        self.judge.verdict.actions.push(Vec::new());
         let lines = self.judge.verdict.lines.len();
-        play.map(|play| play(self, &mut choice));
+        kind_named(kind).map(|(.., play)| play(self, &mut choice));
         match pause {
             Some(half_seconds) => (0..half_seconds).for_each(|_| self.pass()),
             None if lines == self.judge.verdict.lines.len() => {}

@@ -13,6 +13,7 @@ use super::commands::name_of;
 use super::link::Link;
 use super::rules::Judge;
 use super::writes::Write;
+use super::{Check, Excuse};
 use crate::servers::engine::{SHARED, Store};
 use crate::servers::{STEP, users};
 
@@ -148,7 +149,13 @@ impl World {
 
     pub(super) fn note(&mut self, line: &str) {
         // A forecast is about a death after which nothing else happens.
-        self.judge.forecast = None;
+        if self.judge.forecast.take().is_some() {
+            self.excuse(Check::ForecastWrong, Excuse::NoForecast);
+        }
+        if let Some(actions) = self.judge.verdict.actions.last_mut() {
+            let refused = line.split_once(" (refused: ").map(|(command, _)| format!("{command} (refused)"));
+            actions.push(refused.unwrap_or_else(|| line.trim_end().to_owned()));
+        }
         self.judge.verdict.lines.push(format!("{:<6} {line}", format!("{}s", self.now.as_secs())));
     }
 
@@ -193,5 +200,6 @@ impl World {
                 return self.check_at_rest();
             }
         }
+        self.judge.verdict.excuses.entry(Excuse::NoRest).or_default();
     }
 }

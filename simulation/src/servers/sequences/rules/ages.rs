@@ -20,9 +20,13 @@ impl World {
         BTreeSet::from_iter(points.map(|at| at.host)).len()
     }
 
-    /// A person has removed copies, so the open moves need not keep their number.
-    pub(in crate::servers::sequences) fn excuse_moves(&mut self) {
-        self.judge.moves.clear();
+    /// A person has removed copies of one server or of any, so its move need not keep their number.
+    pub(in crate::servers::sequences) fn excuse_moves(&mut self, only: Option<VpsId>, excuse: Excuse) {
+        for (id, (_, own)) in &mut self.judge.moves {
+            if only.is_none() || only == self.source.state().job(*id).and_then(Job::vps) {
+                own.get_or_insert(excuse);
+            }
+        }
     }
 
     /// Whether a copy is an earlier state of a server's present data.
@@ -44,9 +48,10 @@ impl World {
             let is_copied = state.vps(id).is_some_and(|vps| {
                 state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(vps))
             });
-            // Who takes a server out of a shared pool gives up the hosts that share it.
             let is_leaving = state.is_shared(&job.at) && !job.keeps_volume();
-            self.judge.moves.extend((is_copied && !is_leaving).then(|| (job.id, self.hosts_with_points(id))));
+            let excuse =
+                is_leaving.then_some(Excuse::LeavesCeph).or((!is_copied).then_some(Excuse::CopiesOff));
+            self.judge.moves.insert(job.id, (self.hosts_with_points(id), excuse));
         } else if let (JobKind::Takeover { to, point, .. }, true) = (&job.work, job.is_failover()) {
             let data = state.point(id, *point, to).and_then(|point| self.contents(Side::Source, point));
             if data.is_some_and(|data| !self.is_current(id, data)) {
@@ -68,17 +73,17 @@ impl World {
                 true => {
                     self.find(Check::OutdatedCopy, format!("{name} is copied as new while the site runs it"))
                 }
-                false => self.excuse(Excuse::SiteUnheard),
+                false => self.excuse(Check::OutdatedCopy, Excuse::SiteUnheard),
             }
         }
-        if let Some(before) =
-            self.judge.moves.remove(&job.id).filter(|before| self.hosts_with_points(id) < *before)
-        {
-            let after = self.hosts_with_points(id);
-            self.find(
+        let after = self.hosts_with_points(id);
+        match self.judge.moves.remove(&job.id).filter(|(before, _)| after < *before) {
+            Some((_, Some(excuse))) => self.excuse(Check::FewerCopies, excuse),
+            Some((before, None)) => self.find(
                 Check::FewerCopies,
                 format!("{before} hosts had a recovery point of {name}, and {after} have one now"),
-            );
+            ),
+            None => {}
         }
         let data = self.vps(server).and_then(|vps| self.volume(server, vps.place.host));
         if let (Some(data), true) = (data, job.has_own_epoch()) {
@@ -111,25 +116,28 @@ impl World {
     pub(super) fn check_copies_of_new_volumes(&mut self) {
         let state = self.source.state();
         let all_answer = self.source.members().into_iter().all(|host| self.source.follows(host));
-        let plans = state
-            .plans()
-            .filter(|plan| plan.schedule.is_enabled && all_answer && state.open_jobs().next().is_none());
-        let late = plans.flat_map(|plan| self.judge.replaced.iter().map(move |own| (plan, own))).find_map(
+        let plans = state.plans().filter(|plan| plan.schedule.is_enabled);
+        let late = plans.flat_map(|plan| self.judge.replaced.iter().map(move |own| (plan, own))).filter_map(
             |(plan, (id, (_, tried)))| {
                 let (vps, name) =
                     (state.vps(*id).filter(|vps| state.copies(plan, vps))?, &plan.schedule.name);
                 let newest = state
                     .replicas(vps)
                     .rfind(|point| point.keeper == SnapshotPurpose::Replica(name.clone()))?;
-                let is_late = self.has_pool_beside(&vps.place)
-                    && !tried.contains(name)
-                    && !self.is_current(*id, self.contents(Side::Source, newest)?);
-                is_late.then(|| {
-                    format!("{name} has not copied {} since its data was replaced", vps.profile.name)
-                })
+                let excuses = [
+                    (!all_answer, Excuse::HostAway),
+                    (!self.has_pool_beside(&vps.place), Excuse::PoolsBroken),
+                    (tried.contains(name), Excuse::CopyFailed),
+                    (state.open_jobs().next().is_some(), Excuse::TaskOpen),
+                ];
+                let detail =
+                    format!("{name} has not copied {} since its data was replaced", vps.profile.name);
+                (!self.is_current(*id, self.contents(Side::Source, newest)?)).then_some((excuses, detail))
             },
         );
-        late.into_iter().for_each(|detail| self.find(Check::NotCopiedAgain, detail));
+        for (excuses, detail) in Vec::from_iter(late) {
+            self.find_unless(Check::NotCopiedAgain, &excuses, detail);
+        }
     }
 
     pub(in crate::servers::sequences) fn check_repository(&mut self, before: &Compute) {
@@ -148,20 +156,23 @@ impl World {
         question: &Question,
     ) {
         self.check_repository(before);
+        let points = before.points_in_pools().filter(|point| point.place.host == host);
+        for point in points.filter(|point| !question.points.contains(&point.id)) {
+            let state = self.source.state();
+            // Such a snapshot stays in its image, and rule 1 looks for it in Ceph.
+            let is_kept = before.is_shared(&point.place)
+                && state
+                    .points_of(point.vps)
+                    .iter()
+                    .any(|own| own.id == point.id && state.is_shared(&own.place));
+            let is_base = matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_));
+            self.find_unless(
+                Check::RemovalUntold,
+                &[(is_base, Excuse::BaseSnapshot), (is_kept, Excuse::SnapshotInImage)],
+                format!("the question has not named {}", describe(point)),
+            );
+        }
         let state = self.source.state();
-        // Such a snapshot stays in its image, and rule 1 looks for it in Ceph.
-        let is_kept = |point: &Point| {
-            let mut listed = state.points_of(point.vps).iter();
-            before.is_shared(&point.place)
-                && listed.any(|own| own.id == point.id && state.is_shared(&own.place))
-        };
-        let is_untold = |point: &&Point| {
-            point.place.host == host
-                && !is_kept(point)
-                && !matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_))
-                && !question.points.contains(&point.id)
-        };
-        let point = before.points_in_pools().find(is_untold).map(describe);
         let datasets = state.datasets().filter(|own| own.place.host == host).map(|own| &own.name);
         let jobs = state.plans().map(|plan| &plan.schedule);
         let jobs = jobs.filter(|own| matches!(own.destination, Destination::Host(to, _) if to == host));
@@ -169,7 +180,7 @@ impl World {
             .images()
             .filter(|own| !own.places.is_empty() && own.places.iter().all(|place| place.host == host));
         let mut names = datasets.chain(jobs.map(|own| &own.name)).chain(images.map(|own| &own.image.name));
-        let untold = point.or_else(|| names.find(|name| !question.names.contains(*name)).cloned());
+        let untold = names.find(|name| !question.names.contains(*name)).cloned();
         drop(names);
         untold
             .into_iter()

@@ -7,37 +7,39 @@ use projections::cluster_view::ClusterView;
 use projections::decide::Vps;
 use projections::read::Hosting;
 
-use crate::servers::sequences::Check;
 use crate::servers::sequences::cluster::Power;
 use crate::servers::sequences::world::{Side, World};
+use crate::servers::sequences::{Check, Excuse};
 
 impl World {
     pub(super) fn check_alerts(&mut self) {
         let state = self.source.state();
-        let is_expected = |vps: &&Vps| {
-            vps.is_on && state.taken_over_by(vps.id).is_none() && !self.is_busy((Side::Source, vps.id))
-        };
-        let off =
-            state.servers().filter(is_expected).filter(|vps| self.source.has_leader() && !self.serves(vps));
+        let off = state.servers().filter(|vps| vps.is_on && !self.serves(vps));
         for vps in Vec::from_iter(off.cloned()) {
             let (name, host) = (&vps.profile.name, vps.place.host);
-            // A host that cannot report has one alert for all that may be wrong there.
-            let tells = |alert: &Alert| {
-                alert.servers.iter().any(|server| server.id == vps.id)
-                    || (!self.source.follows(host) && alert.host == Some(host))
-            };
-            if !self
-                .alerts_about(&vps)
-                .iter()
-                .any(|alert| alert.severity == Severity::Critical && tells(alert))
-            {
-                self.find(
+            let excuses = [
+                (!self.source.has_leader(), Excuse::NoLeader),
+                (self.source.state().taken_over_by(vps.id).is_some(), Excuse::AtSite),
+                (self.is_busy((Side::Source, vps.id)), Excuse::TaskOpen),
+            ];
+            let alerts = self.alerts_about(&vps);
+            let critical = || alerts.iter().filter(|alert| alert.severity == Severity::Critical);
+            if !critical().any(|alert| alert.servers.iter().any(|server| server.id == vps.id)) {
+                // A host that cannot report has one alert for all that may be wrong there.
+                let has_alert =
+                    !self.source.follows(host) && critical().any(|alert| alert.host == Some(host));
+                self.find_unless(
                     Check::OffUntold,
+                    &[[(has_alert, Excuse::HostAway)].as_slice(), &excuses].concat(),
                     format!("{name} is off the network on h{host}, without an alert"),
                 );
             }
             if let Some(Ok(at)) = self.source.state().failover_of(&vps, self.source.clock()) {
-                self.find(Check::NoFailover, format!("{name} does not fail over to h{}", at.host));
+                self.find_unless(
+                    Check::NoFailover,
+                    &excuses,
+                    format!("{name} does not fail over to h{}", at.host),
+                );
             }
         }
     }

@@ -82,7 +82,7 @@ impl World {
             all
         }));
         if self.give_up(&lost, None) {
-            self.excuse(Excuse::DiskGone);
+            self.excuse(Check::WriteLost, Excuse::DiskGone);
         }
     }
 
@@ -143,46 +143,57 @@ impl World {
             return;
         }
         let all = Vec::from_iter(self.stores().flat_map(holdings).chain(self.repository.values().copied()));
-        if let Some(detail) = self.first_missing(&all) {
-            self.find(Check::WriteLost, format!("{detail} is on no disk"));
-        }
+        self.check_writes(Check::WriteLost, &all, &[], "is on no disk");
     }
 
-    fn first_missing(&self, all: &[Write]) -> Option<String> {
+    /// Checks that `held` has every write that is owed. Data in `excused` covers one as well.
+    fn check_writes(&mut self, check: Check, held: &[Write], excused: &[(Write, Excuse)], problem: &str) {
         let writes = &self.judge.writes;
-        let is_judged = |writer: Server| !self.was_given_up(writer);
-        let missing = writes
-            .owed()
-            .find(|own| !all.iter().any(|last| writes.has(*last, own.newest)) && is_judged(own.writer))?;
-        Some(format!("{}the newest write of {}", missing.writer.0.prefix(), missing.name))
+        let missing = writes.owed().filter(|own| !held.iter().any(|last| writes.has(*last, own.newest)));
+        let missing = Vec::from_iter(missing.map(|own| {
+            let mut excuses =
+                Vec::from_iter(excused.iter().map(|(last, excuse)| (writes.has(*last, own.newest), *excuse)));
+            excuses.push((self.was_given_up(own.writer), Excuse::CustomerRemoved));
+            (excuses, format!("{}the newest write of {} {problem}", own.writer.0.prefix(), own.name))
+        }));
+        missing.into_iter().for_each(|(excuses, detail)| self.find_unless(check, &excuses, detail));
     }
 
     pub(super) fn check_announcements(&mut self) {
-        let mut told = self.in_use(|_| true);
+        let (mut told, mut excused) = (self.in_use(|_| true), Vec::new());
         // An image may wait for its host or for Ceph. `check_images` finds one that waits in vain.
         let (state, ceph) = (self.source.state(), &self.source.site.ceph);
-        let is_pending = |id| {
-            state.open_jobs().next().is_some()
-                || state.leftovers().any(|(own, _)| own.vps == id && own.place.pool == SHARED)
-                || ceph.images.get(&id).is_some_and(|host| !self.source.follows(*host))
-        };
-        told.extend(ceph.store.holdings().filter(|(id, _)| is_pending(*id)).map(|(_, write)| write));
+        for (id, write) in ceph.store.holdings() {
+            if ceph.images.get(&id).is_some_and(|host| !self.source.follows(*host)) {
+                excused.push((write, Excuse::HostAway));
+            } else if state.leftovers().any(|(own, _)| own.vps == id && own.place.pool == SHARED) {
+                excused.push((write, Excuse::RemovalDue));
+            } else if self.is_busy((Side::Source, id)) {
+                excused.push((write, Excuse::TaskOpen));
+            }
+        }
         for (side, host, disk) in self.disks() {
             let state = self.state(side);
             // The alert about a host that is away, or a task that is open, stands for its data.
-            if !self.cluster(side).follows(host) || state.open_jobs().next().is_some() {
-                told.extend(holdings(disk));
+            for (id, write) in disk.holdings() {
+                if !self.cluster(side).follows(host) {
+                    excused.push((write, Excuse::HostAway));
+                } else if self.is_busy((side, id)) {
+                    excused.push((write, Excuse::TaskOpen));
+                }
             }
-            let is_told = |point: &&Point| {
-                let is_of_rollback = matches!(&point.keeper, SnapshotPurpose::Labelled(own) if own.starts_with("before-rollback-"));
-                point.place.host == host && (is_of_rollback || is_announced(state, point))
-            };
-            told.extend(state.points().filter(is_told).filter_map(|point| self.contents(side, point)));
+            for point in state.points().filter(|point| point.place.host == host) {
+                if is_announced(state, point) {
+                    told.extend(self.contents(side, point));
+                } else if let SnapshotPurpose::Labelled(label) = &point.keeper
+                    && label.starts_with("before-rollback-")
+                {
+                    excused.extend(self.contents(side, point).map(|write| (write, Excuse::BeforeRollback)));
+                }
+            }
         }
-        if let Some(detail) =
-            self.first_missing(&told).filter(|_| !self.judge.verdict.findings.contains_key(&Check::WriteLost))
-        {
-            self.find(Check::WriteUntold, format!("{detail} is in no server, and no alert names it"));
+        if !self.judge.verdict.findings.contains_key(&Check::WriteLost) {
+            self.check_writes(Check::WriteUntold, &told, &excused, "is in no server, and no alert names it");
         }
     }
 }

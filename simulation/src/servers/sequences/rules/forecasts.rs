@@ -7,9 +7,9 @@ use projections::decide::Survival;
 use projections::read::Hosting;
 use projections::readiness;
 
-use crate::servers::sequences::Check;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::writes::Write;
+use crate::servers::sequences::{Check, Excuse};
 
 /// The answer about one host.
 pub(in crate::servers::sequences) struct Forecast {
@@ -79,6 +79,9 @@ impl World {
                 None if now_on != host => format!("was not to fail over, and is on h{now_on}"),
                 Some(_) | None => {
                     self.judge.verdict.forecasts += 1;
+                    if arrived_on != now_on {
+                        self.excuse(Check::ForecastWrong, Excuse::MovedOn);
+                    }
                     continue;
                 }
             };

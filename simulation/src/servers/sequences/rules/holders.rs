@@ -71,6 +71,9 @@ impl World {
             of.0 == new.0 || (is_of_source && is_sent && !self.is_deleted((Side::Source, at_source)));
         let is_known = is_known
             && (new.0 == Side::Source || !is_of_source || !self.is_deleted((Side::Source, at_source)));
+        if !with_trunks && !is_known {
+            self.excuse(Check::TrunkTwice, Excuse::OriginalUnknown);
+        }
         self.note_clone(new, of, with_trunks || !is_known);
         let ancestor = self.ancestor(of);
         let mut others =
@@ -79,9 +82,10 @@ impl World {
         drop(others);
         let is_cut_off = self.vps(new).is_some_and(|vps| !has_trunks(&vps.profile.options));
         let is_certain = new.0 == Side::Source && !self.judge.deleted_at_site.contains(&ancestor);
-        if is_last && is_certain && is_cut_off && has_trunks(&then.options) {
-            self.find(
+        if is_last && is_cut_off && has_trunks(&then.options) {
+            self.find_unless(
                 Check::TrunkLost,
+                &[(!is_certain, Excuse::OriginalUnknown)],
                 format!("{} has no trunks, although its original is gone", self.name(new)),
             );
         }
@@ -130,9 +134,15 @@ impl World {
         for (place, one) in speakers.iter().enumerate() {
             for other in speakers.iter().skip(place + 1) {
                 let is_shared = |own: &AllowedAddress| self.judge.shared.contains(&(one.0.0, *own));
-                let mut common = addresses(one)
+                let common = addresses(one)
                     .filter(|own| one.0.0 == other.0.0 && addresses(other).any(|its| its == *own));
-                let clash = match common.find(|own| !is_shared(own)) {
+                let (allowed, forbidden): (Vec<_>, Vec<_>) = common.partition(is_shared);
+                clashes.extend(
+                    allowed
+                        .first()
+                        .map(|own| (Check::AddressTwice, own.to_string(), Some(Excuse::SharedAddress))),
+                );
+                let clash = match forbidden.first() {
                     Some(address) => (Check::AddressTwice, address.to_string()),
                     None if account(one).is_some() && account(one) == account(other) => {
                         (Check::TrunkTwice, "a trunk".to_owned())
@@ -148,7 +158,7 @@ impl World {
         }
         for (check, detail, excuse) in clashes.into_iter().chain(self.announced_twice()) {
             match excuse {
-                Some(excuse) => self.excuse(excuse),
+                Some(excuse) => self.excuse(check, excuse),
                 None => self.find(check, detail),
             }
         }
@@ -208,12 +218,14 @@ impl World {
         let robbed = self.source.state().servers().find(|vps| {
             vps.id != there.id && is_known(vps.id) && got.iter().any(|own| vps.profile.has_address(*own))
         });
-        if is_known(there.id) && all_known && (robbed.is_some() || (was_free && got != had)) {
+        if robbed.is_some() || (was_free && got != had) {
+            let is_unheard = !is_known(there.id) || !all_known;
             let robbed = robbed
                 .map(|vps| format!(", which {} has at the source", vps.profile.name))
                 .unwrap_or_default();
-            self.find(
+            self.find_unless(
                 Check::AddressChanged,
+                &[(is_unheard, Excuse::SiteUnheard)],
                 format!("{} had {had:?}, and gets {got:?}{robbed}", there.profile.name),
             );
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::{JobKind, Step};
 use log_format::ids::{HostId, VpsId};
-use projections::decide::Job;
+use projections::decide::{Job, Vps};
 
 use super::Guest;
 use crate::servers::sequences::cluster::Power;
@@ -231,13 +231,17 @@ impl World {
     pub(in crate::servers::sequences) fn check_takeover_of_all(&mut self, id: VpsId, present: &[VpsId]) {
         let server = (Side::Source, other_id(id));
         let was_at_site = self.source.state().taken_over_by(server.1).is_some();
-        let is_off = (self.wish_of(server) == Wish::Off && !was_at_site) || self.is_suspended(server);
-        match (is_off, self.site_could_know(server.1)) {
-            (true, true) => {
-                self.find(Check::SiteStartsOff, format!("the site starts {}", self.name((Side::Site, id))))
-            }
-            (true, false) => self.excuse(Excuse::SiteUnheard),
-            (false, _) => self.check_addresses_at_site(id, present),
+        let is_off = self.wish_of(server) == Wish::Off || self.is_suspended(server);
+        let is_up_to_site = was_at_site && !self.is_suspended(server);
+        if is_off {
+            self.find_unless(
+                Check::SiteStartsOff,
+                &[(!self.site_could_know(server.1), Excuse::SiteUnheard), (is_up_to_site, Excuse::AtSite)],
+                format!("the site starts {}", self.name((Side::Site, id))),
+            );
+        }
+        if !is_off || is_up_to_site {
+            self.check_addresses_at_site(id, present);
         }
     }
 
@@ -267,25 +271,29 @@ impl World {
         let is_alone =
             has_waited && !is_told && own.in_majority_since.is_none_or(|since| self.now < since + IN_FLIGHT);
         let since = self.judge.wishes.get(&server).map_or(self.now, |(_, since)| *since);
-        let is_off =
-            (self.wish_of(server) == Wish::Off || self.is_suspended(server)) && since + IN_FLIGHT < self.now;
+        let is_off = self.wish_of(server) == Wish::Off || self.is_suspended(server);
         let taken_at = self.judge.taken.get(&id).copied().filter(|_| side == Side::Source);
         let definition = self.cluster(side).site.engines.get(&host)?.definitions.get(&id)?;
         let detail = format!("{}h{host} starts {}", side.prefix(), definition.name);
-        // A machine that arrives in a live move has run all the time.
         let is_moved = self.state(side).open_jobs().any(|job| job.vps() == Some(id) && job.is_live());
-        if taken_at.is_some_and(|since| self.could_know_of_takeover(host, since, self.now)) && !is_moved {
-            self.find(Check::StartedBesideSite, detail);
-        } else if is_off && is_alone {
-            self.excuse(Excuse::Alone);
-        } else if is_off && !is_moved {
-            self.find(Check::StartedByItself, detail);
+        if let Some(since) = taken_at {
+            let is_unheard = !self.could_know_of_takeover(host, since, self.now);
+            let excuses = [(is_unheard, Excuse::SiteUnheard), (is_moved, Excuse::LiveMove)];
+            self.find_unless(Check::StartedBesideSite, &excuses, detail.clone());
+        }
+        if is_off {
+            let excuses = [
+                (self.now <= since + IN_FLIGHT, Excuse::StartInFlight),
+                (is_alone, Excuse::Alone),
+                (is_moved, Excuse::LiveMove),
+            ];
+            self.find_unless(Check::StartedByItself, &excuses, detail);
         }
         is_alone.then_some(Excuse::Alone).or(taken_at.map(|_| Excuse::SiteUnheard))
     }
 
     pub(super) fn check_power(&mut self) {
-        let has_agreed = self.has_heard_site_since(self.entry_at.min(self.now.saturating_sub(AGREEING)));
+        let has_agreed = self.has_agreed_with_site();
         for (side, host, id) in Vec::from_iter(self.judge.guests.keys().copied()) {
             let (cluster, server) = (self.cluster(side), (side, id));
             let is_reached = cluster.follows(host) || cluster.site.outside.removed.contains(&host);
@@ -293,49 +301,60 @@ impl World {
                 Side::Source => self.judge.taken.contains_key(&id),
                 Side::Site => self.judge.barred.contains(&id),
             };
-            let is_off = self.wish_of(server) == Wish::Off
-                || self.is_suspended(server)
-                || (is_elsewhere && has_agreed);
+            let is_off = self.wish_of(server) == Wish::Off || self.is_suspended(server);
             let is_home = self.vps(server).is_some_and(|vps| vps.place.host == host);
-            if is_reached && (is_off || !is_home) && !self.is_busy(server) {
-                self.find(Check::RunsOn, format!("{}{} runs on h{host}", side.prefix(), self.name(server)));
+            if is_off || !is_home || is_elsewhere {
+                let excuses = [
+                    (!is_reached, Excuse::HostAway),
+                    (!is_off && is_home && !has_agreed, Excuse::SiteUnheard),
+                    (self.is_busy(server), Excuse::TaskOpen),
+                ];
+                let detail = format!("{}{} runs on h{host}", side.prefix(), self.name(server));
+                self.find_unless(Check::RunsOn, &excuses, detail);
             }
         }
         for side in Side::BOTH {
             for vps in Vec::from_iter(self.state(side).servers().cloned()) {
-                let (server, twin) = ((side, vps.id), other_id(vps.id));
-                let has_twin = match side {
-                    Side::Source => {
-                        self.site.state().vps(twin).is_some()
-                            || self.source.state().taken_over_by(vps.id).is_some()
-                    }
-                    Side::Site => self.judge.barred.contains(&vps.id) || (!has_agreed && self.is_paired()),
-                };
-                if has_twin
-                    || self.is_busy(server)
-                    || self.is_suspended(server)
-                    || !self.cluster(side).follows(vps.place.host)
-                {
-                    continue;
-                }
-                let runs = self
-                    .cluster(side)
-                    .site
-                    .engines
-                    .get(&vps.place.host)
-                    .is_some_and(|own| own.is_plugged_in(vps.id, self.now));
-                match self.wish_of(server) {
-                    Wish::Unknown => self.wish_as_it_is(server, vps.is_on),
-                    Wish::On if self.waits_for_ceph(side, &vps.place) => {}
-                    Wish::On if !runs && self.volume(server, vps.place.host).is_some() => {
-                        self.find(
-                            Check::StaysOff,
-                            format!("{}{} does not run", side.prefix(), vps.profile.name),
-                        );
-                    }
-                    Wish::On | Wish::Off => {}
+                self.check_running(side, &vps);
+            }
+        }
+    }
+
+    fn has_agreed_with_site(&self) -> bool {
+        self.has_heard_site_since(self.entry_at.min(self.now.saturating_sub(AGREEING)))
+    }
+
+    fn check_running(&mut self, side: Side, vps: &Vps) {
+        let (server, cluster) = ((side, vps.id), self.cluster(side));
+        if self.is_suspended(server) || (side == Side::Site && self.judge.barred.contains(&vps.id)) {
+            return;
+        }
+        let is_at_site = self.site.state().vps(other_id(vps.id)).is_some()
+            || self.source.state().taken_over_by(vps.id).is_some();
+        let unsettled = [
+            (side == Side::Source && is_at_site, Excuse::AtSite),
+            (!cluster.follows(vps.place.host), Excuse::HostAway),
+            (self.is_busy(server), Excuse::TaskOpen),
+            (side == Side::Site && self.is_paired() && !self.has_agreed_with_site(), Excuse::SiteUnheard),
+        ];
+        let runs =
+            cluster.site.engines.get(&vps.place.host).is_some_and(|own| own.is_plugged_in(vps.id, self.now));
+        match self.wish_of(server) {
+            Wish::Unknown => {
+                self.excuse(if runs { Check::RunsOn } else { Check::StaysOff }, Excuse::WishUnknown);
+                if unsettled.iter().all(|(applies, _)| !applies) {
+                    self.wish_as_it_is(server, vps.is_on);
                 }
             }
+            Wish::On if !runs => {
+                let faults = [
+                    (self.waits_for_ceph(side, &vps.place), Excuse::CephStalled),
+                    (self.volume(server, vps.place.host).is_none(), Excuse::NoVolume),
+                ];
+                let detail = format!("{}{} does not run", side.prefix(), vps.profile.name);
+                self.find_unless(Check::StaysOff, &[unsettled.as_slice(), &faults].concat(), detail);
+            }
+            Wish::On | Wish::Off => {}
         }
     }
 

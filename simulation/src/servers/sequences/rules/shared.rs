@@ -10,10 +10,10 @@ use projections::cluster_view::ClusterView;
 use projections::decide::Job;
 
 use crate::servers::engine::SHARED;
-use crate::servers::sequences::Check;
 use crate::servers::sequences::servers::describe;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::writes::Write;
+use crate::servers::sequences::{Check, Excuse};
 
 impl World {
     pub(super) fn waits_for_ceph(&self, side: Side, place: &PoolRef) -> bool {
@@ -41,7 +41,10 @@ impl World {
         if matches!(job.work, JobKind::Rollback { .. })
             || (is_taken_over && *outcome == JobOutcome::Completed)
         {
-            self.judge.in_ceph.remove(&id);
+            let was_in_ceph = self.judge.in_ceph.remove(&id).is_some();
+            if was_in_ceph && *outcome != JobOutcome::Completed {
+                self.excuse(Check::WriteMissed, Excuse::RollbackFailed);
+            }
         }
     }
 
@@ -76,21 +79,34 @@ impl World {
 
     pub(super) fn check_images(&mut self) {
         let (state, ceph) = (self.source.state(), &self.source.site.ceph);
-        if !self.source.has_leader() || !ceph.stalled.is_empty() || state.open_jobs().next().is_some() {
-            return;
-        }
+        let excuses = [
+            (!self.source.has_leader(), Excuse::NoLeader),
+            (!ceph.stalled.is_empty(), Excuse::CephStalled),
+            (state.open_jobs().next().is_some(), Excuse::TaskOpen),
+        ];
         let lost = state
             .points_in_pools()
             .find(|own| own.place.pool == SHARED && self.contents(Side::Source, own).is_none());
         let lost = lost.map(|point| format!("Ceph lacks {}", describe(point)));
-        let unnamed = |id: &VpsId| {
-            Some(format!("Ceph keeps {} of {}", self.unnamed_in_image(*id)?, self.name((Side::Source, *id))))
-        };
-        let found = lost.or_else(|| self.stray_on_hosts()).or_else(|| ceph.images.keys().find_map(unnamed));
-        found
-            .or_else(|| self.untended_orphan())
-            .into_iter()
-            .for_each(|detail| self.find(Check::StrayData, detail));
+        let unnamed =
+            Vec::from_iter(ceph.images.keys().filter_map(|id| Some((*id, self.unnamed_in_image(*id)?))));
+        // No fault and no task excuses a snapshot that the log names and Ceph lacks.
+        lost.into_iter().for_each(|detail| self.find(Check::StrayData, detail));
+        if let Some(detail) = self.stray_on_hosts().or_else(|| self.untended_orphan()) {
+            self.find_unless(Check::StrayData, &excuses, detail);
+        }
+        for (id, what) in unnamed {
+            let is_due = self.source.state().leftovers().any(|(own, _)| {
+                own.vps == id
+                    && own.place.pool == SHARED
+                    && !matches!(own.remains, LeftoverKind::Attachment(_))
+            });
+            self.find_unless(
+                Check::StrayData,
+                &[[(is_due, Excuse::RemovalDue)].as_slice(), &excuses].concat(),
+                format!("Ceph keeps {what} of {}", self.name((Side::Source, id))),
+            );
+        }
     }
 
     /// The servers that have left the shared pool, and whose images the log still names on a removed
@@ -126,9 +142,6 @@ impl World {
 
     fn unnamed_in_image(&self, id: VpsId) -> Option<&'static str> {
         let (state, store) = (self.source.state(), &self.source.site.ceph.store);
-        let is_due = state.leftovers().any(|(own, _)| {
-            own.vps == id && own.place.pool == SHARED && !matches!(own.remains, LeftoverKind::Attachment(_))
-        });
         let points = || state.points_of(id).iter().filter(|point| point.place.pool == SHARED);
         let is_used = state.vps(id).is_some_and(|vps| vps.place.pool == SHARED);
         let found = [
@@ -139,7 +152,7 @@ impl World {
             ),
             ("the image", !is_used && points().next().is_none()),
         ];
-        found.into_iter().find_map(|(what, is_so)| (is_so && !is_due).then_some(what))
+        found.into_iter().find_map(|(what, is_so)| is_so.then_some(what))
     }
 
     /// What a host of the shared pool should have removed, or should have attached.

@@ -1,0 +1,63 @@
+//! The command line's search for the planted defects.
+
+use std::ops::Range;
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+
+use simulation::bugs::{self, Bug};
+use simulation::{Checker, Planted, run, run_servers, scenarios, sequences};
+
+/// Prints which seed finds each defect, or the only one, and by which check.
+pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -> ExitCode {
+    // A planted defect may also cause a panic.
+    std::panic::set_hook(Box::new(|_| {}));
+    println!("{:<29} {:>6}  {:<13} what is wrong", "bug", "seed", "checker");
+    let all = Vec::from_iter(Bug::all().filter(|bug| only.is_none_or(|only| only == *bug)));
+    let (waiting, found) = (Mutex::new(all.iter().copied()), AtomicUsize::new(0));
+    let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let look = || {
+        while let Some(bug) = next() {
+            let result = search(bug, seeds);
+            found.fetch_add(usize::from(result.is_some()), Ordering::Relaxed);
+            let (seed, checker) = result
+                .map_or((None, "NOT FOUND".to_owned()), |(seed, checker)| (seed, format!("{checker:?}")));
+            let advice =
+                if seed.is_some() && seed != bug.seed { " (write this seed into bugs.txt)" } else { "" };
+            let seed = seed.map_or("-".to_owned(), |seed| seed.to_string());
+            println!("{:<29} {seed:>6}  {checker:<13} {}{advice}", bug.name, bug.what);
+        }
+    };
+    thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(look))));
+    let found = found.into_inner();
+    println!("{found} of {} planted bugs found", all.len());
+    if found == all.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// The seed that finds a defect, and the check. Scenarios have no seed.
+fn search(bug: Bug, seeds: &Range<u64>) -> Option<(Option<u64>, Checker)> {
+    if bug.is_of_jobs() {
+        return Some((None, fails_only_with(bug, || Some(scenarios().err()?.checker))?));
+    }
+    let mut seeds = bug.seed.into_iter().chain(seeds.clone());
+    seeds.find_map(|seed| Some((Some(seed), fails_only_with(bug, || try_seed(bug, seed))?)))
+}
+
+/// A run that also fails without the defect proves nothing about it.
+fn fails_only_with(bug: Bug, failure: impl Fn() -> Option<Checker>) -> Option<Checker> {
+    bugs::switch(Some(bug));
+    let checker = failure();
+    bugs::switch(None);
+    checker.filter(|_| failure().is_none())
+}
+
+fn try_seed(bug: Bug, seed: u64) -> Option<Checker> {
+    if bug.what.starts_with("sequences:") {
+        sequences::judge(&sequences::draw(seed)).breaks_rule(bug.rule()).then_some(Checker::Sequences)
+    } else if bug.what.starts_with("servers:") {
+        Some(run_servers(seed, None, None).err()?.checker)
+    } else {
+        Some(run(seed, Planted::Nothing, None).err()?.violation.checker)
+    }
+}
