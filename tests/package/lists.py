@@ -25,11 +25,7 @@ MOVING = (
     ".service.calls",
 )
 # The paths at which this version has a value where the last release has null, each with its reason.
-INTENDED: dict[str, str] = {
-    f"{words}.service.{member}": "a member that 0.1.0 lacks is null until the server's own host is upgraded"
-    for words in ("vps list", "vps show pbx")
-    for member in ("longest_registration_seconds", "phones_back")
-}
+INTENDED: dict[str, str] = {}
 
 
 def identity(row: Row) -> str:
