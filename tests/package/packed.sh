@@ -12,9 +12,15 @@ git clone --quiet --shared --no-checkout . "$source"
 git -C "$source" switch --quiet --detach "$commit"
 mkdir -p "$source/target" target/tools
 ln -s "$PWD/target/tools" "$PWD/target/share" "$source/target"
+today=$PWD
 cd "$source"
 if [ -z "$binary" ]; then
-    CARGO_PROFILE_DEV_DEBUG=false cargo build --locked -p palisade --target-dir target
+    # With today's profiles and the targets of `make demo`, it finds its dependencies compiled. The version keeps our own packages apart.
+    awk '/^\[/ { is_profile = /^\[profile/ } is_profile == (NR != FNR)' Cargo.toml "$today/Cargo.toml" >target/Cargo.toml
+    mv target/Cargo.toml Cargo.toml
+    CARGO_BUILD_BUILD_DIR=$today/target CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false \
+        cargo build --locked --workspace --bin palisade --test rules --target-dir target
+    git restore Cargo.toml
     binary=target/debug/palisade
 fi
 scripts/setup.sh package
