@@ -36,7 +36,7 @@ const LONG_MIB: [i32; 2] = [4, 1];
 /// libpcap may add.
 const LONG_FROM: u32 = SHORT.unsigned_abs() - 32;
 /// The most port ranges in the kernel's filter, to try in turn. Each takes up to 2.5 KB of
-/// `net.core.optmem_max`, which is 20 KB before Linux 6.8. The rest of the filter takes half of that.
+/// `net.core.optmem_max`, which is 20 KB before Linux 6.8. The rest of the filter takes 10 KB.
 const MAX_RANGES: [usize; 5] = [16, 8, 5, 3, 1];
 /// How long [`LiveCapture::next`] waits for a frame.
 const WAIT: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };

@@ -51,8 +51,7 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     assert!(said.contains(&format!("host{}", off + 1)), "the lagging host is named: {said}");
     assert!(!said.contains(&format!("host{}", one + 1)), "no other host is named: {said}");
 
-    // The host returns, still trusts the others through the old authority, and gets a new
-    // certificate.
+    // The host returns, trusts the others through the old authority, and gets a new certificate.
     let before = cluster.folder(off).with_file_name("before");
     let copied =
         Command::new("/usr/bin/cp").arg("-r").arg(cluster.folder(off)).arg(&before).status().unwrap();

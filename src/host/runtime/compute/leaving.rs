@@ -16,7 +16,7 @@ const ENGINE_TIMEOUT: Duration = Duration::from_secs(10);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(660);
 /// How long the last copies of the stopped servers may take. Their phones wait meanwhile.
 const LAST_COPIES_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long the host tries to take its long lease: from a majority, and then from the engine service.
+/// How long the host tries to take its long lease: from a majority, then from the engine service.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(18);
 /// How long the host stays for the others, and how often it looks at them.
 const LINGER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_millis(50));

@@ -42,7 +42,8 @@ pub(crate) struct Seen {
     pub(crate) open_bytes: u64,
 }
 
-/// Folds up to this entry on several cores: a starting host does nothing else. It reports its progress.
+/// Folds up to this entry, and reports its progress. It uses several cores, since a starting host
+/// does nothing else.
 pub(crate) fn at_start<D: Disk>(
     history: &History<D>,
     folded: &mut Folded,
