@@ -25,9 +25,9 @@ pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
     };
     let words = Words::Numbers { first: 1_000, digits: 4 };
     let options = GuessOptions { attack, target, account: "101".to_owned(), words, manner: Manner::Fpbx };
-    thread_in(&lab.cluster.network, Place::Attacker, move || guess::run(&options, &Stop::new()).unwrap())
-        .join()
-        .unwrap();
+    let guess = move || guess::run(&options, &Stop::new()).unwrap();
+    let figures = thread_in(&lab.cluster.network, Place::Attacker, guess).join().unwrap();
+    assert!(10 <= figures.rejected, "the server has not answered enough guesses: {figures:?}");
 }
 
 #[test]
@@ -146,6 +146,7 @@ fn protection_knows_a_server_and_a_host_that_restarts_brings_it_back() {
     else {
         return;
     };
+    lab.without_default_copies("The server must wait for its killed host, however long that takes to start.");
     lab.run("vps create pbx1 --template registrar --address 10.77.0.20");
     lab.register_at("10.77.0.20");
     guess_at(&lab, "10.77.0.66", "10.77.0.20");

@@ -134,6 +134,6 @@ fn a_backup_without_its_telephone_system_fails_its_check_and_the_good_one_stays(
 
     lab.run("vps delete pbx1");
     let restored = lab.run(&format!("backup restore {}", backups()[1]["id"].as_str().unwrap()));
-    assert!(restored.contains("its jobs: nightly"), "{restored}");
+    assert!(restored.contains("its jobs: default_copies,nightly"), "{restored}");
     lab.register_at("10.77.0.20");
 }
