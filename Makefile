@@ -8,14 +8,21 @@ SHELL := /bin/bash
 
 # Until a build for work on the code has been made here, data for later builds or for a debugger would only cost time.
 FIRST_BUILD = $(if $(wildcard target/debug/incremental/*),,CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false)
+WHOLE = PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1
+# Labs and benchmarks run the program that is packed. PROGRAM=FILE gives them another, and builds none.
+PROGRAM = target/release/palisade
+BUILD = $(if $(filter command line,$(origin PROGRAM)),,build)
+TESTS = PALISADE_BINARY=$(abspath $(PROGRAM)) scripts/runner.py exec
+SEED = 1
 
 ##@ Try it
 
+# With a test among its targets, the build has the features of `make test`, which then compiles nothing twice.
 ##* three hosts on this machine, under attack (as root: with calls and a host's death; DEMO='--template asterisk')
 demo: console
 	scripts/setup.sh demo
 	$(if $(findstring --template,$(DEMO)),scripts/packages.sh mmdebstrap debian-archive-keyring)
-	$(FIRST_BUILD) PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked -p palisade
+	$(FIRST_BUILD) $(WHOLE) scripts/cargo.sh build --locked --workspace --bin palisade --test rules
 	target/debug/palisade demo --cache target/tools/templates $(DEMO)
 
 ##@ Work on the code
@@ -24,9 +31,14 @@ demo: console
 quick:
 	scripts/test.sh $(if $(ONLY),named $(ONLY),changed $(BASE))
 
-##* everything that CI runs
+##* the first stage of CI: linters, unit tests, simulator, firewall, a browser and a failover
 test:
 	$(FIRST_BUILD) scripts/test.sh
+	@echo 'That was the first stage. The second has the other tests on real hosts: make test-hosts'
+
+##* the second stage: stores, virtual machines, Ceph, ACME, alerts, the console (as root)
+test-hosts:
+	$(FIRST_BUILD) scripts/test.sh hosts
 
 ##* formatting, linters and advisories, without any test
 check:
@@ -35,10 +47,6 @@ check:
 	scripts/lint.sh
 	cargo clippy --locked --workspace --all-targets -- -D warnings
 	python3 tests/advisories/check.py
-
-##* the program, optimised and soon built again: target/fast/palisade
-fast: console
-	PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked --profile fast -p palisade
 
 ##* writes api/golden/openapi.json and the list of routes in docs/reference/api.md
 openapi:
@@ -54,7 +62,19 @@ setup:
 
 ## installs what the tests need
 setup-test:
-	scripts/setup.sh test
+	scripts/setup.sh test-hosts
+
+## builds the test programs
+test-programs: console
+	$(FIRST_BUILD) $(WHOLE) scripts/runner.py build
+
+## what each lab needs: its tools, and the program of `make build`
+lab: setup-test $(BUILD)
+
+# Its planted defects are off until `--bug` asks for one. No other build may contain them.
+## builds the optimised simulator: target/simulation/simulation
+simulator:
+	RUSTC_WORKSPACE_WRAPPER=$(CURDIR)/scripts/with-bugs.sh cargo build --locked --profile simulation -p simulation
 
 # Only after a change: each build of the console links the program again.
 ## builds the web console
@@ -71,9 +91,9 @@ clean:
 ##@ Release
 
 # The only rule for target/release: with other flags, Cargo would compile everything again.
-##* the program, as it is packed and measured: target/release/palisade
+##* the program, as it is packed, tested in labs and measured: target/release/palisade
 build: console
-	PALISADE_NAME_COMMIT=1 PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 scripts/reproducible.sh run cargo build --locked --release -p palisade
+	PALISADE_NAME_COMMIT=1 $(WHOLE) scripts/reproducible.sh run cargo build --locked --release -p palisade
 
 ##* the Debian packages, in target/dist
 deb: build
@@ -94,73 +114,72 @@ else
 	scripts/repository.sh "$$APT_KEY" "$$APT_URL" target/dist/apt target/dist/*.deb $(APT_OLDER)
 endif
 
-##* every long suite that has not passed on this commit (as root; SUITES='kills hosting-*')
+##* the release check: each suite that has not passed with today's inputs (as root; SUITES='kills hosting-*')
 verify:
 	@scripts/packages.sh python3
 	@set -f; scripts/verify.py $(SUITES)
 
-##* the commit on which each long suite last passed
+##* emulated machines, fuzzing and further seeds, the oldest result first (as root; SUITES='fuzz*')
+soak:
+	@scripts/packages.sh python3
+	@set -f; scripts/verify.py --soak $(SUITES)
+
+##* the last result of each suite
 verify-status:
 	@set -f; scripts/verify.py --status $(SUITES)
 
-## a share of the long suites: test, test-console, seeds and bugs
-test-long: test test-console seeds bugs
-
-# Each target of these groups has a row in scripts/suites.txt.
+# Each target of these groups is in scripts/suites.toml, where `make verify` gives it fewer rounds.
 ##@ Long suites: the log and the cluster
 
-# Thousands of simulated clusters need an optimised build of their own, which takes minutes.
-## 2,000 simulated clusters
-seeds:
-	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001
-	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001 --servers
-	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001 --nodes
-	cargo test --locked --profile simulation -p simulation --lib -- --ignored all_seeds
+SIMULATOR = target/simulation/simulation
+# The seeds of a run with this usual count. SEED=2 takes the next ones.
+seeds_of = --seeds $$((($(SEED) - 1) * $(or $(ROUNDS),$1) + 1))..$$(($(SEED) * $(or $(ROUNDS),$1) + 1))
+## 2,000 simulated clusters of each kind (ROUNDS=100: fewer; SEED=2: others)
+seeds: simulator
+	$(SIMULATOR) --regressions
+	$(SIMULATOR) $(call seeds_of,2000)
+	$(SIMULATOR) $(call seeds_of,2000) --servers
+	$(SIMULATOR) $(call seeds_of,2000) --nodes
 
 ## the sequence judge: 5,000 orders of commands and faults in a source and its site
-sequences:
-	cargo run --locked --profile simulation -p simulation -- --seeds 1..5001 --sequences
+sequences: simulator
+	$(SIMULATOR) --replay simulation/sequences/*.steps
+	$(SIMULATOR) $(call seeds_of,5000) --sequences
 
-# In a folder of its own: no other build may contain a planted defect.
 ## the simulator finds each planted defect
-bugs:
-	RUSTC_WORKSPACE_WRAPPER=$(CURDIR)/scripts/with-bugs.sh cargo build --locked --profile simulation -p simulation --target-dir target/bugs
-	target/bugs/simulation/simulation --seeds 1..2001 --bugs
+bugs: simulator
+	$(SIMULATOR) --seeds 1..2001 --bugs
 
 ## 60 kills of real hosts
-kills: setup-test
-	scripts/cargo.sh build --locked --workspace --all-targets
-	PALISADE_KILL_ROUNDS=20 scripts/cargo.sh test --locked --workspace --test hosts -- kill:: no_mail_is_lost servers::kills --nocapture --test-threads=1
+kills: lab test-programs
+	PALISADE_KILL_ROUNDS=$(or $(ROUNDS),20) $(TESTS) hosts kill:: no_mail_is_lost servers::kills --nocapture --test-threads=1
 
 ## 300 writes and syncs that fail
-syscalls: setup-test
-	scripts/cargo.sh build --locked --workspace --all-targets
-	PALISADE_FAULT_POINTS=1000 scripts/cargo.sh test --locked --workspace --test hosts syscalls:: -- --nocapture --test-threads=1
+syscalls: lab test-programs
+	PALISADE_FAULT_POINTS=$(or $(ROUNDS),1000) $(TESTS) hosts syscalls:: --nocapture --test-threads=1
 
 ## 70 pauses, partitions and losses
-chaos: setup-test
-	scripts/cargo.sh build --locked --workspace --all-targets
-	PALISADE_CHAOS_ROUNDS=10 scripts/cargo.sh test --locked --workspace --test hosts chaos:: -- --nocapture --test-threads=1
+chaos: lab test-programs
+	PALISADE_CHAOS_ROUNDS=$(or $(ROUNDS),10) $(TESTS) hosts chaos:: --nocapture --test-threads=1
 
 ## 3 full disks (as root)
-diskfull: fast
-	tests/faults/diskfull.py --palisade target/fast/palisade
+diskfull: lab
+	tests/faults/diskfull.py --palisade $(PROGRAM) --rounds $(or $(ROUNDS),3)
 
 # Needs the network once, for a kernel.
 ## 20 machines without power, in QEMU
-powercuts: fast
+powercuts: lab
 	scripts/packages.sh qemu-system-x86 busybox-static cpio
-	tests/faults/powercuts.py --palisade target/fast/palisade
+	tests/faults/powercuts.py --palisade $(PROGRAM)
 
 ## hosts come and go under a million events
-million: fast
-	tests/faults/million.py --palisade target/fast/palisade
+million: lab
+	tests/faults/million.py --palisade $(PROGRAM)
 
 # Five minutes, most of them waiting.
 ## an erased attack is in no file of any host
-erasure: setup-test
-	scripts/cargo.sh build --locked --workspace --all-targets
-	scripts/cargo.sh test --locked --workspace --test hosts chapters:: -- --ignored --nocapture
+erasure: lab test-programs
+	$(TESTS) hosts chapters:: --ignored --nocapture
 
 ##@ Long suites: the package (as root)
 
@@ -179,7 +198,7 @@ test-upgrade: release setup-test
 ## follows docs/start.md on bare Debian 12 and 13, from the apt repository to a pulled plug
 test-tutorial: release setup-test
 	scripts/packages.sh rclone pngquant
-	tests/tutorial/run.py --dist target/dist
+	tests/tutorial/run.py --dist target/dist $(TEST_TUTORIAL)
 
 ## builds the package in a second folder, and compares the two
 test-reproducible: release
@@ -188,17 +207,16 @@ test-reproducible: release
 ##@ Long suites: detection and the console
 
 ## all tests in the browser, of which CI runs a share
-test-console: setup-test
-	$(FIRST_BUILD) PALISADE_ALL_BROWSER_TESTS=1 scripts/test.sh named browser::
+test-console: lab test-programs
+	PALISADE_ALL_BROWSER_TESTS=1 $(TESTS) hosts browser:: --test-threads=1
 
 ## a hostile message of twice the length costs at most 2.3 times as much
-linearity: measured
-	$(MEASURED) bench sensors --linearity
+linearity: $(BUILD)
+	$(PROGRAM) bench sensors --linearity
 
 ## phones and calls beside the counts of Asterisk, after 1,000 calls (as root)
-calls: setup-test
-	scripts/cargo.sh build --locked --workspace --bin palisade
-	python3 -B tests/protection/phones.py --palisade target/debug/palisade --calls 1000
+calls: lab
+	python3 -B tests/protection/phones.py --palisade $(PROGRAM) --calls $(or $(ROUNDS),1000)
 
 FUZZ_SECONDS ?= 600
 FUZZ_TARGETS ?= authorization datagram dns hep list mmdb packet reassembly records stream tftp websocket
@@ -213,143 +231,135 @@ fuzz-guests:
 ##@ Long suites: virtual servers (as root)
 
 ## 1,050 copies of snapshots that are cut, changed, stalled or killed
-transfers: setup-test
-	PALISADE_TRANSFER_ROUNDS=50 scripts/cargo.sh test --locked --workspace --test stores no_fault -- --nocapture
+transfers: lab test-programs
+	PALISADE_TRANSFER_ROUNDS=$(or $(ROUNDS),50) $(TESTS) stores no_fault --nocapture
 
-# TEST_FAILOVER='--seed 2 --only power' passes options; `tests/faults/never_twice.py --help` lists them.
-## 50 real faults of a host on each kind of network: no server is there twice (NETWORKS=routed: only there)
-test-failover: setup-test fast
+# TEST_FAILOVER='--only power' passes options; `tests/faults/never_twice.py --help` lists them.
+## each kind of fault of a host, dealt over three kinds of network: no server is there twice (NETWORK=routed: its share)
+test-failover: lab
 	scripts/setup.sh routing
-	for network in $(or $(NETWORKS),switch routed spanning); do \
-	    tests/faults/never_twice.py --palisade target/fast/palisade --network $$network $(TEST_FAILOVER); \
-	done
+	tests/faults/never_twice.py --palisade $(PROGRAM) --seed $(SEED) --rounds $(or $(ROUNDS),1) $(NETWORK:%=--network %) $(TEST_FAILOVER)
 
 # Needs rclone 1.65 or newer for its S3 server. RCLONE=FILE names another one than that in PATH.
 ## loses a whole cluster, and brings a telephone system back from a site, from S3 and from one pool
-test-sites: setup-test
+test-sites: lab test-programs
 	scripts/setup.sh restic
-	scripts/cargo.sh build --locked --workspace --all-targets
-	scripts/cargo.sh test --locked --workspace --test conformance -- restic:: --include-ignored
-	scripts/cargo.sh test --locked --workspace --test hosts -- servers::restic servers::sites servers::archives servers::telephone::lost browser::the_consoles_of_two --include-ignored
+	$(TESTS) conformance restic:: --ignored
+	$(TESTS) hosts servers::sites servers::archives servers::telephone::lost browser::the_consoles_of_two --include-ignored --skip append_only
 
 ## 50 damaged files and an append-only server, with the installed restic and that of Debian 13 (SEED=2 ROUNDS=9)
-test-repositories: setup-test
+test-repositories: lab test-programs
 	scripts/setup.sh restic
-	scripts/cargo.sh build --locked --workspace --all-targets
-	export PALISADE_SEED=$(or $(SEED),1) PALISADE_DAMAGE_ROUNDS=$(or $(ROUNDS),50); \
+	export PALISADE_SEED=$(SEED) PALISADE_DAMAGE_ROUNDS=$(or $(ROUNDS),50); \
 	for PATH in "$$PATH" "$(CURDIR)/target/tools/restic-13/usr/bin:$$PATH"; do \
 	    restic version; \
-	    scripts/cargo.sh test --locked --workspace --test conformance -- restic:: --include-ignored; \
-	    scripts/cargo.sh test --locked --workspace --test hosts -- servers::restic append_only --include-ignored --nocapture; \
+	    $(TESTS) conformance restic:: --include-ignored; \
+	    $(TESTS) hosts servers::restic append_only --include-ignored --nocapture; \
 	done
 
 # MINUTES: how long each of the three runs of the measured server lasts at least.
 ## usage beside the kernel's counters, through a move, a failover and a new month
-test-billing: setup-test
+test-billing: lab test-programs
 	scripts/packages.sh mmdebstrap debian-archive-keyring
-	scripts/cargo.sh build --locked --workspace --all-targets
-	PALISADE_MINUTES=$(or $(MINUTES),5) PALISADE_TEMPLATE=asterisk scripts/cargo.sh test --locked --workspace --test hosts -- servers::usage:: servers::customers:: --include-ignored --nocapture
+	PALISADE_MINUTES=$(or $(MINUTES),5) PALISADE_TEMPLATE=asterisk $(TESTS) hosts servers::usage:: servers::customers:: --include-ignored --nocapture
 
 ## alerts by their real causes; an hour of honest traffic raises none (MINUTES=0: one round)
-test-alerts: setup-test
-	scripts/cargo.sh build --locked --workspace --all-targets
-	PALISADE_MINUTES=$(or $(MINUTES),60) scripts/cargo.sh test --locked --workspace --test hosts -- servers::alerts:: --include-ignored --nocapture --test-threads=3
+test-alerts: lab test-programs
+	PALISADE_MINUTES=$(or $(MINUTES),60) $(TESTS) hosts servers::alerts:: --include-ignored --nocapture --test-threads=3
 
 # TEST_SYSTEMS='stores --only zfs' chooses steps; `tests/systems/run.py --help` lists them.
 ## Debian 13 in an emulated machine: OpenZFS, the kernel's RBD, AppArmor, the packaged units, a reboot
-test-systems: setup-test fast
+test-systems: lab test-programs
 	scripts/packages.sh mmdebstrap debian-archive-keyring e2fsprogs
-	tests/systems/run.py $(TEST_SYSTEMS)
+	$(FIRST_BUILD) $(WHOLE) tests/systems/run.py --palisade $(PROGRAM) $(TEST_SYSTEMS)
 
 # ROWS='zfs-fuse qemu-10' chooses among the rows of the script.
 ## searches for holes with Asterisk and Kamailio; copies and moves a telephone system on every store
-test-hosting: setup-test
+test-hosting: lab test-programs
 	scripts/setup.sh hosting
-	scripts/test-hosting.sh $(ROWS)
+	PALISADE_BINARY=$(abspath $(PROGRAM)) SEED=$(SEED) ROUNDS=$(ROUNDS) scripts/test-hosting.sh $(ROWS)
 
 ## an upgrade and a drain of three hosts, in which no call may be lost
-test-maintenance: setup-test fast
-	tests/bench/outages.py --palisade target/fast/palisade --systems reference upgrade drain
+test-maintenance: lab
+	tests/bench/outages.py --palisade $(PROGRAM) --systems reference --rounds $(or $(ROUNDS),3) upgrade drain
 
-# PROGRAM=FILE tests that program, and builds none.
-PROGRAM = target/fast/palisade
-BUILD = $(if $(filter target/fast/palisade,$(PROGRAM)),fast)
 ## 40 operations and faults on three hosts and a site, after each of which every phone must ring (SEED=2; SHARED=1: on Ceph)
-test-month: setup-test $(BUILD)
-	tests/faults/month.py --palisade $(PROGRAM) --seed $(or $(SEED),1) $(if $(SHARED),--shared)
+test-month: lab
+	tests/faults/month.py --palisade $(PROGRAM) --seed $(SEED) $(if $(SHARED),--shared) $(STEPS)
 
 ## six customers with every default, and each host's plug in turn: all phones ring, and one mail arrives
-test-plugs: setup-test $(BUILD)
-	tests/faults/plugs.py --palisade $(PROGRAM)
+test-plugs: lab
+	tests/faults/plugs.py --palisade $(PROGRAM) $(TEST_PLUGS)
 
 ## breaks the way of a call at every link: the alert names the right side (LINKS='uplink disk': only these)
-test-links: setup-test $(BUILD)
+test-links: lab
 	tests/faults/links.py --palisade $(PROGRAM) $(LINKS)
 
 ## a phone behind NAT hears its echo through moves and failovers, on each kind of network (LABS='span bgp': only these)
-test-networks: setup-test $(BUILD)
+test-networks: lab
 	scripts/setup.sh routing
 	tests/faults/networks.py --palisade $(PROGRAM) $(LABS)
 
 # SCENARIOS='figures faults' chooses among those of tests/calls/README.md.
 ## real calls: their figures equal those of tshark, and the right side is blamed for 100 faults (SEED=2: other faults)
-test-calls: setup-test $(BUILD)
+test-calls: lab
 	scripts/packages.sh tshark
 	tests/guest/machine.sh
-	tests/calls/run.py --palisade $(PROGRAM) --seed $(or $(SEED),1) $(SCENARIOS)
+	tests/calls/run.py --palisade $(PROGRAM) --seed $(SEED) $(SCENARIOS)
 
 ## certificates of pebble in a browser and a real phone, through a renewal and a failover
-test-certificates: setup-test $(BUILD)
+test-certificates: lab
 	scripts/packages.sh libnss3-tools
 	tests/certificates/run.py --palisade $(PROGRAM) $(SCENARIOS)
 
-# SCENARIOS='life troubles' chooses among those of tests/ceph/README.md, and leaves out the tests of the stores.
+# SCENARIOS='life troubles' chooses among those of tests/ceph/README.md.
 ## servers in a pool of a real Ceph: 40 failovers lose no row (COUNT=4: fewer)
-test-ceph: setup-test $(BUILD)
+test-ceph: lab
 	scripts/packages.sh ceph-mgr
 	tests/guest/machine.sh
-	$(if $(SCENARIOS),,scripts/cargo.sh test --locked --workspace --test stores -- rbd --ignored --test-threads=1)
 	tests/ceph/run.py --palisade $(PROGRAM) --count $(or $(COUNT),40) $(SCENARIOS)
 
+## the tests of the stores on a real Ceph
+test-ceph-stores: setup-test test-programs
+	$(TESTS) stores rbd --ignored --test-threads=1
+
 ## follows each chapter of docs/disaster-recovery.md until the phones ring
-test-recovery: setup-test $(BUILD)
+test-recovery: lab
 	tests/faults/recovery.py --palisade $(PROGRAM)
 
 ##@ The manual (as root)
 
+## the tests that compare a page with the code, the rules for words and links, and the budget
+test-pages: test-programs
+	scripts/runner.py rows
+	scripts/costs.py check
+	python3 -B -m unittest discover --start-directory tests/scripts -k test_figures -k test_releases -k test_makefile
+	scripts/runner.py named tests/rules/ api/src/ 'unit src/main.rs' src/node/ log-format/tests/ sensors/tests/
+
 ## takes the pictures of README and the manual from the demo: docs/pictures (PROGRAM=FILE builds none)
-pictures: setup-test $(BUILD)
+pictures: lab
 	scripts/packages.sh pngquant restic
 	cd tests/console && PALISADE=$(abspath $(PROGRAM)) PALISADE_CONSOLE=http://127.0.0.1:7092 \
 	    npx playwright test --config playwright.pictures.config.ts
 
 ##@ Benchmarks (as root)
 
-# Published figures come from `release`. To try a change sooner: `make bench ONLY=idle PROFILE=fast`.
-PROFILE = release
-MEASURED = target/$(PROFILE)/palisade
-## the program that the benchmarks run: that of `make build`, or with PROFILE=fast that of `make fast`
-measured: $(if $(filter release,$(PROFILE)),build,console)
-	$(if $(filter release,$(PROFILE)),,cargo build --locked --profile $(PROFILE) -p palisade)
-
-# PROGRAM=FILE measures that program, and builds none. ROUNDS=5 replaces each benchmark's own number.
-IS_GIVEN = $(filter command line,$(origin PROGRAM))
-TO_MEASURE = $(if $(IS_GIVEN),,measured)
-BENCH = set -f; scripts/bench.py --program $(if $(IS_GIVEN),$(PROGRAM),$(MEASURED)) $(if $(ROUNDS),--rounds $(ROUNDS))
+# ROUNDS=5 replaces each benchmark's own number.
+BENCH = set -f; scripts/bench.py --program $(PROGRAM) $(if $(ROUNDS),--rounds $(ROUNDS))
 ##* measures, and writes the tables of docs/internals/performance (ONLY='idle log*')
-bench: $(TO_MEASURE)
+bench: $(BUILD)
 	@$(BENCH) $(ONLY)
 
 ## until real phones ring after a host's death and a move; calls cut by drains (PATIENT=3: fewer long rounds)
-bench-failover: $(TO_MEASURE)
+bench-failover: $(BUILD)
 	@$(BENCH) $(or $(ONLY),failover failover-move failover-drain)
 
 # `make bench-log` is `make bench ONLY='log*'`.
-bench-%: $(TO_MEASURE)
+bench-%: $(BUILD)
 	@$(BENCH) '$**'
 
 ## each benchmark once at its smallest size, to see that it works; writes nothing
-bench-smallest: $(TO_MEASURE)
+bench-smallest: $(BUILD)
 	@$(BENCH) --smallest $(ONLY)
 
 ##@ Help

@@ -193,7 +193,7 @@ def main() -> None:
         version = subprocess.run([program, "--version"], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
         commit = commit_of(version)
         if commit is None and arguments.program == RELEASE:
-            sys.exit(f"'{version}' is no commit. Commit the changes first, or try them with `make bench PROFILE=fast`")
+            print(f"'{version}' is no commit, so its figures are only printed")
     LOGS.mkdir(parents=True, exist_ok=True)
     session = Session(program, commit, arguments.smallest, tables)
     failed = [name for name in chosen if not session.run(name, benchmarks[name])]

@@ -15,6 +15,9 @@ find_missing() {
 
 find_missing "$@"
 [ ${#missing[@]} -eq 0 ] && exit
+# Suites run side by side, and apt does not wait for another.
+exec 9<"${BASH_SOURCE[0]}"
+flock 9
 as_root=()
 if [ "$(id -u)" -ne 0 ]; then
     as_root=(sudo)
@@ -49,7 +52,7 @@ ROOT
 # second pass brings it back in the version that fits.
 for _ in first second; do
     say "installing with apt: ${missing[*]}"
-    "${as_root[@]}" bash -euc "$install" packages "${POLICY_RC_D:-/usr/sbin/policy-rc.d}" "${missing[@]}"
+    "${as_root[@]}" bash -euc "$install" packages "${POLICY_RC_D:-/usr/sbin/policy-rc.d}" "${missing[@]}" 9<&-
     find_missing "$@"
     [ ${#missing[@]} -ne 0 ] || exit 0
 done

@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
 # Installs what is missing on a Debian or Ubuntu machine, says what, and asks for root only when it needs it.
-#   scripts/setup.sh build    what `make demo` needs
-#   scripts/setup.sh demo     what the demo needs beside that for its virtual servers
-#   scripts/setup.sh compile  what scripts/test.sh needs to start its build
-#   scripts/setup.sh test     that, and what `make test` needs
-#   scripts/setup.sh hosting  what `make test-hosting` needs beside that
-#   scripts/setup.sh restic   what `make test-repositories` needs beside that
-#   scripts/setup.sh routing  what `make test-networks` and `make test-failover` need beside that
-#   scripts/setup.sh check    what `make check` needs
-#   scripts/setup.sh package  what `make deb` needs beside the program
+#   scripts/setup.sh build       what `make demo` needs
+#   scripts/setup.sh demo        what the demo needs beside that for its virtual servers
+#   scripts/setup.sh compile     what scripts/test.sh needs to start its build
+#   scripts/setup.sh test        that, and what `make test` needs
+#   scripts/setup.sh test-hosts  that, and what `make test-hosts` needs
+#   scripts/setup.sh hosting     what `make test-hosting` needs beside that
+#   scripts/setup.sh machines    what its rows with virtual machines need
+#   scripts/setup.sh restic      what `make test-repositories` needs beside that
+#   scripts/setup.sh routing     what `make test-networks` and `make test-failover` need beside that
+#   scripts/setup.sh check       what `make check` needs
+#   scripts/setup.sh package     what `make deb` needs beside the program
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -164,8 +166,50 @@ need_restic_of_debian_13() {
     unpack_packages "$folder" trixie restic restic-rest-server
 }
 
+# Each call of apt costs seconds, so a stage asks for its packages together.
+need_first_stage() {
+    local guest packages=(
+        nftables iproute2 util-linux python3-venv shellcheck strace faketime tcpdump dnsmasq-base
+        # What a minimal Debian lacks. Without /etc/protocols, Kamailio serves no TCP.
+        netbase openssl curl jq tzdata openssh-client cpio xz-utils zstd attr libcap2-bin acl e2fsprogs
+        # A registrar, and two phones: Linphone connects again by itself, unlike baresip.
+        kamailio baresip-core linphone-cli
+        # Containers, their images, pools and backups.
+        lxc lxcfs busybox-static btrfs-progs skopeo umoci mmdebstrap debian-archive-keyring restic qemu-utils xorriso
+    )
+    need_compilers
+    need_packages "${packages[@]}"
+    # The shell opens a page three times as fast as the whole browser; not every system has it.
+    need_packages chromium-headless-shell || need_packages chromium
+    # Only root can build the reference guest, or test with it. The steps beside it mostly wait for the network.
+    { [ "$(id -u)" -ne 0 ] || tests/guest/build.sh; } &
+    guest=$!
+    need_modules tests/console
+    need_python_tool aiosmtpd 1.4.6
+    need_linters
+    wait $guest
+}
+
+need_second_stage() {
+    local packages=(
+        # Other people's tools, for tests/it/tools.
+        nmap sip-tester tftp-hpa bind9-dnsutils dnsperf
+        # A CA that speaks ACME, and promtool, which reads what `/metrics` answers.
+        pebble prometheus
+        # The other engines and stores.
+        zfs-fuse qemu-system-x86 qemu-utils ovmf ceph-mon ceph-osd ceph-common qemu-block-extra
+    )
+    need_packages "${packages[@]}"
+    need_guest_kernel
+    need_guest_agent
+    need_python_tool sipvicious 0.3.8 sipvicious_svcrack
+    need_python_tool schemathesis 4.32.5
+}
+
 need_rust
 need_node
+# Suites run side by side, and share what is fetched.
+if [ -z "${PALISADE_SETTING_UP:-}" ]; then PALISADE_SETTING_UP=1 exec flock --close scripts/setup.sh scripts/setup.sh "$@"; fi
 case "${1:-build}" in
 build)
     need_packages "${compilers[@]}" nftables iproute2 util-linux
@@ -180,43 +224,19 @@ compile)
     need_compilers
     ;;
 test)
-    need_compilers
-    need_packages nftables iproute2 util-linux kamailio python3-venv strace faketime
-    # The shell opens a page three times as fast as the whole browser; not every system has it.
-    need_packages chromium-headless-shell || need_packages chromium
-    # Other people's tools, for tests/it/tools: about 11 MB to fetch, of which nmap is 8.
-    need_packages nmap sip-tester baresip-core tftp-hpa bind9-dnsutils dnsperf dnsmasq-base tcpdump
-    # A phone that connects again by itself, unlike baresip.
-    need_packages linphone-cli
-    # What a minimal Debian lacks: /etc/protocols, without which Kamailio serves no TCP; openssl; curl; jq.
-    need_packages netbase openssl curl jq
-    # An authority that speaks ACME.
-    need_packages pebble
-    # promtool, which reads what `/metrics` answers.
-    need_packages prometheus
-    # The engines and stores of virtual servers.
-    need_packages lxcfs tzdata openssh-client
-    need_packages lxc busybox-static btrfs-progs zfs-fuse e2fsprogs qemu-system-x86 qemu-utils ovmf xorriso cpio xz-utils
-    need_packages skopeo umoci attr libcap2-bin acl restic zstd
-    need_packages ceph-mon ceph-osd ceph-common qemu-block-extra
-    need_packages mmdebstrap debian-archive-keyring
-    # Only root can build the reference guest, or test with it. The steps beside it mostly wait for the network.
-    { [ "$(id -u)" -ne 0 ] || tests/guest/build.sh; } &
-    guest=$!
-    need_guest_kernel
-    need_guest_agent
-    need_modules tests/console
-    need_python_tool sipvicious 0.3.8 sipvicious_svcrack
-    need_python_tool schemathesis 4.32.5
-    need_python_tool aiosmtpd 1.4.6
-    need_linters
-    wait $guest
+    need_first_stage
+    ;;
+test-hosts)
+    need_first_stage
+    need_second_stage
     ;;
 check)
     need_linters
     ;;
 hosting)
     need_btrfs_progs_6_14
+    ;;
+machines)
     need_qemu_10
     tests/guest/machine.sh
     tests/guest/cloud.sh
@@ -232,7 +252,7 @@ package)
     need_packages dpkg-dev xz-utils
     ;;
 *)
-    say "unknown: $1 (build, demo, compile, test, hosting, restic, routing, check or package)"
+    say "unknown: $1 (build, demo, compile, test, test-hosts, hosting, machines, restic, routing, check or package)"
     exit 2
     ;;
 esac

@@ -1,25 +1,21 @@
 #!/usr/bin/env python3
-"""Records the output of test runners, and sums it up for scripts/test.sh.
+"""Sums up the output of test runners for scripts/test.sh.
 
-    COMMAND | scripts/tally.py record LOG [--threads N]
-    scripts/tally.py sum LOG... [--may-not-run LIST]
+    scripts/tally.py LOG... [--may-not-run LIST]
 
-`record` passes its input on, and appends each line to LOG with the time at which it came.
-`sum` prints the slowest tests, those that failed or did not run, and last `N passed, N failed, N not run`.
+It prints the costliest steps and tests, those that failed or did not run, and last `N passed, N failed, N not run`.
 With a list, a test that did not run is a failure unless the list names it.
 """
 
 import argparse
 import re
-import signal
 import sys
-import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
-SLOWEST = 20
+COSTLIEST = 20
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
-STAMP = re.compile(r"@([0-9.]+) (\d+) ")
+COST = re.compile(r"cost: ([0-9.]+) processor seconds in \d+ s: (.*)")
 # Cargo: `test result: ok. 3 passed; 0 failed`; vitest: `Tests  39 passed`; Playwright's reporter
 # and checks: `29 passed, 0 failed`.
 TOTALS = re.compile(r"test result:|check .* \.\.\. |\d+ passed, \d+ failed| +Tests +")
@@ -28,23 +24,12 @@ STARTED = re.compile(r"running \d+ tests?$")
 # What another test prints can come before the name, and between the name and the outcome.
 NAME = re.compile(r"test (\S+|\S+ - .*?\(line \d+\))(?: - [a-z ]+)? \.\.\. ")
 OUTCOME = re.compile(r"ok(?!  )|FAILED|ignored")
-ENDED_IN_BROWSER = re.compile(r"(ok  |FAIL) (.*) \(([0-9.]+) s\)$")
+FAILED_IN_BROWSER = re.compile(r"FAIL (.*) \([0-9.]+ s\)$")
 NOT_RUN = re.compile(r"NOT RUN (.+?): (.*)")
 PANIC = re.compile(r"thread '(.+?)'.* panicked at (\S+)$")
 AFTER_PANIC = re.compile(r"$|note: run with|stack backtrace:|test |failures:")
 LONGEST_REASON = 1500
 STEP = re.compile(r"== .*: (done in|FAILED after) \d+ s$")
-
-
-def durations(began: float, ends: list[tuple[float, str]], threads: int) -> list[tuple[float, str]]:
-    """The seconds of each test of one binary, from the times at which they ended.
-
-    Stable Rust does not print them. But its harness starts tests in the order of their names, so
-    many at once, and the next one whenever one has ended.
-    """
-    starts = [began] * threads + [end for end, _ in ends]
-    by_name = sorted(ends, key=lambda ended: ended[1])
-    return [(end - start, name) for start, (end, name) in zip(starts, by_name)]
 
 
 @dataclass
@@ -62,11 +47,8 @@ class Tally:
     ignored: list[str] = field(default_factory=list)
 
     def read(self, log: str) -> None:
-        began, name, panic = 0.0, None, None
-        ends: list[tuple[float, str]] = []
-        for stamped in COLOUR.sub("", log).split("\n"):
-            stamp = STAMP.match(stamped)
-            at, threads, line = (float(stamp[1]), int(stamp[2]), stamped[stamp.end() :]) if stamp else (0.0, 1, stamped)
+        name, panic = None, None
+        for line in COLOUR.sub("", log).split("\n"):
             if found := PANIC.search(line):
                 panic = None if found[1] in self.panics else found[1]
                 self.panics.setdefault(found[1], found[2])
@@ -79,28 +61,24 @@ class Tally:
             if found := NAME.search(line):
                 name, line = found[1], line[found.end() :]
             if STARTED.match(line):
-                began, name, ends = at, None, []
+                name = None
+            elif found := COST.match(line):
+                self.seconds.append((float(found[1]), found[2]))
             elif TOTALS.match(line):
                 for number, outcome in COUNT.findall(line):
                     self.counts[outcome if outcome in self.counts else "ignored"] += int(number)
-                if line.startswith("test result:"):
-                    self.seconds += durations(began, ends, threads)
-                    ends = []
             elif line.startswith(" FAIL  "):
                 self.failed.append(f"in the console: {line.removeprefix(' FAIL  ')}")
             elif STEP.match(line):
                 self.steps.append(line)
             elif name and (found := OUTCOME.match(line)):
-                ends.append((at, name))
                 if found[0] == "FAILED":
                     self.failed.append(name)
                 elif found[0] == "ignored":
                     self.ignored.append(f"{name}: {line}")
                 name = None
-            elif found := ENDED_IN_BROWSER.match(line):
-                self.seconds.append((float(found[3]), f"in the browser: {found[2]}"))
-                if found[1] == "FAIL":
-                    self.failed.append(f"in the browser: {found[2]}")
+            elif found := FAILED_IN_BROWSER.match(line):
+                self.failed.append(f"in the browser: {found[1]}")
 
     def not_run(self) -> tuple[list[str], list[str]]:
         """`NAME: REASON` of the tests that returned early, and of those that were never started."""
@@ -126,8 +104,8 @@ def summarise(tally: Tally, may_not_run: Path | None) -> bool:
     # A step can fail without a failed test, for example if its tests do not compile.
     failed = tally.counts["failed"] or sum("FAILED after" in step for step in tally.steps)
 
-    slowest = sorted(tally.seconds, reverse=True)[:SLOWEST]
-    section("The slowest tests:", [f"{seconds:6.1f} s  {name}" for seconds, name in slowest])
+    costliest, total = sorted(tally.seconds, reverse=True)[:COSTLIEST], sum(seconds for seconds, _ in tally.seconds)
+    section(f"The largest parts of {total:,.0f} processor seconds:", [f"{seconds:6.1f}  {name}" for seconds, name in costliest])
     section("The steps:", [step.removeprefix("== ") for step in tally.steps])
     section("NOT RUN, so not counted as passed:", [test for test in not_run if test not in refused])
     section(f"NOT RUN, which is a failure, since {may_not_run} does not list them:", refused)
@@ -137,27 +115,11 @@ def summarise(tally: Tally, may_not_run: Path | None) -> bool:
     return passed > 0 and not failed and not refused
 
 
-def record(log: Path, threads: int) -> None:
-    with log.open("ab") as file:
-        for line in sys.stdin.buffer:
-            file.write(f"@{time.monotonic():.3f} {threads} ".encode() + line.rstrip(b"\n") + b"\n")
-            sys.stdout.buffer.write(line)
-            sys.stdout.buffer.flush()
-
-
 def main() -> None:
-    # Ctrl-C prints no traceback. In the background, where the shell has it ignored, it stays so.
-    if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
-        signal.signal(signal.SIGINT, signal.SIG_DFL)
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("action", choices=["record", "sum"])
     parser.add_argument("logs", nargs="+", type=Path)
-    parser.add_argument("--threads", type=int, default=1, help="how many tests of Rust run at once")
     parser.add_argument("--may-not-run", type=Path, help="the list of tests that need not run")
     arguments = parser.parse_args()
-    if arguments.action == "record":
-        record(arguments.logs[0], arguments.threads)
-        return
     tally = Tally()
     for log in arguments.logs:
         tally.read(log.read_text(errors="replace"))

@@ -8,7 +8,7 @@
 # measure its gap in a call and the cost of a snapshot, and fail a machine over.
 # The row identity brings that Debian back by every way, and clones it.
 # Each other row copies, moves and restores the reference guest on one store, with one version of its tools.
-# PALISADE_BINARY and PALISADE_TESTS name the program and the test program `hosts`, if they are built already.
+# `make test-hosting` builds the test programs, and names the program in PALISADE_BINARY. ROUNDS is the number of cases of a search.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
@@ -35,13 +35,13 @@ telephone() {
 
 # cloud FIRMWARE [WRAPPER]
 cloud() {
-    "${@:2}" scripts/cargo.sh test --locked --workspace --test conformance -- --include-ignored cloud_images:: || return 1
+    "${@:2}" scripts/runner.py exec conformance --include-ignored cloud_images:: || return 1
     PALISADE_FIRMWARE=$1 PALISADE_PATIENCE=5 "${@:2}" "$PALISADE_TESTS" --ignored --nocapture live::a_cloud_image
 }
 
 # live [WRAPPER]
 live() {
-    "$@" scripts/cargo.sh test --locked --workspace --test conformance -- --include-ignored --nocapture --test-threads=1 \
+    "$@" scripts/runner.py exec conformance --include-ignored --nocapture --test-threads=1 \
         agent:: bitmaps:: migration:: || return 1
     "$@" "$PALISADE_TESTS" --ignored --nocapture --test-threads=1 servers::machines:: live::the_gap
 }
@@ -52,14 +52,14 @@ row() {
         local kind status=0
         for kind in guesses forgeries; do
             python3 -B tests/protection/search.py --palisade "$PALISADE_BINARY" --server "$1" --kind $kind \
-                --seed "${SEED:-1}" --cases 2000 || status=1
+                --seed "${SEED:-1}" --cases "${ROUNDS:-2000}" || status=1
         done
         python3 -B tests/protection/search.py --palisade "$PALISADE_BINARY" --server "$1" --kind offices \
-            --seed "${SEED:-1}" --cases 1000 --at-once 250 || status=1
+            --seed "${SEED:-1}" --cases $((${ROUNDS:-2000} / 2)) --at-once 250 || status=1
         return $status
         ;;
     templates)
-        scripts/cargo.sh test --locked --workspace --test conformance -- --ignored --test-threads=1 templates::
+        scripts/runner.py exec conformance --ignored --test-threads=1 templates::
         ;;
     neighbour-machine)
         telephone btrfs env PALISADE_NEIGHBOUR=machine PALISADE_PATIENCE=3
@@ -75,7 +75,7 @@ row() {
         ;;
     zfs-fuse)
         [ ! -e /sys/module/zfs ] || { echo "this kernel has OpenZFS, which the test would use"; return $not_run; }
-        scripts/cargo.sh test --locked --workspace --test conformance -- --ignored rollback:: copies:: quotas:: || return 1
+        scripts/runner.py exec conformance --ignored rollback:: copies:: quotas:: || return 1
         PALISADE_PATIENCE=3 telephone zfs
         ;;
     openzfs)
@@ -107,7 +107,7 @@ row() {
     qemu-10)
         needs 10 scripts/with-qemu-10.sh qemu-system-x86_64 --version
         # Only QEMU 9.1 and newer keep the files of a backup open, which these tests look for.
-        scripts/with-qemu-10.sh scripts/cargo.sh test --locked --workspace --test conformance -- disks:: machines:: || return 1
+        scripts/with-qemu-10.sh scripts/runner.py exec conformance disks:: machines:: || return 1
         PALISADE_PATIENCE=3 telephone qcow2 scripts/with-qemu-10.sh
         ;;
     esac
@@ -119,15 +119,9 @@ done
 [ $# -gt 0 ] || set -- "${rows[@]}"
 [ "$(id -u)" -eq 0 ] || { echo "no row can run without root" >&2; exit 1; }
 
-if [ -z "${PALISADE_BINARY:-}" ]; then
-    make --no-print-directory fast || exit
-    PALISADE_BINARY=$PWD/target/fast/palisade
-fi
-if [ -z "${PALISADE_TESTS:-}" ]; then
-    PALISADE_TESTS=$(PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 \
-        scripts/cargo.sh test --locked --workspace --test hosts --no-run --message-format=json-render-diagnostics |
-        sed -n 's/.*"executable":"\([^"]*\/hosts-[^"]*\)".*/\1/p') || exit
-fi
+PALISADE_BINARY=${PALISADE_BINARY:-$PWD/target/release/palisade}
+PALISADE_TESTS=$(scripts/runner.py path hosts) || exit
+[[ ! $* =~ machine|qemu|cloud|identity|live ]] || scripts/setup.sh machines || exit
 # Debian 13 keeps /tmp in memory, where a pool would count as memory of the guests that write to it.
 [ "$(stat -fc %T "${TMPDIR:-/tmp}")" != tmpfs ] || export TMPDIR=/var/tmp
 TMPDIR=$(mktemp -d -t hosting-XXXXXX) && chmod 1777 "$TMPDIR" || exit

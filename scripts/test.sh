@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Runs checks and tests, quick ones first. The last line has the sum: `N passed, N failed, N not run`.
-#   scripts/test.sh                  everything that CI runs, with its set-up
+# Runs checks and tests, quick ones first. It ends with the sum: `N passed, N failed, N not run`.
+#   scripts/test.sh                  the first stage of CI, with its set-up
+#   scripts/test.sh hosts            the second stage
 #   scripts/test.sh changed [BASE]   the tests of what has changed, and only their build
 #   scripts/test.sh named WORD...    the same build, and the tests with one of these words in their name
 # With a list in PALISADE_MAY_NOT_RUN, the run fails on any other test that did not run.
@@ -36,83 +37,71 @@ export PROPTEST_RNG_SEED=20
 install -m 666 /dev/null "$PALISADE_NOT_RUN"
 log=$TMPDIR/steps.log
 cargo_test=(scripts/cargo.sh test --locked --no-fail-fast)
+in_console=(env --chdir api/console)
+stage=''
 
-# Runs one step and keeps its output for the sum. Of its tests, `threads` run at once.
+# Runs one step and keeps its output for the sum.
 step() {
-    local name=$1 started=$SECONDS outcome='done in' threads=${threads:-1}
+    local name=$1 started=$SECONDS outcome='done in'
     shift
     printf '\n== %s\n' "$name"
-    "$@" 2>&1 | scripts/tally.py record "$log" --threads "$threads" || outcome='FAILED after'
+    "$@" 2>&1 | tee -a "$log" || outcome='FAILED after'
     printf '== %s: %s %d s\n' "$name" "$outcome" $((SECONDS - started)) | tee -a "$log"
     [ "$outcome" = 'done in' ]
 }
 
 # A check without a runner of its own counts as one test.
-check() {
+counted() {
     local name=$1
     shift
     if "$@"; then echo "check $name ... 1 passed, 0 failed"; else echo "check $name ... 0 passed, 1 failed"; return 1; fi
 }
 
-in_console() { (cd api/console && "$@"); }
+# measured NAME PROGRAM...: in a stage, notes what it costs.
+measured() { if [ -n "$stage" ]; then scripts/runner.py step "$stage" "$@"; else "${@:2}"; fi; }
+
+check() { step "$1" counted "$1" measured "$@"; }
+
+set_up() { TMPDIR=${TMPDIR%/*} step "set-up for $1" measured "set-up for $1" scripts/setup.sh "$1" || exit; }
 
 check_scripts() {
-    step 'lint of scripts' check lint scripts/lint.sh
-    step 'tests of the scripts' check scripts python3 -B -m unittest discover --start-directory tests/scripts
+    check 'lint of scripts' scripts/lint.sh
+    check 'tests of the scripts' python3 -B -m unittest discover --start-directory tests/scripts
 }
 
-check_console() {
-    step 'console: format, lint and types' check console in_console npm run --silent check
-    step 'console unit tests' in_console npm test --silent -- --reporter=default
-}
-
-build_console() { step 'console build' check console-build make --silent --old-file=setup console; }
+build_console() { check 'console build' make --silent --old-file=setup console; }
 
 # compile [WRAPPER...]
-compile() { step 'clippy and build' check clippy-and-build "$@" scripts/cargo.sh build --locked --workspace --all-targets; }
+compile() { check 'clippy and build' "$@" scripts/runner.py build; }
 
 build() {
-    TMPDIR=${TMPDIR%/*} scripts/setup.sh test || exit
-    build_console
-    compile
+    set_up test-hosts
+    # The first stage pays for these.
+    stage='' build_console
+    stage='' compile
 }
 
 # Each test has its own namespaces, ports and folders. Most of them wait for hosts, so three run at once.
-run_tests() {
-    local name=$1
-    shift
-    threads=3 step "$name" env RUST_TEST_THREADS=3 "${cargo_test[@]}" "$@"
-}
+run_tests() { step "$1" env RUST_TEST_THREADS=3 "${cargo_test[@]}" "${@:2}"; }
 
-# The tests of alerts wait for the timers that users have. Those of the stores wait for disks.
-test_alerts_and_stores() {
-    run_tests 'tests of alerts, beside the integration tests' --workspace --test hosts -- servers::alerts::
-    run_tests 'tests of the stores, after those' --workspace --test stores
-}
-
-everything() {
+first_stage() {
     build_console
     # The set-up waits for the network, and the checks use one core: the compiler gets what they leave.
     log=$TMPDIR/build.log compile nice -n 10 >"$TMPDIR/built" &
     local compiler=$!
-    TMPDIR=${TMPDIR%/*} scripts/setup.sh test || exit
-    step 'formatting' check formatting cargo fmt --check
+    set_up test
+    check 'formatting' cargo fmt --check
     check_scripts
-    step 'advisories' check advisories python3 tests/advisories/check.py
-    check_console
+    check 'advisories' python3 tests/advisories/check.py
+    check 'console: format, lint and types' "${in_console[@]}" npm run --silent check
+    step 'console unit tests' measured 'console unit tests' "${in_console[@]}" npm test --silent -- --reporter=default
     tail --follow --pid="$compiler" --lines=+1 "$TMPDIR/built"
-    # Unit tests and simulated clusters need only the processor, so they run with a lower priority beside
-    # the integration tests, which wait half of their time. A much lower one starves on a busy machine.
-    log=$TMPDIR/unit.log threads=$(nproc) step 'unit tests and simulated clusters, beside the integration tests' \
-        nice -n 3 "${cargo_test[@]}" --workspace -- --test-threads="$(nproc)" >"$TMPDIR/beside" &
-    log=$TMPDIR/alerts.log test_alerts_and_stores >"$TMPDIR/alerts" &
-    # A host writes checkpoints with a low priority. Beside browsers, this large one would starve.
-    local alone=attacks::a_host_with_many_attacks
-    run_tests 'integration tests' --workspace --test hosts -- --skip servers::alerts:: --skip "$alone"
-    wait
-    run_tests 'the test of many attacks, alone' --workspace --test hosts -- "$alone"
-    cat "$TMPDIR/alerts" "$TMPDIR/beside"
+    wait "$compiler" || return
+    check 'budget' sh -c 'scripts/runner.py rows && scripts/costs.py check'
+    step 'unit tests, simulated clusters and the first tests on real hosts' scripts/runner.py stage 1
 }
+
+second_stage() { build && step 'the other tests on real hosts' scripts/runner.py stage 2; }
 
 # Few of the tests of `engines` are quick: the others start containers and machines.
 test_packages() {
@@ -137,15 +126,15 @@ changed() {
         esac
     done <<<"$selected"
     run_tests 'rules for files, words, links and imports' -p rules --test rules
-    [ ${#format[@]} -eq 0 ] || step 'formatting' check formatting rustfmt --check --edition 2024 "${format[@]}"
+    [ ${#format[@]} -eq 0 ] || check 'formatting' rustfmt --check --edition 2024 "${format[@]}"
     [ ${#scripts[@]} -eq 0 ] || { scripts/setup.sh check || exit; check_scripts; }
-    [ ${#console[@]} -eq 0 ] || step 'console' check console in_console npm run --silent quick -- "${console[@]}"
+    [ ${#console[@]} -eq 0 ] || check 'console' "${in_console[@]}" npm run --silent quick -- "${console[@]}"
     # The program holds the console, though none of its unit tests needs the newest one.
     [[ " ${package[*]} " != *' '@(palisade|console)' '* ]] || [ -e api/console/dist/index.html ] || build_console
     test_packages "${package[@]}"
     [ $((${#target[@]} + ${#module[@]})) -ne 0 ] && build || return
     [ ${#target[@]} -eq 0 ] || run_tests 'tests of the engines' --workspace "${target[@]}"
-    [ ${#module[@]} -eq 0 ] || run_tests "integration tests of ${module[*]%::}" --workspace --test hosts -- "${module[@]}"
+    [ ${#module[@]} -eq 0 ] || step "integration tests of ${module[*]%::}" scripts/runner.py named "${module[@]}"
 }
 
 named() {
@@ -153,17 +142,18 @@ named() {
     # Beside `--tests`, Cargo ignores `--test NAME`.
     run_tests "unit tests named $*" --workspace --tests -- "$@"
     run_tests "integration tests named $*" --workspace --test hosts --test stores -- "$@"
-    grep -q ' running [1-9]' "$log" || step "no test has '$*' in its name" false
+    grep -q '^running [1-9]' "$log" || step "no test has '$*' in its name" false
 }
 
-case "${1:-everything}" in
-everything) everything ;;
+case "${1:-first}" in
+first) stage=1 first_stage ;;
+hosts) stage=2 second_stage ;;
 changed) changed "${@:2}" ;;
 named) named "${@:2}" ;;
 *)
-    echo "'$1' is no selection of tests; use 'changed' or 'named WORD', or none for all" >&2
+    echo "'$1' is no selection of tests; use 'hosts', 'changed' or 'named WORD', or none for the first stage" >&2
     exit 2
     ;;
 esac
 [ "$(id -u)" -eq 0 ] || printf '\nWITHOUT ROOT, no test of the firewall, of virtual servers or of their pools is run.\n'
-scripts/tally.py sum "$TMPDIR"/*.log "$PALISADE_NOT_RUN" ${PALISADE_MAY_NOT_RUN:+--may-not-run "$PALISADE_MAY_NOT_RUN"}
+scripts/tally.py "$TMPDIR"/*.log "$PALISADE_NOT_RUN" ${PALISADE_MAY_NOT_RUN:+--may-not-run "$PALISADE_MAY_NOT_RUN"}

@@ -1,31 +1,36 @@
 #!/usr/bin/env python3
-"""Runs the long suites of scripts/suites.txt, and prints the commit on which each one last passed.
+"""Runs the suites of scripts/suites.toml side by side, on one build of the program.
 
-A suite that has passed on this commit is not run again, so a run goes on where it was stopped.
-Results and logs stay in target/verify.
+A result belongs to a hash of the suite's inputs. `make verify` runs what has not passed with today's inputs, so it goes on
+where it was stopped. `make soak` runs all its suites, the oldest result first. Results and logs stay in target/verify.
 """
 
 import argparse
 import fcntl
+import hashlib
 import json
 import os
 import re
-import signal
 import subprocess
 import sys
 import tempfile
-import time
 from dataclasses import asdict, dataclass
+from datetime import UTC, datetime
 from fnmatch import fnmatchcase
 from pathlib import Path
-from types import FrameType
 
-from releases import read_head
+from jobs import Ended, Job, Pool
+from suites import Suite, prerequisites, read_suites
 from tally import Tally
 
 ROOT = Path(__file__).resolve().parent.parent
 FOLDER = Path("target/verify")
 RESULTS = FOLDER / "results.json"
+# The results that were committed, for other clones.
+KEPT = Path("tests/verified.json")
+PROGRAM = Path("target/release/palisade")
+# Suites at once, and how often one more may start. A lab uses less than half a core.
+LEAST, MOST, LOOK_SECONDS = 3, 8, 10.0
 MAY_NOT_RUN = Path(".ci/may-not-run.txt")
 PASSED, FAILED, INCOMPLETE, UNFINISHED = "passed", "FAILED", "INCOMPLETE", "unfinished"
 # How much of its log a suite shows when it fails.
@@ -37,24 +42,20 @@ KEPT_VARIABLES = ("PALISADE_CAPTURES", "PALISADE_PATIENCE", "HOME", "PATH")
 @dataclass
 class Run:
     suite: str
-    # None if the tree differed from its commit, before or after the run.
-    commit: str | None
-    log: str
+    # None if they have changed during the run.
+    inputs: str | None
+    began: str
+    # It counts the runs of the suite.
+    number: int
+    # For a soak's further seeds. It rises only after a pass, so a failure is tried again.
+    seed: int
     outcome: str = UNFINISHED
     seconds: int = 0
+    processor_seconds: int = 0
 
-
-def read_suites(table: str) -> dict[str, str]:
-    """The command of each suite."""
-    suites: dict[str, str] = {}
-    for line in table.splitlines():
-        if not line.strip() or line.startswith("#"):
-            continue
-        row = re.fullmatch(r"([a-z0-9.-]+) +(\S.*)", line)
-        if not row or row[1] in suites:
-            sys.exit(f"scripts/suites.txt: '{line}' is not a new name and a command, such as 'kills  make kills'")
-        suites[row[1]] = row[2]
-    return suites
+    @property
+    def log(self) -> Path:
+        return FOLDER / f"{self.suite}.{self.number}.log"
 
 
 def choose(known: list[str], patterns: list[str], noun: str = "suite") -> list[str]:
@@ -64,16 +65,27 @@ def choose(known: list[str], patterns: list[str], noun: str = "suite") -> list[s
     return [name for name in known if any(fnmatchcase(name, pattern) for pattern in patterns or ["*"])]
 
 
-def latest(runs: list[Run], suite: str, commit: str | None) -> Run | None:
-    """No run counts for a changed tree: that may have changed again."""
-    return next((run for run in reversed(runs) if commit and (run.suite, run.commit) == (suite, commit)), None)
+def latest(runs: list[Run], suite: Suite, inputs: str | None = None) -> Run | None:
+    """The last run with these inputs, or with any."""
+    return next((run for run in reversed(runs) if run.suite == suite.name and inputs in (None, run.inputs)), None)
 
 
-def to_do(suites: list[str], runs: list[Run], commit: str | None) -> list[str]:
-    """Suites that have failed on this commit come last, so that they hold up no other."""
-    outcomes = {suite: run.outcome for suite in suites if (run := latest(runs, suite, commit))}
-    left = [suite for suite in suites if outcomes.get(suite) != PASSED]
-    return sorted(left, key=lambda suite: outcomes.get(suite) in (FAILED, INCOMPLETE))
+def to_verify(suites: list[Suite], runs: list[Run]) -> list[Suite]:
+    """Suites that have failed with these inputs come late, so that they hold up no other."""
+    outcomes = {suite.name: run.outcome for suite in suites if (run := latest(runs, suite, suite.hash()))}
+    left = [suite for suite in suites if outcomes.get(suite.name) != PASSED]
+    return sorted(left, key=lambda suite: (suite.alone, outcomes.get(suite.name) in (FAILED, INCOMPLETE)))
+
+
+def to_soak(suites: list[Suite], runs: list[Run]) -> list[Suite]:
+    ended = [run for run in runs if run.outcome != UNFINISHED]
+    return sorted(suites, key=lambda suite: run.began if (run := latest(ended, suite)) else "")
+
+
+def failed_soaks(suites: list[Suite], runs: list[Run]) -> list[str]:
+    """Only a pass ends such a failure: other inputs do not show that it is mended."""
+    ended = [run for run in runs if run.outcome in (PASSED, FAILED)]
+    return [suite.name for suite in suites if suite.soak and (run := latest(ended, suite)) and run.outcome == FAILED]
 
 
 def left_out(log: str, may_not_run: list[str]) -> list[str]:
@@ -90,24 +102,21 @@ def duration(seconds: int) -> str:
     return f"{seconds} s" if seconds < 120 else f"{round(seconds / 60)} min"
 
 
-def table(suites: list[str], runs: list[Run], commit: str | None) -> str:
-    rows = [["suite", "last passed on", "last run", "on", "took", "log"]]
+def table(suites: list[Suite], runs: list[Run]) -> str:
+    rows = [["suite", "result", "inputs", "began (UTC)", "took", "processor", "log"]]
     for suite in suites:
-        own = [run for run in runs if run.suite == suite]
-        run = latest(own, suite, commit) or (own[-1] if own else None)
-        passes = [past.commit for past in own if past.outcome == PASSED and past.commit]
-        row = [suite, passes[-1][:8] if passes else "-"]
-        if run is None:
-            rows.append([*row, "not run", "", "", ""])
+        current = latest(runs, suite, suite.hash())
+        if run := current or latest(runs, suite):
+            took = ["", ""] if run.outcome == UNFINISHED else [duration(run.seconds), f"{run.processor_seconds} s"]
+            log = str(run.log) if run.log.exists() else ""
+            rows.append([suite.name, run.outcome, "today's" if current else "older", run.began[:16], *took, log])
         else:
-            took = "" if run.outcome == UNFINISHED else duration(run.seconds)
-            rows.append([*row, run.outcome, run.commit[:8] if run.commit else "no commit", took, run.log])
+            rows.append([suite.name, "not run", "", "", "", "", ""])
     widths = [max(map(len, column)) for column in zip(*rows)]
     lines = ["  ".join(cell.ljust(width) for cell, width in zip(row, widths)).rstrip() for row in rows]
-    if commit is None:
-        return "\n".join([*lines, "", "This tree is no commit, so no run counts for it. Commit the changes first."])
-    passed = len(suites) - len(to_do(suites, runs, commit))
-    return "\n".join([*lines, "", f"{passed} of {len(suites)} suites have passed on {commit[:8]}."])
+    passed = sum(row[1:3] == [PASSED, "today's"] for row in rows)
+    target = "soak" if suites[0].soak else "verify"
+    return "\n".join([*lines, "", f"{passed} of {len(suites)} suites of `make {target}` have passed with today's inputs."])
 
 
 def environment(inherited: dict[str, str], makefile: str) -> dict[str, str]:
@@ -120,112 +129,118 @@ def environment(inherited: dict[str, str], makefile: str) -> dict[str, str]:
     }
 
 
-def clean_commit() -> str | None:
-    head = read_head(ROOT)
-    return head.commit if head and not head.is_changed else None
+def read_runs(file: Path) -> list[Run]:
+    try:
+        return [Run(**run) for run in json.loads(file.read_text())] if file.exists() else []
+    except (ValueError, TypeError) as error:
+        sys.exit(f"{file} is damaged ({error}); delete it, and its suites run again")
 
 
 def load() -> list[Run]:
-    try:
-        return [Run(**run) for run in json.loads(RESULTS.read_text())] if RESULTS.exists() else []
-    except (ValueError, TypeError) as error:
-        sys.exit(f"{RESULTS} is damaged ({error}); delete it, and all suites run again")
+    own = read_runs(RESULTS)
+    return sorted([run for run in read_runs(KEPT) if run not in own] + own, key=lambda run: run.began)
 
 
-def save(runs: list[Run]) -> None:
-    draft = RESULTS.with_suffix(".new")
-    draft.write_text(json.dumps([asdict(run) for run in runs], indent=1))
-    draft.replace(RESULTS)
+def save(runs: list[Run], file: Path = RESULTS) -> None:
+    draft = file.with_suffix(".new")
+    draft.write_text("[\n" + ",\n".join(json.dumps(asdict(run)) for run in runs) + "\n]\n")
+    draft.replace(file)
 
 
-class Runner:
-    """Runs one command at a time, and passes a signal on to all its processes."""
-
-    def __init__(self) -> None:
-        self.process: subprocess.Popen[bytes] | None = None
-        self.is_stopped = False
-        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            # Under nohup, or in the background, the shell has one ignored.
-            if signal.getsignal(number) is not signal.SIG_IGN:
-                signal.signal(number, self.stop)
-
-    def stop(self, number: int, _frame: FrameType | None) -> None:
-        self.is_stopped = True
-        if self.process and self.process.returncode is None:
-            os.killpg(self.process.pid, number)
-
-    def outcome_of(self, command: str, log: Path) -> str:
-        variables = environment(dict(os.environ), Path("Makefile").read_text())
-        with log.open("w") as output, tempfile.NamedTemporaryFile("r", prefix="not-run-") as not_run:
-            # Some tests act as other users.
-            os.chmod(not_run.name, 0o666)
-            variables |= {"PALISADE_NOT_RUN": not_run.name, "PALISADE_MAY_NOT_RUN": str(MAY_NOT_RUN)}
-            self.process = subprocess.Popen(
-                ["bash", "-e", "-o", "pipefail", "-c", command],
-                env=variables,
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=subprocess.STDOUT,
-                start_new_session=True,
-            )
-            if self.is_stopped:
-                self.stop(signal.SIGTERM, None)
-            code = self.process.wait()
-            if self.is_stopped:
-                return UNFINISHED
-            if code != 0:
-                return FAILED
-            missing = left_out(f"{log.read_text(errors='replace')}\n{not_run.read()}", MAY_NOT_RUN.read_text().splitlines())
-            output.writelines(f"verify: did not run: {test}\n" for test in missing)
-        return INCOMPLETE if missing else PASSED
+def outcome_of(ended: Ended) -> str:
+    if ended.code != 0:
+        return FAILED
+    said = [Path(file).read_text(errors="replace") for file in (ended.job.log, ended.job.variables["PALISADE_NOT_RUN"])]
+    missing = left_out("\n".join(said), MAY_NOT_RUN.read_text().splitlines())
+    with ended.job.log.open("a") as log:
+        log.writelines(f"verify: did not run: {test}\n" for test in missing)
+    return INCOMPLETE if missing else PASSED
 
 
-def run_suites(commands: dict[str, str], runs: list[Run]) -> bool:
-    """Adds to the runs, and returns whether all have passed."""
-    runner, has_passed = Runner(), True
-    for suite in to_do(list(commands), runs, clean_commit()):
-        if runner.is_stopped:
-            return False
-        log = FOLDER / f"{suite}.{1 + sum(run.suite == suite for run in runs)}.log"
-        run, started = Run(suite, clean_commit(), str(log)), time.monotonic()
+def run_suites(suites: list[Suite], runs: list[Run], scratch: Path) -> bool:
+    """Builds what they need, runs them, and adds to the runs. Returns whether all have passed."""
+    variables = environment(dict(os.environ), Path("Makefile").read_text())
+    # Before the build: a later edit is not in the programs.
+    inputs = {suite.name: suite.hash() for suite in suites}
+    builds = prerequisites(suites)
+    if builds and subprocess.call(["make", "--no-print-directory", *builds], env=variables) != 0:
+        return False
+    checksum = f"{hashlib.sha256(PROGRAM.read_bytes()).hexdigest()}  {PROGRAM}\n" if PROGRAM.exists() else ""
+    built = f'make() {{ command make {" ".join(f"--old-file={build}" for build in builds)} "$@"; }}; '
+    planned, jobs = {}, []
+    for suite in suites:
+        last = latest(runs, suite)
+        seed = last.seed + (last.outcome == PASSED) if last else 2
+        run = Run(suite.name, inputs[suite.name], "", last.number + 1 if last else 1, seed if suite.soak else 1)
+        not_run = scratch / suite.name
+        not_run.touch()
+        # Some tests act as other users.
+        not_run.chmod(0o666)
+        own = {"PALISADE_NOT_RUN": str(not_run), "PALISADE_MAY_NOT_RUN": str(MAY_NOT_RUN), "NEXT_SEED": str(run.seed)}
+        command = ["bash", "-e", "-o", "pipefail", "-c", built + suite.command]
+        jobs.append(Job(suite.name, command, run.log, variables | own, is_alone=suite.alone or suite.soak))
+        planned[suite.name] = (suite, run)
+
+    def begin(job: Job) -> None:
+        suite, run = planned[job.name]
+        run.began = datetime.now(UTC).strftime("%F %T.%f")
+        run.log.write_text(checksum if {"lab", "build", "release"} & set(prerequisites([suite])) else "")
         # Saved before the start, in case this process is killed.
         runs.append(run)
         save(runs)
-        print(f"== {suite}: {commands[suite]} >{log}", flush=True)
-        run.outcome = runner.outcome_of(commands[suite], log)
-        run.seconds = round(time.monotonic() - started)
-        if clean_commit() != run.commit:
-            run.commit = None
+        print(f"== {suite.name}: {suite.command} >{run.log}", flush=True)
+
+    pool = Pool(LEAST, MOST, LOOK_SECONDS)
+    for ended in pool.run(jobs, begin):
+        suite, run = planned[ended.job.name]
+        run.outcome = UNFINISHED if pool.is_stopped else outcome_of(ended)
+        run.seconds, run.processor_seconds = round(ended.seconds), round(ended.processor_seconds)
+        if suite.hash() != run.inputs:
+            run.inputs = None
         save(runs)
         if run.outcome in (FAILED, INCOMPLETE):
-            print(*log.read_text(errors="replace").splitlines()[-LAST_LINES:], sep="\n")
-        print(f"== {suite}: {run.outcome} after {duration(run.seconds)}", flush=True)
-        has_passed &= run.outcome == PASSED
-    return has_passed
+            print(*run.log.read_text(errors="replace").splitlines()[-LAST_LINES:], sep="\n")
+        print(f"== {suite.name}: {run.outcome} after {duration(run.seconds)}", flush=True)
+    return all(run.outcome == PASSED for _, run in planned.values())
+
+
+def run_locked(suites: list[Suite], is_soak: bool) -> bool:
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    with (FOLDER / "lock").open("w") as lock, tempfile.TemporaryDirectory(prefix="verify-") as scratch:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            sys.exit("another `make verify` or `make soak` runs in this folder; `make verify-status` shows how far it is")
+        os.chmod(scratch, 0o755)
+        runs = load()
+        return run_suites((to_soak if is_soak else to_verify)(suites, runs), runs, Path(scratch))
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("suites", nargs="*", help="names, or patterns such as 'hosting-*' (default: all)")
-    parser.add_argument("--status", action="store_true", help="print the table, and run nothing")
+    parser.add_argument("--soak", action="store_true", help="run the suites of `make soak`")
+    parser.add_argument("--status", action="store_true", help="print the tables, and run nothing")
+    parser.add_argument("--keep", action="store_true", help=f"write each suite's last result to {KEPT}, and run nothing")
     arguments = parser.parse_args()
     os.chdir(ROOT)
-    commands = read_suites(Path("scripts/suites.txt").read_text())
-    suites = choose(list(commands), arguments.suites)
-    if arguments.status:
-        print(table(suites, load(), clean_commit()))
+    known = read_suites()
+    if arguments.keep:
+        ended = [run for run in load() if run.outcome != UNFINISHED]
+        save([run for suite in known.values() if (run := latest(ended, suite))], KEPT)
         return
-    FOLDER.mkdir(parents=True, exist_ok=True)
-    with (FOLDER / "lock").open("w") as lock:
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            sys.exit("another `make verify` runs in this folder; `make verify-status` shows how far it is")
-        runs = load()
-        has_passed = run_suites({suite: commands[suite] for suite in suites}, runs)
-    commit = clean_commit()
-    print(f"\n{table(suites, runs, commit)}")
-    sys.exit(0 if has_passed and commit and not to_do(suites, runs, commit) else 1)
+    offered = [name for name, suite in known.items() if arguments.status or suite.soak == arguments.soak]
+    suites = [known[name] for name in choose(offered, arguments.suites)]
+    has_passed = arguments.status or run_locked(suites, arguments.soak)
+    runs = load()
+    for is_soak in (False, True):
+        if part := [suite for suite in suites if suite.soak == is_soak]:
+            print(f"\n{table(part, runs)}")
+    if arguments.status:
+        return
+    if not arguments.suites and (failed := failed_soaks(list(known.values()), runs)):
+        sys.exit(f"A failure of the soak holds the release back: make soak SUITES='{' '.join(failed)}'")
+    sys.exit(0 if has_passed and not to_verify(suites, runs) else 1)
 
 
 if __name__ == "__main__":

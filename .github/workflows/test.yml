@@ -1,4 +1,4 @@
-# The README's test command, as .ci/run calls it.
+# Both stages of the tests.
 name: test
 
 on:
@@ -35,7 +35,4 @@ jobs:
           node-version: 20
       - name: Let root read the runner's checkout
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: make test
-        env:
-          # A test that does not run is a failure, unless this file lists it.
-          PALISADE_MAY_NOT_RUN: .ci/may-not-run.txt
+      - run: .ci/run

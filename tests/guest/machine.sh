@@ -6,6 +6,9 @@ cd "$(dirname "$0")/../.."
 umask 022
 layout=target/tools/reference-guest kernel=target/tools/guest-kernel machine=target/tools/reference-machine
 
+# Labs run side by side.
+exec 9>$machine.lock
+flock 9
 recipe=$(cat $layout/index.json $kernel/vmlinuz tests/guest/{machine,initrd}.sh | sha256sum)
 [ "$(cat $machine/recipe 2>/dev/null)" != "$recipe" ] || exit 0
 echo "setup: making the reference guest a virtual machine in $machine"

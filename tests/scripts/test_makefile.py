@@ -7,7 +7,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 TARGETS = re.findall(r"^([a-z][a-z0-9-]*):", (ROOT / "Makefile").read_text(), re.MULTILINE)
-SUITES = re.sub("#.*", "", (ROOT / "scripts/suites.txt").read_text())
+SUITES = re.sub("#.*", "", (ROOT / "scripts/suites.toml").read_text())
 
 
 def make(target: str) -> str:
@@ -29,11 +29,11 @@ class Targets(unittest.TestCase):
 
     def test_verify_runs_every_long_suite_and_only_targets_that_exist(self) -> None:
         groups = [group for group in make("help-all").split("\n\n") if group.startswith("Long suites")]
-        long_suites, verified = set(described("\n".join(groups))), set(re.findall(r"\bmake (\S+)", SUITES))
+        long_suites, verified = set(described("\n".join(groups))), set(re.findall(r"\bmake ([\w-]+)", SUITES))
         self.assertIn("kills", long_suites)
         self.assertEqual(long_suites - verified, set())
         self.assertEqual(verified - set(TARGETS), set())
 
     def test_verify_runs_every_row_of_the_hosting_tests(self) -> None:
         (rows,) = re.findall(r"^rows=\((.*?)\)", (ROOT / "scripts/test-hosting.sh").read_text(), re.MULTILINE | re.DOTALL)
-        self.assertCountEqual(re.findall(r"test-hosting ROWS=(\S+)", SUITES), rows.split())
+        self.assertCountEqual(set(re.findall(r"test-hosting ROWS=([\w.-]+)", SUITES)), rows.split())

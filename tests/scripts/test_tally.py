@@ -1,7 +1,6 @@
 """scripts/tally.py, on the output of a real test binary."""
 
 import os
-import signal
 import subprocess
 import sys
 import tempfile
@@ -55,19 +54,16 @@ class Sums(unittest.TestCase):
         (self.folder / "log").write_text(log)
         (self.folder / "list").write_text(listed or "")
         options = [] if listed is None else ["--may-not-run", str(self.folder / "list")]
-        done = subprocess.run([sys.executable, TALLY, "sum", self.folder / "log", *options], check=False, capture_output=True, text=True)
+        done = subprocess.run([sys.executable, TALLY, self.folder / "log", *options], check=False, capture_output=True, text=True)
         return done.returncode, done.stdout.splitlines()
 
     def log_of(self, *arguments: str, threads: int = 2) -> str:
-        log, not_run = self.folder / "recorded", self.folder / "not-run"
-        log.write_text("")
+        not_run = self.folder / "not-run"
         not_run.write_text("")
         environment = os.environ | {"PALISADE_NOT_RUN": str(not_run), "RUST_TEST_THREADS": str(threads)}
         command = [str(self.folder / "tests"), *arguments]
         output = subprocess.run(command, check=False, env=environment, capture_output=True).stdout
-        passed_on = subprocess.run([sys.executable, TALLY, "record", log], check=True, input=output, capture_output=True)
-        self.assertEqual(passed_on.stdout, output)
-        return log.read_text() + not_run.read_text()
+        return output.decode() + not_run.read_text()
 
     def test_a_test_that_did_not_run_is_counted_once_and_not_as_passed(self) -> None:
         for threads in (1, 3):
@@ -108,16 +104,6 @@ class Sums(unittest.TestCase):
         code, lines = self.sum_of(log, "a: ignored, slow")
         self.assertEqual((code, lines[-1]), (0, "1 passed, 0 failed, 1 not run"))
 
-    def test_ctrl_c_ends_a_recording_without_a_word(self) -> None:
-        command = ["env", "--default-signal=INT", sys.executable, str(TALLY), "record", os.devnull]
-        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as recorder:
-            os.write(recorder.stdin.fileno(), b"running 1 test\n")
-            self.assertEqual(recorder.stdout.readline(), b"running 1 test\n")
-            recorder.send_signal(signal.SIGINT)
-            self.assertEqual((recorder.communicate()[1], recorder.returncode), (b"", -signal.SIGINT))
-
-    def test_a_test_starts_when_a_thread_is_free(self) -> None:
-        ends = [(12, "b"), (17, "c"), (18, "d"), (30, "a")]
-        log = "@10 2 running 4 tests\n" + "".join(f"@{at} 2 test {name} ... ok\n" for at, name in ends)
-        lines = self.sum_of(log + "@30 2 test result: ok. 4 passed; 0 failed; 0 ignored\n")[1]
-        self.assertEqual([line.strip() for line in lines[2:6]], ["20.0 s  a", "5.0 s  c", "2.0 s  b", "1.0 s  d"])
+    def test_the_costliest_come_first(self) -> None:
+        lines = self.sum_of("cost: 2.0 processor seconds in 9 s: hosts b\ncost: 20.0 processor seconds in 11 s: step a\n")[1]
+        self.assertEqual([line.strip() for line in lines[1:4]], ["The largest parts of 22 processor seconds:", "20.0  step a", "2.0  hosts b"])

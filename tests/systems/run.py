@@ -27,7 +27,7 @@ USUAL = ["stores", "conformance", "guest", "reboot"]
 def options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("steps", nargs="*", default=USUAL, metavar="STEP", help=f"default: {' '.join(USUAL)}")
-    parser.add_argument("--palisade", type=Path, default=machine.SOURCE / "target/fast/palisade", help="the program")
+    parser.add_argument("--palisade", type=Path, default=machine.SOURCE / "target/release/palisade", help="the program")
     parser.add_argument("--guest", type=Path, default=machine.SOURCE / "target/tools/reference-guest", help="its image")
     parser.add_argument("--hosts", type=Path, help="the test program `hosts`, if it is built already")
     parser.add_argument("--only", action="append", default=[], metavar="WORD", help="only tests with this word")

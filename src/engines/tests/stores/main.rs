@@ -34,7 +34,7 @@ macro_rules! for_every_store_and_ceph {
 
         mod rbd {
             $(#[test]
-            #[ignore = "starts a Ceph: make test-ceph"]
+            #[ignore = "starts a Ceph: make test-ceph-stores"]
             fn $test() {
                 crate::machine::isolated(super::$test(log_format::event::StoreKind::Rbd));
             })*

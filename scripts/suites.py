@@ -1,0 +1,75 @@
+"""Reads scripts/suites.toml, and finds what a suite's result depends on. Call it in the root of the checkout."""
+
+import hashlib
+import re
+import subprocess
+import sys
+import tomllib
+from dataclasses import dataclass
+from functools import lru_cache
+from pathlib import Path
+
+TABLE = Path("scripts/suites.toml")
+CODE_BLOCK = re.compile(rb"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
+# Several times the files of the project.
+MAX_HASHES = 20_000
+
+
+@dataclass(frozen=True)
+class Suite:
+    """suites.toml explains the members. Each input is a list of git's pathspecs."""
+
+    name: str
+    command: str
+    inputs: list[list[str]]
+    alone: bool = False
+    soak: bool = False
+    prose: bool = False
+
+    def rules(self) -> list[tuple[str, str]]:
+        """The prerequisites and the recipe of each target of the Makefile that the command names."""
+        makefile, targets = Path("Makefile").read_text(), re.findall(r"\bmake ([\w-]+)", self.command)
+        return [rule for target in targets for rule in re.findall(rf"^{target}:(.*)\n((?:\t.*\n)*)", makefile, re.MULTILINE)]
+
+    def files(self) -> list[str]:
+        found = set()
+        for pathspecs in self.inputs:
+            command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", *pathspecs]
+            listed = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+            if not listed:
+                sys.exit(f"{TABLE}: the input '{' '.join(pathspecs)}' of {self.name} matches no file")
+            found |= set(listed.split("\0"))
+        return sorted(found)
+
+    def hash(self) -> str:
+        whole = hashlib.sha256(repr((self.command, self.rules())).encode())
+        for file in map(Path, self.files()):
+            if file.is_file():
+                whole.update(hash_of(file, self.prose, file.stat().st_ctime_ns))
+        return whole.hexdigest()[:16]
+
+
+@lru_cache(MAX_HASHES)
+def hash_of(file: Path, with_prose: bool, _changed_at: int) -> bytes:
+    """Labs run the commands of some pages, so a page counts with its blocks of code."""
+    content = file.read_bytes()
+    if file.suffix == ".md" and not with_prose and not (content := b"".join(CODE_BLOCK.findall(content))):
+        return b""
+    return hashlib.sha256(bytes(file) + b"\0" + content).digest()
+
+
+def read_suites() -> dict[str, Suite]:
+    try:
+        table = tomllib.loads(TABLE.read_text())
+        return {
+            name: Suite(name=name, **row | {"inputs": [table["inputs"].get(own, [own]) for own in row["inputs"]]})
+            for name, row in table["suites"].items()
+        }
+    except (ValueError, TypeError, KeyError) as error:
+        sys.exit(f"{TABLE}: {error}; a suite reads like `kills = {{ command = 'make kills', inputs = ['program'] }}`")
+
+
+def prerequisites(suites: list[Suite]) -> list[str]:
+    """What make builds and installs for them."""
+    named = " ".join(before for suite in suites for before, _ in suite.rules())
+    return sorted(set(named.replace("$(BUILD)", "build").split()))
