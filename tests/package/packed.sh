@@ -24,6 +24,6 @@ if [ -z "$binary" ]; then
     binary=target/debug/palisade
 fi
 scripts/setup.sh package
-scripts/package.sh deb "$binary" >/dev/null
+scripts/package.sh --quick deb "$binary" >/dev/null
 mv target/dist/palisade_*.deb "$package"
 rm -rf "$source"
