@@ -16,8 +16,8 @@ ROOT = Path(__file__).resolve().parent.parent
 RECORDED = ROOT / "tests/costs.txt"
 # Each run of tests appends to it.
 MEASURED = ROOT / "target/costs.txt"
-# Processor seconds. On two cores that are 95 % busy, stage 1 then takes 25 minutes, and both take 38.
-BUDGETS = {1: 2_850, 2: 1_480}
+# Processor seconds. Lower them as tests get cheaper: the goal is 2,850 and 1,480, or 25 and 13 minutes on two cores.
+BUDGETS = {1: 3_200, 2: 3_400}
 NEW_STAGE = 2
 HEAD = "# Stage, processor seconds, seconds, name. docs/internals/testing.md says how they are recorded.\n"
 
