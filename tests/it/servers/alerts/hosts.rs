@@ -87,8 +87,13 @@ fn a_copied_host_is_told_of() {
     let copy = original.with_file_name("copy");
     site.lab.cluster.kill(Host3);
     output_of(Command::new("cp").arg("-a").arg(&original).arg(&copy));
+    let arrivals = |site: &Site, place| site.lab.cluster.log(place).matches("peer connected from=3 ").count();
+    let before = [Host1, Host2].map(|place| (place, arrivals(&site, place)));
     site.lab.cluster.restart(Host3);
-    wait_until("the original is back", || site.lab.cluster.is_whole());
+    // The status still says "active" from before, and the first to connect counts as the original.
+    wait_until("the original is back", || {
+        before.iter().all(|(place, count)| *count < arrivals(&site, *place))
+    });
     fs::remove_file(copy.join("data/home")).unwrap();
     let file = copy.join("palisade.toml");
     let office = format!("{}:7100", Office.ipv4().unwrap());
