@@ -37,6 +37,16 @@ impl Lab {
         });
     }
 
+    /// The defaults change the target with a routine copy, which comes every five minutes. A host
+    /// is connected some moments before the log says that it is back, so one copy may be too early.
+    fn copy_until_the_target_is(&self, place: Place) {
+        wait_until(&format!("a copy goes to {place}"), || {
+            self.settle();
+            self.run("vps replicate pbx1");
+            self.newest_task("replicate")["to"]["name"] == place.name()
+        });
+    }
+
     fn newest_task(&self, kind: &str) -> Value {
         self.cluster
             .items(Host3, "/vps-tasks?consistency=linearizable")
@@ -53,11 +63,7 @@ fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_c
     create_marked(&lab, "registrar");
     lab.run("vps replicate pbx1");
     stop_palisade_for_longer_than_the_lease(&mut lab);
-    // The defaults change the target with the next copy, which is up to five minutes away.
-    fail_over_and_back(&mut lab, Lab::register_at, |lab| {
-        lab.settle();
-        lab.run("vps replicate pbx1");
-    });
+    fail_over_and_back(&mut lab, Lab::register_at, Lab::copy_until_the_target_is);
 }
 
 #[test]
@@ -67,7 +73,7 @@ fn a_third_host_stands_in_as_the_target_of_a_job_until_the_dead_one_is_back() {
     create_marked(&lab, "busybox");
     lab.run("replication add offsite --to host2 --every 24h --failover automatic --no-measure");
     wait_until("the job has run", || lab.attempt(Host1, "replication run offsite").0 == 0);
-    fail_over_and_back(&mut lab, Lab::ping, |_| ());
+    fail_over_and_back(&mut lab, Lab::ping, |_, _| ());
 }
 
 fn create_marked(lab: &Lab, template: &str) {
@@ -76,7 +82,7 @@ fn create_marked(lab: &Lab, template: &str) {
 }
 
 /// The first host dies and returns. Meanwhile the third one keeps the copy.
-fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_next_copy: fn(&Lab)) {
+fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_copies: fn(&Lab, Place)) {
     lab.start_engine_service(Host3, false);
     lab.run_at(Host3, "storage init --loop 1G");
     lab.wait_until_it_is_safe("pbx1");
@@ -89,7 +95,7 @@ fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_next_copy: fn(
     lab.set_cable(Host1, "up");
     lab.revive(Host1);
     wait_until("the host is back", || lab.cluster.is_whole());
-    cause_next_copy(lab);
+    cause_copies(lab, Host1);
     lab.wait_until_copied_to(Host1);
     lab.settle();
     assert_eq!(lab.newest_task("replicate")["sync"], "incremental");
@@ -99,7 +105,7 @@ fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_next_copy: fn(
     lab.wait_until_it_runs("pbx1", Host1);
     reach(lab, ADDRESS);
     assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "copied");
-    cause_next_copy(lab);
+    cause_copies(lab, Host2);
     lab.wait_until_copied_to(Host2);
     wait_until("the host that stood in keeps nothing", || lab.subvolumes(Host3).is_empty());
 }
