@@ -13,6 +13,8 @@ import socket
 import struct
 import sys
 import threading
+from collections.abc import Callable
+from contextlib import suppress
 
 ACCOUNT, PASSWORD = "104", "Kx7-104-vQ"
 FRAME_SECONDS, SAMPLES, RTP_HEADER_BYTES = 0.02, 160, 12
@@ -84,11 +86,17 @@ class Dialog:
         return int(re.findall(r"m=audio (\d+)", answer)[0])
 
 
+def until_refused(work: Callable[[], None]) -> None:
+    """The guest closes its port at the BYE. If it does so earlier, the call has no echo."""
+    with suppress(ConnectionRefusedError):
+        work()
+
+
 class Sound:
     def __init__(self, media: socket.socket) -> None:
         self.media, self.heard, self.changed = media, set[int](), threading.Condition()
         for work in (self.speak, self.listen):
-            threading.Thread(target=work, daemon=True).start()
+            threading.Thread(target=until_refused, args=[work], daemon=True).start()
 
     def speak(self) -> None:
         pause = threading.Event()

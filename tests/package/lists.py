@@ -23,6 +23,8 @@ MOVING = (
     ".newest_point_at",
     ".state_backed_up_at",
     ".service.calls",
+    ".service.recent_calls",
+    ".service.failed_percent",
 )
 # The paths at which this version has a value where the last release has null, each with its reason.
 INTENDED: dict[str, str] = {}

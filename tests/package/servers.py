@@ -207,6 +207,9 @@ def lists_of(host: Machine) -> Row | None:
     for name in (vps["name"] for vps in lists["vps list"]):
         lists[f"vps show {name}"] = document(host, f"vps show {name}")
         lists[f"vps points {name}"] = rows(host, f"vps points {name}")
+    # The troubles of the working guest follow the sound of its last calls.
+    for row in (lists["vps show pbx"], *(vps for vps in lists["vps list"] if vps["name"] == "pbx")):
+        del row["troubles"]
     for kind in sorted(set(JOBS.values())):
         for show in (f"{kind} show {job['name']}" for job in lists[f"{kind} list"]):
             runs = document(host, show)["runs"]
@@ -293,6 +296,12 @@ def take_over_plain_server(cluster: Cluster, name: str, network: str, source: Ma
             has(target.sh(f"palisade vps takeover {name} --to {target.name}"), f"runs on {target.name}")
 
 
+def remove_what_is_left_behind(host: Machine, name: str) -> None:
+    """Five minutes after the takeover its alert would change the server's row, in the middle of a comparison."""
+    for point in wait(f"{name} has left data behind", lambda: [row for row in rows(host, f"vps points {name}") if row["kind"] == "diverged"]):
+        host.sh(f"palisade vps points {name} --remove {point['id']}")
+
+
 def make_a_history(cluster: Cluster) -> None:
     """More kinds of rows for the lists, all written by the older version."""
     one, two, three = cluster.hosts
@@ -307,6 +316,7 @@ def make_a_history(cluster: Cluster) -> None:
     # The first copies are full.
     for _ in range(2):
         cluster.copies_by_schedule("all old")
+    wait("the data that early has left behind has its alert", lambda: "alert" in document(one, "vps show early")["troubles"])
     cluster.first_lists = cluster.read_lists()
     # For later servers, which would change the counts of a listed network.
     one.sh("palisade network add LATER 10.81.0.0/24")
@@ -353,6 +363,7 @@ def work_with_both_versions(cluster: Cluster, state: str, new: Machine, old: Mac
     for age, leader, other in (("old", old, new), ("new", new, old)):
         cluster.lead(leader)
         take_over_plain_server(cluster, f"{other.name}-{leader.name}", "LATER", other, leader)
+        remove_what_is_left_behind(leader, f"{other.name}-{leader.name}")
         cluster.copies_by_schedule(f"{state}, {age} leader")
 
 
