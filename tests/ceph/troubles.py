@@ -4,6 +4,7 @@ import signal
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 from checks import expect, open_alerts
 from failovers import await_fence, write_late
@@ -21,6 +22,13 @@ def endure(lab: Room, word: str, begin: Callable[[], object], end: Callable[[], 
         return any(own["kind"] == "ceph-down" and not own["ended_at"] and (word == "full") == ("is full" in str(own))
                    for own in lab.host.read("/alerts")["items"])
 
+    def is_about_its_room(own: dict[str, Any]) -> bool:
+        """A full pool is nearly full too, once a host has measured it again."""
+        return word == "full" and own["kind"] == "pool-nearly-full" and "the pool shared " in own["text"]
+
+    def blamed() -> set[str]:
+        return {own["kind"] for own in lab.host.read("/alerts")["items"] if not own["ended_at"] and not is_about_its_room(own)}
+
     first, before, began = lab.host.first_process("pbx"), open_alerts(lab.host), time.monotonic()
     with ThreadPoolExecutor() as threads:
         try:
@@ -37,7 +45,7 @@ def endure(lab: Room, word: str, begin: Callable[[], object], end: Callable[[], 
             time.sleep(max(began + LASTS - time.monotonic(), 0))
             with lab.that("a write waits, and no other alert blames anything"):
                 expect("the write has ended", writing.done(), False)
-                expect("new alerts", open_alerts(lab.host) - before - {"backups-lacking"}, {"ceph-down"})
+                expect("new alerts", blamed() - before - {"backups-lacking"}, {"ceph-down"})
         finally:
             end()
         writing.result()
@@ -82,7 +90,13 @@ def troubles(lab: Room) -> None:
     lab.create("local", f"{SMALL} --template registrar --pool {LOCAL}")
     lab.await_safety("pbx")
     osd = running(lab.ceph.host, "ceph-osd")
-    endure(lab, "stalled", lambda: send(osd, signal.SIGSTOP), lambda: send(osd, signal.SIGCONT))
+
+    def resume() -> None:
+        """The only OSD of a pool can go on delaying all requests after a pause, until it peers again."""
+        send(osd, signal.SIGCONT)
+        lab.ceph.run("ceph", "osd", "down", 0)
+
+    endure(lab, "stalled", lambda: send(osd, signal.SIGSTOP), resume)
     # Without a manager Ceph enforces no quota, so the OSD itself is declared full.
     lab.sh("pbx", "dd if=/dev/urandom of=/big bs=1M count=40 conv=fsync")
 
