@@ -1,12 +1,13 @@
 //! Whether a hostile message of twice the length takes at most about twice the time, from 1 KiB to
 //! the longest datagram.
 //!
-//! Each round measures each length, and the ratio of the medians counts, so the machine need not be
-//! idle.
+//! Each round measures each length. Two lengths are compared within a round, since the speed of a
+//! shared core changes between rounds, and the median of those ratios counts.
 
 use std::net::Ipv4Addr;
+use std::ops::Range;
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use log_format::time::Timestamp;
 use sensors::{Engine, Frame, LinkType, Policy};
 use serde::Serialize;
@@ -24,6 +25,10 @@ const MOST: f64 = 2.3;
 const ROUNDS: usize = 9;
 /// Bytes per measurement, which takes some milliseconds.
 const BYTES: usize = 2_000_000;
+/// The first of the sources, in the range for benchmarks (RFC 2544).
+const FIRST_SOURCE: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 1);
+/// Where a frame has its source address.
+const SOURCE: Range<usize> = 26..30;
 
 /// Measures and prints. Fails if an input costs more than [`MOST`].
 pub(super) fn run() -> anyhow::Result<()> {
@@ -52,20 +57,21 @@ fn measure(
     message: impl Fn(usize) -> Vec<u8>,
     exceeded: &mut Vec<&'static str>,
 ) -> anyhow::Result<()> {
-    let frames = LENGTHS.map(|length| {
+    let mut frames = LENGTHS.map(|length| {
         let mut frame = Vec::new();
-        udp((Ipv4Addr::new(192, 0, 2, 1), 5060), (PBX, 5060), &message(length), &mut frame);
+        udp((FIRST_SOURCE, 5060), (PBX, 5060), &message(length), &mut frame);
         frame
     });
     let mut nanos: [Vec<f64>; LENGTHS.len()] = Default::default();
     for _ in 0..ROUNDS {
-        for (frame, nanos) in frames.iter().zip(&mut nanos) {
+        for (frame, nanos) in frames.iter_mut().zip(&mut nanos) {
             nanos.push(time(frame)?);
         }
     }
-    let middles = nanos.map(|nanos| median(&nanos));
-    let pairs = middles.iter().zip(middles.iter().skip(1));
-    let worst = pairs.map(|(once, twice)| twice / once.max(1.0)).fold(0.0, f64::max);
+    let ratio = |(once, twice): (&Vec<f64>, &Vec<f64>)| {
+        median(&Vec::from_iter(once.iter().zip(twice).map(|(once, twice)| twice / once.max(1.0))))
+    };
+    let worst = nanos.iter().zip(nanos.iter().skip(1)).map(ratio).fold(0.0, f64::max);
     if MOST < worst {
         exceeded.push(name);
     }
@@ -75,20 +81,25 @@ fn measure(
         LinearityFigure {
             input: name,
             bytes: &LENGTHS,
-            ns: middles.iter().map(|nanos| rounded(*nanos, 0)).collect(),
+            ns: nanos.iter().map(|nanos| rounded(median(nanos), 0)).collect(),
             worst_ratio: rounded(worst, 2),
         },
     );
     Ok(())
 }
 
-/// Nanoseconds of the engine for a frame.
-fn time(bytes: &[u8]) -> anyhow::Result<f64> {
+/// Nanoseconds of the engine for a frame. Each comes from a new source, which costs most: the engine
+/// reads less of a source that it has judged, and the few whole readings would count more among few
+/// long frames than among many short ones.
+fn time(bytes: &mut [u8]) -> anyhow::Result<f64> {
     let mut engine = Engine::new(Policy::default(), SECRET);
     let mut findings = Vec::new();
     let turns = u32::try_from(BYTES / bytes.len().max(1))?.max(1);
     let started = processor_time()?;
-    for number in 0..u64::from(turns) {
+    for turn in 0..turns {
+        let source = bytes.get_mut(SOURCE).context("the frame has no source")?;
+        source.copy_from_slice(&(FIRST_SOURCE.to_bits() + turn).to_be_bytes());
+        let number = u64::from(turn);
         let frame = Frame {
             at: Timestamp::from_nanos(number),
             link: LinkType::Ethernet,
