@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use simulation::bugs::{self, Bug};
-use simulation::{Checker, Planted, run, run_servers, scenarios, sequences};
+use simulation::{Checker, Planted, run, scenarios, sequences};
 
 /// Prints which seed finds each defect, or the only one, and by which check.
 pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -> ExitCode {
@@ -55,8 +55,6 @@ fn fails_only_with(bug: Bug, failure: impl Fn() -> Option<Checker>) -> Option<Ch
 fn try_seed(bug: Bug, seed: u64) -> Option<Checker> {
     if bug.what.starts_with("sequences:") {
         sequences::judge(&sequences::draw(seed)).breaks_rule(bug.rule()).then_some(Checker::Sequences)
-    } else if bug.what.starts_with("servers:") {
-        Some(run_servers(seed, None, None).err()?.checker)
     } else {
         Some(run(seed, Planted::Nothing, None).err()?.violation.checker)
     }

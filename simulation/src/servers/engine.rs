@@ -54,6 +54,8 @@ pub(super) struct Engine {
     pub(super) is_older: bool,
     /// Whether it fails to stop servers.
     pub(super) refuses_stops: bool,
+    /// Whether it reports a start as failed, although the server runs.
+    pub(super) misreports_starts: bool,
     pub(super) is_shutting_down: bool,
     pub(super) disk: Store,
     records: BTreeMap<VpsId, volumes::Record>,
@@ -359,7 +361,11 @@ impl Engine {
                     self.record_use(*fence, pool);
                     self.caches.insert(*vps, (pool.clone(), volume.writes));
                 }
-                return started(vps, *self.guests.entry(*vps).or_insert(mac));
+                let mac = *self.guests.entry(*vps).or_insert(mac);
+                if self.misreports_starts {
+                    return Err(problem(ProblemCode::EngineFailed));
+                }
+                return started(vps, mac);
             }
             EngineRequest::Reconfigure(Fence { vps, .. }, new) => {
                 // A machine keeps its cards until its next start.

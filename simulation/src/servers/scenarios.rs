@@ -43,6 +43,7 @@ const SCENARIOS: &[Scenario] = named![
     an_old_point_needs_a_person,
     the_room_goes_to_the_highest_priority,
     a_start_that_arrives_after_the_stop_of_a_move_is_refused,
+    a_move_that_turns_back_keeps_what_was_written_at_its_target,
     a_move_waits_for_a_gap_or_its_deadline,
     a_drain_empties_a_host_and_keeps_new_servers_off,
     copies_run_side_by_side_within_their_bound,
@@ -346,6 +347,20 @@ fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(scene: &mut Scene) -
     scene.delay_start(scene.plain.now)?;
     scene.expect_after(1, None)?;
     scene.expect_after(30, Some(VAULT))
+}
+
+fn a_move_that_turns_back_keeps_what_was_written_at_its_target(scene: &mut Scene) -> Checked {
+    let pbx = scene.pbx;
+    scene.plain.site.engines.entry(VAULT).and_modify(|engine| engine.misreports_starts = true);
+    scene.ask(ComputeCommand::Move(pbx, Some(VAULT)))?;
+    scene.until(|plain| serving_host(plain, pbx) == Some(VAULT))?;
+    // The server writes and crashes. One that still ran would stay at the target.
+    scene.plain.step()?;
+    scene.plain.site.engines.entry(VAULT).and_modify(|engine| engine.guests.clear());
+    scene.until(|plain| serving_host(plain, pbx) == Some(HOME))?;
+    scene.plain.settle()?;
+    let is_kept = scene.plain.state().points_of(pbx).iter().any(|point| point.place.host == VAULT);
+    expect(is_kept, "the target keeps its volume as a snapshot")
 }
 
 fn a_move_waits_for_a_gap_or_its_deadline(scene: &mut Scene) -> Checked {
