@@ -88,8 +88,8 @@ fn measure(
     Ok(())
 }
 
-/// Nanoseconds of the engine for a frame. Each comes from a new source, which costs most: the engine
-/// reads less of a source that it has judged, and the few whole readings would count more among few
+/// Nanoseconds of the engine for a frame. Each comes from a new source, which costs most. The
+/// engine soon reads less of a known one, and its first whole readings would count more among few
 /// long frames than among many short ones.
 fn time(bytes: &mut [u8]) -> anyhow::Result<f64> {
     let mut engine = Engine::new(Policy::default(), SECRET);
