@@ -24,7 +24,8 @@ pub struct Quota {
     pub vps: VpsId,
     /// The bytes that count against the limit.
     pub used_bytes: u64,
-    /// Of those, the bytes that are not on the disk yet, and so still count as free in the pool.
+    /// Of those, the bytes that may not be on the disk yet, and so may still count as free in the
+    /// pool.
     pub unwritten_bytes: u64,
     /// The limit that the kernel enforces.
     pub limit_bytes: Option<u64>,
@@ -82,8 +83,9 @@ fn headrooms(pool: Capacity, claims: &[Claim], cushion: u64) -> Vec<u64> {
         free.saturating_sub(reserve).saturating_sub(shares.iter().map(|(_, given)| given).sum())
     };
 
-    // What is left of the cushions stays, even if that takes half of the reserve.
-    divide(&mut shares, free - free.min(reserve) / 2, kept);
+    // What is left of the cushions stays, even if that takes half of the reserve. Unwritten bytes
+    // do not count here: they came from headrooms, and the pool may have counted them already.
+    divide(&mut shares, pool.free_bytes - pool.free_bytes.min(reserve) / 2, kept);
     // Cushions are filled up. The server that has used up its own comes last.
     let (mut amount, mut waiting) = (left(&shares), Vec::from_iter(&mut shares));
     waiting.sort_by_key(|(claim, _)| (Reverse(kept(claim)), claim.quota.used_bytes));

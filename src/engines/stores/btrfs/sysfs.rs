@@ -19,7 +19,7 @@ pub(super) struct Qgroup {
     pub(super) id: u64,
     /// The bytes that the subvolume refers to, with `unwritten_bytes`.
     pub(super) used_bytes: u64,
-    /// The bytes that wait in the page cache.
+    /// The bytes that wait in the page cache, or are on the disk and wait for the next commit.
     pub(super) unwritten_bytes: u64,
     pub(super) limit_bytes: Option<u64>,
 }

@@ -9,6 +9,8 @@ const MIB: u64 = 1 << 20;
 
 struct Pool {
     total_bytes: u64,
+    /// What is written and not on the disk yet.
+    cached_bytes: u64,
     claims: Vec<Claim>,
 }
 
@@ -19,8 +21,8 @@ impl Pool {
             let quota = Quota { vps, used_bytes: 0, unwritten_bytes: 0, limit_bytes: None, is_uneven: false };
             Claim { quota, disk_bytes: disk.map(|mib| mib * MIB) }
         };
-        let mut pool =
-            Self { total_bytes: total_mib * MIB, claims: (0..).zip(disks_mib).map(claim).collect() };
+        let claims = (0..).zip(disks_mib).map(claim).collect();
+        let mut pool = Self { total_bytes: total_mib * MIB, cached_bytes: 0, claims };
         pool.share();
         pool
     }
@@ -36,7 +38,9 @@ impl Pool {
 
     /// Returns how many quotas have changed.
     fn share(&mut self) -> usize {
-        let changed = changes(self.capacity(), &self.claims);
+        let room = self.capacity();
+        let shown = Capacity { free_bytes: room.free_bytes + self.cached_bytes, ..room };
+        let changed = changes(shown, &self.claims);
         for (vps, bytes) in &changed {
             self.claims[usize::from(vps.get()[0])].quota.limit_bytes = Some(*bytes);
         }
@@ -44,7 +48,20 @@ impl Pool {
     }
 
     fn write(&mut self, server: usize, percent: u64) {
-        self.claims[server].quota.used_bytes += self.headroom(server) * percent / 100;
+        let bytes = self.headroom(server) * percent / 100;
+        self.claims[server].quota.used_bytes += bytes;
+        self.claims[server].quota.unwritten_bytes += bytes;
+        self.cached_bytes += bytes;
+    }
+
+    /// The pool counts the data from now on, and the quotas still call it unwritten.
+    fn write_back(&mut self) {
+        self.cached_bytes = 0;
+    }
+
+    fn commit(&mut self) {
+        self.write_back();
+        self.claims.iter_mut().for_each(|claim| claim.quota.unwritten_bytes = 0);
     }
 }
 
@@ -61,6 +78,18 @@ fn a_server_that_grows_alone_gets_most_of_the_pool_and_its_neighbours_keep_their
 }
 
 #[test]
+fn a_neighbour_keeps_its_cushion_while_written_data_waits_for_its_commit() {
+    let mut pool = Pool::new(1_500, &[None; 2]);
+    for _ in 0..20 {
+        pool.write(0, 100);
+        pool.share();
+    }
+    pool.write_back();
+    pool.share();
+    assert!(pool.headroom(1) >= 75 * MIB, "{:?}", pool.claims[1]);
+}
+
+#[test]
 fn a_disk_of_a_fixed_size_is_granted_whole_before_the_rest_is_shared() {
     assert_eq!(Pool::new(1_000, &[None, Some(500), None]).headroom(1), 500 * MIB);
 }
@@ -70,12 +99,17 @@ proptest! {
     fn all_headrooms_together_never_reach_the_end_of_the_pool(
         total_mib in 300..1_000_000_u64,
         disks in prop::collection::vec(prop::option::of(1..100_000_u64), 2..8),
-        writes in prop::collection::vec((1..8_usize, 0..=100_u64), 0..200),
+        writes in prop::collection::vec((1..8_usize, 0..=100_u64, 0..4_u8), 0..200),
     ) {
         let mut pool = Pool::new(total_mib, &disks);
         let idle = pool.headroom(0).min(30 * MIB);
-        for (server, percent) in writes {
+        for (server, percent, then) in writes {
             pool.write(server.min(disks.len() - 1), percent);
+            match then {
+                0 => pool.write_back(),
+                1 => pool.commit(),
+                _ => {}
+            }
             pool.share();
             let (room, promised) = (pool.capacity(), (0..disks.len()).map(|server| pool.headroom(server)).sum::<u64>());
             prop_assert!(promised + room.reserve_bytes() / 4 <= room.free_bytes, "{promised} of {room:?}");
