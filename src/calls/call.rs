@@ -69,6 +69,32 @@ impl Call {
         ))
     }
 
+    /// Whether the system has begun this call to pass on a peer's INVITE that comes only now. A
+    /// sensor holds a stranger's INVITE back until the system has accepted it.
+    pub(crate) fn has_overtaken(&self, invite: &Signal) -> bool {
+        let is_related = || {
+            self.legs.iter().any(|leg| leg.call_id == invite.call_id)
+                || is_same_number(&self.from, &invite.from)
+                || is_same_number(&self.to, &invite.to)
+        };
+        invite.is_peers_request()
+            && invite.hop.at < self.began
+            && self.began.since(invite.hop.at) < PASSED_ON
+            && !self.is_announced
+            && self.legs.iter().all(|leg| !leg.is_inbound)
+            && is_related()
+    }
+
+    /// Adds the leg that this message opens. The caller's is the first, also if it comes late.
+    pub(crate) fn add(&mut self, leg: Leg, first: &Signal) {
+        if self.has_overtaken(first) {
+            let legs = Vec::from_iter([leg].into_iter().chain(self.legs.drain(..)));
+            *self = Self { legs, active: self.active, ..Self::new(first) };
+        } else {
+            self.legs.push(leg);
+        }
+    }
+
     pub(crate) fn has_ended(&self) -> bool {
         self.legs.iter().all(|leg| leg.ended.is_some())
     }

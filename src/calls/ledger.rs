@@ -105,7 +105,7 @@ impl Ledger {
         let (call, peer) = (self.calls.get_mut(&number)?, signal.hop.peer);
         let is_its = |leg: &Leg| leg.may_have(signal) && (!opens || leg.is_inbound || leg.hop.peer == peer);
         if (opens || call.legs.is_empty()) && !call.legs.iter().any(is_its) && call.legs.len() < MAX_LEGS {
-            call.legs.push(Leg::new(signal, &self.accounts));
+            call.add(Leg::new(signal, &self.accounts), signal);
             self.open_legs += 1;
         }
         let nearness =
@@ -116,15 +116,20 @@ impl Ledger {
         Some(leg.account.clone())
     }
 
-    /// The call for a new Call-ID: the one that the system passes on with it, or else a new one.
+    /// The call for a new Call-ID: the one that the system passes on with it, the one with which
+    /// the system has passed it on, or else a new one.
     fn open(&mut self, first: &Signal) -> u64 {
         let account = self.accounts.of(first.hop.peer, &first.to).unwrap_or(&first.to);
-        let candidates =
-            self.calls.iter().rev().take(if first.is_peers_request() { 0 } else { MAX_CANDIDATES });
-        let best = candidates
-            .filter_map(|(number, call)| Some((call.likeness(first, account)?, Reverse(*number))))
-            .max();
-        let number = best.map(|(_, number)| number.0).unwrap_or_else(|| {
+        let candidates = self.calls.iter().rev().take(MAX_CANDIDATES);
+        let known = if first.is_peers_request() {
+            let later = candidates.take_while(|(_, call)| first.hop.at < call.active);
+            later.filter(|(_, call)| call.has_overtaken(first)).map(|(number, _)| *number).min()
+        } else {
+            let likely = candidates
+                .filter_map(|(number, call)| Some((call.likeness(first, account)?, Reverse(*number))));
+            likely.max().map(|(_, number)| number.0)
+        };
+        let number = known.unwrap_or_else(|| {
             self.last_number += 1;
             self.calls.insert(self.last_number, Call::new(first));
             self.last_number

@@ -189,6 +189,27 @@ fn rtcp_tells_of_loss_on_the_way_out_and_of_the_round_trip() {
     );
 }
 
+#[test]
+fn a_call_begins_with_its_caller_although_his_invite_was_held_back() {
+    // A proxy keeps the Call-ID, and Asterisk does not.
+    for passed_on_as in [CARRIER, PHONE] {
+        let mut ledger = Ledger::default();
+        for (millis, peer, is_sent, start, id) in [
+            (2, PHONE, true, "INVITE", passed_on_as),
+            (0, CARRIER, false, "INVITE", CARRIER),
+            (200, PHONE, false, "180", passed_on_as),
+            (201, CARRIER, true, "180", CARRIER),
+        ] {
+            let (system, peer) = (end(SYSTEM, 5060), end(peer, 5060));
+            let hop = Hop { at: at(millis), system, peer, is_sent, transport: Transport::Udp };
+            ledger.take(Signal::read(&message(start, "1 INVITE", id, ""), hop).unwrap(), true);
+        }
+        let [call] = Vec::from_iter(ledger.open_calls(at(300))).try_into().unwrap();
+        assert_eq!(Vec::from_iter(call.legs.iter().map(|leg| leg.inbound)), [true, false]);
+        assert_eq!(call.at, at(0).into());
+    }
+}
+
 /// Requests with their responses, a second apart, each seen by two sensors. Every second one has
 /// credentials.
 fn ledger_after(method: &str, statuses: &[&str]) -> Ledger {
