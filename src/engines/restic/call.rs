@@ -111,14 +111,14 @@ impl Repository<'_> {
                 let line = String::from_utf8_lossy(&line);
                 call.errors.inspect(|note| note(&line));
                 if messages.add(&line, began.elapsed()) {
-                    return Err(messages.failure(None));
+                    return Err(messages.failure(None, false));
                 }
             }
             if let Some(status) = end {
                 return if status.success() && !messages.has_refused_removal() {
                     Ok(())
                 } else {
-                    Err(messages.failure(status.code()))
+                    Err(messages.failure(status.code(), call.writes && self.is_folder_full()))
                 };
             }
             if checked_at.elapsed() >= CHECK_INTERVAL {
@@ -133,7 +133,7 @@ impl Repository<'_> {
         }
     }
 
-    /// restic 0.14 can hang without a word when its folder is full.
+    /// restic 0.14 can hang or crash without a word when its folder is full.
     fn is_folder_full(&self) -> bool {
         let Place::Folder(folder) = &self.location.place else { return false };
         rustix::fs::statvfs(folder)

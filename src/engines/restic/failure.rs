@@ -19,6 +19,8 @@ const MAX_LINE_CHARACTERS: usize = 300;
 const MAX_RETRIED_REQUESTS: usize = 256;
 /// A shorter secret is not hidden: the gaps that it left in ordinary words would give it away.
 const MIN_HIDDEN_BYTES: usize = 4;
+/// The exit code with which Go's runtime ends a program that has crashed.
+const CRASHED: i32 = 2;
 /// The exit code of `backup` for a snapshot that lacks files.
 const INCOMPLETE: i32 = 3;
 const RETRY: &str = " returned error, retrying";
@@ -210,8 +212,9 @@ impl<'a> Messages<'a> {
         REMOVERS.contains(&self.command) && self.lines.iter().any(|(cause, _)| *cause == Some(Cause::Refused))
     }
 
-    /// The failure of a call that has ended with this exit code, or that was ended.
-    pub(super) fn failure(&self, exit_code: Option<i32>) -> Failure {
+    /// The failure of a call that has ended with this exit code, or that was ended. `is_full`: it
+    /// has written into a folder without room.
+    pub(super) fn failure(&self, exit_code: Option<i32>, is_full: bool) -> Failure {
         let line_of = |cause| self.lines.iter().rev().find(|(own, _)| *own == Some(cause));
         match SIGNS.iter().find_map(|(cause, _)| line_of(*cause)) {
             // The first line names a file, and the last one only sums up.
@@ -224,6 +227,7 @@ impl<'a> Messages<'a> {
                 self.explain(Cause::Incomplete, &self.last_lines())
             }
             Some((Some(cause), line)) => self.explain(*cause, line),
+            _ if exit_code == Some(CRASHED) && is_full => self.explain(Cause::Full, &self.last_lines()),
             Some(_) | None => self.explain(Cause::Other, &self.last_lines()),
         }
     }
@@ -294,4 +298,23 @@ fn text_of(line: &str) -> String {
     let json: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
     let message = ["/message", "/error/message"].iter().find_map(|path| json.pointer(path)?.as_str());
     message.unwrap_or(line).to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use engine_protocol::{Password, RepositoryAccess, RepositorySecrets};
+
+    use super::*;
+
+    #[test]
+    fn a_crash_is_blamed_on_the_folder_only_if_that_is_full() {
+        let secrets = RepositorySecrets { password: Password("sesame".to_owned()), variables: Vec::new() };
+        let access = RepositoryAccess { location: "/srv/repository".to_owned(), secrets };
+        let location = Location::parse(&access).unwrap();
+        let mut messages = Messages::new(&location, "backup");
+        messages.add("[signal SIGSEGV: segmentation violation code=0x1 addr=0x10]", Duration::ZERO);
+        assert_eq!(messages.failure(Some(CRASHED), true).problem.code, ProblemCode::NoSpace);
+        assert!(messages.failure(Some(CRASHED), false).problem.detail.contains("SIGSEGV"));
+        assert_eq!(messages.failure(Some(1), true).cause, Cause::Other);
+    }
 }
