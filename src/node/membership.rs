@@ -222,7 +222,7 @@ impl Node {
         let taking_part = members.voters.iter().chain(&members.learners).copied();
         let unknown = taking_part.filter(|host| self.model.host_state(*host).is_none());
         let eligibility = |role| match role {
-            HostRole::VoterCapable => Eligibility::VoterCapable,
+            HostRole::VoterCapable | HostRole::Witness => Eligibility::VoterCapable,
             HostRole::SensorOnly => Eligibility::SensorOnly,
         };
         unknown

@@ -66,6 +66,8 @@ pub enum HostRole {
     VoterCapable,
     /// A learner only: it captures, blocks and follows the log, and never votes.
     SensorOnly,
+    /// A voter that runs nothing, hands the leadership on, and has no key of the authority.
+    Witness,
 }
 
 impl HostRole {
@@ -74,6 +76,7 @@ impl HostRole {
         match self {
             Self::VoterCapable => "voter-capable",
             Self::SensorOnly => "sensor-only",
+            Self::Witness => "witness",
         }
     }
 }

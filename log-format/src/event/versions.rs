@@ -3,9 +3,9 @@
 
 use super::spec_v1::SchemaOne;
 use super::{
-    Abuse, AttackEvent, ComputeEvent, DenylistEvent, Destination, Event, GuestAccess, JobKind, Kind,
-    LeftoverKind, MailEvent, NoteKind, Output, PoolSite, SnapshotPurpose, Source, Step, StoreKind, Topic,
-    VpsSpec,
+    Abuse, AttackEvent, ComputeEvent, DenylistEvent, Destination, Event, GuestAccess, HostEvent, HostRole,
+    JobKind, Kind, LeftoverKind, MailEvent, MembershipEvent, NoteKind, Output, PoolSite, SnapshotPurpose,
+    Source, Step, StoreKind, Topic, VpsSpec,
 };
 use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
@@ -13,7 +13,7 @@ use crate::ids::Level;
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes an
 /// event only once all members have reported its level. All new kinds, schemas and variants of one
 /// release share the next level.
-pub const LEVEL: Level = Level::new(16);
+pub const LEVEL: Level = Level::new(17);
 
 /// The lowest level of a host with which this version shares a cluster: that of the release before.
 /// A leader raises a log to it before it decides anything else, so rules take it for granted.
@@ -161,11 +161,23 @@ impl Event {
             Self::Denylist(DenylistEvent::AddressBlocked(blocked)) => {
                 blocked.scope.is_at_system().then_some(Level::new(16))
             }
+            Self::Host(HostEvent::Enrolled(enrolled)) => enrolled.role.level(),
+            Self::Membership(MembershipEvent::JoinTokenIssued(issued)) => issued.role.level(),
             Self::Mail(event) => match &**event {
                 MailEvent::Queued(queued) => queued.topics.iter().filter_map(Topic::level).max(),
                 _ => None,
             },
             _ => None,
+        }
+    }
+}
+
+impl HostRole {
+    /// The level of a role that is younger than the events that carry it.
+    const fn level(self) -> Option<Level> {
+        match self {
+            Self::VoterCapable | Self::SensorOnly => None,
+            Self::Witness => Some(Level::new(17)),
         }
     }
 }

@@ -21,6 +21,7 @@ pub(super) fn issue_token_message(
     issue.set_role(match role {
         HostRole::VoterCapable => proto::IssueJoinToken_Role::VOTER_CAPABLE,
         HostRole::SensorOnly => proto::IssueJoinToken_Role::SENSOR_ONLY,
+        HostRole::Witness => proto::IssueJoinToken_Role::WITNESS,
     });
     if let Some(seconds) = seconds {
         issue.set_seconds(seconds);
@@ -37,6 +38,7 @@ pub(super) fn issue_token(issue: &proto::IssueJoinToken) -> Result<CommandBody, 
             proto::IssueJoinToken_Role::UNSAID => return Err(WireError::Field("role")),
             proto::IssueJoinToken_Role::VOTER_CAPABLE => HostRole::VoterCapable,
             proto::IssueJoinToken_Role::SENSOR_ONLY => HostRole::SensorOnly,
+            proto::IssueJoinToken_Role::WITNESS => HostRole::Witness,
         },
         seconds: issue.has_seconds().then(|| issue.get_seconds()),
     })

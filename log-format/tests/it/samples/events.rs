@@ -349,6 +349,7 @@ fn hosts() -> Vec<(&'static str, HostEvent)> {
     let others = [
         ("", enrolled(None, HostRole::VoterCapable, None)),
         ("-joined", enrolled(Some(SocketAddr::new(v4(1), 5091)), HostRole::SensorOnly, Some(token()))),
+        ("-witness", enrolled(Some(SocketAddr::new(v4(1), 5091)), HostRole::Witness, Some(token()))),
         ("-joined6", enrolled(Some(SocketAddr::new(v6(1), 5091)), HostRole::VoterCapable, Some(token()))),
         ("", HostEvent::Active(HostActive { host })),
         ("", HostEvent::Inactive(HostInactive { host, last_heard: at(15) })),
