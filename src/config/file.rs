@@ -8,6 +8,8 @@ use log_format::event::PortRange;
 use serde::Deserialize;
 use toml::Spanned;
 
+use crate::FurtherAddresses;
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct File {
@@ -45,6 +47,8 @@ pub(super) struct HostSection {
 pub(super) struct ClusterSection {
     pub(super) id: Spanned<String>,
     pub(super) listen: Option<SocketAddr>,
+    #[serde(default)]
+    pub(super) further_addresses: FurtherAddresses,
     pub(super) ca: PathBuf,
     pub(super) certificate: PathBuf,
     pub(super) key: PathBuf,

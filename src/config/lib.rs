@@ -167,6 +167,8 @@ pub struct ClusterConfig {
     pub id: ClusterId,
     /// Where this host listens for its peers.
     pub listen: SocketAddr,
+    /// At which other addresses of the machine it listens for them, on the same port.
+    pub further_addresses: FurtherAddresses,
     /// Every host of the cluster, this one too.
     pub hosts: BTreeMap<HostId, HostConfig>,
     /// The cluster's certificate authority.
@@ -191,6 +193,31 @@ impl ClusterConfig {
         let voters = self.hosts.len() - usize::from(self.hosts.len().is_multiple_of(2));
         let hosts = || self.hosts.keys().copied();
         ConfState::new(hosts().take(voters), hosts().skip(voters))
+    }
+}
+
+/// Which other addresses of its machine a host uses while its configured one does not work.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum FurtherAddresses {
+    /// None.
+    #[default]
+    Off,
+    /// Those of RFC 1918 and RFC 4193.
+    Private,
+    /// Public ones too.
+    All,
+}
+
+impl FurtherAddresses {
+    /// Whether the host may listen at this address.
+    pub const fn allows(self, address: IpAddr) -> bool {
+        match (self, address) {
+            (Self::Off, _) => false,
+            (Self::Private, IpAddr::V4(address)) => address.is_private(),
+            (Self::Private, IpAddr::V6(address)) => address.is_unique_local(),
+            (Self::All, _) => true,
+        }
     }
 }
 

@@ -213,6 +213,7 @@ impl Context<'_> {
         Ok(ClusterConfig {
             id,
             listen: section.listen.unwrap_or(own.address),
+            further_addresses: section.further_addresses,
             ca: self.resolve(&section.ca),
             certificate: self.resolve(&section.certificate),
             key: self.resolve(&section.key),

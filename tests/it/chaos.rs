@@ -113,6 +113,33 @@ fn inject(cluster: &WireCluster, load: &Load, fault: Fault) {
     load.wait_for_every_host(fault);
 }
 
+#[test]
+fn hosts_talk_over_another_network_while_the_configured_one_is_down() {
+    if !may_make_namespaces("chaos") {
+        return;
+    }
+    let mut cluster = WireCluster::start();
+    let has_learnt = |place| {
+        let saved = std::fs::read_to_string(cluster.data(place).join("further-addresses"));
+        saved.unwrap_or_default().lines().count() == 2
+    };
+    wait_until("each host knows the IPv6 addresses of the others", || {
+        Place::HOSTS.into_iter().all(has_learnt)
+    });
+    for place in Place::HOSTS {
+        drop_packets(&cluster, place, &[Hook::Input], "meta nfproto ipv4 tcp dport 7100");
+    }
+    let count = |cluster: &WireCluster, words| cluster.log(Place::Host3).matches(words).count();
+    let (detour, back) = ("reaching a host at a further address", "the configured address works again");
+    wait_until("the hosts go on", || 2 <= count(&cluster, detour) && cluster.is_whole());
+    cluster.kill(Place::Host3);
+    // A restart empties its log.
+    cluster.restart(Place::Host3);
+    wait_until("a restart remembers the way", || 2 <= count(&cluster, detour) && cluster.is_whole());
+    Place::HOSTS.into_iter().for_each(|place| heal(&cluster, place));
+    wait_until("the hosts return", || 2 <= count(&cluster, back) && cluster.is_whole());
+}
+
 pub(crate) fn drop_packets(cluster: &WireCluster, place: Place, hooks: &[Hook], which: &str) {
     for hook in hooks {
         let (hook, device) = match hook {

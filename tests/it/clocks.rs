@@ -95,6 +95,36 @@ fn a_log_that_is_a_day_ahead_is_named_at_every_start() {
     assert!(joined.status.success(), "{joined:?}");
 }
 
+#[test]
+fn hosts_whose_certificates_have_all_expired_renew_them() {
+    if !Path::new(FAKETIME).exists() {
+        return not_run("clocks", "libfaketime is not installed");
+    }
+    let mut cluster = Cluster::start(3);
+    (0..3).for_each(|host| cluster.wait_for_own_key(host));
+    (0..3).for_each(|host| cluster.kill9(host));
+    // The test's clock finds the new certificates too young for the API, so the logs must tell.
+    let renew_at = |cluster: &mut Cluster, clock: &str, renewals: usize| {
+        for host in 0..2 {
+            let mut serve = cluster.serve(host);
+            serve.env("LD_PRELOAD", FAKETIME).env("FAKETIME", clock).env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+            cluster.restart_as(host, serve);
+        }
+        wait_until(&format!("a leader has signed for both hosts at {clock}"), || {
+            (0..2).all(|host| cluster.log(host).matches("certificate renewed").count() == renewals)
+        });
+        (0..2).for_each(|host| cluster.kill9(host));
+    };
+    // Ten days late. The third host stays off, so the majority needs one that cannot sign.
+    let key = &cluster.data(1).with_file_name("ca.key");
+    let kept = fs::read(key).unwrap();
+    fs::remove_file(key).unwrap();
+    renew_at(&mut cluster, "+100d", 2);
+    // Far beyond the grace, only the authority's key helps.
+    fs::write(key, kept).unwrap();
+    renew_at(&mut cluster, "+400d", 3);
+}
+
 fn set(clock: &PathBuf, offset: &str) {
     // Replaced atomically: the host reads the file each time it reads the clock.
     let new = clock.with_extension("new");

@@ -224,7 +224,7 @@ impl BulkClient {
             Ok(Frame::Hello(_)) => Ok(()),
             Ok(
                 Frame::Message(_)
-                | Frame::Idle
+                | Frame::Idle(_)
                 | Frame::Extra(_)
                 | Frame::Removed
                 | Frame::IncarnationMismatch

@@ -1,6 +1,8 @@
 //! Frames: `length u32 | type u8 | flags u8 | message`, little-endian. The length is that of the
 //! message alone.
 
+use std::net::SocketAddr;
+
 use bytes::{BufMut, Bytes, BytesMut};
 use log_format::ids::{ClusterId, HostId, Incarnation};
 use log_format::time::Timestamp;
@@ -70,7 +72,8 @@ impl Kind {
 pub(super) enum Frame {
     Hello(Hello),
     Message(PeerMessage),
-    Idle,
+    /// With the sender's further addresses, if they are news.
+    Idle(Option<Vec<SocketAddr>>),
     /// The receiver was removed from the cluster.
     Removed,
     /// The receiver's data directory was recreated.
@@ -148,7 +151,13 @@ pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), limit: usize) ->
 fn decode(kind: Kind, body: &Bytes) -> Result<Frame, FrameError> {
     Ok(Frame::Message(match kind {
         Kind::Hello => return hello_from_wire(parse(body, "hello")?).map(Frame::Hello),
-        Kind::Idle => return Ok(Frame::Idle),
+        Kind::Idle => {
+            let further = parse::<peer::Idle>(body, "idle frame")?.further.into_option();
+            let read = |list: peer::FurtherAddresses| {
+                list.address.iter().filter_map(|address| address.parse().ok()).collect()
+            };
+            return Ok(Frame::Idle(further.map(read)));
+        }
         Kind::Removed => return Ok(Frame::Removed),
         Kind::IncarnationMismatch => return Ok(Frame::IncarnationMismatch),
         Kind::Twin => {
@@ -258,6 +267,12 @@ pub(super) fn encode_extra(extra: &Extra) -> Option<Bytes> {
 
 pub(super) fn encode_idle() -> Option<Bytes> {
     frame(Kind::Idle, &peer::Idle::new())
+}
+
+pub(super) fn encode_further(addresses: &[SocketAddr]) -> Option<Bytes> {
+    let mut idle = peer::Idle::new();
+    idle.mut_further().address = addresses.iter().map(ToString::to_string).collect();
+    frame(Kind::Idle, &idle)
 }
 
 pub(super) fn encode_removed() -> Option<Bytes> {

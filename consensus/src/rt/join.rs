@@ -221,6 +221,12 @@ pub trait JoinDesk: Send + Sync + 'static {
     /// passed.
     fn renew(&self, host: HostId, public_key: Bytes) -> Answer<'_>;
 
+    /// The same for a member whose certificate has expired. It cannot vote until it has a new one,
+    /// so there may be no leader to wait for.
+    fn renew_expired(&self, host: HostId, public_key: Bytes) -> Answer<'_> {
+        self.renew(host, public_key)
+    }
+
     /// Whether this host was removed from the cluster. False for a host that is not known yet.
     fn was_removed(&self, host: HostId) -> bool;
 
@@ -377,7 +383,7 @@ async fn ask(
         Frame::Extra(_)
         | Frame::Hello(_)
         | Frame::Message(_)
-        | Frame::Idle
+        | Frame::Idle(_)
         | Frame::IncarnationMismatch
         | Frame::Twin(_) => Err(broken()),
     }

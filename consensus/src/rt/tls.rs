@@ -173,6 +173,8 @@ pub(super) struct TlsSetup {
     /// Accepts a certificate that expired recently.
     pub(super) renew_server: Arc<ServerConfig>,
     pub(super) renew_client: Arc<ClientConfig>,
+    /// Knows no grace.
+    verifier: Arc<ClusterVerifier>,
 }
 
 impl TlsSetup {
@@ -221,9 +223,17 @@ impl TlsSetup {
         Ok(Self {
             client: Arc::new(client),
             renew_client: Arc::new(renew_client),
-            server: server(verifier, chain.clone(), ALPN)?,
+            server: server(Arc::clone(&verifier) as Arc<dyn ClientCertVerifier>, chain.clone(), ALPN)?,
             renew_server: server(late, chain, RENEW_ALPN)?,
             join_server: server(WebPkiClientVerifier::no_client_auth(), long_chain, JOIN_ALPN)?,
+            verifier,
+        })
+    }
+
+    /// Whether `renew_server` has accepted this chain only by its grace.
+    pub(super) fn has_expired(&self, chain: &[CertificateDer<'_>]) -> bool {
+        chain.split_first().is_some_and(|(certificate, rest)| {
+            self.verifier.verify(certificate, rest, UnixTime::now(), KeyUsage::client_auth()).is_err()
         })
     }
 }

@@ -9,6 +9,7 @@ mod connection;
 mod datagrams;
 mod dial;
 mod link;
+mod paths;
 mod places;
 mod serve;
 #[cfg(test)]
@@ -29,6 +30,8 @@ use tokio::task::{JoinHandle, JoinSet};
 
 pub use self::datagrams::{MAX_DATAGRAM, TakeDatagrams};
 use self::link::Link;
+use self::paths::Listeners;
+pub use self::paths::{Further, MAX_FURTHER, Paths, is_routable};
 use self::places::{Origin, Places};
 use super::bulk::BulkSource;
 use super::join::JoinDesk;
@@ -86,6 +89,8 @@ pub struct Services {
     pub datagrams: Option<Arc<dyn TakeDatagrams>>,
     /// Serves paired clusters.
     pub pairings: Option<Arc<dyn super::pairing::PairingDesk>>,
+    /// Further addresses of this host and the others.
+    pub paths: Arc<Paths>,
 }
 
 /// An input from a peer.
@@ -224,7 +229,7 @@ impl Transport {
             peers: peers_seen,
             stop: stop_seen,
         });
-        let supervisor = runtime.spawn(supervise(Arc::clone(&shared), listener));
+        let supervisor = runtime.spawn(supervise(Arc::clone(&shared), listener, address));
         let peers = Arc::new(peers);
         Ok(Self { shared, peers, stop, address, supervisor })
     }
@@ -327,9 +332,29 @@ impl Shared {
 
     /// Whether a member listens at this address. Most members also dial from there.
     fn origin(&self, address: IpAddr) -> Origin {
-        let address = address.to_canonical();
-        let is_one = self.peers.borrow().values().any(|peer| peer.address.ip().to_canonical() == address);
+        let is_it = |known: &SocketAddr| known.ip().to_canonical() == address.to_canonical();
+        let (peers, paths) = (self.peers.borrow(), &self.services.paths);
+        let is_further = |(host, said): (&HostId, &Vec<SocketAddr>)| {
+            said.iter().any(is_it) && paths.usable(*host, &peers).iter().any(is_it)
+        };
+        let is_one =
+            peers.values().any(|peer| is_it(&peer.address)) || paths.further().iter().any(is_further);
         if is_one { Origin::Member } else { Origin::Elsewhere }
+    }
+
+    /// Where a member may be reached, its configured address first.
+    fn addresses_of(&self, host: HostId) -> Vec<SocketAddr> {
+        let peers = self.peers.borrow();
+        let configured = peers.get(&host).map(|peer| peer.address);
+        configured.into_iter().chain(self.services.paths.usable(host, &peers)).collect()
+    }
+
+    /// Forgets the further addresses of removed hosts.
+    fn forget_removed(&self) {
+        let mut kept: BTreeSet<HostId> = self.peers.borrow().keys().copied().collect();
+        // One that has just joined may be connected before it is known.
+        kept.extend(self.lock_links().keys());
+        self.services.paths.keep(|host| kept.contains(&host));
     }
 
     /// Whether this host knows that the other one was removed.
@@ -362,8 +387,9 @@ impl Shared {
     /// Makes this the host's connection and closes an older one.
     fn register(&self, host: HostId, link: Link) -> Arc<Link> {
         let link = Arc::new(link);
-        let old = self.lock_links().insert(host, Arc::clone(&link));
-        if let Some(old) = old {
+        let mut links = self.lock_links();
+        self.services.paths.set_detour(host, link.remote.is_detour.then_some(link.remote.address));
+        if let Some(old) = links.insert(host, Arc::clone(&link)) {
             old.close();
         }
         link
@@ -375,6 +401,7 @@ impl Shared {
         let current = links.get(&host).is_some_and(|current| Arc::ptr_eq(current, link));
         if current {
             links.remove(&host);
+            self.services.paths.set_detour(host, None);
         }
         current
     }
@@ -416,8 +443,11 @@ impl<T: From<PeerEvent> + Send + 'static> Inbox for mpsc::Sender<T> {
     }
 }
 
-async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener) {
+async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, own: SocketAddr) {
     let places = Places::new();
+    let (paths, mut further) = (&shared.services.paths, Listeners::default());
+    let mut offered = paths.offered.subscribe();
+    further.follow(paths, own);
     let mut peers = shared.peers.clone();
     let (mut tasks, mut dialled) = (JoinSet::new(), BTreeSet::new());
     tasks.spawn(dial::keep_asking(Arc::clone(&shared)));
@@ -431,22 +461,37 @@ async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener) {
                 tasks.spawn(dial::keep_connected(Arc::clone(&shared), peer));
             }
         }
-        tokio::select! {
+        let (accepted, is_for_all) = tokio::select! {
             () = shared.stopped() => break,
-            changed = peers.changed() => if changed.is_err() { break },
-            Some(_) = tasks.join_next() => {}
-            accepted = listener.accept() => match accepted {
-                Ok((stream, address)) => match places.take(address.ip(), shared.origin(address.ip())) {
-                    Some(place) => drop(tasks.spawn(connection::accept(Arc::clone(&shared), stream, address.ip(), place))),
-                    None => tracing::debug!(%address, "too many unauthenticated connections; closing one"),
-                },
-                Err(error) => {
-                    tracing::warn!(%error, "accept peer connection");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                }
-            },
+            changed = peers.changed() => if changed.is_err() { break } else { continue },
+            Ok(()) = offered.changed() => {
+                further.follow(paths, own);
+                shared.forget_removed();
+                continue;
+            }
+            Some(_) = tasks.join_next() => continue,
+            accepted = listener.accept() => (accepted, true),
+            accepted = further.accept() => (accepted, false),
+        };
+        let (stream, source) = match accepted {
+            Ok((stream, address)) => (stream, address.ip()),
+            Err(error) => {
+                tracing::warn!(%error, "accept peer connection");
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+                continue;
+            }
+        };
+        let origin = shared.origin(source);
+        // Phones and guests share the other networks, and get no handshake there.
+        if !is_for_all && origin == Origin::Elsewhere {
+            tracing::debug!(%source, "a stranger at a further address; closing its connection");
+            continue;
+        }
+        match places.take(source, origin) {
+            Some(place) => drop(tasks.spawn(connection::accept(Arc::clone(&shared), stream, source, place))),
+            None => tracing::debug!(%source, "too many unauthenticated connections; closing one"),
         }
     }
-    drop(listener);
+    drop((listener, further));
     while tasks.join_next().await.is_some() {}
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use api::ports::{Accepted, ClusterView, SubmitError, Tail};
 use consensus::rt::bulk::BulkClient;
+use consensus::rt::transport::Paths;
 use log_format::disk::StdDisk;
 use log_format::envelope::Envelope;
 use log_format::event::{EnforcementMode, LEVEL};
@@ -36,6 +37,7 @@ pub(crate) struct HostHandle {
     /// The data directory.
     pub(crate) data: PathBuf,
     pub(crate) addresses: Addresses,
+    pub(crate) paths: Arc<Paths>,
     pub(crate) certificate: CertificateFiles,
     pub(crate) inbox: Inbox,
     pub(crate) state: SharedState,
@@ -202,9 +204,9 @@ impl HostHandle {
         self.addresses.of(host, said)
     }
 
-    /// Opens a bulk connection to another host.
+    /// Opens a bulk connection to another host, at a further address while `address` does not work.
     pub(crate) async fn connect(&self, host: HostId, address: SocketAddr) -> anyhow::Result<BulkClient> {
         let tls = self.certificate.tls()?;
-        Ok(BulkClient::connect(&tls, self.identity, host, address).await?)
+        Ok(BulkClient::connect(&tls, self.identity, host, self.paths.route(host, address)).await?)
     }
 }

@@ -7,3 +7,5 @@ pub(crate) mod certificates;
 pub(crate) mod donors;
 pub(crate) mod enrolment;
 pub(crate) mod file_sync;
+pub(crate) mod paths;
+pub(crate) mod stopgap;

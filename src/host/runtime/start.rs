@@ -72,6 +72,8 @@ use super::peers::ca_key::CaKeyTask;
 use super::peers::certificates::{CertificateTask, LOOK_AT_ONCE};
 use super::peers::enrolment::EnrolmentService;
 use super::peers::file_sync::FileSyncTask;
+use super::peers::paths::PathKeeper;
+use super::peers::stopgap::{Desk, Stopgap};
 use super::restore::RestoredHost;
 use super::runner::{self, BackgroundTask};
 use super::secrets::upkeep::SecretKeyTask;
@@ -133,12 +135,12 @@ impl Host {
         let layout = layout(&config.firewall).context("firewall configuration")?;
         let restored = RestoredHost::open(config, &clocks, tokio)?;
         let RestoredHost { identity, wal, spool, node, checkpoints, saved } = restored;
-        let instance = twin::instance(config)?;
-        let (inbox, messages) = Inbox::new();
+        let (instance, (inbox, messages)) = (twin::instance(config)?, Inbox::new());
         let host = Arc::new(HostHandle {
             identity,
             data: config.data.clone(),
             addresses: Addresses::new(config),
+            paths: Arc::default(),
             certificate: CertificateFiles::new(&config.cluster),
             inbox,
             state: SharedState::of(&node),
@@ -304,7 +306,11 @@ impl Startup<'_> {
             build: env!("CARGO_PKG_VERSION").to_owned(),
             services: Services {
                 bulk: Some(Arc::new(source)),
-                desk: Some(services.enrolment.clone()),
+                desk: Some(Arc::new(Desk {
+                    enrolment: Arc::clone(&services.enrolment),
+                    stopgap: Stopgap { host: host(), ca_key: ca_key.clone() },
+                })),
+                paths: Arc::clone(&self.host.paths),
                 datagrams: Some(Arc::new(WarningReceiver(orders.clone()))),
                 pairings: Some(Arc::new(SiteDesk::new(
                     Arc::clone(&services.engines),
@@ -312,7 +318,8 @@ impl Startup<'_> {
                 ))),
             },
         };
-        self.start_task(MemberList { host: host(), written: None });
+        let paths = PathKeeper::start(&self.config.cluster, host());
+        self.start_task(MemberList { host: host(), written: None, paths });
         self.start_task(CaKeyTask { host: host(), ca_key });
         let started = Transport::start(self.tokio.handle(), setup, listener, self.host.inbox.clone());
         started.context("speak with peers (cluster.ca, cluster.certificate, cluster.key)")

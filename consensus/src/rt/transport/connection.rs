@@ -213,7 +213,9 @@ async fn admit(
         return log(&Ended::WrongDirection { host }, Some(host));
     }
     let seals = Seals::of(stream.get_ref().1, (shared.identity.host, host));
-    run(shared, (stream, seals), source, hello).await;
+    let is_detour = stream.get_ref().0.local_addr().is_ok_and(|own| shared.services.paths.is_own(own.ip()));
+    let remote = Remote { run: hello.instance.run, address: source, is_detour };
+    run(shared, (stream, seals), remote, hello).await;
 }
 
 /// The service that a client asks for, before any authentication.
@@ -245,45 +247,46 @@ enum Guest {
     Late(HostId),
 }
 
-/// Opens a connection to `host` and serves it. Returns whether it was established.
-pub(super) async fn dial(shared: &Arc<Shared>, host: HostId, address: SocketAddr) -> bool {
-    match open(shared, host, address).await {
-        Ok((stream, hello)) => {
-            let seals = Seals::of(stream.get_ref().1, (shared.identity.host, host));
-            run(shared, (stream, seals), address.ip(), hello).await;
-            true
-        }
-        Err(ended) => {
-            log(&ended, Some(host));
-            false
-        }
+/// A connection that this host has opened, after the greetings.
+pub(super) struct Opened {
+    stream: TlsStream<TcpStream>,
+    hello: Hello,
+    address: SocketAddr,
+}
+
+impl Opened {
+    /// Serves it until it ends. It replaces the host's earlier connection.
+    pub(super) async fn serve(self, shared: &Arc<Shared>, is_detour: bool) {
+        let Self { stream, hello, address } = self;
+        let seals = Seals::of(stream.get_ref().1, (shared.identity.host, hello.identity.host));
+        let remote = Remote { run: hello.instance.run, address: address.ip(), is_detour };
+        run(shared, (stream, seals), remote, hello).await;
     }
 }
 
 /// Opens a connection to a host that should have opened one, to learn whether this host is still a
 /// member.
 pub(super) async fn ask(shared: &Arc<Shared>, host: HostId, address: SocketAddr) {
-    match open(shared, host, address).await {
-        Ok((mut stream, _)) => {
-            // The other host closes the connection, after an objection if it has one.
-            let objection = before_stop(shared, async { Ok(frame::read(&mut stream, MAX_HELLO).await?) });
-            if let Ok(Frame::Twin(sign)) = objection.await {
-                shared.deliver(host, PeerInput::Twin(sign)).await;
-            }
-        }
-        Err(ended) => log(&ended, Some(host)),
+    let Some(Opened { mut stream, .. }) = open(shared, host, TcpStream::connect(address)).await else {
+        return;
+    };
+    // The other host closes the connection, after an objection if it has one.
+    let objection = before_stop(shared, async { Ok(frame::read(&mut stream, MAX_HELLO).await?) });
+    if let Ok(Frame::Twin(sign)) = objection.await {
+        shared.deliver(host, PeerInput::Twin(sign)).await;
     }
 }
 
 /// Opens a connection to `host` up to the greetings.
-async fn open(
+pub(super) async fn open(
     shared: &Arc<Shared>,
     host: HostId,
-    address: SocketAddr,
-) -> Result<(TlsStream<TcpStream>, Hello), Ended> {
+    connecting: impl Future<Output = std::io::Result<TcpStream>>,
+) -> Option<Opened> {
     let connector = TlsConnector::from(shared.tls().client);
     let greeting = async {
-        let stream = TcpStream::connect(address).await.map_err(Ended::Handshake)?;
+        let stream = connecting.await.map_err(Ended::Handshake)?;
+        let address = stream.peer_addr().map_err(Ended::Handshake)?;
         stream.set_nodelay(true).map_err(Ended::Handshake)?;
         // The name is neither sent nor checked, since the certificate names the host by its id.
         let name = ServerName::IpAddress(address.ip().into());
@@ -296,7 +299,7 @@ async fn open(
         if hello.channel != Channel::Raft {
             return Err(Ended::Channel);
         }
-        Ok((stream, hello))
+        Ok(Opened { stream, hello, address })
     };
     let opened = before_stop(shared, greeting).await;
     match opened {
@@ -304,7 +307,7 @@ async fn open(
         Err(Ended::IncarnationRejected) => shared.deliver(host, PeerInput::IncarnationMismatch).await,
         Ok(_) | Err(_) => {}
     }
-    opened
+    opened.inspect_err(|ended| log(ended, Some(host))).ok()
 }
 
 async fn before_stop<T>(
@@ -348,7 +351,9 @@ async fn greet(
         Frame::Hello(theirs) => theirs,
         Frame::Removed => return Err(Ended::Removed),
         Frame::IncarnationMismatch => return Err(Ended::IncarnationRejected),
-        Frame::Message(_) | Frame::Idle | Frame::Extra(_) | Frame::Twin(_) => return Err(Ended::NoGreeting),
+        Frame::Message(_) | Frame::Idle(_) | Frame::Extra(_) | Frame::Twin(_) => {
+            return Err(Ended::NoGreeting);
+        }
     };
     check(shared, &theirs, host)?;
     if shared.has_other_incarnation(host, theirs.identity.incarnation) {
@@ -396,11 +401,14 @@ fn check(shared: &Shared, theirs: &Hello, host: HostId) -> Result<(), Ended> {
 async fn run(
     shared: &Arc<Shared>,
     (stream, seals): (impl AsyncRead + AsyncWrite + Unpin, Option<Seals>),
-    address: IpAddr,
+    remote: Remote,
     hello: Hello,
 ) {
     let host = hello.identity.host;
-    let link = shared.register(host, Link::new(seals, Remote { run: hello.instance.run, address }));
+    let link = shared.register(host, Link::new(seals, remote));
+    if remote.is_detour {
+        tracing::warn!(peer = %host, address = %remote.address, "reaching a host at a further address; check the network of its configured one");
+    }
     tracing::info!(peer = %host, build = ?hello.build, "peer connected");
     let incarnation = hello.identity.incarnation;
     let connected = PeerInput::Connected { incarnation, build: hello.build };
@@ -408,7 +416,7 @@ async fn run(
     let (reader, mut writer) = tokio::io::split(stream);
     let ended = tokio::select! {
         ended = receive(shared, reader, host, &link) => ended,
-        ended = transmit(&link, &mut writer) => ended,
+        ended = transmit(shared, &link, &mut writer) => ended,
         ended = until_unwanted(shared, host, Some(incarnation)) => ended,
     };
     let current = shared.unregister(host, &link);
@@ -422,7 +430,8 @@ async fn run(
     if let Ended::TwinRejected(sign) = ended {
         shared.deliver(host, PeerInput::Twin(sign)).await;
     }
-    if current {
+    // A connection over another path may have come while this one was closing.
+    if current && !shared.lock_links().contains_key(&host) {
         shared.deliver(host, PeerInput::Disconnected).await;
     }
 }
@@ -435,7 +444,11 @@ async fn receive(shared: &Shared, reader: impl AsyncRead + Unpin, host: HostId, 
         let message = match read {
             Err(_) => return Ended::Silent,
             Ok(Err(error)) => return Ended::Frame(error),
-            Ok(Ok(Frame::Idle)) => continue,
+            Ok(Ok(Frame::Idle(None))) => continue,
+            Ok(Ok(Frame::Idle(Some(further)))) => {
+                shared.services.paths.learn(host, further);
+                continue;
+            }
             Ok(Ok(Frame::Hello(_))) => return Ended::SecondGreeting,
             Ok(Ok(Frame::IncarnationMismatch)) => return Ended::IncarnationRejected,
             Ok(Ok(Frame::Twin(sign))) => return Ended::TwinRejected(sign),
@@ -456,10 +469,15 @@ async fn receive(shared: &Shared, reader: impl AsyncRead + Unpin, host: HostId, 
     }
 }
 
-async fn transmit(link: &Link, writer: &mut (impl AsyncWrite + Unpin)) -> Ended {
+async fn transmit(shared: &Shared, link: &Link, writer: &mut (impl AsyncWrite + Unpin)) -> Ended {
     let mut buffer = BytesMut::new();
+    let mut further = shared.services.paths.own.subscribe();
+    further.mark_changed();
     loop {
         buffer.clear();
+        if further.has_changed().unwrap_or_default() {
+            buffer.extend(frame::encode_further(&further.borrow_and_update()));
+        }
         match timeout(IDLE_TIME, link.take(WRITE_BYTES)).await {
             Err(_) => buffer.extend(frame::encode_idle()),
             Ok(None) => return Ended::Replaced,

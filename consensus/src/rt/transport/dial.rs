@@ -1,17 +1,31 @@
 //! Opens connections and reopens them when they end.
 
+use std::io;
+use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use log_format::ids::HostId;
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
 
-use super::{Shared, connection};
+use super::Shared;
+use super::connection::{self, Opened};
 use crate::core::SplitMix64;
 
 /// The first pause after a failure.
 const MIN_PAUSE: Duration = Duration::from_millis(50);
 /// The longest pause, and so the longest time until a returning host is connected.
 const MAX_PAUSE: Duration = Duration::from_secs(2);
+/// How long an address is tried before the next one is tried beside it (RFC 8305, section 5).
+const HEAD_START: Duration = Duration::from_millis(250);
+/// The shortest time at a further address, and the pause between tries of the configured one.
+const MIN_DETOUR: Duration = Duration::from_secs(2);
+/// That time doubles up to this one while connections to the configured address last less. Each
+/// return to a network that flaps, or loses only large frames, costs a silence.
+const MAX_DETOUR: Duration = Duration::from_secs(60);
 
 /// Interval for asking members that should dial this host and do not.
 const ASK_EVERY: Duration = Duration::from_secs(3);
@@ -34,11 +48,10 @@ pub(super) async fn keep_asking(shared: Arc<Shared>) {
 pub(super) async fn keep_connected(shared: Arc<Shared>, peer: HostId) {
     let mut peers = shared.peers.clone();
     let mut pauses = Pauses::new(&shared, peer);
+    let mut dialler = Dialler { shared: &shared, peer, first: 0, detour: Duration::ZERO };
     loop {
-        let address = peers.borrow_and_update().get(&peer).map(|known| known.address);
-        if let Some(address) = address
-            && connection::dial(&shared, peer, address).await
-        {
+        let is_member = peers.borrow_and_update().contains_key(&peer);
+        if is_member && dialler.dial().await {
             pauses.reset();
         }
         let pause = pauses.next();
@@ -46,9 +59,91 @@ pub(super) async fn keep_connected(shared: Arc<Shared>, peer: HostId) {
             () = shared.stopped() => return,
             // The peer may have a new address, or be a member again.
             changed = peers.changed() => if changed.is_err() { return },
-            () = tokio::time::sleep(pause), if address.is_some() => {}
+            () = tokio::time::sleep(pause), if is_member => {}
         }
     }
+}
+
+/// Chooses among the addresses of one peer.
+struct Dialler<'a> {
+    shared: &'a Arc<Shared>,
+    peer: HostId,
+    /// The place of the address that the next try begins with; 0 is the configured one.
+    first: usize,
+    /// How long to stay at a further address.
+    detour: Duration,
+}
+
+impl Dialler<'_> {
+    /// Opens a connection and serves it. Returns whether it was established.
+    async fn dial(&mut self) -> bool {
+        let (addresses, first) = (self.shared.addresses_of(self.peer), self.first);
+        let mut answered = None;
+        let connecting = async {
+            let (place, stream) = connect_to_any(&addresses, first).await?;
+            answered = Some(place);
+            Ok(stream)
+        };
+        let opened = connection::open(self.shared, self.peer, connecting).await;
+        // An address that takes connections and then fails must not keep the others from their turn.
+        self.first = answered.map_or(0, |place| place + 1);
+        let Some(opened) = opened else { return false };
+        if answered == Some(0) {
+            self.serve_configured(opened).await;
+            return true;
+        }
+        self.first = 0;
+        let mut detour = pin!(opened.serve(self.shared, true));
+        let back = tokio::select! {
+            biased;
+            back = self.reopen_configured() => back,
+            () = &mut detour => return true,
+        };
+        tracing::info!(peer = %self.peer, "the configured address works again");
+        tokio::join!(self.serve_configured(back), detour);
+        true
+    }
+
+    async fn serve_configured(&mut self, opened: Opened) {
+        let began = Instant::now();
+        opened.serve(self.shared, false).await;
+        let has_lasted = MAX_DETOUR <= began.elapsed();
+        self.detour = if has_lasted { MIN_DETOUR } else { (self.detour * 2).clamp(MIN_DETOUR, MAX_DETOUR) };
+        self.first = 1;
+    }
+
+    async fn reopen_configured(&self) -> Opened {
+        sleep(self.detour.saturating_sub(MIN_DETOUR)).await;
+        loop {
+            sleep(MIN_DETOUR).await;
+            let Some(address) = self.shared.addresses_of(self.peer).first().copied() else { continue };
+            if let Some(opened) = connection::open(self.shared, self.peer, TcpStream::connect(address)).await
+            {
+                return opened;
+            }
+        }
+    }
+}
+
+/// The first connection that comes about, and the place of its address. Only that one is greeted:
+/// each greeting replaces the connection before it.
+async fn connect_to_any(addresses: &[SocketAddr], first: usize) -> io::Result<(usize, TcpStream)> {
+    let mut tries = JoinSet::new();
+    let in_turn = addresses.iter().copied().enumerate().cycle().skip(first).take(addresses.len());
+    for (turn, (place, address)) in (0..).zip(in_turn) {
+        tries.spawn(async move {
+            sleep(HEAD_START * turn).await;
+            TcpStream::connect(address).await.map(|stream| (place, stream))
+        });
+    }
+    let mut failure = io::ErrorKind::AddrNotAvailable.into();
+    while let Some(tried) = tries.join_next().await {
+        match tried? {
+            Ok(connected) => return Ok(connected),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
 }
 
 /// Pauses that double, with a random deviation of a quarter so that hosts do not all retry at once.

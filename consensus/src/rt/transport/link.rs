@@ -27,6 +27,8 @@ const OVERHEAD: usize = 96;
 pub(super) struct Remote {
     pub(super) run: u64,
     pub(super) address: IpAddr,
+    /// Whether the connection was made to a further address.
+    pub(super) is_detour: bool,
 }
 
 pub(super) struct Link {
@@ -237,7 +239,7 @@ mod tests {
     }
 
     fn link() -> Link {
-        Link::new(None, Remote { run: 1, address: [127, 0, 0, 1].into() })
+        Link::new(None, Remote { run: 1, address: [127, 0, 0, 1].into(), is_detour: false })
     }
 
     fn append(index: u64, bytes: usize) -> PeerMessage {

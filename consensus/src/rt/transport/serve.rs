@@ -110,7 +110,8 @@ pub(super) async fn renewal(shared: &Shared, mut stream: TlsStream<TcpStream>, h
     let Some(key) = exporter.and_then(|exporter| join::check_renewal(request, &exporter)) else {
         return Ended::NotOwnKey;
     };
-    answer(&mut stream, desk.renew(host, key)).await
+    let has_expired = shared.tls().has_expired(stream.get_ref().1.peer_certificates().unwrap_or_default());
+    answer(&mut stream, if has_expired { desk.renew_expired(host, key) } else { desk.renew(host, key) }).await
 }
 
 /// Informs a removed host that it was removed, whatever its first message is.

@@ -4,6 +4,7 @@ mod bulk;
 mod datagrams;
 mod join;
 mod pairing;
+mod paths;
 
 use std::net::Ipv4Addr;
 

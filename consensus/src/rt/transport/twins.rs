@@ -13,6 +13,8 @@ use super::{Instance, Shared, TwinSign};
 const WATCH_TIME: Duration = Duration::from_millis(1_500);
 /// How often in that time to check whether the connection has ended.
 const LOOKS: u32 = 30;
+/// Connections watched in turn, since the original may change its path meanwhile.
+const MAX_WATCHED: usize = 3;
 
 /// Why the process that greets as `host` is a copy. It is not heard before this returns.
 pub(super) async fn sign(shared: &Shared, host: HostId, shown: Instance) -> Option<TwinSign> {
@@ -22,10 +24,17 @@ pub(super) async fn sign(shared: &Shared, host: HostId, shown: Instance) -> Opti
     {
         return Some(TwinSign::KnownAt(known));
     }
-    let link = shared.lock_links().get(&host).cloned()?;
-    // After a restart, the last frames of the old process may still arrive. They do not go on.
-    let is_another = link.remote.run != shown.run && is_sending(&link).await && is_sending(&link).await;
-    is_another.then_some(TwinSign::ConnectedFrom(link.remote.address))
+    for _ in 0..MAX_WATCHED {
+        let link = shared.lock_links().get(&host).cloned()?;
+        // After a restart, the last frames of the old process may still arrive. They do not go on.
+        if link.remote.run != shown.run && is_sending(&link).await && is_sending(&link).await {
+            return Some(TwinSign::ConnectedFrom(link.remote.address));
+        }
+        if !link.is_closed() {
+            break;
+        }
+    }
+    None
 }
 
 async fn is_sending(link: &Link) -> bool {

@@ -68,6 +68,7 @@ impl IsolationTask {
                 .hosts_addresses()
                 .into_iter()
                 .chain(peers.values().map(|peer| peer.ip()))
+                .chain(host.paths.further().values().flatten().map(|further| further.ip()))
                 .collect(),
             peer_ports: peers.values().map(|peer| peer.port()).chain([peer_port]).collect(),
             console_ports: [console_port].into(),

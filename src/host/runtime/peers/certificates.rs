@@ -2,7 +2,6 @@
 //! once another authority signs. New connections of peers and browsers use it at once. It also
 //! keeps the file of trusted authorities as the log says.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +19,7 @@ use tokio::sync::watch;
 
 use super::authority::{self, KeyFile};
 use super::enrolment::{EnrolmentService, NOT_RECORDED};
+use super::stopgap::Stopgap;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::state::Certificates;
@@ -71,7 +71,9 @@ impl BackgroundTask for CertificateTask {
             Err(error) => {
                 let error = format!("{error:#}");
                 tracing::warn!(error, "cannot renew the certificate; trying again soon");
-                (LOOK_SOON, Some(error))
+                // The host that can sign may have started a moment later.
+                let is_urgent = now < STARTING && self.is_out_of_date();
+                (if is_urgent { LOOK_AT_ONCE } else { LOOK_SOON }, Some(error))
             }
         };
         self.next = self.host.clocks.now().monotonic + pause;
@@ -127,7 +129,12 @@ impl CertificateTask {
             return Ok(LOOK_EVERY);
         }
         let key = HostKey::generate()?;
-        let (cert_pem, ca_pem) = self.next_certificate(&tls, &key).await?;
+        let stopgap = Stopgap { host: Arc::clone(&self.host), ca_key: self.ca_key.clone() };
+        let was_out_of_date = self.is_out_of_date();
+        let (cert_pem, ca_pem) = match was_out_of_date && stopgap.may_sign() {
+            true => stopgap.sign(self.host.identity.host, &key.public_key())?,
+            false => self.next_certificate(&tls, &key).await?,
+        };
         // The leader may have applied more of the log than this host.
         let ca_pem = authority::merged(&[tls.ca_pem, ca_pem].concat(), &self.host.state.trust.borrow())?;
         let next = PeerTls { ca_pem, cert_pem, key_pem: key.pem().into_bytes() };
@@ -145,8 +152,19 @@ impl CertificateTask {
             console.set(&next.cert_pem, &next.key_pem).context("show the new certificate to browsers")?;
         }
         self.show(&next)?;
+        if was_out_of_date && valid_from(&next.cert_pem).is_some_and(|made| RENEW_AFTER <= now.since(made)) {
+            tracing::info!("using a stopgap until a leader signs");
+            return Ok(LOOK_SOON);
+        }
         tracing::info!("certificate renewed");
         Ok(if is_of_another { LOOK_AT_ONCE } else { LOOK_EVERY })
+    }
+
+    /// Whether a trusted authority signed this host's certificate, and only its dates are wrong.
+    fn is_out_of_date(&self) -> bool {
+        let Ok(tls) = self.host.certificate.tls() else { return false };
+        self.host.state.certificates.borrow().own.is_some()
+            && matches!(authority_of(&tls.cert_pem, &tls.ca_pem, UnixTime::now()), Ok(None))
     }
 
     /// Whether the leader has renewed its own certificate under that authority; the leader itself
@@ -169,20 +187,22 @@ impl CertificateTask {
             return issued(self.enrolment.renew(own, key.public_key()).await)?.context("nobody leads now");
         }
         let members = self.host.peers();
-        let mut asked: Vec<SocketAddr> =
-            leader.and_then(|leader| members.get(&leader)).copied().into_iter().collect();
-        asked.extend(members.values().copied());
-        let mut last = None;
-        for address in asked.into_iter().take(MAX_ASKED) {
+        let asked = leader.and_then(|leader| members.get_key_value(&leader)).into_iter().chain(&members);
+        let (mut refusal, mut last) = (None, None);
+        for (member, address) in asked.take(MAX_ASKED) {
+            let address = self.host.paths.route(*member, *address);
             match join::renew(tls, (self.host.identity.cluster, own), address, key).await {
                 Ok(Certified::Elsewhere { .. }) => {}
+                // Without a leader, the next host may have the key for a stopgap.
+                Ok(Certified::Refused { reason }) if leader.is_none() => refusal = refusal.or(Some(reason)),
                 Ok(answer) => return issued(answer)?.context("nobody leads now"),
                 Err(error) => last = Some(error),
             }
         }
-        match last {
-            Some(error) => Err(error.into()),
-            None => bail!("no host signs now"),
+        match (refusal, last) {
+            (Some(reason), _) => bail!("no host signs now: {reason}"),
+            (None, Some(error)) => Err(error.into()),
+            (None, None) => bail!("no host signs now"),
         }
     }
 }

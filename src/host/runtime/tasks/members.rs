@@ -1,5 +1,5 @@
 //! Background task that saves the list of members beside the log: a host with a damaged log needs
-//! it to know which hosts to ask.
+//! it to know which hosts to ask. It also keeps the hosts' further addresses.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -8,6 +8,7 @@ use std::sync::Arc;
 use log_format::ids::HostId;
 
 use crate::runtime::handle::HostHandle;
+use crate::runtime::peers::paths::{LOOK_EVERY, PathKeeper};
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
@@ -15,24 +16,30 @@ pub(crate) struct MemberList {
     pub(crate) host: Arc<HostHandle>,
     /// The last saved list; `None` before the first run.
     pub(crate) written: Option<BTreeMap<HostId, SocketAddr>>,
+    pub(crate) paths: PathKeeper,
 }
 
 impl BackgroundTask for MemberList {
     const NAME: &'static str = "member_list";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let members = Some(self.host.peers());
-        if self.written == members {
-            return TaskOutcome::ok(Next::OnLog);
+        let next = Next::OnLogOrAfter(LOOK_EVERY);
+        match self.save_members().and(self.paths.look()) {
+            Ok(()) => TaskOutcome::ok(next),
+            Err(error) => TaskOutcome::failed(next, format!("{error:#}")),
         }
-        self.written = members;
-        let data = DataDirectory::open(&self.host.data);
-        match self.written.as_ref().map(|members| data.remember_members(members)) {
-            Some(Err(error)) => {
-                tracing::warn!(%error, "cannot save the list of members; with a damaged log this host would ask only the configured hosts");
-                TaskOutcome::failed(Next::OnLog, format!("{:#}", anyhow::Error::from(error)))
-            }
-            Some(Ok(())) | None => TaskOutcome::ok(Next::OnLog),
+    }
+}
+
+impl MemberList {
+    fn save_members(&mut self) -> anyhow::Result<()> {
+        let members = self.host.peers();
+        if self.written.as_ref() == Some(&members) {
+            return Ok(());
         }
+        let saved = DataDirectory::open(&self.host.data).remember_members(self.written.insert(members));
+        Ok(saved.inspect_err(|error| {
+            tracing::warn!(%error, "cannot save the list of members; with a damaged log this host would ask only the configured hosts");
+        })?)
     }
 }

@@ -33,6 +33,11 @@ impl JoinDesk for Desk {
     fn renew(&self, host: HostId, public_key: Bytes) -> Answer<'_> {
         Box::pin(std::future::ready(self.issue(host.get(), &public_key)))
     }
+
+    fn renew_expired(&self, host: HostId, public_key: Bytes) -> Answer<'_> {
+        self.received.lock().unwrap().push(Bytes::from_static(b"expired"));
+        self.renew(host, public_key)
+    }
 }
 
 impl Desk {
@@ -192,6 +197,16 @@ async fn a_recently_expired_certificate_can_only_be_renewed() {
     for (mut tls, id) in refused {
         tls.ca_pem = authority.ca_pem();
         assert!(join::renew(&tls, (CLUSTER, host(id)), address, &key).await.is_err());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_desk_is_told_whether_a_certificate_has_expired() {
+    let Town { authority, one, desk, .. } = town();
+    let key = HostKey::generate().unwrap();
+    for (tls, expired) in [(authority.tls(2), 0), (authority.expired_tls(2, DAY), 1)] {
+        join::renew(&tls, (CLUSTER, host(2)), one.transport.address(), &key).await.unwrap();
+        assert_eq!(desk.received.lock().unwrap().len(), expired);
     }
 }
 

@@ -1,0 +1,170 @@
+//! Further addresses of the hosts, for the time in which a configured address does not work.
+//!
+//! Each host tells its peers where else it listens. An address is only a hint: the certificate
+//! decides who is there.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::future::poll_fn;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::task::Poll;
+
+use log_format::ids::HostId;
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::sync::watch;
+
+use super::Peers;
+
+/// Further addresses of one host.
+pub const MAX_FURTHER: usize = 8;
+/// Hosts whose addresses are remembered: twice as many as a cluster has.
+const MAX_HOSTS: usize = 64;
+/// Connections that wait at a further address.
+const BACKLOG: u32 = 128;
+
+/// The further addresses of each host.
+pub type Further = BTreeMap<HostId, Vec<SocketAddr>>;
+
+/// What a transport and its owner know of further addresses. A host that offers none uses none.
+#[derive(Default)]
+pub struct Paths {
+    /// Where this host should listen.
+    pub(super) offered: watch::Sender<Vec<SocketAddr>>,
+    /// Where it does.
+    pub(super) own: watch::Sender<Vec<SocketAddr>>,
+    others: Mutex<Others>,
+}
+
+#[derive(Default)]
+struct Others {
+    further: Further,
+    /// The far end of each connection that does not use the configured addresses.
+    detours: BTreeMap<HostId, IpAddr>,
+}
+
+impl Paths {
+    /// Listens at the first [`MAX_FURTHER`] of these, besides the configured address. One that
+    /// cannot be bound is tried again at the next call.
+    pub fn offer(&self, mut addresses: Vec<SocketAddr>) {
+        addresses.truncate(MAX_FURTHER);
+        self.offered.send_replace(addresses);
+    }
+
+    /// Notes what a host has said, now or before this process started.
+    pub fn learn(&self, host: HostId, mut addresses: Vec<SocketAddr>) {
+        addresses.truncate(MAX_FURTHER);
+        addresses.shrink_to_fit();
+        let further = &mut self.lock().further;
+        further.remove(&host);
+        if !addresses.is_empty() && further.len() < MAX_HOSTS {
+            further.insert(host, addresses);
+        }
+    }
+
+    /// What the other hosts have said.
+    pub fn further(&self) -> Further {
+        self.lock().further.clone()
+    }
+
+    /// Where another connection to `host` should go: the way of raft's connection.
+    pub fn route(&self, host: HostId, configured: SocketAddr) -> SocketAddr {
+        let Others { further, detours } = &*self.lock();
+        let mut addresses = further.get(&host).into_iter().flatten().copied();
+        addresses.find(|address| detours.get(&host) == Some(&address.ip())).unwrap_or(configured)
+    }
+
+    pub(super) fn set_detour(&self, host: HostId, far_end: Option<IpAddr>) {
+        let detours = &mut self.lock().detours;
+        match far_end {
+            Some(address) => detours.insert(host, address.to_canonical()),
+            None => detours.remove(&host),
+        };
+    }
+
+    pub(super) fn keep(&self, is_kept: impl Fn(HostId) -> bool) {
+        self.lock().further.retain(|host, _| is_kept(*host));
+    }
+
+    /// Whether this is one of this host's further addresses.
+    pub(super) fn is_own(&self, address: IpAddr) -> bool {
+        self.own.borrow().iter().any(|own| own.ip() == address.to_canonical())
+    }
+
+    /// The further addresses that can only lead to `host`, in the families that this host has.
+    pub(super) fn usable(&self, host: HostId, peers: &Peers) -> Vec<SocketAddr> {
+        let Some(configured) = peers.get(&host).map(|peer| peer.address.ip()) else { return Vec::new() };
+        let own = self.own.borrow().clone();
+        let further = &self.lock().further;
+        let is_usable = |address: &SocketAddr| {
+            let others = further.iter().filter(|(other, _)| **other != host).flat_map(|(_, all)| all);
+            let mut taken = others.chain(&own).chain(peers.values().map(|peer| &peer.address));
+            (is_routable(address.ip()) || address.ip().is_loopback() && configured.is_loopback())
+                && own.iter().any(|own| own.is_ipv4() == address.is_ipv4())
+                && !taken.any(|other| other.ip() == address.ip())
+        };
+        further.get(&host).into_iter().flatten().copied().filter(is_usable).collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Others> {
+        // The maps are consistent between any two statements, so a panic elsewhere does not affect
+        // them.
+        self.others.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Whether an address means the same machine on every host.
+pub fn is_routable(address: IpAddr) -> bool {
+    let is_local = match address {
+        IpAddr::V4(address) => address.is_link_local() || address.is_broadcast(),
+        IpAddr::V6(address) => address.is_unicast_link_local() || address.to_ipv4_mapped().is_some(),
+    };
+    !(is_local || address.is_loopback() || address.is_unspecified() || address.is_multicast())
+}
+
+/// The listeners at this host's further addresses.
+#[derive(Default)]
+pub(super) struct Listeners(BTreeMap<SocketAddr, TcpListener>);
+
+impl Listeners {
+    /// Listens where `paths` wants it, and has the peers told. `main` is the configured listener.
+    pub(super) fn follow(&mut self, paths: &Paths, main: SocketAddr) {
+        let offered = paths.offered.borrow().clone();
+        self.0.retain(|address, _| offered.contains(address));
+        let is_covered =
+            |address: SocketAddr| main.ip().is_unspecified() && (main.is_ipv6() || address.is_ipv4());
+        let listen = |address: SocketAddr| {
+            if is_covered(address) {
+                return Some(address);
+            }
+            if let Entry::Vacant(place) = self.0.entry(address) {
+                let failed =
+                    |error: &io::Error| tracing::debug!(%address, %error, "listen at a further address");
+                place.insert(bind(address).inspect_err(failed).ok()?);
+            }
+            self.0.get(&address)?.local_addr().ok()
+        };
+        let own: Vec<SocketAddr> = offered.into_iter().filter_map(listen).collect();
+        if *paths.own.borrow() != own {
+            tracing::info!(addresses = ?own, "further addresses for the other hosts");
+            paths.own.send_replace(own);
+        }
+    }
+
+    /// The next connection at any of them.
+    pub(super) async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
+        poll_fn(|context| {
+            let mut polled = self.0.values().map(|listener| listener.poll_accept(context));
+            polled.find(Poll::is_ready).unwrap_or(Poll::Pending)
+        })
+        .await
+    }
+}
+
+fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}

@@ -1,0 +1,123 @@
+//! Finds this host's further addresses for the transport, and saves those of the others: a host
+//! may start while the network of the configured addresses is down.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use actuators::firewall::{Device, devices, tunnelled_bridges};
+use anyhow::Context;
+use config::{ClusterConfig, FurtherAddresses};
+use consensus::rt::transport::{Further, is_routable};
+use log_format::ids::HostId;
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::storage::data_dir::DataDirectory;
+
+/// How often the machine's addresses are listed.
+pub(crate) const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// In the data directory: a host's id and its further addresses, one host a line.
+const FILE: &str = "further-addresses";
+
+pub(crate) struct PathKeeper {
+    host: Arc<HostHandle>,
+    allowed: FurtherAddresses,
+    listen: SocketAddr,
+    saved: Further,
+    /// When to list the addresses again, by the monotonic clock.
+    next: Duration,
+}
+
+impl PathKeeper {
+    /// Gives the transport what it needs for its first connections.
+    pub(crate) fn start(cluster: &ClusterConfig, host: Arc<HostHandle>) -> Self {
+        // The peers say it again, so a file that cannot be read is no reason to stop.
+        let saved = from_text(&DataDirectory::open(&host.data).text(FILE).unwrap_or_default());
+        saved.iter().for_each(|(peer, addresses)| host.paths.learn(*peer, addresses.clone()));
+        let (allowed, listen) = (cluster.further_addresses, cluster.listen);
+        let keeper = Self { host, allowed, listen, saved, next: Duration::ZERO };
+        keeper.host.paths.offer(keeper.own().unwrap_or_default());
+        keeper
+    }
+
+    pub(crate) fn look(&mut self) -> anyhow::Result<()> {
+        let now = self.host.clocks.now().monotonic;
+        if self.next <= now {
+            self.host.paths.offer(self.own().context("list this machine's addresses")?);
+            self.next = now + LOOK_EVERY;
+        }
+        let further = self.host.paths.further();
+        if further != self.saved {
+            DataDirectory::open(&self.host.data).replace(FILE, &to_text(&further))?;
+            self.saved = further;
+        }
+        Ok(())
+    }
+
+    fn own(&self) -> std::io::Result<Vec<SocketAddr>> {
+        if self.allowed == FurtherAddresses::Off {
+            return Ok(Vec::new());
+        }
+        // Tunnels run over the configured addresses, and all hosts have the gateway of a bridge
+        // that the cluster made.
+        let (mut devices, tunnelled) = (devices()?, tunnelled_bridges()?);
+        devices.retain(|device| !tunnelled.contains(&device.name));
+        let mut excluded: Vec<IpAddr> = self.host.views().compute.networks().map(|it| it.gateway).collect();
+        excluded.push(self.listen.ip());
+        excluded.extend(self.host.address_of(self.host.identity.host).map(|own| own.ip()));
+        let chosen = choose(&devices, self.allowed, &excluded).into_iter();
+        Ok(chosen.map(|address| SocketAddr::new(address, self.listen.port())).collect())
+    }
+}
+
+/// The first address of each device comes first: the transport takes only a few.
+fn choose(devices: &[Device], allowed: FurtherAddresses, excluded: &[IpAddr]) -> Vec<IpAddr> {
+    let fits = |address: &&IpAddr| {
+        allowed.allows(**address) && is_routable(**address) && !excluded.contains(address)
+    };
+    let mut ranked: Vec<(usize, &IpAddr)> =
+        devices.iter().flat_map(|device| device.addresses.iter().filter(fits).enumerate()).collect();
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.into_iter().map(|(_, address)| *address).collect()
+}
+
+fn to_text(further: &Further) -> String {
+    let line = |(host, addresses): (&HostId, &Vec<SocketAddr>)| {
+        format!("{host} {}\n", addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
+    };
+    further.iter().map(line).collect()
+}
+
+fn from_text(text: &str) -> Further {
+    let host = |line: &str| {
+        let mut words = line.split(' ');
+        let host = HostId::new(words.next()?.parse().ok()?);
+        Some((host, words.filter_map(|word| word.parse().ok()).collect()))
+    };
+    text.lines().filter_map(host).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn all(text: &str) -> Vec<IpAddr> {
+        text.split_whitespace().map(|address| address.parse().unwrap()).collect()
+    }
+
+    #[test]
+    fn public_addresses_are_used_only_on_request_and_gateways_never() {
+        let devices = ["10.0.0.1", "10.1.0.1 fd00::1 192.0.2.1", "10.9.0.1 169.254.0.1 fe80::1", "10.2.0.1"]
+            .map(|addresses| Device { name: String::new(), addresses: all(addresses), seen_on: Vec::new() });
+        let chosen = |allowed| choose(&devices, allowed, &all("10.0.0.1 10.9.0.1"));
+        assert_eq!(chosen(FurtherAddresses::Off), all(""));
+        assert_eq!(chosen(FurtherAddresses::Private), all("10.1.0.1 10.2.0.1 fd00::1"));
+        assert_eq!(chosen(FurtherAddresses::All), all("10.1.0.1 10.2.0.1 fd00::1 192.0.2.1"));
+    }
+
+    #[test]
+    fn saved_addresses_are_read_again_and_damaged_lines_are_skipped() {
+        let text = "2 10.1.0.2:7100 [fd00::2]:7100\n3 10.1.0.3:7100\n";
+        assert_eq!(to_text(&from_text(&format!("x y\n\n{text}"))), text);
+    }
+}

@@ -1,0 +1,100 @@
+//! Certificates while nobody leads. The leader signs them as a rule, but hosts with expired
+//! certificates cannot elect one. So a host with the authority's key signs a stopgap: for itself at
+//! any time, since that key proves more than a certificate, and for a member within the grace.
+//!
+//! A stopgap is due for renewal at once, so the next leader replaces it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use bytes::Bytes;
+use config::provision::{self, Authority, Subject};
+use consensus::rt::join::{Answer, Certified, JoinDesk, JoinRequest};
+use log_format::ids::HostId;
+use projections::decide::HostState;
+
+use super::authority::{self, KeyFile};
+use super::enrolment::EnrolmentService;
+use crate::runtime::handle::HostHandle;
+
+/// A stopgap is valid as far back as ahead, since a wrong clock may be why it is needed.
+const DATED_BACK: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+
+pub(crate) struct Stopgap {
+    pub(crate) host: Arc<HostHandle>,
+    pub(crate) ca_key: KeyFile,
+}
+
+impl Stopgap {
+    /// Whether nobody leads, and this host has the key of an authority that it trusts.
+    pub(crate) fn may_sign(&self) -> bool {
+        let is_trusted = |hash| self.host.state.certificates.borrow().trusted.contains(&hash);
+        self.host.leader().is_none() && self.ca_key.hash().is_some_and(is_trusted)
+    }
+
+    /// A member's certificate and the trusted authorities, in PEM.
+    pub(crate) fn sign(&self, member: HostId, public_key: &[u8]) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
+        let subject = self.subject(member)?;
+        let ca_pem = self.host.certificate.tls()?.ca_pem;
+        let key = config::text_file::read_pem(&self.ca_key.0).context("read the authority's key")?;
+        let link = authority::link(&self.host.state.trust.borrow(), provision::key_hash(&key)?);
+        let authority = Authority::load(subject.cluster, String::from_utf8(ca_pem.clone())?, key)?;
+        let (earliest, latest) = self.host.clocks.between();
+        let mut certificate = authority.sign(&subject, public_key, (earliest.before(DATED_BACK), latest))?;
+        certificate.extend(link);
+        tracing::warn!(host = %member, "signed a stopgap: the certificate is out of date, and nobody leads");
+        Ok((certificate.into_bytes(), ca_pem))
+    }
+
+    /// What the log says of a member, or the configuration of a founder that never ran.
+    fn subject(&self, host: HostId) -> anyhow::Result<Subject> {
+        let (cluster, known) = (self.host.identity.cluster, &self.host.addresses);
+        let Some(row) = self.host.views().hosts.get(host).cloned() else {
+            let name = known.names.get(&host).context("the host is not in the log")?.clone();
+            let addresses = known.of(host, None).iter().map(|address| address.ip()).collect();
+            return Ok(Subject { cluster, host, name, addresses });
+        };
+        ensure!(row.state != HostState::Removed, "the host does not belong to the cluster any more");
+        // A joiner's address counts only if it was proven, and is then among those of its row.
+        let founder = known.of(host, row.peer).filter(|_| row.token.is_none());
+        let addresses = row.addresses.iter().copied().chain(founder.map(|address| address.ip())).collect();
+        Ok(Subject { cluster, host, name: row.name.visible(), addresses })
+    }
+}
+
+/// The desk on the peers' port, with stopgaps for members that have no key of the authority.
+pub(crate) struct Desk {
+    pub(crate) enrolment: Arc<EnrolmentService>,
+    pub(crate) stopgap: Stopgap,
+}
+
+impl JoinDesk for Desk {
+    fn join(&self, request: JoinRequest) -> Answer<'_> {
+        self.enrolment.join(request)
+    }
+
+    fn renew(&self, host: HostId, public_key: Bytes) -> Answer<'_> {
+        self.enrolment.renew(host, public_key)
+    }
+
+    fn renew_expired(&self, host: HostId, public_key: Bytes) -> Answer<'_> {
+        if !self.stopgap.may_sign() {
+            return self.renew(host, public_key);
+        }
+        Box::pin(std::future::ready(match self.stopgap.sign(host, &public_key) {
+            Ok((certificate_pem, ca_pem)) => {
+                Certified::Issued { certificate_pem, ca_pem, details: Bytes::new() }
+            }
+            Err(error) => Certified::Refused { reason: format!("{error:#}") },
+        }))
+    }
+
+    fn was_removed(&self, host: HostId) -> bool {
+        self.enrolment.was_removed(host)
+    }
+
+    fn may_be_new(&self, host: HostId) -> bool {
+        self.enrolment.may_be_new(host)
+    }
+}
