@@ -73,7 +73,7 @@ impl ClusterView {
         let capable = views
             .hosts
             .rows()
-            .filter(|row| row.state != HostState::Removed && row.role == HostRole::VoterCapable);
+            .filter(|row| row.state != HostState::Removed && row.role != HostRole::SensorOnly);
         let mut voters = Vec::from_iter(capable.map(|row| row.host));
         voters.truncate(if voters.len() < 3 { 1 } else { voters.len() });
         Self {

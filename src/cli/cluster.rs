@@ -273,13 +273,18 @@ pub fn span(time: Duration) -> String {
     }
 }
 
+/// Its part in consensus, and whether it is a witness.
+pub(crate) fn role(host: &cluster::Host) -> String {
+    format!("{}{}", host.role, if host.witness { " (witness)" } else { "" })
+}
+
 /// A host's row. The last report of a silent host is not its state, and is left out.
 fn row(host: &cluster::Host) -> [String; 9] {
     let known = Some(host).filter(|host| host.unknown_since.is_none());
     [
         host.id.clone(),
         host.name.clone(),
-        or_dash(known.map(|host| &host.role)),
+        or_dash(known.map(role)),
         host.status.to_string(),
         or_dash(known.and_then(|host| host.applied)),
         or_dash(known.and_then(|host| host.enforced)),

@@ -85,7 +85,13 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     if let Some(folder) = &arguments.from {
         return install(&installation, folder);
     }
-    let dialogue = Dialogue::of(&arguments.given);
+    let given = &arguments.given;
+    if given.witness && (given.needs_service() || arguments::wanted(&given.devices).is_some()) {
+        let advice =
+            "a witness runs nothing; leave out --devices, and the options for servers and for the first host";
+        return Err(Failure::Usage(advice.to_owned()));
+    }
+    let dialogue = Dialogue::of(given);
     if dialogue == Dialogue::Piped {
         let staging = installation.prepare()?;
         let identity = Identity::ask(arguments, dialogue, || Ok(None))?;
@@ -94,6 +100,7 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     let mut outcome = Outcome::default();
     let ended = output::aside(|| match why_no_service(arguments) {
+        None if given.witness => witness(arguments, &installation, &mut outcome),
         None => whole_host(arguments, &installation, &mut outcome),
         Some(reason) if arguments.given.needs_service() => Err(Failure::Refused(format!(
             "{reason}, so setup only writes the host's files; leave out the options for servers and for the first host"
@@ -137,6 +144,29 @@ fn only_files(
     Ok(())
 }
 
+fn witness(arguments: &Arguments, installation: &Installation, outcome: &mut Outcome) -> Result<(), Failure> {
+    let _alone = machine::lock()?;
+    let is_new = !is_set_up(arguments, installation, outcome)?;
+    if is_new {
+        let staging = installation.prepare()?;
+        Identity::ask(arguments, Dialogue::of(&arguments.given), || Ok(None))?.write(&staging)?;
+        adopt(installation, &staging, outcome)?;
+    }
+    let (config, host) = (load(installation, outcome)?, Host::local(installation.configuration()));
+    start(&config, &host, outcome)?;
+    if !is_new && !is_witness(&host)? {
+        let advice = "to make it one, remove it from its cluster and purge the package";
+        return Err(Failure::Refused(format!("the host {} is no witness; {advice}", config.name)));
+    }
+    println!("{} is the witness: it votes, and runs nothing.", config.name);
+    outcome.set("console", host.client()?.console_url());
+    Ok(())
+}
+
+fn is_witness(host: &Host) -> Result<bool, Failure> {
+    Ok(ask::get::<Cluster>(host, "/cluster")?.hosts.iter().any(|row| row.this && row.witness))
+}
+
 fn whole_host(
     arguments: &Arguments,
     installation: &Installation,
@@ -170,7 +200,11 @@ fn whole_host(
     bridge.iter().for_each(|bridge| bridge.warn_if_unwatched(&config));
     let host = Host::local(installation.configuration());
     start(&config, &host, outcome)?;
-    pool::make(disks, given, &host, outcome)?;
+    if !is_witness(&host)? {
+        pool::make(disks, given, &host, outcome)?;
+    } else if arguments::wanted(&given.erase_disks).is_some() {
+        return Err(Failure::Refused("this host is a witness, which has no pool".to_owned()));
+    }
     let is_first = config.host == HostId::new(1);
     let dialogue = if is_first { dialogue } else { Dialogue::Silent };
     first_host::Steps { given, dialogue, host: &host, outcome }.run(bridge.as_ref())?;

@@ -174,8 +174,9 @@ impl Facts {
 
     /// A silent host may drop or not, so it counts for neither.
     fn headline(&self) -> String {
-        let (all, dropping) = (self.hosts().len(), self.dropping());
-        let silent = self.hosts().iter().filter(|host| !is_heard(host)).count();
+        let protecting = || self.hosts().iter().filter(|host| !host.witness);
+        let (all, dropping) = (protecting().count(), self.dropping());
+        let silent = protecting().filter(|host| !is_heard(host)).count();
         let hosts = counted(all as u64, "host", "hosts");
         match (dropping, silent) {
             (0, 0) => "Nothing is dropped: no host enforces the blocks.".to_owned(),
@@ -273,7 +274,7 @@ fn row(host: &ClusterHost) -> [String; 5] {
         return [name, String::new(), "unknown".to_owned(), String::new(), String::new()];
     }
     let (source, messages) = host.sensor.as_ref().map(|sensor| (&sensor.source, sensor.sip_messages)).unzip();
-    [name, host.role.to_string(), host.firewall.mode.to_string(), or_dash(source), or_dash(messages)]
+    [name, crate::cluster::role(host), host.firewall.mode.to_string(), or_dash(source), or_dash(messages)]
 }
 
 #[cfg(test)]

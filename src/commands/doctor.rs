@@ -35,6 +35,9 @@ const LOW_SPACE: u64 = 2 << 30;
 const SLOW_SYNC_MS: u128 = 50;
 /// Number of measured syncs.
 const SYNCS: usize = 20;
+/// The findings about protecting telephone systems.
+const NOT_FOR_A_WITNESS: [&str; 7] =
+    ["firewall", "fast-path", "capture", "protection", "countries", "devices", "reports"];
 /// What a program without the console says.
 pub(super) const NO_CONSOLE: &str = "this program was built without the console; install the package, or Node 20 or \
     newer and then run `make build` or `cargo install --force`";
@@ -86,6 +89,11 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         }
         _ => finding,
     }));
+    if this.is_some_and(|host| host.witness) {
+        findings.retain(|finding| !NOT_FOR_A_WITNESS.contains(&finding.subject));
+        let detail = "this host votes, and needs no pool, sensor or firewall".to_owned();
+        findings.push(Finding { subject: "witness", health: Health::Good, detail });
+    }
     report(&findings, arguments.format)
 }
 

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::sync::PoisonError;
 
 use consensus::core::Input as CoreInput;
-use consensus::core::membership::{CatchUp, Desired, Eligibility, Picture, Step, next_step};
+use consensus::core::membership::{CatchUp, Change, Desired, Eligibility, Picture, Step, next_step};
 use log_format::event::HostRole;
 use log_format::ids::{HostId, Incarnation};
 use projections::decide::{CommandBody, HostState, Member};
@@ -171,7 +171,7 @@ impl Node {
         self.membership.catch_up.tick(&status.learners, &status.progress, status.commit);
         let members = log_format::wal::ConfState::new(status.voters, status.learners);
         let heirs = self.heirs(&status.answering, now);
-        if let Some(to) = self.heir_with_room(&heirs) {
+        if let Some(to) = self.heir_with_room(&heirs).or_else(|| self.heir_of_witness(&heirs)) {
             return self.leave_to(to, now, outputs);
         }
         let picture = Picture {
@@ -184,6 +184,8 @@ impl Node {
         match next_step(&self.desired(&members), &picture) {
             None | Some(Step::Wait) => {}
             Some(Step::Transfer { to }) => self.leave_to(to, now, outputs),
+            // A witness that took the last other vote could never hand on.
+            Some(Step::Change(Change::Demote(_))) if self.model.is_witness(self.identity.host) => {}
             Some(Step::Change(change)) => {
                 // Whatever was decided has its place in the log before the change.
                 self.propose_all(now, outputs);
@@ -210,11 +212,23 @@ impl Node {
         heirs.iter().copied().find(|host| is_low && self.peers.disk_of(*host) == Some(DiskState::Ample))
     }
 
-    /// Voters that could lead within moments. The host that was tried last comes last.
+    /// A witness cannot sign certificates and may be far away, so it leads only while no other host
+    /// can. One whose disk is nearly full would hand the leadership back.
+    fn heir_of_witness(&self, heirs: &[HostId]) -> Option<HostId> {
+        let is_fit = |host: &HostId| {
+            self.model.host_state(*host) != Some(HostState::Removed)
+                && self.peers.disk_of(*host) != Some(DiskState::Low)
+        };
+        heirs.iter().copied().find(is_fit).filter(|_| self.model.is_witness(self.identity.host))
+    }
+
+    /// Voters that could lead within moments. The host that was tried last comes last, except for a
+    /// witness.
     fn heirs(&self, answering: &[HostId], now: Now) -> Vec<HostId> {
         let can_lead = |host: &HostId| self.can_take_over(*host, now).is_ok();
         let mut heirs: Vec<_> = answering.iter().copied().filter(can_lead).collect();
-        heirs.sort_by_key(|host| (Some(*host) <= self.membership.last_heir, *host));
+        let was_tried = |host: HostId| Some(host) <= self.membership.last_heir;
+        heirs.sort_by_key(|host| (self.model.is_witness(*host), was_tried(*host), *host));
         heirs
     }
 

@@ -40,6 +40,11 @@ impl Node {
             let index = self.applied;
             return self.answer(requester, Outcome::Committed { index }, outputs);
         }
+        if self.model.is_witness(to) {
+            let detail =
+                format!("host {to} is a witness, which would hand the leadership on; choose another");
+            return self.answer(requester, refuse("not_a_voter", detail), outputs);
+        }
         if let Some(under_way) = &mut self.transfer {
             if under_way.to != to {
                 let detail = format!("leadership goes to host {} just now; try again", under_way.to);

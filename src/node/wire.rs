@@ -150,8 +150,8 @@ fn fill_body(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
         CommandBody::RevokeJoinToken { token } => {
             message.set_revoke_token(membership::revoke_token_message(*token, by));
         }
-        CommandBody::JoinHost { token, name, addresses, peer } => {
-            message.set_join(membership::join_message(*token, name, addresses, *peer));
+        CommandBody::JoinHost { token, name, addresses, peer, is_witness } => {
+            message.set_join(membership::join_message(*token, name, addresses, *peer, *is_witness));
         }
         CommandBody::RemoveHost { host } => message.set_remove(membership::remove_message(*host, by)),
         CommandBody::TransferLeadership { to } => {
@@ -504,10 +504,10 @@ mod tests {
         check(CommandBody::IssueJoinToken { token, verifier, role: voter, seconds: None });
         check(CommandBody::IssueJoinToken { token, verifier, role: sensor, seconds: Some(0) });
         check(CommandBody::RevokeJoinToken { token });
-        for peer in ["192.0.2.9:7401", "[2001:db8::9]:7401"] {
+        for (peer, is_witness) in [("192.0.2.9:7401", false), ("[2001:db8::9]:7401", true)] {
             let addresses = vec![IpAddr::from([192, 0, 2, 9]), "2001:db8::9".parse().expect("an address")];
             let (name, peer) = (Text::new(b"delta"), peer.parse().expect("an address and port"));
-            check(CommandBody::JoinHost { token, name, addresses, peer });
+            check(CommandBody::JoinHost { token, name, addresses, peer, is_witness });
         }
         check(CommandBody::RemoveHost { host });
         check(CommandBody::CutRetention { chapter });

@@ -102,6 +102,7 @@ fn convert(
         name,
         address: host.address.map(|address| address.to_string()),
         role: host.role.name().into(),
+        witness: servers.views.hosts.is_witness(id),
         status: host.presence.name().into(),
         last_heard_ms: host.last_heard.map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX)),
         unknown_since: host.unknown_since.map(Time::from),

@@ -261,6 +261,7 @@ async fn hosts_and_cluster_show_reported_state() {
             "reports": { "listen": "127.0.0.1:9060", "received": 3, "last_at": "2026-01-15T00:00:00.000000Z" },
             "drop_delay": { "p50_us": 500, "p99_us": 2_000 },
             "version": "0.1.0", "kernel": "6.1.0", "clock_offset_ms": -2, "authority": "01".repeat(32), "this": true,
+            "witness": false,
             "geo": { "digest": "03".repeat(32), "built_at": "2026-01-15T00:00:00.000000Z", "problem": "" },
             "protection": [{
                 "system": "203.0.113.10:5060", "outcome": "unprotected", "detail": "it only watches", "tester": "2",

@@ -78,6 +78,8 @@ pub struct Host {
     /// Address and port for the other hosts.
     pub address: Option<String>,
     pub role: ConsensusRole,
+    /// Whether it only votes: it runs no servers, and hands the leadership on.
+    pub witness: bool,
     /// inactive after 15 s without an answer.
     pub status: Presence,
     /// Milliseconds since this host last heard it.

@@ -39,7 +39,9 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
         }
         let troubles =
             [firewall(&about, status), sensor(&about, status), countries(&about, &status.geo, shown.now)];
-        findings.found.extend(troubles.into_iter().flatten().chain(tests(&about, host, shown.now)));
+        let protects = !shown.views.hosts.is_witness(host.id);
+        let troubles = troubles.into_iter().flatten().filter(|_| protects);
+        findings.found.extend(troubles.chain(tests(&about, host, shown.now)));
         findings.found.extend(engines(shown, &about, host.id));
         disk(&about, status, findings);
     }

@@ -173,6 +173,8 @@ pub enum CommandBody {
         addresses: Vec<IpAddr>,
         /// The address for its peers.
         peer: SocketAddr,
+        /// Whether it asks to be a witness, where its token would allow more.
+        is_witness: bool,
     },
     /// A host answers again.
     MarkHostActive {
@@ -522,8 +524,8 @@ impl Command {
             CommandBody::EnrolHost { host, name, addresses, peer } => {
                 hosts::enrol(model, (host, name), addresses, peer, at)
             }
-            CommandBody::JoinHost { token, name, addresses, peer } => {
-                hosts::join(model, hosts::Joining { token, name, addresses, peer }, now)
+            CommandBody::JoinHost { token, name, addresses, peer, is_witness } => {
+                hosts::join(model, hosts::Joining { token, name, addresses, peer, is_witness }, now)
             }
             CommandBody::MarkHostActive { host } => hosts::mark_active(model, host),
             CommandBody::MarkHostInactive { host, last_heard } => {

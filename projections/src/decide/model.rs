@@ -275,6 +275,11 @@ impl Model {
         self.hosts.role(host) == Some(HostRole::SensorOnly)
     }
 
+    /// Whether a host only votes, and runs nothing.
+    pub fn is_witness(&self, host: HostId) -> bool {
+        self.hosts.role(host) == Some(HostRole::Witness)
+    }
+
     /// The users, roles and partitions.
     pub fn accounts(&self) -> &Accounts {
         &self.accounts

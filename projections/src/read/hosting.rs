@@ -103,10 +103,12 @@ impl<'a> Hosting<'a> {
     }
 }
 
-/// The hosts that may run virtual servers: all except removed and sensor-only ones.
+/// The hosts that may run virtual servers: all except removed ones, sensor-only ones and a witness.
 pub fn hosts_for_servers(views: &ReadModels) -> impl Iterator<Item = HostId> {
-    let rows =
-        views.hosts.rows().filter(|row| row.state != HostState::Removed && row.role != HostRole::SensorOnly);
+    let rows = views
+        .hosts
+        .rows()
+        .filter(|row| row.state != HostState::Removed && row.role == HostRole::VoterCapable);
     rows.map(|row| row.host)
 }
 

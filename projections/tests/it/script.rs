@@ -183,6 +183,7 @@ fn cluster_command(words: &[&str]) -> CommandBody {
             name: Text::new(name.replace('_', " ").as_bytes()),
             addresses: addresses.iter().map(|text| address(text)).collect(),
             peer: peer.parse().unwrap(),
+            is_witness: false,
         },
         ["key", host, key] => {
             CommandBody::AnnounceKey(HostKeyAnnounced { host: host_of(host), key: [byte(key); 32] })

@@ -234,7 +234,8 @@ impl World {
             let (token, address) = (token, IpAddr::from([10, 0, 1, number]));
             let name = Text::new(format!("machine-{token}").as_bytes());
             let peer = SocketAddr::new(address, PORT);
-            let join = CommandBody::JoinHost { token, name, addresses: vec![address], peer };
+            let join =
+                CommandBody::JoinHost { token, name, addresses: vec![address], peer, is_witness: false };
             let wish = self.workload.administer(self.now, join);
             self.ask(wish);
         }

@@ -123,6 +123,9 @@ pub struct Join {
     /// Drop nothing on this host: never change its firewall
     #[arg(long)]
     watch_only: bool,
+    /// Join as a witness, which votes and runs nothing
+    #[arg(long, conflicts_with = "devices")]
+    witness: bool,
 }
 
 #[derive(Args)]
@@ -356,13 +359,23 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
         plain_console: false,
         devices: arguments.devices.clone(),
         playback: None,
-        firewall: if arguments.watch_only { FirewallSwitch::Off } else { FirewallSwitch::On },
+        firewall: if arguments.watch_only || arguments.witness {
+            FirewallSwitch::Off
+        } else {
+            FirewallSwitch::On
+        },
     };
     // Checked first, because the token can be used only once.
     provision::check_hosts(std::slice::from_ref(&host))?;
     let join_into = |folder: &Path| {
         provision::check_unused(folder)?;
-        enrol(&host, &arguments.own_addresses, (arguments.via, &read_token(arguments)?), folder)
+        enrol(
+            &host,
+            arguments.witness,
+            &arguments.own_addresses,
+            (arguments.via, &read_token(arguments)?),
+            folder,
+        )
     };
     let Some(folder) = &arguments.data else {
         let installation = Installation::new(&arguments.config, Path::new(USUAL_STATE))?;
@@ -381,12 +394,13 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
 /// Joins the cluster of the host `via`, and writes the new host's folder.
 pub fn enrol(
     host: &NewHost,
+    is_witness: bool,
     own_addresses: &[IpAddr],
     (via, token): (SocketAddr, &JoinToken),
     folder: &Path,
 ) -> Result<Provisioned, Failure> {
     let (name, own_addresses) = (host.name.clone(), own_addresses.to_vec());
-    let details = JoinDetails { name, address: host.address, own_addresses, level: LEVEL };
+    let details = JoinDetails { name, address: host.address, own_addresses, level: LEVEL, is_witness };
     let key = HostKey::generate().map_err(anyhow::Error::from)?;
     let (credentials, answer) = block_on(certified(&details, via, token, &key))?;
     let JoinAnswer { cluster, host: id, members, first_members, unproven } = answer;
@@ -434,6 +448,11 @@ async fn certified(
         let answer = join::join(token, via, key, details.encode().into()).await;
         match answer.map_err(anyhow::Error::from)? {
             Certified::Elsewhere { address } => via = address,
+            // An older leader finds no name in the request of a witness.
+            Certified::Refused { reason } if details.is_witness && reason.starts_with("name: use 1 to") => {
+                let advice = "the leader's version knows no witness; upgrade all hosts first";
+                return Err(Failure::Refused(advice.to_owned()));
+            }
             Certified::Refused { reason } => return Err(Failure::Refused(reason)),
             Certified::Issued { certificate_pem, ca_pem, details } => {
                 let answer = JoinAnswer::decode(&details);

@@ -44,6 +44,9 @@ pub(super) struct Given {
     /// File with the value of --join; - for standard input
     #[arg(long, value_name = "FILE", conflicts_with = "join")]
     pub join_file: Option<PathBuf>,
+    /// Join as a witness: a small machine that gives two hosts their third vote, and runs nothing
+    #[arg(long, conflicts_with = "new")]
+    pub witness: bool,
     /// Ask nothing, even at a terminal, and leave out each part that has no option
     #[arg(long)]
     pub no_questions: bool,

@@ -27,6 +27,7 @@ pub(super) struct Identity {
     cluster: Cluster,
     invitation: Option<Invitation>,
     host: NewHost,
+    is_witness: bool,
     own_networks: Vec<IpNet>,
     outside_allow: Vec<IpNet>,
 }
@@ -42,6 +43,10 @@ impl Identity {
         let cluster = match dialogue {
             _ if invitation.is_some() => Cluster::Join,
             _ if given.new => Cluster::New,
+            Dialogue::Terminal if given.witness => Cluster::Join,
+            _ if given.witness => {
+                return Err(Failure::Usage("a witness joins a cluster; add --join".to_owned()));
+            }
             Dialogue::Silent => {
                 return Err(Failure::Usage("add --new on the first host, or --join on another".to_owned()));
             }
@@ -59,8 +64,10 @@ impl Identity {
         let question = "Address on which other hosts and browsers reach this host";
         let read = |answer: &str| answers::own_address(answer, &present, *console_port);
         let address = dialogue.answer(("--address", &given.address), question, &usual, read)?;
-        let bridge = choose_bridge()?;
-        let holder = present.iter().find(|device| device.addresses.contains(&address.ip()));
+        // A witness has no servers and protects nothing.
+        let (bridge, dialogue) =
+            if given.witness { (None, Dialogue::Silent) } else { (choose_bridge()?, dialogue) };
+        let holder = present.iter().find(|device| !given.witness && device.addresses.contains(&address.ip()));
         let usual = bridge.clone().or(holder.map(|device| device.name.clone())).unwrap_or("none".to_owned());
         let about_devices = if bridge.is_some() { Dialogue::Silent } else { dialogue };
         present.extend(bridge.map(|name| firewall::Device {
@@ -87,16 +94,16 @@ impl Identity {
             plain_console: false,
             devices,
             playback: None,
-            firewall: FirewallSwitch::On,
+            firewall: if given.witness { FirewallSwitch::Off } else { FirewallSwitch::On },
         };
-        Ok(Self { cluster, invitation, host, own_networks, outside_allow })
+        Ok(Self { cluster, invitation, host, is_witness: given.witness, own_networks, outside_allow })
     }
 
     pub(super) fn write(self, folder: &Path) -> Result<(), Failure> {
         match (self.cluster, &self.invitation) {
             (Cluster::New, _) => found(self.host, folder)?,
-            (Cluster::Join, Some(invitation)) => accept(&self.host, invitation, folder)?,
-            (Cluster::Join, None) => join(self.host, folder)?,
+            (Cluster::Join, Some(invitation)) => accept(&self.host, self.is_witness, invitation, folder)?,
+            (Cluster::Join, None) => join(self.host, self.is_witness, folder)?,
         }
         Ok(add_networks(&self.own_networks, &self.outside_allow, &folder.join(CONFIGURATION))?)
     }
@@ -146,10 +153,15 @@ fn invitation(given: &Given) -> Result<Option<Invitation>, Failure> {
 }
 
 /// Joins with the first token that no other host has used.
-fn accept(host: &NewHost, Invitation { via, tokens }: &Invitation, folder: &Path) -> Result<(), Failure> {
+fn accept(
+    host: &NewHost,
+    is_witness: bool,
+    Invitation { via, tokens }: &Invitation,
+    folder: &Path,
+) -> Result<(), Failure> {
     let mut last = String::new();
     for token in tokens {
-        match enrol(host, &[], (*via, token), folder) {
+        match enrol(host, is_witness, &[], (*via, token), folder) {
             Err(Failure::Refused(reason)) if reason.starts_with("token: ") => last = reason,
             ended => return ended.map(drop),
         }
@@ -170,11 +182,11 @@ fn found(host: NewHost, folder: &Path) -> Result<(), Failure> {
 }
 
 /// Joins into `folder`. A refused name, token or address can be corrected.
-fn join(mut host: NewHost, folder: &Path) -> Result<(), Failure> {
+fn join(mut host: NewHost, is_witness: bool, folder: &Path) -> Result<(), Failure> {
     let mut usual = String::new();
     for _ in 0..MAX_TRIES {
         let via = ask("Address of any host of the cluster", &usual, answers::address)?;
-        match enrol(&host, &[], (via, &ask_for_token()?), folder) {
+        match enrol(&host, is_witness, &[], (via, &ask_for_token()?), folder) {
             Ok(_) => return Ok(()),
             // The cluster has admitted the host, so another try would leave a dead member.
             Err(failure) if folder.exists() => return Err(failure),

@@ -1,8 +1,8 @@
 //! Rights that the leader checks, hosts of two versions, and a log that is ahead of the clock.
 
 use log_format::event::{
-    Credential, CredentialKind, HostRole, LEVEL, LevelRaised, OLDEST_LEVEL, SessionEnd, SessionsEnded,
-    SignedIn, Standing, StandingSeen, TOO_OLD,
+    Credential, CredentialKind, HostEnrolled, HostRole, LEVEL, LevelRaised, OLDEST_LEVEL, SessionEnd,
+    SessionsEnded, SignedIn, Standing, StandingSeen, TOO_OLD,
 };
 use log_format::ids::{CredentialId, JoinTokenId, Level};
 
@@ -125,6 +125,52 @@ fn a_sensor_only_host_cannot_pass_for_a_leader_or_stop_a_host() {
 }
 
 #[test]
+fn one_witness_joins_with_a_voters_token_once_all_hosts_know_witnesses() {
+    let mut cluster = Cluster::led([ONE, TWO]);
+    cluster.cut.insert(THREE);
+    cluster.report_levels([(ONE, LEVEL), (TWO, Level::new(16))]);
+    cluster.submit(ONE, id(1), issue(1, 900));
+    for token in [2, 3] {
+        cluster.submit(ONE, id(token), issue_for_voter(token));
+    }
+    assert_eq!(code(cluster.submit(ONE, id(4), join_as(2, true))), "older_host");
+    cluster.report_levels([(TWO, LEVEL)]);
+    assert_eq!(code(cluster.submit(ONE, id(5), join_as(1, true))), "not_a_voter", "a sensor's token");
+    assert_eq!(code(cluster.submit(ONE, id(6), join_as(2, true))), "committed");
+    assert!(cluster.node(ONE).model().is_witness(THREE));
+    assert_eq!(code(cluster.submit(ONE, id(7), join_as(3, true))), "not_a_voter", "a second one");
+    assert_eq!(code(cluster.submit(ONE, id(8), CommandBody::RemoveHost { host: TWO })), "committed");
+    cluster.pass(Duration::from_secs(5));
+    assert_eq!(code(cluster.submit(ONE, id(9), CommandBody::RemoveHost { host: ONE })), "last_host");
+}
+
+#[test]
+fn a_witness_leads_only_while_no_other_host_can() {
+    let all = [ONE, TWO, THREE];
+    let mut cluster = Cluster::new(all);
+    let (name, role) = (Text::new(b"witness"), HostRole::Witness);
+    let enrolled = HostEnrolled { host: THREE, name, addresses: Vec::new(), peer: None, role, token: None };
+    for host in all {
+        let (index, term, data) = (LogIndex::new(1), Term::new(1), envelope(9, enrolled.clone().into()));
+        let entry = LogEntry { index, term, kind: EntryKind::Normal, data };
+        let hard_state = HardState { term, vote: None, commit: index };
+        cluster.hosts.insert(host, Host::new(host, &all, |wal| append(wal, hard_state, &[entry])));
+    }
+    cluster.pass(Duration::from_secs(10));
+    assert_ne!(cluster.leader(), THREE);
+    let transfer = CommandBody::TransferLeadership { to: THREE };
+    assert_eq!(code(cluster.submit(ONE, id(1), transfer)), "not_a_voter");
+    for (host, state) in [(ONE, DiskState::Low), (TWO, DiskState::Low), (THREE, DiskState::Ample)] {
+        cluster.give(host, disk(state));
+    }
+    cluster.pass(Duration::from_secs(10));
+    assert_eq!(cluster.leader(), THREE);
+    cluster.give(TWO, disk(DiskState::Ample));
+    cluster.pass(Duration::from_secs(10));
+    assert_eq!(cluster.leader(), TWO);
+}
+
+#[test]
 fn a_start_with_a_clock_a_day_ahead_stretches_no_time_limit() {
     let mut cluster = Cluster::led([ONE]);
     cluster.cut.insert(TWO);
@@ -187,7 +233,22 @@ fn issue(token: u8, seconds: u64) -> CommandBody {
     CommandBody::IssueJoinToken { token, verifier: [0; 32], role, seconds: Some(seconds) }
 }
 
+fn issue_for_voter(token: u8) -> CommandBody {
+    let (token, role) = (JoinTokenId::new([token; 16]), HostRole::VoterCapable);
+    CommandBody::IssueJoinToken { token, verifier: [0; 32], role, seconds: None }
+}
+
 fn join(token: u8) -> CommandBody {
+    join_as(token, false)
+}
+
+fn join_as(token: u8, is_witness: bool) -> CommandBody {
     let (name, peer) = (Text::new(&[b'a' + token]), ([10, 0, 1, token], 7_100).into());
-    CommandBody::JoinHost { token: JoinTokenId::new([token; 16]), name, addresses: Vec::new(), peer }
+    CommandBody::JoinHost {
+        token: JoinTokenId::new([token; 16]),
+        name,
+        addresses: Vec::new(),
+        peer,
+        is_witness,
+    }
 }

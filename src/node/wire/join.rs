@@ -19,6 +19,8 @@ pub struct JoinDetails {
     pub own_addresses: Vec<IpAddr>,
     /// Which kinds of events it reads.
     pub level: Level,
+    /// Whether it asks to be a witness.
+    pub is_witness: bool,
 }
 
 /// What a host has to know that was let in.
@@ -39,9 +41,12 @@ pub struct JoinAnswer {
 impl JoinDetails {
     /// As it travels.
     pub fn encode(&self) -> Vec<u8> {
-        let Self { name, address, own_addresses, level } = self;
+        let Self { name, address, own_addresses, level, is_witness } = self;
         let mut message = proto::JoinDetails::new();
-        message.set_name(name.clone());
+        match is_witness {
+            true => message.set_witness_name(name.clone()),
+            false => message.set_name(name.clone()),
+        }
         message.set_level(level.get());
         message.set_address(address.to_string());
         message.set_own_addresses(own_addresses.iter().map(ToString::to_string).collect());
@@ -51,8 +56,10 @@ impl JoinDetails {
     /// What travelled, if it makes sense.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let message = proto::JoinDetails::parse_from_bytes(bytes).ok()?;
+        let is_witness = !message.get_witness_name().is_empty();
         Some(Self {
-            name: message.get_name().to_owned(),
+            name: if is_witness { message.get_witness_name() } else { message.get_name() }.to_owned(),
+            is_witness,
             level: Level::new(message.get_level()),
             address: message.get_address().parse().ok()?,
             own_addresses: message
@@ -119,7 +126,12 @@ mod tests {
             address,
             own_addresses: vec![address.ip()],
             level: Level::new(1),
+            is_witness: false,
         };
+        let witness = JoinDetails { is_witness: true, ..details.clone() };
+        let for_older_leaders = proto::JoinDetails::parse_from_bytes(&witness.encode()).unwrap();
+        assert_eq!(for_older_leaders.get_name(), "");
+        assert_eq!(JoinDetails::decode(&witness.encode()), Some(witness));
         assert_eq!(JoinDetails::decode(&details.encode()), Some(details));
         let answer = JoinAnswer {
             cluster: ClusterId::new([7; 16]),

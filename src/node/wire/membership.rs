@@ -60,10 +60,14 @@ pub(super) fn join_message(
     name: &Text,
     addresses: &[IpAddr],
     peer: SocketAddr,
+    is_witness: bool,
 ) -> proto::JoinHost {
     let mut join = proto::JoinHost::new();
     join.set_token(token.get().to_vec());
-    join.set_name(name.as_bytes().to_vec());
+    match is_witness {
+        true => join.set_witness_name(name.as_bytes().to_vec()),
+        false => join.set_name(name.as_bytes().to_vec()),
+    }
     join.set_addresses(RepeatedField::from_vec(addresses.iter().copied().map(address_bytes).collect()));
     join.set_peer_address(address_bytes(peer.ip()));
     join.set_peer_port(u32::from(peer.port()));
@@ -73,11 +77,13 @@ pub(super) fn join_message(
 pub(super) fn join(join: &proto::JoinHost) -> Result<CommandBody, WireError> {
     let port = u16::try_from(join.get_peer_port()).map_err(|_| WireError::Field("peer port"))?;
     let addresses: Result<_, _> = join.get_addresses().iter().map(|bytes| address(bytes)).collect();
+    let is_witness = !join.get_witness_name().is_empty();
     Ok(CommandBody::JoinHost {
         token: token_of(join.get_token())?,
-        name: Text::new(join.get_name()),
+        name: Text::new(if is_witness { join.get_witness_name() } else { join.get_name() }),
         addresses: addresses?,
         peer: SocketAddr::new(address(join.get_peer_address())?, port),
+        is_witness,
     })
 }
 

@@ -5,6 +5,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
+use log_format::event::LEVEL;
+
 use super::membership::issue_token;
 use super::{Cluster, free_address};
 use crate::support::{KilledOnDrop, may_make_namespaces, output_of, wait_until};
@@ -40,6 +42,32 @@ fn a_sensor_only_host_reports_and_changes_nothing() {
         let answer = super::sessions::send(&cluster, host, "GET /api/v1/session", &sessions[session], "");
         assert_eq!(answer.starts_with("HTTP/1.1 200"), session == host, "{session} at {host}: {answer}");
     }
+}
+
+#[test]
+fn a_witness_is_the_third_vote_and_never_has_the_authoritys_key() {
+    let mut cluster = Cluster::start(1);
+    wait_until("the log knows witnesses", || cluster.dump(0).contains(&format!("level={LEVEL}")));
+    for (host, name, options) in [(1, "witness", &["--witness"][..]), (2, "second", &[])] {
+        let mut join = join(&cluster, name);
+        let joined = join.args(["--token", &issue_token(&cluster, 0)]).args(options).output().unwrap();
+        assert!(joined.status.success(), "{joined:?}");
+        cluster.adopt(name);
+        cluster.restart(host);
+    }
+    wait_until("all vote", || {
+        cluster.folder(2).join("ca.key").exists()
+            && cluster.says(0, &["cluster", "status"]).contains("follower (witness)")
+    });
+    let pools = cluster.says(0, &["storage", "list"]);
+    assert!(pools.contains("second") && !pools.contains("witness"), "{pools}");
+    assert!(cluster.says(1, &["doctor"]).contains("needs no pool"));
+
+    cluster.kill9(0);
+    wait_until("the other host leads", || cluster.leader(1) == Some(2) && cluster.leader(2) == Some(2));
+    let joined = cluster.join(&issue_token(&cluster, 2), 1, "third");
+    assert!(joined.status.success(), "{joined:?}");
+    assert!(!cluster.folder(1).join("ca.key").exists());
 }
 
 #[test]

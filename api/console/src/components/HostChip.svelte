@@ -21,6 +21,7 @@
   const silent = $derived(!isHeard(host));
   const state = $derived.by(() => {
     if (host.unknown_since !== null) return say.unknownSince(shortTime(host.unknown_since, clock.now));
+    if (host.witness && !silent) return words.cluster.witness;
     return silent
       ? say.noAnswer
       : FIREWALLS[host.firewall.mode] + ((host.lag ?? 0) > FAR_BEHIND ? `, ${say.catchingUp}` : '');

@@ -12,6 +12,12 @@ export function blocking(hosts: readonly Host[]): Host[] {
   return hosts.filter((host) => isHeard(host) && host.firewall.mode === 'enforcing');
 }
 
+/** How many hosts should block, which a witness need not; how many do; how many are silent. */
+export function blockers(hosts: readonly Host[]): [number, number, number] {
+  const all = hosts.filter((host) => !host.witness);
+  return [all.length, blocking(all).length, all.filter((host) => !isHeard(host)).length];
+}
+
 /** Hosts whose kernel enforces the log up to `index`. */
 export function enforcing(hosts: readonly Host[], index: number): Host[] {
   return blocking(hosts).filter((host) => host.enforced !== null && host.enforced >= index);
@@ -82,6 +88,7 @@ export function hostNotices(hosts: readonly Host[]): HostNotice[] {
 
 function noticeKind(host: Host): HostNotice['kind'] | null {
   if (!isHeard(host)) return 'silent';
+  if (host.witness) return null;
   if (host.firewall.mode === 'watch-only') return 'watching';
   if (host.firewall.mode === 'failing') return 'failing';
   return null;

@@ -68,6 +68,7 @@ export function sampleHost(change: Partial<Host> = {}): Host {
     name: 'zagreb',
     address: '192.0.2.1:7400',
     role: 'follower',
+    witness: false,
     status: 'active',
     last_heard_ms: 10,
     unknown_since: null,

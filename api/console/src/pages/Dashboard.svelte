@@ -1,7 +1,7 @@
 <!-- Attacks and blocks in figures, over time, by country and by telephone system. -->
 <script lang="ts">
   import { words } from '../words';
-  import { blocking, isHeard } from '../lib/cluster';
+  import { blockers } from '../lib/cluster';
   import { chosen, USUAL } from '../lib/dashboard-range';
   import { between } from '../lib/range';
   import { clock } from '../state/clock.svelte';
@@ -24,7 +24,6 @@
 
   const summary = $derived(page.summary);
   const all = $derived(hosts.cluster?.hosts ?? []);
-  const unknown = $derived(all.filter((host) => !isHeard(host)).length);
   const blocked = $derived.by(() => {
     if (summary === null) return 0;
     const { dynamic, soft, denied } = summary.blocked_now;
@@ -47,9 +46,7 @@
 
 <Head
   title={words.dashboard.title}
-  about={route.at === null && all.length > 0
-    ? words.cluster.sentence(all.length, blocking(all).length, unknown)
-    : ''}
+  about={route.at === null && all.length > 0 ? words.cluster.sentence(...blockers(all)) : ''}
 >
   <TimeRange usual={USUAL} />
 </Head>

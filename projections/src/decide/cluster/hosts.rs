@@ -306,13 +306,14 @@ pub(in crate::decide) struct Joining {
     pub(in crate::decide) name: Text,
     pub(in crate::decide) addresses: Vec<IpAddr>,
     pub(in crate::decide) peer: SocketAddr,
+    pub(in crate::decide) is_witness: bool,
 }
 
 /// Decides on a host that joins with a token. The caller has checked the proof of the token's
 /// secret.
 pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Result<Vec<Event>, Rejection> {
-    let Joining { token, name, addresses, peer } = joining;
-    let role = model.join_tokens.usable(token, now)?.role;
+    let Joining { token, name, addresses, peer, is_witness } = joining;
+    let role = role_of_joiner(model, model.join_tokens.usable(token, now)?.role, is_witness)?;
     model.license.admit(model.hosts.members().count(), now.log)?;
     let host = free_id(model)?;
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
@@ -336,6 +337,23 @@ pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Re
     }
     let (addresses, peer, token) = (addresses.into_iter().collect(), Some(peer), Some(token));
     Ok(take_in(model, HostEnrolled { host, name, addresses, peer, role, token }, now.log))
+}
+
+/// A cluster has one witness at most. So each majority of several voters has a host with the
+/// authority's key, to which the witness can hand the leadership.
+fn role_of_joiner(model: &Model, allowed: HostRole, is_witness: bool) -> Result<HostRole, Rejection> {
+    let refuse = |detail: String| Err(crate::decide::Refused::Conflict("not_a_voter", detail).into());
+    let present = model.hosts.members().find(|member| member.role == HostRole::Witness);
+    match (allowed, is_witness, present) {
+        (HostRole::VoterCapable | HostRole::SensorOnly, false, _) => Ok(allowed),
+        (HostRole::SensorOnly, true, _) => {
+            refuse("a witness votes, and this token is sensor-only; make one without --role".to_owned())
+        }
+        (_, _, Some(Member { host, .. })) => {
+            refuse(format!("host {host} is the witness, and a cluster has only one; remove it first"))
+        }
+        (_, _, None) => Ok(HostRole::Witness),
+    }
 }
 
 /// The id after the highest one ever used: ids of removed hosts are never reused.
@@ -524,6 +542,11 @@ pub(in crate::decide) fn remove(model: &Model, removed: HostRemoved) -> Result<V
         };
         let detail = format!("the virtual server {name} lives on this host; {advice} first");
         return Err(crate::decide::Refused::Conflict("still_in_use", detail).into());
+    }
+    let remains = |role| model.hosts.others(host).any(|(_, other)| other.role == role);
+    if model.hosts.member(host).is_some() && remains(HostRole::Witness) && !remains(HostRole::VoterCapable) {
+        let detail = "a witness cannot lead a cluster alone; let another host join first".to_owned();
+        return Err(crate::decide::Refused::Conflict("last_host", detail).into());
     }
     match model.hosts.state(host) {
         None => Err(Rejection::UnknownHost { host }),

@@ -99,6 +99,11 @@ impl HostsView {
         self.rows.get(&host)
     }
 
+    /// Whether a host only votes, and runs nothing.
+    pub fn is_witness(&self, host: HostId) -> bool {
+        self.get(host).is_some_and(|row| row.role == HostRole::Witness)
+    }
+
     pub(in crate::read) fn evolve(&mut self, log_index: LogIndex, since: Timestamp, event: &HostEvent) {
         match event {
             HostEvent::Enrolled(HostEnrolled { host, name, addresses, peer, role, token }) => {

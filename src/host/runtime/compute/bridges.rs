@@ -37,7 +37,8 @@ impl EngineHost {
     pub(super) async fn report_bridge_states(&self) -> Result<(), String> {
         let mut had_uplink = self.reporting_bridges.lock().await;
         let networks: Vec<VpsNetwork> = self.host.views().compute.networks().cloned().collect();
-        if networks.is_empty() || self.is_sensor_only(self.local_host_id()) {
+        let is_witness = self.host.views().hosts.is_witness(self.local_host_id());
+        if networks.is_empty() || is_witness || self.is_sensor_only(self.local_host_id()) {
             return Ok(());
         }
         let looking = tokio::task::spawn_blocking(|| {

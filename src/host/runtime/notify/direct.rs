@@ -100,7 +100,7 @@ fn findings(views: &ReadModels, cluster: &ClusterView) -> DirectFindings {
     // A sensor-only host lacks the key of the mail server's password, and one that is too old
     // is no part of the cluster.
     let can_send = |host: &&HostView| {
-        let may_vote = row(host).is_some_and(|row| row.role == HostRole::VoterCapable);
+        let may_vote = row(host).is_some_and(|row| row.role != HostRole::SensorOnly);
         host.unknown_since.is_none()
             && may_vote
             && host.status.as_ref().is_some_and(|status| OLDEST_LEVEL <= status.level)

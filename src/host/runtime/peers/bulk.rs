@@ -104,6 +104,9 @@ impl BulkSource for Source {
         if !picture.voters.contains(&from) {
             return Err("only hosts with a vote get the key".to_owned());
         }
+        if self.host.views().hosts.is_witness(from) {
+            return Err("a witness does not get the key".to_owned());
+        }
         let key = config::text_file::read_pem(&self.ca_key).map_err(|_| "this host has no key".to_owned())?;
         tracing::info!(to = %from, "sent the authority's key to a voter");
         Ok(key.into())

@@ -1,5 +1,5 @@
 //! Background task that fetches the authority's key once this host has a vote: it may become
-//! leader, and then signs certificates.
+//! leader, and then signs certificates. A witness never does.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ impl BackgroundTask for CaKeyTask {
     async fn run_once(&mut self) -> TaskOutcome {
         let next = Next::After(LOOK_EVERY);
         let trust = self.host.state.trust.borrow().clone();
-        if self.ca_key.is_current(&trust) {
+        if self.ca_key.is_current(&trust) || self.host.views().hosts.is_witness(self.host.identity.host) {
             return TaskOutcome::ok(next);
         }
         let picture = self.host.picture().clone();

@@ -112,7 +112,7 @@ impl EnrolmentService {
         let claimed = details.own_addresses.iter().copied().chain([details.address.ip()]);
         let (addresses, unproven) = claimed.partition(|address| self.is_proven(&request, &details, *address));
         let (name, peer) = (Text::new(details.name.as_bytes()), details.address);
-        let join = CommandBody::JoinHost { token, name, addresses, peer };
+        let join = CommandBody::JoinHost { token, name, addresses, peer, is_witness: details.is_witness };
         self.submit(command_id(&request), Caller::SYSTEM, join).await?;
         let row = self.row(|row| row.token == Some(token));
         let row = row.ok_or_else(|| refused("the host was admitted and removed again"))?;
@@ -276,6 +276,9 @@ impl EnrolmentService {
     }
 
     async fn authority(&self) -> Result<Authority, Declined> {
+        if self.host.views().hosts.is_witness(self.host.identity.host) {
+            return Err(self.refer_to_next_leader().await);
+        }
         for _ in 0..KEY_LOOKS {
             if self.ca_key.hash().is_some() {
                 break;
@@ -284,6 +287,19 @@ impl EnrolmentService {
         }
         let load = Authority::load(self.host.identity.cluster, read(&self.ca)?, read(&self.ca_key.0)?);
         load.map_err(|error| failed("use the authority's key", &error))
+    }
+
+    /// A witness has no key, and hands the leadership on within moments.
+    async fn refer_to_next_leader(&self) -> Declined {
+        for _ in 0..KEY_LOOKS {
+            if let Err(elsewhere @ Certified::Elsewhere { .. }) = self.lead() {
+                return elsewhere;
+            }
+            tokio::time::sleep(KEY_PAUSE).await;
+        }
+        refused(
+            "only the witness can lead just now, and it signs no certificates; see `palisade cluster status`",
+        )
     }
 
     fn verifier(&self, token: JoinTokenId) -> Option<[u8; 32]> {

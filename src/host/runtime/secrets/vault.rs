@@ -212,7 +212,7 @@ impl Vault {
         for row in self.host.views().hosts.rows() {
             if row.state == HostState::Removed {
                 keepers.remove(&row.host);
-            } else if row.role == HostRole::VoterCapable {
+            } else if row.role != HostRole::SensorOnly {
                 keepers.insert(row.host);
             }
         }

@@ -71,6 +71,7 @@
         <tr class:silent={!heard}>
           <th scope="row" class="first">
             <a class="mono" href="/hosts/{host.id}">{host.name}</a>
+            {#if host.witness}<span class="dim small">{words.cluster.witness}</span>{/if}
             {#if host.this}<span class="dim small">{words.cluster.thisHost}</span>{/if}
           </th>
           <td class="role" class:leads={role === 'leader'} title={TITLES[role]}>{ROLES[role]}</td>

@@ -39,6 +39,7 @@ test('only a follower that is up to date can lead', () => {
     { role: 'leader' },
     { role: 'follower' },
     { role: 'learner' },
+    { role: 'follower', witness: true },
     { role: 'follower', lag: 4000 },
     SILENT,
   ] as const;
@@ -46,6 +47,7 @@ test('only a follower that is up to date can lead', () => {
     'leads',
     null,
     'learner',
+    'witness',
     'behind',
     'silent',
   ]);

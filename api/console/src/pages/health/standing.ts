@@ -37,12 +37,13 @@ function odd(most: number): number {
 }
 
 /** Why a host cannot be made the leader; null if it can. */
-export type CannotLead = 'leads' | 'silent' | 'learner' | 'behind' | null;
+export type CannotLead = 'leads' | 'silent' | 'learner' | 'witness' | 'behind' | null;
 
 export function cannotLead(host: Host): CannotLead {
   if (!isHeard(host)) return 'silent';
   if (host.role === 'leader') return 'leads';
   if (host.role === 'learner') return 'learner';
+  if (host.witness) return 'witness';
   return (host.lag ?? 0) > IN_STEP ? 'behind' : null;
 }
 

@@ -1,7 +1,7 @@
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
-  import { blocking, isHeard } from '../../lib/cluster';
+  import { blockers } from '../../lib/cluster';
   import type { Page } from '../../lib/dto';
   import { hosts } from '../../state/cluster.svelte';
   import { Polled } from '../../state/polled.svelte';
@@ -53,11 +53,7 @@
     if (route.at !== null) return say.pastNote;
     if (all === null) return '';
     if (query !== '') return say.found(rows.length);
-    return words.cluster.sentence(
-      all.length,
-      blocking(all).length,
-      all.filter((host) => !isHeard(host)).length,
-    );
+    return words.cluster.sentence(...blockers(all));
   });
 </script>
 

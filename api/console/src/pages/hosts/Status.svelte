@@ -11,6 +11,7 @@
   const say = words.hosts;
   const DOES: Record<Doing, string> = {
     silent: words.cluster.noAnswer,
+    witness: words.cluster.witness,
     excluded: say.excluded,
     enforcing: words.cluster.blocking,
     'watch-only': words.cluster.watchOnly,

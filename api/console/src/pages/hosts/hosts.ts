@@ -6,10 +6,11 @@ import { find } from '../../lib/find';
 import { term } from '../attacks/query';
 
 /** What a host does about attackers now; a silent host is never shown as blocking. */
-export type Doing = 'silent' | 'excluded' | Host['firewall']['mode'];
+export type Doing = 'silent' | 'witness' | 'excluded' | Host['firewall']['mode'];
 
 export function doing(host: Host): Doing {
   if (!isHeard(host)) return 'silent';
+  if (host.witness) return 'witness';
   return host.excluded ? 'excluded' : host.firewall.mode;
 }
 

@@ -1,7 +1,7 @@
 <!-- The attacks and the blocks in one line. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { blocking, isHeard } from '../../lib/cluster';
+  import { blockers } from '../../lib/cluster';
   import type { Summary } from '../../lib/dto';
   import { hosts } from '../../state/cluster.svelte';
   import { Polled } from '../../state/polled.svelte';
@@ -24,7 +24,7 @@
     <a href="/blocks">{words.overview.blocked(dynamic + soft + denied)}</a>
   {/if}
   {#if all.length > 0}<span class="dim">
-      {words.cluster.sentence(all.length, blocking(all).length, all.filter((host) => !isHeard(host)).length)}
+      {words.cluster.sentence(...blockers(all))}
     </span>{/if}
   <a class="small" href="/dashboard">{words.dashboard.title}</a>
 </section>

@@ -103,6 +103,7 @@ export const common: typeof english = {
     failingMore: 'Sperren erreichen den Kernel dort nicht.',
     failingNoReason: 'ohne Begründung.',
     thisHost: 'dieser Host',
+    witness: 'Zeuge',
     unknownSince: (time) => `unbekannt seit ${time}`,
     lastHeard: (time) => `Zuletzt gehört ${time}`,
     neverHeard: 'Seit dem Start dieses Hosts nicht gehört',

@@ -73,6 +73,7 @@ export const health: Words['health'] = {
     leads: 'Er ist schon der Leader',
     silent: 'Er antwortet nicht',
     learner: 'Er hat keine Stimme',
+    witness: 'Ein Zeuge stimmt nur ab',
     behind: 'Er holt noch auf',
   },
   leadsNow: (name) => `${name} ist jetzt der Leader.`,

@@ -103,6 +103,7 @@ export const common = {
     failingMore: 'Blocks do not reach its kernel.',
     failingNoReason: 'it gave no reason.',
     thisHost: 'this host',
+    witness: 'witness',
     unknownSince: (time: string) => `unknown since ${time}`,
     lastHeard: (time: string) => `Last heard ${time}`,
     neverHeard: 'Not heard since this host was started',

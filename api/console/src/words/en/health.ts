@@ -69,6 +69,7 @@ export const health = {
     leads: 'It leads already',
     silent: 'It does not answer',
     learner: 'It has no vote',
+    witness: 'A witness only votes',
     behind: 'It is still catching up',
   },
   leadsNow: (name: string) => `${name} leads now.`,

@@ -172,7 +172,8 @@ impl Cluster {
     fn use_token(&mut self, host: u8) -> Result<(), Rejection> {
         let (token, name) = (JoinTokenId::new([host; 16]), Text::new(&[b'a' + host]));
         let peer = ([10, 0, 0, host], 7_100).into();
-        self.run(CommandBody::JoinHost { token, name, addresses: Vec::new(), peer }).map(drop)
+        self.run(CommandBody::JoinHost { token, name, addresses: Vec::new(), peer, is_witness: false })
+            .map(drop)
     }
 
     fn run(&mut self, body: CommandBody) -> Result<Vec<Event>, Rejection> {

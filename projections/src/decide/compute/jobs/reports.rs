@@ -79,7 +79,9 @@ impl Rules<'_> {
         lease_seconds: u32,
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
-        let is_new = !self.compute.has_survey(host, survey.as_ref(), lease_seconds);
+        // Without a survey a host gets no pool, and so no server.
+        let is_new =
+            !self.model.is_witness(host) && !self.compute.has_survey(host, survey.as_ref(), lease_seconds);
         is_new.then(|| vec![HostSurveyed { host, survey, lease_seconds }.into()])
     }
 

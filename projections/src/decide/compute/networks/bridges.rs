@@ -119,7 +119,7 @@ impl Rules<'_> {
         // default name `pal-…`, so only a named bridge makes us wait for inactive hosts.
         let is_named = network.bridge != VpsNetwork::default_bridge(&network.name);
         let is_awaited = |member: &Member| {
-            member.role != HostRole::SensorOnly
+            member.role == HostRole::VoterCapable
                 && (member.is_active || (is_named && self.compute.host(member.host).is_some()))
         };
         let have_all_reported =

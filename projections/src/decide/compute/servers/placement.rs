@@ -194,10 +194,11 @@ impl Rules<'_> {
         host: HostId,
         lack: &MissingPrerequisite,
     ) -> Refused {
-        Refused::Conflict(
-            "host_not_ready",
-            format!("host {} is not ready: {lack} there", self.host_name(host)),
-        )
+        let why = match self.model.is_witness(host) {
+            true => "is a witness, which has no pools and no servers; choose another host".to_owned(),
+            false => format!("is not ready: {lack} there"),
+        };
+        Refused::Conflict("host_not_ready", format!("host {} {why}", self.host_name(host)))
     }
 
     pub(in crate::decide::compute) fn need_active_host(&self, host: HostId) -> Result<(), Refused> {
