@@ -30,6 +30,7 @@ mod spawn;
 pub mod stores;
 mod strain;
 pub mod streams;
+pub mod supervisor;
 mod user;
 mod volume;
 mod wire;

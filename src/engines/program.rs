@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind, Read, Seek, Write};
 use std::os::fd::{AsFd, OwnedFd};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use engine_protocol::LackSentence;
@@ -16,6 +17,7 @@ use rustix::process::{Pid, PidfdFlags};
 
 use crate::context::CallContext;
 use crate::files::{failed, poll_briefly, retry_while_blocked};
+use crate::supervisor;
 
 /// Maximum bytes that are read of a program's output or errors.
 const MAX_OUTPUT: u64 = 16 << 20;
@@ -27,6 +29,8 @@ const PIECE_BYTES: usize = 256 << 10;
 const MAX_BUFFER_DELAY: Duration = Duration::from_millis(100);
 /// The arguments that make `setpriv` kill the program when its parent dies.
 const SETPRIV_ARGUMENTS: [&str; 3] = ["--pdeathsig", "KILL", "--"];
+/// The words that run a program with the usual chance to be ended when memory runs out.
+const USUAL_OOM_SCORE: [&str; 4] = ["choom", "-n", "0", "--"];
 
 /// The folders in which programs are searched, as a value for `PATH`.
 pub(crate) fn search_path() -> OsString {
@@ -63,11 +67,25 @@ pub(crate) fn first_missing_program(programs: &[(&str, &str)]) -> Option<Missing
     })
 }
 
-/// A command whose program is killed when the thread that starts it ends.
+/// The words to put before a program, so that it does not inherit the service's protection from the
+/// OOM killer. With it, a guest that runs out of memory would cost other processes their lives.
+pub(crate) fn without_oom_protection() -> &'static [&'static str] {
+    static IS_PROTECTED: LazyLock<bool> = LazyLock::new(|| {
+        std::fs::read_to_string("/proc/self/oom_score_adj").is_ok_and(|score| score.starts_with('-'))
+    });
+    if *IS_PROTECTED { &USUAL_OOM_SCORE } else { &[] }
+}
+
+/// A command whose program is killed when the thread that starts it ends. It inherits nothing that
+/// systemd meant for the service alone.
 pub(crate) fn command(name: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new("setpriv");
+    for variable in supervisor::VARIABLES {
+        command.env_remove(variable);
+    }
     command
         .args(SETPRIV_ARGUMENTS)
+        .args(without_oom_protection())
         .arg(name)
         .env("PATH", search_path())
         .env("LC_ALL", "C")
@@ -192,8 +210,8 @@ struct RunningProgram {
 
 impl RunningProgram {
     fn start(command: &mut Command) -> Result<Self, Problem> {
-        let words: Vec<_> =
-            command.get_args().skip(SETPRIV_ARGUMENTS.len()).take(2).map(OsStr::to_string_lossy).collect();
+        let before = SETPRIV_ARGUMENTS.len() + without_oom_protection().len();
+        let words: Vec<_> = command.get_args().skip(before).take(2).map(OsStr::to_string_lossy).collect();
         let name = words.join(" ");
         let started =
             memory_file().and_then(|(errors, theirs)| Ok((command.stderr(theirs).spawn()?, errors)));
@@ -244,4 +262,20 @@ fn bytes_of(mut file: &File) -> Vec<u8> {
     // Reading a file in memory cannot fail.
     let _ = file.rewind().and_then(|()| file.take(MAX_OUTPUT).read_to_end(&mut bytes));
     bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_program_inherits_neither_the_score_for_the_oom_killer_nor_the_way_to_systemd() {
+        // Lowering a score needs a capability, so a raised one stands in for the service's.
+        let mut cat = command("choom");
+        cat.args(["-n", "1000", "--"]).args(USUAL_OOM_SCORE).args(["cat", "/proc/self/oom_score_adj"]);
+        assert_eq!(run(&mut cat, &CallContext::default()).unwrap(), "0\n");
+        for name in supervisor::VARIABLES {
+            assert!(cat.get_envs().any(|variable| variable == (OsStr::new(name), None)), "{name}");
+        }
+    }
 }

@@ -98,6 +98,7 @@ use crate::problem::IoContext;
 use crate::qemu::{self, Qemu};
 use crate::records::held;
 use crate::stores::Pools;
+use crate::supervisor::Pulse;
 use crate::user::User;
 
 /// The most open connections. A host needs a few, and one long-lived connection for each job.
@@ -170,6 +171,7 @@ struct Activity {
 /// Runs the engine service in `directory`, for a host that runs as `user`. A service that already
 /// runs there is ended first. The process must exit when this function returns.
 pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Problem> {
+    let pulse = Pulse::start().doing("start a thread")?;
     let directory = folder::prepare(directory, user)?;
     let _lock = folder::take_over(&directory)?;
     let (places, leases) = (InstanceDirs::new(&directory), Arc::new(Leases::open(&directory)?));
@@ -230,6 +232,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     spawn_background(&service, |service| service.filters.watch())?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
     while lifetime == Lifetime::Endless || !service.is_idle() {
+        pulse.beat();
         service.accept(&listener);
     }
     tracing::info!("the engine service is idle, and ends");

@@ -62,6 +62,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use config::{Config, ConsoleSecurity, LOCAL_TOKEN};
 use consensus::core::Role;
+use engines::supervisor::Pulse;
 use log_format::ids::HostId;
 use node::{HostPicture, Input};
 use tokio::runtime::Runtime;
@@ -111,6 +112,7 @@ pub fn run(
     // Caught before the start, which may take long: it would end the process.
     let hangups = Hangups::listen(&tokio)?;
     let reloader = Reloader::new(config);
+    let pulse = Pulse::start().context("start the thread that feeds the watchdog")?;
     supervisor::status("reading the log");
     let company = company.map(|company| tokio.spawn(company));
     let mut host = Host::start(config, &tokio, &workers, urgent, files)?;
@@ -123,10 +125,11 @@ pub fn run(
     announce(&console, &host.server)?;
     supervisor::ready(&console);
     tracing::info!(host = %config.host, name = config.name, "serves");
-    let ended = tokio.block_on(host.wait_for_end(hangups, &workers, |host| {
+    let ended = tokio.block_on(host.wait_for_end(hangups, &workers, &pulse, |host| {
         reopen_log();
         reloader.reload(host);
     }));
+    pulse.excuse();
     let stopped = host.stop(tokio);
     workers.end();
     stopped.and(ended)
@@ -173,13 +176,16 @@ fn do_job(arguments: &[String]) -> anyhow::Result<()> {
 }
 
 impl Host {
-    /// Waits for a signal, or for a thread that must not end.
+    /// Waits for a signal, or for a thread that must not end. The pulse beats while both this
+    /// loop and that of the node turn.
     async fn wait_for_end(
         &mut self,
         mut hangups: Hangups,
         workers: &Workers,
+        pulse: &Pulse,
         reload: impl Fn(&Self),
     ) -> anyhow::Result<()> {
+        pulse.beat();
         let mut check = tokio::time::interval(CHECK_EVERY);
         let mut free = tokio::time::interval(FREE_EVERY);
         free.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -198,6 +204,9 @@ impl Host {
                     if workers.have_ended() {
                         bail!("the launcher of workers has ended");
                     }
+                    if self.handle.state.has_turned.swap(false, Ordering::Relaxed) {
+                        pulse.beat();
+                    }
                 }
             }
         }
@@ -205,10 +214,10 @@ impl Host {
 
     /// Another host that could lead, if this one does.
     fn heir(&self) -> Option<HostId> {
-        let picture = self.handle.picture();
-        let picture = picture.as_ref().filter(|picture| picture.leader == Some(picture.host))?;
+        let picture = self.handle.picture().clone().filter(|picture| picture.leader == Some(picture.host))?;
+        let views = self.handle.views();
         let is_heir = |host: &&HostPicture| host.host != picture.host && host.role == Some(Role::Follower);
-        picture.hosts.iter().find(is_heir).map(|host| host.host)
+        picture.hosts.iter().filter(is_heir).map(|host| host.host).find(|host| !views.hosts.is_witness(*host))
     }
 
     /// Hands leadership to a host that answers, so that a planned stop costs the others no

@@ -87,6 +87,7 @@ impl RunningContainer {
         let Self { container, .. } = self;
         let mut command = shell_without_inherited_state();
         command.env_clear().env("PATH", program::search_path()).env(OWNER_VARIABLE, &container.place.name);
+        command.args(program::without_oom_protection());
         // `setsid` keeps the command away from any terminal that the service has.
         command.arg("setsid");
         let [input, output, errors] = match streams {

@@ -2,6 +2,7 @@
 //! It does no input or output itself, and waits only for its inbox and its timers.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -111,6 +112,7 @@ impl Driver {
             let advance = |shown: &mut LogIndex| std::mem::replace(shown, applied) != applied;
             self.outlets.host.state.applied.send_if_modified(advance);
             self.reply();
+            self.outlets.host.state.has_turned.store(true, Ordering::Relaxed);
             if stop {
                 return Ok(());
             }

@@ -198,6 +198,7 @@ fn a_late_address_is_awaited_and_a_missing_optional_one_is_named() {
 
 #[test]
 fn a_start_that_folds_the_log_asks_systemd_for_more_time() {
+    const ALIVE: &str = "WATCHDOG=1";
     let mut cluster = Cluster::make(1);
     cluster.restart(0);
     cluster.wait_until_whole();
@@ -208,10 +209,15 @@ fn a_start_that_folds_the_log_asks_systemd_for_more_time() {
     let supervisor = UnixDatagram::bind(&socket).unwrap();
     supervisor.set_read_timeout(Some(DEADLINE)).unwrap();
     let mut serve = cluster.serve(0);
-    serve.env("NOTIFY_SOCKET", &socket);
+    serve.env("NOTIFY_SOCKET", &socket).env("WATCHDOG_USEC", "400000");
     cluster.restart_as(0, serve);
-    let [_, second] = [(); 2].map(|()| notification(&supervisor));
+    let next_news =
+        || std::iter::repeat_with(|| notification(&supervisor)).find(|said| said != ALIVE).unwrap();
+    let [_, second] = [(); 2].map(|()| next_news());
     assert!(second.starts_with("EXTEND_TIMEOUT_USEC=1800000000\nSTATUS=reading the log: entry "), "{second}");
+    while !next_news().starts_with("READY=1") {}
+    // Only the first signs can be those of the start: the others need turns of the node.
+    assert_eq!([(); 4].map(|()| notification(&supervisor)), [ALIVE; 4]);
 }
 
 fn notification(supervisor: &UnixDatagram) -> String {

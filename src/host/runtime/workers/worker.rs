@@ -45,7 +45,10 @@ pub(crate) struct Link {
 /// has replaced the file.
 pub(super) fn command(socket: OwnedFd) -> Command {
     let mut command = Command::new("/proc/self/exe");
-    command.arg0("palisade").arg(COMMAND).stdin(socket).stdout(Stdio::null()).env_remove("NOTIFY_SOCKET");
+    command.arg0("palisade").arg(COMMAND).stdin(socket).stdout(Stdio::null());
+    for variable in engines::supervisor::VARIABLES {
+        command.env_remove(variable);
+    }
     // The allocator returns freed memory only during later work, which an idle worker does not have.
     command.env("MIMALLOC_PURGE_DELAY", "0");
     command

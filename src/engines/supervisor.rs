@@ -1,0 +1,111 @@
+//! Speaks to systemd (sd_notify(3)), for the engine service and for a host. Without a supervisor it
+//! does nothing.
+
+use std::io;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, Weak};
+use std::thread;
+use std::time::Duration;
+
+/// What systemd tells a unit's main process. No child may inherit these.
+pub const VARIABLES: [&str; 3] = ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"];
+/// How many signs of life are sent within the unit's `WatchdogSec`.
+const SIGNS_PER_LIMIT: u32 = 4;
+
+/// The process starts or stops, which may take long.
+const EXCUSED: u8 = 0;
+/// The main loop has turned since the last sign of life.
+const TURNED: u8 = 1;
+const STILL: u8 = 2;
+
+/// Feeds systemd's watchdog while the main loop turns, and before its first turn. A thread does
+/// that, so that a supervisor which is slow to read never holds up the loop.
+#[derive(Debug, Default)]
+pub struct Pulse(Arc<AtomicU8>);
+
+impl Pulse {
+    /// Starts the thread, if systemd watches this process. It ends when the pulse is dropped.
+    pub fn start() -> io::Result<Self> {
+        let pulse = Self::default();
+        let [limit, pid] = ["WATCHDOG_USEC", "WATCHDOG_PID"].map(|name| std::env::var(name).ok());
+        if let Some(pause) = pause(limit.as_deref(), pid.as_deref(), std::process::id()) {
+            let state = Arc::downgrade(&pulse.0);
+            thread::Builder::new().name("pulse".to_owned()).spawn(move || feed(&state, pause))?;
+        }
+        Ok(pulse)
+    }
+
+    /// The main loop has turned. From now on it has to keep doing so.
+    pub fn beat(&self) {
+        self.0.store(TURNED, Ordering::Relaxed);
+    }
+
+    /// The main loop has ended in order. The unit's `TimeoutStopSec` limits what follows.
+    pub fn excuse(&self) {
+        self.0.store(EXCUSED, Ordering::Relaxed);
+    }
+}
+
+fn feed(state: &Weak<AtomicU8>, pause: Duration) {
+    while let Some(is_alive) = state.upgrade().map(|state| take_sign(&state)) {
+        if is_alive {
+            notify("WATCHDOG=1");
+        }
+        thread::sleep(pause);
+    }
+}
+
+fn take_sign(state: &AtomicU8) -> bool {
+    state.compare_exchange(TURNED, STILL, Ordering::Relaxed, Ordering::Relaxed) != Err(STILL)
+}
+
+/// The time between two signs of life; `None` if this process is not the watched one.
+fn pause(limit: Option<&str>, watched: Option<&str>, own: u32) -> Option<Duration> {
+    let limit = limit?.parse().ok().filter(|micros| 0 < *micros).map(Duration::from_micros)?;
+    watched.is_none_or(|watched| watched.parse() == Ok(own)).then(|| limit / SIGNS_PER_LIMIT)
+}
+
+/// Sends lines of `NAME=VALUE` to systemd.
+pub fn notify(state: &str) {
+    let Some(name) = std::env::var_os("NOTIFY_SOCKET") else { return };
+    let send = || -> io::Result<usize> {
+        let address = match name.as_bytes().strip_prefix(b"@") {
+            Some(name) => SocketAddr::from_abstract_name(name)?,
+            None => SocketAddr::from_pathname(&name)?,
+        };
+        UnixDatagram::unbound()?.send_to_addr(state.as_bytes(), &address)
+    };
+    if let Err(error) = send() {
+        tracing::warn!(%error, "cannot notify the service manager at NOTIFY_SOCKET");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_sign_of_life_needs_a_turn_except_in_a_start_and_a_stop() {
+        let pulse = Pulse::default();
+        let signs = || [(); 2].map(|()| take_sign(&pulse.0));
+        assert_eq!(signs(), [true, true]);
+        for _ in 0..2 {
+            pulse.beat();
+            assert_eq!(signs(), [true, false]);
+        }
+        pulse.excuse();
+        assert_eq!(signs(), [true, true]);
+    }
+
+    #[test]
+    fn only_the_watched_process_gives_signs() {
+        for watched in [None, Some("7")] {
+            assert_eq!(pause(Some("20000000"), watched, 7), Some(Duration::from_secs(5)));
+        }
+        assert_eq!(pause(Some("20000000"), Some("8"), 7), None);
+        assert_eq!([None, Some("0"), Some("soon")].map(|limit| pause(limit, None, 7)), [None; 3]);
+    }
+}
