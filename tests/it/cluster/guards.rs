@@ -53,6 +53,7 @@ fn a_witness_is_the_third_vote_and_never_has_the_authoritys_key() {
         let joined = join.args(["--token", &issue_token(&cluster, 0)]).args(options).output().unwrap();
         assert!(joined.status.success(), "{joined:?}");
         cluster.adopt(name);
+        cluster.configure(host, |text| text.replace("[console]\n", "[console]\nplain = true\n"));
         cluster.restart(host);
     }
     wait_until("all vote", || {
