@@ -9,7 +9,7 @@ use std::time::Duration;
 use log_format::ids::HostId;
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Shared;
 use super::connection::{self, Opened};
@@ -26,6 +26,9 @@ const MIN_DETOUR: Duration = Duration::from_secs(2);
 /// That time doubles up to this one while connections to the configured address last less. Each
 /// return to a network that flaps, or loses only large frames, costs a silence.
 const MAX_DETOUR: Duration = Duration::from_secs(60);
+/// The peer closes the old connection when it takes the new one, and that may be seen before its
+/// greeting. So long the greeting is awaited.
+const HANDOVER_TIME: Duration = Duration::from_millis(500);
 
 /// Interval for asking members that should dial this host and do not.
 const ASK_EVERY: Duration = Duration::from_secs(3);
@@ -94,13 +97,21 @@ impl Dialler<'_> {
         }
         self.first = 0;
         let mut detour = pin!(opened.serve(self.shared, true));
-        let back = tokio::select! {
-            biased;
-            back = self.reopen_configured() => back,
-            () = &mut detour => return true,
+        let (back, detour) = {
+            let mut reopening = pin!(self.reopen_configured());
+            tokio::select! {
+                back = &mut reopening => (Ok(back), Some(detour)),
+                () = &mut detour => (timeout(HANDOVER_TIME, reopening).await, None),
+            }
         };
+        let Ok(back) = back else { return true };
         tracing::info!(peer = %self.peer, "the configured address works again");
-        tokio::join!(self.serve_configured(back), detour);
+        let closing = async {
+            if let Some(detour) = detour {
+                detour.await;
+            }
+        };
+        tokio::join!(self.serve_configured(back), closing);
         true
     }
 
