@@ -6,6 +6,7 @@ use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
 use crate::EngineRequest;
+use crate::fencing::FencedServer;
 
 /// A change of leases. Its times are those of the machine's boot clock, so a request that comes
 /// late gives no extra time. Leases in none of its lists are unchanged.
@@ -23,6 +24,10 @@ pub struct LeaseGrant {
     pub released: Vec<VpsId>,
     /// The servers whose leases end now. One that has no lease gets an ended one.
     pub revoked: Vec<VpsId>,
+    /// The renewed servers whose leases their gateways renew, too. The end above does not apply to
+    /// their ports.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fenced: Vec<FencedServer>,
 }
 
 impl LeaseGrant {

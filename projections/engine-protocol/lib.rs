@@ -4,9 +4,11 @@
 //! starts again. The service validates all values, and refuses unknown JSON fields. A new field is
 //! omitted while it has its default value, so that an older service keeps working.
 
+mod alone;
 mod archives;
 pub mod audio;
 mod ceph_files;
+pub mod fencing;
 mod figures;
 mod isolation;
 mod lease;
@@ -31,6 +33,7 @@ use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub use self::alone::{AloneRequest, AloneResult, Startable, Tenure};
 pub use self::archives::{ArchiveRequest, ArchiveSession, HeldCopy, Holding};
 pub use self::ceph_files::{CephFlaw, check_ceph_pool, read_ceph_files};
 pub use self::figures::{BusiestProcesses, Counters};
@@ -401,6 +404,10 @@ pub enum EngineRequest {
     /// Removes the volume in this pool that a move within the host has left. The epoch is that of
     /// the move, and the server runs on. A repetition does nothing.
     DropVolume(Fence, String),
+    /// Gives the fence agent its orders. Answered by [`EngineResponse::Findings`].
+    Watch(fencing::Orders),
+    /// Prepares or starts servers without the cluster.
+    Alone(AloneRequest),
 }
 
 impl EngineRequest {
@@ -555,6 +562,12 @@ pub enum EngineResponse {
     Fenced(Vec<String>),
     /// What should be changed, each with its command.
     Advice(Vec<log_format::event::MissingPrerequisite>),
+    /// What the fence agent has found.
+    Findings(fencing::Findings),
+    /// The servers of other hosts that a person has started here, as they were known then.
+    Borrowed(Vec<Startable>),
+    /// The servers that start without the cluster.
+    Alone(Vec<AloneResult>),
 }
 
 /// A snapshot to be copied into another pool, mostly of another host.

@@ -13,6 +13,7 @@ mod checks;
 mod engine;
 mod flight;
 mod matrix;
+mod phones;
 mod plain;
 mod scenarios;
 pub mod sequences;
@@ -137,6 +138,7 @@ pub(crate) struct Site {
     prng: Prng,
     engines: BTreeMap<HostId, Engine>,
     ceph: Ceph,
+    phones: phones::Phones,
     shells: BTreeMap<HostId, Shell>,
     checks: Checks,
     /// People ask for things, orders fail, and servers and engine services end at random.
@@ -172,6 +174,7 @@ impl Site {
             prng,
             engines: hosts.iter().map(|host| (*host, Engine::new(*host, flaw))).collect(),
             ceph: Ceph::default(),
+            phones: phones::Phones::default(),
             shells: hosts.iter().map(|host| (*host, Shell::default())).collect(),
             checks: Checks::default(),
             is_rough: false,
@@ -189,7 +192,7 @@ impl Site {
         (self.is_rough, self.checks.spares_unwatched) = (true, true);
         self.is_unattended = self.prng.chance(400);
         for engine in self.engines.values_mut() {
-            engine.is_older = self.prng.chance(100);
+            engine.is_older = self.prng.chance(100) && !self.phones.has_agents;
         }
     }
 
@@ -229,6 +232,7 @@ impl Site {
                 self.serve(host, state, around);
             }
         }
+        self.pass_frames(around.now);
         for (_, host, report) in
             Vec::from_iter(self.late_reports.extract_if(.., |(due, ..)| *due <= around.now))
         {

@@ -7,12 +7,13 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use simulation::sequences::{
-    COMMANDS, Check, Excuse, Stored, draw, every_step, in_order, judge, judge_without_fence, shrink,
+    COMMANDS, Check, Excuse, Stored, draw, every_step, in_order, judge, judge_without_agents,
+    judge_without_fence, shrink,
 };
 
 #[test]
-fn the_eight_rules_hold_in_any_order_of_commands() {
-    for seed in 1..=7 {
+fn the_nine_rules_hold_in_any_order_of_commands() {
+    for seed in (1..=5).chain([302, 303]) {
         let steps = draw(seed);
         if let Some((check, detail)) = judge(&steps).findings.pop_first() {
             panic!("seed {seed}, {check:?}: {detail}\n{}", judge(&shrink(steps, check)).lines.join("\n"));
@@ -59,6 +60,14 @@ fn without_the_fence_of_ceph_a_former_host_writes_into_its_server() {
     let mut all = (1..20).map(|seed| in_order(&["share_pool", "create", "cut", "take_over", "heal"], seed));
     let steps = all.find(|steps| judge_without_fence(steps).findings.contains_key(&Check::ForeignWrite));
     assert_eq!(judge(&steps.expect("no foreign write is found")).findings, [].into());
+}
+
+#[test]
+fn without_fence_agents_a_fault_of_management_is_worse_than_plain_lxc() {
+    let kinds = ["start_agents", "connect_phones", "create", "set_defaults", "copy_now", "cut_management"];
+    let mut all = (1..20).map(|seed| in_order(&kinds, seed));
+    let steps = all.find(|steps| judge_without_agents(steps).findings.contains_key(&Check::WorseThanPlain));
+    assert_eq!(judge(&steps.expect("rule 9 holds without fence agents")).findings, [].into());
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it draws an identity")]
 
+mod alone;
 mod authority;
 pub mod hosts;
 mod membership;

@@ -21,7 +21,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DIR")]
     directory: PathBuf,
     /// The user that runs the host; only this user and root may give orders
-    #[arg(long, value_name = "NAME|UID", required_unless_present_any = ["stop_servers", "deadline_of"])]
+    #[arg(long, value_name = "NAME|UID", required_unless_present_any = ["stop_servers", "deadline_of", "fence_agent"])]
     user: Option<String>,
     /// End once no order has come for 15 s and no server with a lease runs
     #[arg(long)]
@@ -35,6 +35,9 @@ pub(super) struct Arguments {
     /// The port for `--deadline-of`
     #[arg(long, hide = true, requires = "deadline_of")]
     port: Option<String>,
+    /// Run the fence agent; the service does that
+    #[arg(long, hide = true, conflicts_with_all = ["user", "until_idle", "stop_servers", "deadline_of"])]
+    fence_agent: bool,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -46,6 +49,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         (Some(user), None) => {
             User::find(user).and_then(|user| engines::serve(&arguments.directory, user, lifetime))
         }
+        (None, None) if arguments.fence_agent => engines::run_fence_agent(&arguments.directory),
         (None, None) => engines::stop_servers(&arguments.directory),
     };
     ended.map_err(|problem: Problem| {

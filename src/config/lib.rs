@@ -33,7 +33,7 @@ use rustls_pki_types::ServerName;
 use thiserror::Error;
 
 pub use self::file::PortText;
-pub use self::validate::{load, parse};
+pub use self::validate::{engines_folder, load, parse};
 
 /// The token of this machine's command line.
 pub const LOCAL_TOKEN: &str = "local-token";

@@ -53,6 +53,20 @@ pub fn load(path: &Path) -> Result<Config, ConfigError> {
     parse(path, &text)
 }
 
+/// The engine service's folder, also from a file with mistakes in other lines.
+pub fn engines_folder(path: &Path) -> Result<PathBuf, ConfigError> {
+    load(path).map(|config| config.engines).or_else(|error| {
+        let text = crate::text_file::read_toml(path).unwrap_or_default();
+        let (whole, context) = (DeTable::parse_recoverable(&text).0, Context { path, text: &text });
+        let folder = |section, key| {
+            let value = whole.get_ref().get(section)?.get_ref().get(key)?.get_ref();
+            Some(context.resolve(Path::new(value.as_str()?)))
+        };
+        let beside = || Some(engines::Client::beside(&folder("host", "data")?).directory().to_owned());
+        folder("vps", "engines").or_else(beside).ok_or(error)
+    })
+}
+
 /// Validates the text of a configuration file; `path` gives the folder of relative paths and the
 /// errors their name.
 pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {

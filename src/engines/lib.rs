@@ -11,6 +11,7 @@ mod client;
 mod console;
 mod context;
 mod engine;
+mod fence_agent;
 mod files;
 pub mod fuzzing;
 mod guest;
@@ -36,6 +37,7 @@ mod volume;
 mod wire;
 
 pub use client::{Client, UNKNOWN_REQUEST};
+pub use fence_agent::run_fence_agent;
 pub use network::bridges::{BridgeView, Interface, Uplink, inspect_bridge};
 pub use network::sockets::listening_ports;
 pub use process::{boot_id, since_boot};

@@ -14,6 +14,7 @@ pub(crate) mod nat;
 pub(crate) mod netlink;
 mod nftables;
 pub(crate) mod ports;
+pub(crate) mod probe;
 pub(crate) mod resets;
 pub(crate) mod routing;
 pub(crate) mod sip;

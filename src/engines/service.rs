@@ -6,6 +6,7 @@
 //! ```
 
 mod agent;
+mod alone;
 mod archives;
 mod audio;
 mod busiest;
@@ -17,6 +18,7 @@ mod counters;
 mod deadlines;
 mod exec;
 mod fences;
+mod fencing;
 mod files;
 mod filters;
 mod fitness;
@@ -131,6 +133,8 @@ pub(crate) struct Service {
     fences: Fences,
     leases: Arc<Leases>,
     deadlines: Deadlines,
+    fence_agent: fencing::FenceAgent,
+    alone: alone::Alone,
     renewals: Renewals,
     shutdown: Shutdown,
     locks: ServerLocks,
@@ -185,6 +189,8 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         filters: Filters::new(&places),
         floods: Floods::open()?,
         deadlines: Deadlines::new(&places, &leases)?,
+        fence_agent: fencing::FenceAgent::open(&directory)?,
+        alone: alone::Alone::open(&directory),
         renewals: Renewals::default(),
         shutdown: Shutdown::open(&directory)?,
         places,
@@ -229,6 +235,8 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     spawn_background(&service, Service::watch_networks)?;
     spawn_background(&service, Service::watch_routing)?;
     spawn_background(&service, Service::watch_claims)?;
+    spawn_background(&service, Service::keep_fence_agent)?;
+    spawn_background(&service, Service::start_without_host)?;
     spawn_background(&service, |service| service.filters.watch())?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
     while lifetime == Lifetime::Endless || !service.is_idle() {
@@ -261,7 +269,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
         let stops: Vec<_> = all.iter().map(|place| scope.spawn(|| stop(place))).collect();
         stops.into_iter().filter_map(|stop| stop.join().ok()).collect()
     });
-    let stopped = stopped.and(Pools::disconnect_images(&directory));
+    let stopped = stopped.and(Pools::disconnect_images(&directory)).and(crate::fence_agent::end(&directory));
     // Remove NAT last, since a telephone system signs off from its carrier while it stops.
     let nat_removed = Nat::new(&directory, &places.tag).remove().and(Router::open(&places).remove());
     // A server that could not be stopped keeps its filter.

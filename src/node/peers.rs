@@ -13,6 +13,7 @@ use log_format::time::Timestamp;
 use projections::decide::{CommandBody, HostState, Model};
 use projections::host_status::{DiskState, HostStatus, Presence};
 use projections::plan::stalls::Progress;
+use projections::plan::watch::VANISHED_AFTER;
 
 use crate::panic_open::Switch;
 
@@ -217,10 +218,11 @@ impl Peers {
                 Some(HostState::Removed) | None => continue,
             };
             let quiet = now.monotonic.saturating_sub(peer.last_heard.unwrap_or(peer.known_since));
-            if is_active && INACTIVE_AFTER <= quiet {
+            let has_vanished = VANISHED_AFTER <= quiet && model.compute().has_vanished(host);
+            if is_active && (INACTIVE_AFTER <= quiet || has_vanished) {
                 due.push(CommandBody::MarkHostInactive { host, last_heard: now.wall.before(quiet) });
             }
-            if !is_active && quiet < BACK_WITHIN && BACK_PINGS <= peer.pings {
+            if !is_active && !has_vanished && quiet < BACK_WITHIN && BACK_PINGS <= peer.pings {
                 due.push(CommandBody::MarkHostActive { host });
             }
         }

@@ -567,5 +567,17 @@ events! {
         0x0c64 CertificateFailed(CertificateFailed), schema 1, Control, level 16;
         /// A host has put a certificate into a server, or has failed to.
         0x0c65 CertificateInstalled(CertificateInstalled), schema 1, Control, level 16;
+        /// A network is fenced by its gateway, or by a majority.
+        0x0c66 NetworkFenceSet(NetworkFenceSet), schema 1, Audit, level 17;
+        /// The cluster has a key for its frames on the phones' networks.
+        0x0c67 FenceKeySet(FenceKeySet), schema 1, Control, level 17;
+        /// A host has found something new on a guest's path to a network.
+        0x0c68 PathProbed(PathProbed), schema 1, Control, level 17;
+        /// The gateway begins or ceases to renew the leases of servers.
+        0x0c69 FenceStageSet(FenceStageSet), schema 1, Control, level 17;
+        /// Servers of a host that is not heard answer on the phones' network, or do not.
+        0x0c6a ServersAsked(ServersAsked), schema 1, Control, level 17;
+        /// A host that was alone has run a server from its recovery point.
+        0x0c6b VpsRanAlone(VpsRanAlone), schema 1, Audit, level 17;
     }
 }

@@ -59,6 +59,9 @@ pub enum Feature {
     RepositoryChecks,
     /// A server moves to a pool that a person names, also on its own host.
     MovesToPools,
+    /// Hosts probe the guests' networks, gateways renew leases, and a failover gives way to a source
+    /// that is back.
+    GatewayFencing,
 }
 
 impl Feature {
@@ -80,6 +83,7 @@ impl Feature {
             | Self::PhonesBack
             | Self::MovesToPools
             | Self::Defaults => 16,
+            Self::GatewayFencing => 17,
         };
         Level::new(first) <= level
     }

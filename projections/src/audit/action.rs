@@ -111,6 +111,8 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::PartitionUnblocked => ("partition.unblock", &[("source", "address")]),
         Kind::PartitionCountriesSet => ("partition.set-countries", &[("partition", "partition")]),
         Kind::NetworkOffered => ("network.offer", &[("network", "network")]),
+        Kind::NetworkFenceSet => ("network.fence", &[("network", "name")]),
+        Kind::VpsRanAlone => ("vps.run-alone", VPS),
         Kind::NetworkRoutingSet => ("network.route", &[("network", "name")]),
         Kind::ForwardSet => ("vps.forward", &[("vps", "vps")]),
         Kind::UnblockEnded | Kind::UsageRecorded => return None,
@@ -173,6 +175,10 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         | Kind::BridgeObserved
         | Kind::FaultObserved
         | Kind::AddressRouted
+        | Kind::FenceKeySet
+        | Kind::PathProbed
+        | Kind::FenceStageSet
+        | Kind::ServersAsked
         | Kind::NetworkClassified
         | Kind::SlotsReset => return None,
         Kind::PointMeasured | Kind::PointChecked | Kind::GuestSetupSealed | Kind::ImageUnpacked => {

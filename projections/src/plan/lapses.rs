@@ -65,7 +65,7 @@ impl Lapses {
                 && job
                     .vps()
                     .and_then(|id| compute.vps(id))
-                    .is_some_and(|vps| self.has_ended(compute, vps, leader))
+                    .is_some_and(|vps| !compute.needs_claims(vps) && self.has_ended(compute, vps, leader))
         };
         let lapsed = compute.open_jobs().filter(has_lapsed).map(|job| Report::Lapsed(job.id));
         // A failover begins only once it need not wait, so a host that returns sooner keeps its
@@ -73,10 +73,14 @@ impl Lapses {
         let is_due = |vps: &&Vps| {
             let has_waited = match compute.outage_of(vps) {
                 Some((Outage::Host, _)) => {
-                    (self.has_ended(compute, vps, leader) || self.is_unplugged(compute, vps, leader))
+                    self.is_off_network(compute, vps, leader)
                         && compute.awaited_until(vps.place.host).is_none_or(|end| end <= leader.log_now)
                 }
-                Some((Outage::Pool | Outage::Uplink, since)) => FAULT_SETTLES <= leader.log_now.since(since),
+                Some((Outage::Pool, since)) => FAULT_SETTLES <= leader.log_now.since(since),
+                // A switch or a router that returns does so for one host after the other.
+                Some((Outage::Uplink, since)) => {
+                    FAULT_SETTLES <= leader.log_now.since(since.max(compute.uplink_back_at()))
+                }
                 None => false,
             };
             has_waited && matches!(compute.failover_of(vps, leader.log_now), Some(Ok(_)))
@@ -86,6 +90,18 @@ impl Lapses {
         let down = compute.engine_hosts().filter(is_down);
         let failing = down.flat_map(|host| compute.servers_by_priority(host)).filter(is_due);
         lapsed.chain(failing.map(|vps| Report::FailOver(vps.id))).collect()
+    }
+
+    /// Only a silent server fails over if its gateway may renew its lease. Its takeover then claims it.
+    fn is_off_network(&self, compute: &Compute, vps: &Vps, leader: Leader) -> bool {
+        #[cfg(bug = "answering_server_fails_over")]
+        if log_format::planted::is_on("answering_server_fails_over") && compute.needs_claims(vps) {
+            return true;
+        }
+        match compute.needs_claims(vps) {
+            true => compute.unanswered_since(vps.id).is_some(),
+            false => self.has_ended(compute, vps, leader) || self.is_unplugged(compute, vps, leader),
+        }
     }
 
     fn has_ended(&self, compute: &Compute, vps: &Vps, leader: Leader) -> bool {

@@ -9,18 +9,21 @@
 //! stricter promise after the engine keeps it, and of a looser one before the engine uses it.
 
 mod grants;
+mod promises;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant};
-use log_format::event::{Absence, LeaseTerms, LeasesWaived, Problem, ProblemCode};
+use log_format::event::{Absence, FenceStage, LeaseTerms, LeasesWaived, Problem, ProblemCode};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 
 use self::grants::{ConfirmedReleases, Lists};
+pub use self::promises::Promised;
+pub(super) use self::promises::Promises;
 use super::reconciler::Effect;
-use crate::decide::{Compute, HostLeases, Report};
+use crate::decide::{Compute, FencingReport, HostLeases, Report};
 
 /// How often leases are renewed. Several renewals may fail before the shortest lease ends, so a
 /// short outage unplugs no server.
@@ -50,6 +53,8 @@ enum Phase {
     Resting,
     /// It waits for a majority, for which it asked at this time.
     Confirming(Duration),
+    /// It waits for the standbys' promises of so many seconds, for which it asked at this time.
+    Asking(Duration, u32),
     Granting(Sent),
 }
 
@@ -70,9 +75,11 @@ enum Purpose {
         seconds: u32,
         /// The waived servers that get a lease again.
         resumed: Vec<(VpsId, Timestamp)>,
+        /// The servers whose stage of fencing it completes.
+        staged: Vec<(VpsId, Timestamp)>,
     },
-    /// It only releases leases, which needs no majority.
-    Release,
+    /// It releases leases, or renews promised ones, which needs no majority.
+    Alone,
     /// It is the last one of this process.
     Last,
 }
@@ -225,6 +232,7 @@ impl Leases {
         let has_leases = || {
             let lists = self.lists(at);
             !lists.revoked.is_empty()
+                || !lists.staged.is_empty()
                 || !lists.renewed.is_empty()
                 || (at.compute.servers().any(|vps| vps.place.host == self.host)
                     && !self.releases.cover(&lists))
@@ -319,11 +327,11 @@ impl Leases {
             effects.push(Effect::Report(Report::Waive(std::mem::take(&mut lists.to_waive))));
         }
         let resumed = std::mem::take(&mut lists.resumed);
-        let purpose = Purpose::Renewal { asked, known, seconds, resumed };
-        self.send(at, lists.into_grant(begin + Duration::from_secs(promised.into())), purpose, effects);
+        let purpose = Purpose::Renewal { asked, known, seconds, resumed, staged: lists.staged.clone() };
+        self.send(at, lists.into_grant(begin, promised), purpose, effects);
     }
 
-    /// Without a majority no lease is renewed. Those that the log has waived are still released.
+    /// Without a majority only promises renew a lease. Those that the log has waived are still released.
     fn go_on_alone(&mut self, at: Situation<'_>, asked: Duration, effects: &mut Vec<Effect>) {
         let problem = Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
         self.note_outcome(asked, Err(problem));
@@ -334,9 +342,41 @@ impl Leases {
                 false => leaving.failed_attempts.saturating_add(1),
             };
         }
-        if self.inherited.is_some() && !lists.waived.is_empty() && self.absence() != Some(Absence::ShutDown) {
-            let grant = LeaseGrant { released: lists.waived, ..LeaseGrant::default() };
-            self.send(at, grant, Purpose::Release, effects);
+        let (terms, asked) =
+            (at.compute.leases_of(self.host).terms, promises::questions(at.compute, &lists.renewed));
+        let may_ask = self.owns_terms(at.compute) && self.leaving.is_none() && terms.absence.is_none();
+        let seconds = self.seconds(at).min(terms.seconds);
+        if may_ask && terms.unplugs && !asked.is_empty() {
+            self.phase = Phase::Asking(at.now, seconds);
+            effects.push(Effect::AskStandbys(seconds, asked));
+        } else {
+            self.grant_alone(at, (at.now, 0), &Promised::new(), effects);
+        }
+    }
+
+    /// The standbys have answered [`Effect::AskStandbys`], or the time for that is over.
+    pub fn promised(&mut self, at: Situation<'_>, promised: &Promised, effects: &mut Vec<Effect>) {
+        if let Phase::Asking(asked, seconds) = self.phase {
+            self.phase = Phase::Resting;
+            self.grant_alone(at, (asked, seconds), promised, effects);
+        }
+    }
+
+    fn grant_alone(
+        &mut self,
+        at: Situation<'_>,
+        (asked, seconds): (Duration, u32),
+        promised: &Promised,
+        effects: &mut Vec<Effect>,
+    ) {
+        let Lists { mut renewed, waived: released, .. } = self.lists(at);
+        renewed.retain(|(id, _)| promises::is_promised(at.compute, (self.host, *id), promised));
+        let has_news = !renewed.is_empty() || !released.is_empty();
+        if self.inherited.is_some() && has_news && self.absence() != Some(Absence::ShutDown) {
+            let until = asked + Duration::from_secs(seconds.into());
+            let until_millis = u64::try_from(until.as_millis()).unwrap_or(u64::MAX);
+            let grant = LeaseGrant { until_millis, renewed, released, ..LeaseGrant::default() };
+            self.send(at, grant, Purpose::Alone, effects);
         }
     }
 
@@ -355,7 +395,7 @@ impl Leases {
         match (reported, leaving.absence) {
             (Some(_), _) if Some(at.now) < leaving.next_grant => {}
             (Some((_, asked)), Absence::Stopped(seconds)) => {
-                let grant = lists().into_grant(asked + Duration::from_secs(seconds.into()));
+                let grant = lists().into_grant(asked, seconds);
                 self.send(at, grant, Purpose::Last, effects);
             }
             (None, _) if self.has_terms(at.compute) && leaving.failed_attempts < MAX_ATTEMPTS_TO_LEAVE => {
@@ -399,13 +439,20 @@ impl Leases {
                 if let EngineResponse::Leased { unplugs } = response { Some(*unplugs) } else { None };
         }
         match (purpose, answer) {
-            (Purpose::Release, _) => {}
+            (Purpose::Alone, _) => {}
             (Purpose::Last, answer) => {
                 self.leaving.iter_mut().for_each(|leaving| leaving.note_grant(answer.is_ok(), at.now));
             }
             (Purpose::Renewal { asked, .. }, Err(problem)) => self.note_outcome(asked, Err(problem)),
-            (Purpose::Renewal { asked, known, seconds, mut resumed }, Ok(_)) => {
+            (Purpose::Renewal { asked, known, seconds, mut resumed, mut staged }, Ok(_)) => {
                 self.unrenewed_since = None;
+                // A kernel that cannot unplug knows no gateway either.
+                let is_arming =
+                    |id| at.compute.fence_of(id).is_some_and(|own| own.stage == FenceStage::Arming);
+                staged.retain(|(id, _)| self.unplugs == Some(true) || !is_arming(*id));
+                if !staged.is_empty() {
+                    effects.push(Effect::Report(Report::Fencing(FencingReport::Staged(staged))));
+                }
                 resumed.truncate(LeasesWaived::MAX);
                 if !resumed.is_empty() {
                     self.spent.extend(resumed.iter().copied());

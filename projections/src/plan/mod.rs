@@ -1,5 +1,6 @@
 //! Plans: the wanted state of systems outside, for actuators to converge with.
 
+pub mod alone;
 mod batches;
 mod boot;
 pub mod firewall;
@@ -19,3 +20,4 @@ mod shared;
 pub mod site_request;
 pub mod stalls;
 pub mod state;
+pub mod watch;

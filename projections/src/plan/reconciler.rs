@@ -10,12 +10,12 @@ use std::mem::discriminant;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, Running};
-use log_format::event::{Absence, Condition, Problem, ProblemCode};
+use log_format::event::{Absence, Condition, Problem, ProblemCode, Step};
 use log_format::ids::{HostId, VpsId};
 
 use super::batches::{Batches, LONGEST_WAIT};
 use super::boot::Boot;
-use super::leases::{Leases, Situation};
+use super::leases::{Leases, Promised, Promises, Situation};
 use super::servers::{
     Action, ActionKey, PlannedAction, actions_after_removal, is_still_wanted, may_start, planned_actions,
 };
@@ -51,6 +51,9 @@ pub enum Effect {
     Report(Report),
     /// Ask the site with this name which servers it runs, and call [`Reconciler::site_answered`].
     AskSite(String),
+    /// Ask these hosts to call [`Reconciler::promise`] for so many seconds, and call
+    /// [`Leases::promised`].
+    AskStandbys(u32, Promised),
 }
 
 #[derive(Debug, Clone)]
@@ -73,6 +76,7 @@ pub struct Reconciler {
     boot: Boot,
     /// The host's leases.
     pub leases: Leases,
+    promises: Promises,
     /// It has at most one entry for each action that is planned, or was a moment ago.
     actions: BTreeMap<ActionKey, (PlannedAction, Stage)>,
     /// The revision of the state that was last planned for, and when the engine service was last
@@ -95,6 +99,7 @@ impl Reconciler {
             host,
             boot: Boot::new(now),
             leases: Leases::new(host),
+            promises: Promises::new(now),
             actions: BTreeMap::new(),
             observed: None,
             running: None,
@@ -151,6 +156,21 @@ impl Reconciler {
     /// A site runs these servers of this cluster; none if it does not answer.
     pub fn site_answered(&mut self, at: Situation<'_>, site: &str, taken_over: Vec<VpsId>) {
         self.boot.answered(site, taken_over, at.now);
+    }
+
+    /// Promises a host to take none of these servers over for so many seconds, and returns those
+    /// for which it does. A state that no majority has confirmed may lack a takeover that has ended.
+    pub fn promise(
+        &mut self,
+        at: Situation<'_>,
+        (holder, seconds): (HostId, u32),
+        servers: Vec<VpsId>,
+    ) -> Vec<VpsId> {
+        if self.leases.is_confirmed() {
+            self.promises.give(at, (holder, seconds), servers)
+        } else {
+            Vec::new()
+        }
     }
 
     /// Another host has said that this one was removed from the cluster. It runs no server any more.
@@ -282,6 +302,14 @@ impl Reconciler {
                 *stage = Stage::AwaitsRenewal(at.now);
             }
             let Stage::AwaitsRenewal(since) = *stage else { continue };
+            if let ActionKey::Step(job, Step::MakeVolume, _) = planned.name
+                && let Some(until) =
+                    at.compute.job(job).and_then(|job| self.promises.binding_until(at.compute, job))
+                && at.now < until
+            {
+                *stage = Stage::Waits(until);
+                continue;
+            }
             if self.boot.holds(planned, (at, self.leases.is_confirmed()), effects) {
                 // A renewal from before the wait may be over by its end.
                 *stage = Stage::AwaitsRenewal(at.now);

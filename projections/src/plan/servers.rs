@@ -317,12 +317,23 @@ fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAc
         && to.host == host
         && compute.may_lapse(job)
     {
+        // The watch reports when its claims have fenced the server.
+        if !is_forced && compute.needs_claims(compute.vps(job.vps()?)?) {
+            return None;
+        }
         let after =
             if *is_forced { Duration::ZERO } else { takeover_wait(compute, compute.vps(job.vps()?)?) };
         #[cfg(bug = "lease_not_awaited")]
         let after = if log_format::planted::is_on("lease_not_awaited") { Duration::ZERO } else { after };
         let lapsed = Report::Step { job: job.id, step, failures: 0, result: Ok(Output::Lapsed) };
         return Some(PlannedAction { after, ..PlannedAction::new(name, Action::Report(lapsed)) });
+    }
+    // A source that is back keeps its server, and the leader cancels the failover.
+    let gives_way = step == Step::Stop && compute.gives_way(job);
+    #[cfg(bug = "returning_source_loses")]
+    let gives_way = gives_way && !log_format::planted::is_on("returning_source_loses");
+    if gives_way && compute.may_lapse(job) {
+        return None;
     }
     if job.host() != host && compute.may_outwait_target(job) {
         // The machine runs at the target under a lease there, which is not renewed from now on.

@@ -27,7 +27,7 @@ pub const LACKS: [&str; 8] = [
 ];
 
 /// The kinds whose whole history is part of the state.
-const KEPT: [Kind; 45] = [
+const KEPT: [Kind; 46] = [
     Kind::AddressDenied,
     Kind::AddressAllowed,
     Kind::AddressDelisted,
@@ -68,6 +68,7 @@ const KEPT: [Kind; 45] = [
     Kind::NetworkServicesSet,
     Kind::NetworkPolicySet,
     Kind::NetworkRoutingSet,
+    Kind::NetworkFenceSet,
     Kind::NetworkOffered,
     Kind::QuotasSet,
     Kind::OverbookingSet,

@@ -71,6 +71,40 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 set.routing.on_move.as_deref().map(|hook| format!(", and has the hook {}", named(hook)));
             format!("The network {} {how}{}.", named(&set.name), hook.unwrap_or_default())
         }
+        ComputeEvent::NetworkFenceSet(set) => {
+            format!("The network {} is fenced by its {}.", named(&set.name), set.fence.name())
+        }
+        ComputeEvent::FenceKeySet(_) => "The cluster has a key for fencing by gateways.".to_owned(),
+        ComputeEvent::PathProbed(probed) => {
+            let found = match (probed.path.gateway, probed.path.filter) {
+                (None, _) => "gets no answer from the gateway",
+                (Some(_), Some(_)) => "drops the packets",
+                (Some(_), None) => "reaches the gateway",
+            };
+            format!("The host {} {found} of the network {}.", host(probed.host), named(&probed.network))
+        }
+        ComputeEvent::FenceStageSet(set) => {
+            format!(
+                "Fencing by the gateway is {} for {}.",
+                set.stage.name(),
+                counted(set.servers.len() as u64, "server")
+            )
+        }
+        ComputeEvent::ServersAsked(asked) => {
+            let does = match asked.answer {
+                Some(true) => "gets an answer from",
+                Some(false) => "gets no answer from",
+                None => "no longer asks for",
+            };
+            format!("The host {} {does} {}.", host(asked.host), counted(asked.servers.len() as u64, "server"))
+        }
+        ComputeEvent::VpsRanAlone(ran) => {
+            format!(
+                "The host {} has run {} alone, from a recovery point.",
+                host(ran.host),
+                named(&ran.subject.name)
+            )
+        }
         ComputeEvent::ForwardSet(set) => {
             let leads = if set.is_added { "leads" } else { "no longer leads" };
             format!("The forward {} of {} {leads} to {}.", set.forward, set.at, named(&set.subject.name))

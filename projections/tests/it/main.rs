@@ -12,6 +12,7 @@ mod acceptance;
 mod attacks;
 mod compute;
 mod explain;
+mod fence_agent;
 mod golden;
 mod lists;
 mod offices;

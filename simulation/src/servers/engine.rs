@@ -1,6 +1,7 @@
 //! An engine service with its stores. It answers as the real one does; a volume's contents are the
 //! number of writes to it.
 
+mod alone;
 mod ceph;
 mod images;
 mod store;
@@ -9,15 +10,18 @@ mod volumes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use engine_protocol::fencing::agent::Agent;
+use engine_protocol::fencing::{FencedServer, Gate};
 use engine_protocol::{
     ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, LeaseGrant, MigrationRequest, RunConfig,
-    Running, SharedRequest,
+    Running, SharedRequest, Startable,
 };
 use log_format::event::{
     EngineKind, HostCapabilities, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Template, Virtualization,
 };
 use log_format::ids::{Epoch, HostId, VpsId};
 
+pub(super) use self::alone::HOST_WAIT;
 use self::ceph::Client;
 pub(super) use self::ceph::{Ceph, SHARED};
 pub(super) use self::store::{Key, Store};
@@ -46,6 +50,14 @@ pub(super) struct Engine {
     /// The end of each lease, and the grace period within which the service then stops the server;
     /// `None`: the kernel unplugs it instead.
     leases: BTreeMap<VpsId, (Duration, Option<Duration>)>,
+    /// What the kernel knows of the servers that their gateway fences.
+    pub(super) gates: BTreeMap<VpsId, (FencedServer, Gate)>,
+    pub(super) agent: Agent,
+    /// What may start without the cluster, and what a person has started from a recovery point.
+    pub(super) startable: Vec<Startable>,
+    pub(super) borrowed: Vec<Startable>,
+    /// Whether it has booted and not heard of its host yet, and since when it waits.
+    pub(super) awaits_host: Option<Option<Duration>>,
     /// The newest grant since the boot.
     sequence: u64,
     /// A grant for whose answer no process waits, with its time of arrival.
@@ -89,6 +101,10 @@ impl Engine {
         self.back_at.is_none()
     }
 
+    pub(super) fn has_power(&self) -> bool {
+        self.back_at != Some(Duration::MAX)
+    }
+
     pub(super) fn kill(&mut self, until: Duration) {
         (self.back_at, self.life) = (self.back_at.max(Some(until)), self.life + 1);
         self.late.clear();
@@ -101,6 +117,7 @@ impl Engine {
         self.images.values_mut().for_each(|image| image.mounted_in = None);
         self.guests.clear();
         (self.sequence, self.is_shutting_down) = (0, false);
+        (self.gates, self.agent, self.awaits_host) = (BTreeMap::new(), Agent::default(), Some(None));
         self.leases.values_mut().for_each(|(end, _)| *end = Duration::ZERO);
     }
 
@@ -121,12 +138,16 @@ impl Engine {
         }
         if self.is_up() {
             self.drop_dead_images(ceph);
+            self.start_without_host(ceph, now);
         }
     }
 
     /// Whether a server runs, and the kernel passes its frames.
     pub(super) fn is_plugged_in(&self, vps: VpsId, now: Duration) -> bool {
-        let is_unplugged = matches!(self.leases.get(&vps), Some((end, None)) if *end <= now);
+        let is_unplugged = match self.gates.get(&vps) {
+            Some((_, gate)) => !gate.is_open(now),
+            None => matches!(self.leases.get(&vps), Some((end, None)) if *end <= now),
+        };
         self.guests.contains_key(&vps) && (!is_unplugged || self.flaw == Some(Flaw::NoWatchdog))
     }
 
@@ -162,6 +183,18 @@ impl Engine {
         let end = Duration::from_millis(grant.until_millis);
         self.leases.extend(grant.renewed.iter().map(|(vps, _)| (*vps, (end, None))));
         self.leases.extend(grant.revoked.iter().map(|vps| (*vps, (Duration::ZERO, None))));
+        let renewed = grant.renewed.iter().map(|(vps, _)| vps).chain(&grant.released).chain(&grant.revoked);
+        let before = BTreeMap::from_iter(renewed.filter_map(|vps| self.gates.remove_entry(vps)));
+        for fence in grant.fenced.iter().filter(|own| !grant.revoked.contains(&own.vps)) {
+            let Gate { epoch, renewed_at, claimed_at } =
+                before.get(&fence.vps).map(|own| own.1).unwrap_or_default();
+            let gate = Gate {
+                epoch: epoch.max(fence.epoch),
+                renewed_at: renewed_at.max(fence.confirmed_at),
+                claimed_at,
+            };
+            self.gates.insert(fence.vps, (fence.clone(), gate));
+        }
         Ok(EngineResponse::Leased { unplugs: true })
     }
 
@@ -212,6 +245,9 @@ impl Engine {
             EngineRequest::ReplaceVolume { fence, pool, point } => {
                 self.remove_replaced_volume(ceph, *fence, pool, *point)
             }
+            EngineRequest::Wipe(fence) if self.borrowed.iter().any(|own| own.fence.vps == fence.vps) => {
+                Err(problem(ProblemCode::Invalid))
+            }
             EngineRequest::Wipe(fence) | EngineRequest::Shared(SharedRequest::Detach(fence, _)) => {
                 self.pass_fence(*fence, true)?;
                 self.guests.remove(&fence.vps);
@@ -258,6 +294,8 @@ impl Engine {
             | EngineRequest::Capacity(_)
             | EngineRequest::Isolate(_)
             | EngineRequest::Route(_)
+            | EngineRequest::Watch(_)
+            | EngineRequest::Alone(_)
             | EngineRequest::AddImage { .. }
             | EngineRequest::DropSnapshot { .. }
             | EngineRequest::DropVolume(..)
@@ -308,6 +346,8 @@ impl Engine {
             | EngineRequest::Capacity(_)
             | EngineRequest::Isolate(_)
             | EngineRequest::Route(_)
+            | EngineRequest::Watch(_)
+            | EngineRequest::Alone(_)
             | EngineRequest::ShutDown
             | EngineRequest::Archive(_)
             | EngineRequest::Repository(..)
@@ -415,6 +455,7 @@ impl Engine {
 
     fn forget_ended_lease(&mut self, vps: VpsId, now: Duration) {
         self.leases.retain(|leased, (end, _)| *leased != vps || now < *end);
+        self.gates.retain(|fenced, _| self.leases.contains_key(fenced));
     }
 
     /// Pauses a machine for its target. Returns its writes.

@@ -5,15 +5,16 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
-use log_format::event::{Absence, Event, LEVEL, LevelRaised, Text};
+use log_format::event::{Absence, BridgeState, Event, LEVEL, LevelRaised, Text};
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
 use projections::decide::{
     Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Rejection, Report, decide,
 };
 use projections::plan::lapses::{Lapses, Leader};
+use projections::plan::watch::VANISHED_AFTER;
 
-use super::{Around, Flaw, LONG_LEASE_SECONDS, Request, SETTLED_WITHIN, STEP, Site, Work};
+use super::{Around, Flaw, LONG_LEASE_SECONDS, Request, SETTLED_WITHIN, STEP, Site, Work, users};
 use crate::check::{Checker, Violation, ensure};
 use crate::host::{address_of, first_hosts};
 use crate::prng::Prng;
@@ -21,7 +22,7 @@ use crate::trace::Echo;
 
 pub(super) const START: Timestamp = Timestamp::from_seconds(1_767_225_600);
 /// How long a host is silent before it is marked inactive, as in the product.
-pub(super) const INACTIVE_AFTER: Duration = Duration::from_secs(15);
+const INACTIVE_AFTER: Duration = Duration::from_secs(15);
 /// The length of the phase with faults.
 const ROUGH: Duration = Duration::from_secs(240);
 /// The longest absence of a host: longer than a job waits for a silent host.
@@ -41,6 +42,10 @@ pub(super) enum Blow {
     Service,
     /// The host runs, but reaches no other host.
     CutOff,
+    /// The same, and it does not reach the phones' network either.
+    Unplugged,
+    /// The host reaches the other two, and not the log's majority.
+    CutFromLog,
     /// The process is frozen.
     Pause,
     /// The process stops in order.
@@ -58,6 +63,9 @@ struct Follower {
     applied: usize,
     down_until: Duration,
     cut_until: Duration,
+    /// Until then it does not reach the other hosts, and the phones.
+    apart_until: Duration,
+    unplugged_until: Duration,
     /// The host applies nothing new until then, unless it has a majority confirm its state.
     lags_until: Duration,
     heard_at: Duration,
@@ -81,9 +89,23 @@ pub(super) struct Plain {
     leader: (Lapses, Duration),
 }
 
+/// How long a host is silent before the leader marks it inactive, as in the product.
+pub(super) fn inactive_after(state: &Compute, host: HostId) -> Duration {
+    if state.has_vanished(host) { VANISHED_AFTER } else { INACTIVE_AFTER }
+}
+
+/// Whether the hosts of a seed run fence agents.
+pub(super) fn has_agents(seed: u64) -> bool {
+    (300..600).contains(&(seed % 1_000))
+}
+
 /// Runs one seed of users and faults over a plain log. `echo` gets the last entries of a failure.
 pub fn run_servers(seed: u64, flaw: Option<Flaw>, echo: Option<Echo>) -> Result<Work, Violation> {
     let mut plain = Plain::new(seed, flaw)?;
+    if has_agents(seed) && !seed.is_multiple_of(4) {
+        plain.connect_phones()?;
+    }
+    plain.site.phones.has_agents = has_agents(seed);
     let result = plain.live();
     if let (Err(_), Some(mut echo)) = (&result, echo) {
         plain.tail().for_each(|line| echo(&line));
@@ -112,6 +134,31 @@ impl Plain {
         Ok(plain)
     }
 
+    /// Makes the network a switch of the administrator's, which the hosts probe.
+    pub(super) fn connect_phones(&mut self) -> Result<(), Violation> {
+        self.site.phones.has_agents = true;
+        if let Some(add) = users::network().filter(|_| self.state().networks().next().is_none()) {
+            self.ask(HostId::new(1), add)?;
+        }
+        let seen = self.state().networks().map(|network| (network.clone(), BridgeState::Other)).collect();
+        self.ask(HostId::new(1), ComputeCommand::Report(Report::Bridges(seen))).map(drop)
+    }
+
+    /// In a seed with fence agents, a cut has one of three kinds, and agents and router restart.
+    fn vary(&mut self, host: HostId, blow: Blow) -> Blow {
+        if !self.site.phones.has_agents {
+            return blow;
+        }
+        if self.prng.chance(150) {
+            self.site.phones.router_back_at = self.now + self.prng.up_to(LONGEST_ABSENCE) / 4;
+        }
+        if blow == Blow::Service && self.prng.chance(500) {
+            self.site.engines.entry(host).and_modify(|engine| engine.agent = Default::default());
+        }
+        let cuts = [Blow::CutOff, Blow::Unplugged, Blow::Unplugged, Blow::CutFromLog];
+        self.prng.pick(&cuts).copied().filter(|_| blow == Blow::CutOff).unwrap_or(blow)
+    }
+
     fn live(&mut self) -> Result<(), Violation> {
         self.site.roughen();
         let faults = 5 + self.prng.below(40);
@@ -126,6 +173,7 @@ impl Plain {
             if let Some(blow) = blow {
                 let absence = self.prng.between(Duration::ZERO, LONGEST_ABSENCE)
                     / if self.prng.chance(500) { 1 } else { 10 };
+                let blow = self.vary(host, blow);
                 self.strike(host, blow, absence);
             } else if self.prng.chance(50) {
                 let until = self.now + self.prng.between(Duration::ZERO, 8 * STEP);
@@ -154,7 +202,12 @@ impl Plain {
         let (until, Some(host)) = (self.now + absence, self.hosts.get_mut(&id)) else { return };
         match blow {
             Blow::Service => return self.site.kill_service(id, until),
-            Blow::CutOff => return host.cut_until = host.cut_until.max(until),
+            Blow::CutOff | Blow::Unplugged | Blow::CutFromLog => {
+                let longer = |end: Duration, applies: bool| if applies { end.max(until) } else { end };
+                host.apart_until = longer(host.apart_until, blow != Blow::CutFromLog);
+                host.unplugged_until = longer(host.unplugged_until, blow == Blow::Unplugged);
+                return host.cut_until = host.cut_until.max(until);
+            }
             Blow::Pause => return host.down_until = host.down_until.max(until),
             Blow::Stop | Blow::ShutDown => {
                 host.absence = Some(absence);
@@ -200,11 +253,13 @@ impl Plain {
         self.deliver()?;
         self.keep_house()?;
         let last = self.states.len() - 1;
+        let unplugged = self.hosts.iter().filter(|(_, host)| now < host.unplugged_until);
+        self.site.phones.without_uplink = unplugged.map(|(id, _)| *id).collect();
         let mut around = Around { now, states: BTreeMap::new(), cut: [].into() };
         for (id, host) in self.hosts.iter_mut().filter(|(_, host)| host.down_until <= now) {
             self.site.boot(*id);
             if now < host.cut_until {
-                let others = first_hosts(3).iter().filter(|other| *other != id);
+                let others = first_hosts(3).iter().filter(|other| *other != id && now < host.apart_until);
                 around.cut.extend(others.flat_map(|other| [(*id, *other), (*other, *id)]));
             } else {
                 host.heard_at = now;
@@ -252,7 +307,7 @@ impl Plain {
 
     fn keep_house(&mut self) -> Result<(), Violation> {
         for (host, heard_at) in self.hosts.iter().map(|(id, host)| (*id, host.heard_at)).collect::<Vec<_>>() {
-            let is_silent = heard_at + INACTIVE_AFTER <= self.now;
+            let is_silent = heard_at + inactive_after(self.state(), host) <= self.now;
             if self.site.model().host_is_active(host) == Some(is_silent) {
                 self.lead(match is_silent {
                     true => CommandBody::MarkHostInactive { host, last_heard: START.after(heard_at) },

@@ -47,6 +47,11 @@ const SCENARIOS: &[Scenario] = named![
     a_move_waits_for_a_gap_or_its_deadline,
     a_drain_empties_a_host_and_keeps_new_servers_off,
     copies_run_side_by_side_within_their_bound,
+    a_server_that_phones_reach_stays_whatever_happens_to_palisade,
+    ten_seconds_without_any_link_cause_no_failover_and_a_death_does,
+    a_server_is_back_after_its_router_without_a_majority,
+    a_source_that_is_back_keeps_its_server,
+    a_standby_renews_a_lease_and_keeps_its_promise,
 ];
 
 /// Runs every scenario, and then lets its cluster come to rest. Returns their number.
@@ -395,4 +400,74 @@ fn copies_run_side_by_side_within_their_bound(scene: &mut Scene) -> Checked {
         most = most.max(scene.plain.state().open_jobs().count());
     }
     expect(most == 4, &format!("four copies run at once, not {most}"))
+}
+
+impl Scene {
+    /// Lets the gateway fence the server, whose failover is automatic.
+    fn arm(&mut self) -> Checked {
+        self.choose(FailoverMode::Automatic, None)?;
+        self.plain.connect_phones()?;
+        let pbx = self.pbx;
+        self.until(|plain| plain.state().is_armed(pbx))
+    }
+
+    /// Lets so many seconds pass, in all of which the server is on the network at `HOME`.
+    fn expect_to_stay(&mut self, seconds: u64) -> Checked {
+        (0..seconds).try_for_each(|_| self.expect_after(1, Some(HOME)))
+    }
+}
+
+fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(scene: &mut Scene) -> Checked {
+    scene.arm()?;
+    for hosts in [&[HOME][..], &[HOME, STANDBY, VAULT]] {
+        for blow in [Blow::CutOff, Blow::Process, Blow::Service, Blow::Pause, Blow::Stop] {
+            hosts.iter().for_each(|host| scene.strike(*host, blow, 60));
+            scene.expect_to_stay(80)?;
+        }
+    }
+    Ok(())
+}
+
+fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(scene: &mut Scene) -> Checked {
+    scene.arm()?;
+    let before = scene.vps()?.condition.clone();
+    for seconds in 1..=10 {
+        scene.strike(HOME, Blow::Unplugged, seconds);
+        scene.expect_after(seconds + 4, Some(HOME))?;
+        scene.expect_to_stay(10)?;
+    }
+    expect(scene.vps()?.condition == before, "the server has run all the time")?;
+    scene.strike(HOME, Blow::Unplugged, 30);
+    scene.expect_after(18, Some(STANDBY))
+}
+
+fn a_server_is_back_after_its_router_without_a_majority(scene: &mut Scene) -> Checked {
+    scene.arm()?;
+    [HOME, STANDBY, VAULT].into_iter().for_each(|host| scene.strike(host, Blow::CutOff, 60));
+    scene.plain.site.phones.router_back_at = scene.plain.now + Duration::from_secs(20);
+    scene.expect_after(19, None)?;
+    scene.expect_after(5, Some(HOME))
+}
+
+fn a_source_that_is_back_keeps_its_server(scene: &mut Scene) -> Checked {
+    scene.choose(FailoverMode::Automatic, None)?;
+    let (pbx, before) = (scene.pbx, scene.vps()?.condition.clone());
+    let has_begun =
+        |plain: &Plain| plain.state().open_jobs().any(|job| job.vps() == Some(pbx) && job.is_failover());
+    for _ in 0..30 {
+        if !has_begun(&scene.plain) {
+            scene.strike(HOME, Blow::Service, 2);
+            scene.pass(1)?;
+        }
+    }
+    expect(has_begun(&scene.plain), "a failover begins")?;
+    scene.expect_after(20, Some(HOME))?;
+    expect(scene.vps()?.condition == before, "the server has run all the time")
+}
+
+fn a_standby_renews_a_lease_and_keeps_its_promise(scene: &mut Scene) -> Checked {
+    scene.strike(HOME, Blow::CutFromLog, 90);
+    scene.expect_to_stay(40)?;
+    scene.take_over(STANDBY)?;
+    scene.expect_after(20, Some(STANDBY))
 }

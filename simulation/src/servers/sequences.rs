@@ -3,7 +3,7 @@
 //! written. See docs/internals/testing/sequences.md.
 //!
 //! ```text
-//!  seed ──> steps ──> World = source + site + repository ──> eight rules, after every half second
+//!  seed ──> steps ──> World = source + site + repository ──> nine rules, after every half second
 //!             ^                                                  │
 //!             └────────────── leave steps out while it fails ────┘
 //! ```
@@ -13,6 +13,7 @@ mod cluster;
 mod commands;
 mod copies;
 mod excuses;
+mod fencing;
 mod hosts;
 mod link;
 mod messages;
@@ -35,7 +36,7 @@ pub use self::steps::{Step, draw, every_step, in_order};
 pub use self::stored::Stored;
 use self::world::World;
 
-/// A check of one of the eight rules.
+/// A check of one of the nine rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Check {
     /// A server's newest write is on no disk any more.
@@ -88,6 +89,12 @@ pub enum Check {
     OffUntold,
     /// A host's death has other effects than `readiness` has said.
     ForecastWrong,
+    /// A server is off the network, although its host, its pool and its path to the phones are well.
+    WorseThanPlain,
+    /// Such a server fails over, and loses its last writes.
+    NeedlessFailover,
+    /// A server fails over to a host that no phone reaches.
+    FailoverToNowhere,
 }
 
 impl Check {
@@ -106,6 +113,7 @@ impl Check {
             Self::StaysOff | Self::DeadEnd | Self::NoFailover | Self::MovedByCeph => 6,
             Self::OffUntold => 7,
             Self::ForecastWrong => 8,
+            Self::WorseThanPlain | Self::NeedlessFailover | Self::FailoverToNowhere => 9,
         }
     }
 }
@@ -134,7 +142,7 @@ impl Verdict {
     }
 }
 
-/// Plays a sequence, and checks the eight rules.
+/// Plays a sequence, and checks the nine rules.
 pub fn judge(steps: &[Step]) -> Verdict {
     play(World::new(), steps)
 }
@@ -143,6 +151,13 @@ pub fn judge(steps: &[Step]) -> Verdict {
 pub fn judge_without_fence(steps: &[Step]) -> Verdict {
     let mut world = World::new();
     world.source.site.ceph.has_no_fence = true;
+    play(world, steps)
+}
+
+/// The control for rule 9: the same with hosts that run no fence agent, as those of 0.2.0.
+pub fn judge_without_agents(steps: &[Step]) -> Verdict {
+    let mut world = World::new();
+    world.judge.plain.is_released_version = true;
     play(world, steps)
 }
 

@@ -8,9 +8,11 @@ use engine_protocol::EngineRequest;
 use log_format::event::{Absence, ProblemCode};
 use log_format::ids::HostId;
 use projections::decide::{Compute, ComputeCommand, Report};
-use projections::plan::leases::Situation;
+use projections::plan::alone;
+use projections::plan::leases::{Promised, Situation};
 use projections::plan::reconciler::{Effect, Reconciler};
 use projections::plan::servers::ActionKey;
+use projections::plan::watch::Watch;
 
 use super::engine::problem;
 use super::flight::{Flight, Flown};
@@ -49,6 +51,9 @@ pub(super) struct Shell {
     survey_due: Option<Duration>,
     /// Why the process stops, and when it ends at the latest.
     leaving: Option<(Absence, Duration)>,
+    watch: Option<Watch>,
+    /// The revision of the state whose servers the engine service may start alone.
+    prepared: Option<u64>,
 }
 
 /// Where a host is in an action.
@@ -130,13 +135,14 @@ impl Site {
         let mut process = Process { host, shell, reconciler, at, effects: Vec::new() };
         self.take_answers(&mut process, around);
         self.report_survey(&mut process);
+        self.watch_and_prepare(&mut process, around);
         for _ in 0..MAX_ROUNDS {
             process.reconciler.advance(at, &mut process.effects);
             if process.effects.is_empty() {
                 break;
             }
             for effect in std::mem::take(&mut process.effects) {
-                self.carry_out(&mut process, effect);
+                self.carry_out(&mut process, effect, around);
             }
         }
         let Process { mut shell, reconciler, .. } = process;
@@ -210,7 +216,50 @@ impl Site {
         }
     }
 
-    fn carry_out(&mut self, process: &mut Process<'_>, effect: Effect) {
+    /// What the product's tasks for the fence agent and for starts without the cluster do.
+    fn watch_and_prepare(&mut self, Process { host, shell, at, .. }: &mut Process<'_>, around: &Around<'_>) {
+        let is_unheard =
+            |other: &&HostId| !around.states.contains_key(other) || around.cut.contains(&(**other, *host));
+        let unheard = Vec::from_iter(self.engines.keys().filter(is_unheard).copied());
+        let Some(engine) = self.engines.get_mut(host) else { return };
+        engine.awaits_host = None;
+        if !self.phones.has_agents {
+            return;
+        }
+        let (watch, mut found) = (shell.watch.get_or_insert(Watch::new(*host)), Default::default());
+        let orders = watch.orders(at.compute, &unheard, at.now);
+        if engine.is_up() {
+            engine.agent.order(&orders, at.now);
+            found = engine.agent.findings(at.now);
+            if shell.prepared.replace(at.compute.revision()) != Some(at.compute.revision()) {
+                engine.startable = alone::startable(at.compute, *host);
+                engine.borrowed.retain(|own| alone::report(at.compute, *host, own).is_some());
+            }
+            if self.outside.removed.contains(host) {
+                engine.startable.clear();
+            }
+        }
+        let deleted = engine.borrowed.iter().filter(|own| at.compute.vps(own.fence.vps).is_none());
+        deleted.for_each(|own| _ = engine.guests.remove(&own.fence.vps));
+        let ran =
+            Vec::from_iter(engine.borrowed.iter().filter_map(|own| alone::report(at.compute, *host, own)));
+        for report in watch.reports(at.compute, &orders, &found, at.now).into_iter().chain(ran) {
+            self.report(*host, report);
+        }
+    }
+
+    /// The promises of the standbys that a host reaches.
+    fn promises(&mut self, host: HostId, (seconds, asked): (u32, Promised), around: &Around<'_>) -> Promised {
+        let promise = |(standby, servers)| {
+            let compute = around.states.get(&standby).filter(|_| !around.cut.contains(&(host, standby)))?;
+            let at = Situation { compute, lease_seconds: 0, now: around.now };
+            let reconciler = self.shells.get_mut(&standby)?.reconciler.as_mut()?;
+            Some((standby, reconciler.promise(at, (host, seconds), servers)))
+        };
+        asked.into_iter().filter_map(promise).collect()
+    }
+
+    fn carry_out(&mut self, process: &mut Process<'_>, effect: Effect, around: &Around<'_>) {
         let Process { host, shell, reconciler, at, effects } = process;
         let Some(engine) = self.engines.get_mut(host) else { return };
         match effect {
@@ -222,6 +271,9 @@ impl Site {
                 shell.flights.remove(&name).into_iter().for_each(|flight| self.abandon(*host, flight))
             }
             Effect::AskSite(site) => drop(self.outside.questions.insert((*host, site), None)),
+            Effect::AskStandbys(seconds, asked) => {
+                reconciler.leases.promised(*at, &self.promises(*host, (seconds, asked), around), effects);
+            }
             Effect::Confirm => {
                 shell.confirming = Some(at.now);
                 self.requests.push((*host, Request::Confirm(at.now)));

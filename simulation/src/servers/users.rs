@@ -19,13 +19,16 @@ use crate::prng::Prng;
 const MOST_SERVERS: usize = 3;
 pub(super) const DATASET: &str = "vault";
 
+/// The router of the phones' network.
+pub(super) const GATEWAY: std::net::IpAddr = std::net::IpAddr::V4(std::net::Ipv4Addr::new(10, 1, 0, 1));
+
 pub(super) fn network() -> Option<ComputeCommand> {
     Some(ComputeCommand::add_plain_network(VpsNetwork {
         name: "lan".to_owned(),
         partition: SYSTEM.to_owned(),
         range: "10.1.0.0/28".parse().ok()?,
         bridge: "br0".to_owned(),
-        gateway: [10, 1, 0, 1].into(),
+        gateway: GATEWAY,
         has_decoys: false,
     }))
 }

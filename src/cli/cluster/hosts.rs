@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 
-use super::membership;
+use super::{alone, membership};
 use crate::Failure;
 use crate::compute::{List, balance, drain, figures, host_usage};
 
@@ -12,6 +12,8 @@ pub enum Command {
     List(List),
     /// Show a host: the health of its servers, its load, its pools, and what happens if it dies
     Show(figures::OfHost),
+    /// Start this host's virtual servers without a majority, also while Palisade itself does not run
+    RunAlone(alone::Arguments),
     #[command(flatten)]
     Upkeep(Upkeep),
 }
@@ -40,6 +42,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(arguments) => host_usage::list(arguments),
         Command::Show(arguments) => host_usage::show(arguments),
+        Command::RunAlone(arguments) => alone::run(arguments),
         Command::Upkeep(command) => upkeep(command),
     }
 }

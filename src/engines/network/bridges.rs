@@ -208,7 +208,8 @@ impl<'a> HostNetwork<'a> {
         if self.addresses.iter().any(|own| own.net.addr() == self.gateway && !is_elsewhere(own)) {
             return Some(Uplink::Up);
         }
-        let others = self.ports(bridge).filter(|port| !ports::is_server_port(port));
+        let others =
+            self.ports(bridge).filter(|port| !ports::is_server_port(port) && !ports::is_probe_port(port));
         Some(
             others
                 .map(|port| port.has_carrier)

@@ -1,37 +1,76 @@
 //! The deadline of a port: an eBPF classifier on its ingress and egress drops every frame from then
-//! on. The port's filters keep the program and its map in the kernel, so both outlive the process
+//! on. The port's filters keep the program and its maps in the kernel, so both outlive the process
 //! that loaded them. docs/internals/ports.md gives the reasons.
+
+mod gates;
 
 use std::io;
 use std::os::fd::AsFd;
 use std::thread;
 use std::time::Duration;
 
-use aya::maps::{HashMap, MapData};
-use aya::programs::ProgramFd;
-use aya::{EbpfLoader, include_bytes_aligned};
+use aya::maps::{HashMap, Map, MapData};
+use aya::programs::{ProgramFd, loaded_programs};
+use aya::{EbpfLoader, Pod, include_bytes_aligned};
+use engine_protocol::fencing::FencedServer;
 use log_format::event::Problem;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use serde::{Deserialize, Serialize};
 
-use super::classifier::{self, Existing, Slot};
+pub(crate) use self::gates::network_number;
+use super::classifier::{self, Existing, LoadError, Slot};
 use super::sip::private_link;
 use crate::problem::{IoContext, failed, missing};
 
 /// `palisade_lease.c`, compiled; empty if the build had no clang.
 const OBJECT: &[u8] = include_bytes_aligned!(concat!(env!("OUT_DIR"), "/palisade_lease.o"));
-const PROGRAM: &str = "palisade_lease";
-const MAP: &str = "deadlines";
+const PROGRAMS: [&str; 2] = ["palisade_lease", "palisade_probe"];
+const MAPS: [&str; 5] = ["deadlines", "fences", "gateways", "kept", "seen"];
 /// The interface index of `lo` in every network namespace.
 const LOOPBACK: u32 = 1;
 /// The classifier comes before the filters for a machine's questions.
-const SLOT: Slot = Slot { name: PROGRAM, priority: 1 };
+const SLOT: Slot = Slot { name: PROGRAMS[0], priority: 1 };
+const PROBE_SLOT: Slot = Slot { name: PROGRAMS[1], priority: 1 };
+/// The flag of linux/bpf.h with which an entry that exists stays as it is.
+const BPF_NOEXIST: u64 = 1;
 
-/// A loaded classifier with its map. Ports are named by their interface index.
+/// When the kernel unplugs a server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Deadline {
+    /// The end of its lease, by the boot clock.
+    pub(crate) end: Duration,
+    /// If its gateway fences it, this applies instead.
+    pub(crate) fence: Option<FencedServer>,
+}
+
+/// The numbers under which other processes find a classifier, during one boot.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KernelIds {
+    /// The hash of the compiled program, since another version may have other maps.
+    object: String,
+    programs: [u32; 2],
+    maps: [u32; 5],
+}
+
+/// A loaded classifier with its maps. Ports are named by their interface index.
 pub(crate) struct Classifier {
-    program: ProgramFd,
+    ids: KernelIds,
+    programs: [ProgramFd; 2],
     deadlines: HashMap<MapData, u32, u64>,
+    fences: HashMap<MapData, u32, gates::FenceWords>,
+    gateways: HashMap<MapData, u64, [u64; 3]>,
+    kept: HashMap<MapData, [u64; 2], [u64; 2]>,
+    seen: HashMap<MapData, [u64; 2], [u64; 2]>,
     /// The nanoseconds by which a time namespace puts this process's boot clock ahead.
     clock_offset: i128,
+}
+
+fn object_hash() -> String {
+    blake3::hash(OBJECT).to_hex().to_string()
+}
+
+fn map_with<K: Pod, V: Pod>(id: u32) -> Result<HashMap<MapData, K, V>, LoadError> {
+    Ok(Map::HashMap(MapData::from_id(id)?).try_into()?)
 }
 
 impl Classifier {
@@ -40,15 +79,49 @@ impl Classifier {
             return Err(missing("this binary was built without clang, and so has no classifier for leases"));
         }
         let loaded = classifier::with_locked_memory(|| {
-            let mut loaded = EbpfLoader::new().map_max_entries(MAP, max_ports).load(OBJECT)?;
-            Ok((
-                classifier::load_program(&mut loaded, PROGRAM)?,
-                loaded.take_map(MAP).ok_or(MAP)?.try_into()?,
-            ))
+            let mut loader = EbpfLoader::new();
+            MAPS.into_iter().for_each(|name| _ = loader.map_max_entries(name, max_ports));
+            let mut loaded = loader.load(OBJECT)?;
+            let [lease, probe] = PROGRAMS.map(|name| classifier::load_program(&mut loaded, name));
+            let mut ids = KernelIds { object: object_hash(), programs: [0; 2], maps: [0; 5] };
+            for (id, name) in ids.programs.iter_mut().zip(PROGRAMS) {
+                *id = loaded.program(name).ok_or(name)?.info()?.id();
+            }
+            for (id, name) in ids.maps.iter_mut().zip(MAPS) {
+                let Some(Map::HashMap(map)) = loaded.map(name) else { return Err(name.into()) };
+                *id = map.info()?.id();
+            }
+            Self::with(ids, [lease?, probe?])
         });
-        let (program, deadlines) =
-            loaded.map_err(|error| failed(format!("cannot load the classifier for leases: {error}")))?;
-        Ok(Self { program, deadlines, clock_offset: classifier::clock_offset("boottime") })
+        loaded.map_err(|error| failed(format!("cannot load the classifier for leases: {error}")))
+    }
+
+    /// The classifier that another process of this version has loaded, if it is still there.
+    pub(crate) fn find(ids: &KernelIds) -> Option<Self> {
+        let program = |id| loaded_programs().flatten().find(|own| own.id() == id)?.fd().ok();
+        let [lease, probe] = ids.programs.map(program);
+        let lease = lease.filter(|_| ids.object == object_hash())?;
+        // Only a probe port keeps the second program in the kernel.
+        let probe = probe.or_else(|| Self::load(1).ok()?.programs.into_iter().next_back())?;
+        Self::with(ids.clone(), [lease, probe]).ok()
+    }
+
+    fn with(ids: KernelIds, programs: [ProgramFd; 2]) -> Result<Self, LoadError> {
+        let [deadlines, fences, gateways, kept, seen] = ids.maps;
+        Ok(Self {
+            ids,
+            programs,
+            deadlines: map_with(deadlines)?,
+            fences: map_with(fences)?,
+            gateways: map_with(gateways)?,
+            kept: map_with(kept)?,
+            seen: map_with(seen)?,
+            clock_offset: classifier::clock_offset("boottime"),
+        })
+    }
+
+    pub(crate) const fn ids(&self) -> &KernelIds {
+        &self.ids
     }
 
     /// Fails unless this kernel can attach the classifier. It is tried in a new network namespace.
@@ -62,20 +135,49 @@ impl Classifier {
         thread::scope(|scope| scope.spawn(inside).join()).unwrap_or_else(|_| Err(failed("a thread failed")))
     }
 
-    /// Sets a port's deadline, by the boot clock. After a failure the port passes nothing.
-    pub(crate) fn set(&mut self, port: u32, deadline: Duration) -> io::Result<()> {
-        let nanos = deadline.as_nanos().cast_signed().saturating_sub(self.clock_offset);
-        let outcome = self.deadlines.insert(port, u64::try_from(nanos).unwrap_or_default(), 0);
-        outcome.inspect_err(|_| self.forget(port)).map_err(io::Error::other)
+    fn kernel_time(&self, time: Duration) -> u64 {
+        u64::try_from(time.as_nanos().cast_signed().saturating_sub(self.clock_offset)).unwrap_or_default()
+    }
+
+    /// Sets a port's deadline. After a failure the port passes nothing.
+    pub(crate) fn set(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
+        // The end comes first, since it applies as soon as the fence has gone.
+        let outcome =
+            self.deadlines.insert(port, self.kernel_time(deadline.end), 0).map_err(io::Error::other);
+        let outcome = outcome.and_then(|()| match &deadline.fence {
+            Some(fence) => self.set_fence(port, fence, 0),
+            None if self.fences.get(&port, 0).is_ok() => self.fences.remove(&port).map_err(io::Error::other),
+            None => Ok(()),
+        });
+        outcome.inspect_err(|_| self.forget(port))
+    }
+
+    /// The same for a process beside the service. What the service has set is newer, and stays.
+    pub(crate) fn set_first(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
+        match (self.deadlines.insert(port, self.kernel_time(deadline.end), BPF_NOEXIST), &deadline.fence) {
+            (Err(error), _) => self.deadlines.get(&port, 0).map(drop).map_err(|_| io::Error::other(error)),
+            (Ok(()), Some(fence)) => self.set_fence(port, fence, BPF_NOEXIST).or(Ok(())),
+            (Ok(()), None) => Ok(()),
+        }
     }
 
     pub(crate) fn forget(&mut self, port: u32) {
-        let _had_no_deadline = self.deadlines.remove(&port);
+        let _had_no_deadline = (self.deadlines.remove(&port), self.fences.remove(&port));
+    }
+
+    /// The ports that have a deadline, whichever process has set it.
+    pub(crate) fn ports(&self) -> Vec<u32> {
+        self.deadlines.keys().map_while(Result::ok).collect()
     }
 
     /// Attaches the classifier to both directions of a port, which needs its deadline first.
     pub(crate) fn attach(&self, port: u32, existing: Existing) -> io::Result<()> {
-        SLOT.attach(port, [&self.program; 2], existing)
+        SLOT.attach(port, [&self.programs[0]; 2], existing)
+    }
+
+    /// Keeps the frames that guests have forged from a probe port.
+    pub(crate) fn guard_probe(&self, port: u32) -> io::Result<()> {
+        PROBE_SLOT.attach(port, [&self.programs[1]; 2], Existing::Replace)
     }
 }
 

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use log_format::event::{Capacity, Mac};
 
 use super::netlink;
-use super::ports::is_server_port;
+use super::ports::{is_probe_port, is_server_port};
 
 /// The addresses, sorted. If there are too many, those of the gateways are kept.
 pub(crate) fn taken(gateways: &[IpAddr]) -> io::Result<Vec<Mac>> {
@@ -15,7 +15,8 @@ pub(crate) fn taken(gateways: &[IpAddr]) -> io::Result<Vec<Mac>> {
     let neighbours = if gateways.is_empty() { Vec::new() } else { netlink::neighbours()? };
     let routers =
         neighbours.into_iter().filter(|(address, _)| gateways.contains(address)).map(|(_, mac)| mac);
-    let (ports, own): (Vec<_>, Vec<_>) = netlink::links()?.into_iter().partition(is_server_port);
+    let (ports, own): (Vec<_>, Vec<_>) =
+        netlink::links()?.into_iter().partition(|link| is_server_port(link) || is_probe_port(link));
     // A bridge without an address of its own borrows that of a port, which changes at each start.
     let borrowed: BTreeSet<_> = ports.iter().filter_map(|port| port.mac).collect();
     let own = own.iter().filter_map(|link| link.mac).filter(|mac| !borrowed.contains(mac));

@@ -14,6 +14,8 @@ use crate::problem::{IoContext, failed, missing, quoted};
 const TAP_NAME_FORMAT: (&str, usize) = ("vps", 12);
 /// The prefix of LXC's name for a veth interface, and how many random characters follow.
 const VETH_NAME_FORMAT: (&str, usize) = ("veth", 6);
+/// The prefix of a probe port's name, and how many random digits follow.
+pub(super) const PROBE_NAME_FORMAT: (&str, usize) = ("probe", 8);
 /// The highest first byte of a MAC address that is not multicast. LXC gives it to its ports.
 const HIGHEST_UNICAST_MAC_BYTE: u8 = 0xfe;
 /// The device group of the tunnels in bridges.
@@ -46,6 +48,12 @@ pub(crate) fn is_server_port(link: &Link) -> bool {
     (link.kind == "tun" && is_named(TAP_NAME_FORMAT)) || (link.kind == "veth" && is_named(VETH_NAME_FORMAT))
 }
 
+/// Whether this is the port from which the fence agent probes a network.
+pub(super) fn is_probe_port(link: &Link) -> bool {
+    link.kind == "veth"
+        && link.name.strip_prefix(PROBE_NAME_FORMAT.0).is_some_and(|rest| rest.len() == PROBE_NAME_FORMAT.1)
+}
+
 /// Whether this is the VXLAN device that joins a bridge with those of the other hosts.
 pub(super) fn is_tunnel(link: &Link) -> bool {
     link.kind == "vxlan" && link.group == TUNNEL_GROUP
@@ -53,7 +61,7 @@ pub(super) fn is_tunnel(link: &Link) -> bool {
 
 /// Whether Palisade has put this port into its bridge.
 pub(super) fn is_own(link: &Link) -> bool {
-    is_server_port(link) || is_tunnel(link)
+    is_server_port(link) || is_tunnel(link) || is_probe_port(link)
 }
 
 pub(crate) fn named<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {

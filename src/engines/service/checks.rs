@@ -8,6 +8,8 @@ mod setup;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use engine_protocol::AloneRequest;
+use engine_protocol::fencing::{MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders};
 use engine_protocol::{
     Ask, Contents, DeadConnection, EngineRequest, HiddenResets, LeaseGrant, NicConfig, Question, RunConfig,
 };
@@ -43,6 +45,10 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::HideResets(wanted) => check_hidden_resets(wanted),
         EngineRequest::Isolate(isolation) => ports::check_isolation(isolation),
         EngineRequest::Route(wanted) => routing::check(wanted),
+        EngineRequest::Watch(orders) => check_orders(orders),
+        EngineRequest::Alone(AloneRequest::Prepare { changed, .. }) => {
+            changed.iter().try_for_each(|own| check_definition(&own.definition))
+        }
         EngineRequest::Stop(_, seconds) => check_grace_period(*seconds),
         EngineRequest::SetMac(_, given) => check_mac(*given),
         EngineRequest::MakeVolume { contents: Contents::Image(path), .. }
@@ -66,6 +72,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         }
         // Pools, archives, repositories and moves check their own values; the others are numbers.
         EngineRequest::Version
+        | EngineRequest::Alone(AloneRequest::Run { .. } | AloneRequest::Borrowed)
         | EngineRequest::Archive(_)
         | EngineRequest::Shared(_)
         | EngineRequest::DropVolume(..)
@@ -112,6 +119,19 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
     check_time_zone(definition)?;
     ports::check_definition(definition)?;
     check_cards(definition)
+}
+
+fn check_orders(Orders { networks, watched, .. }: &Orders) -> Result<(), Problem> {
+    if networks.len() > MAX_PROBED_NETWORKS || watched.len() > MAX_WATCHED_SERVERS {
+        let most = format!("{MAX_PROBED_NETWORKS} networks and {MAX_WATCHED_SERVERS} servers");
+        return Err(invalid(format!("a fence agent watches at most {most}")));
+    }
+    match networks.iter().find(|own| !is_valid_name(&own.bridge, MAX_INTERFACE_NAME, "-_.")) {
+        Some(own) => {
+            Err(invalid(format!("{} is not the name of a bridge, such as br0", quoted(&own.bridge))))
+        }
+        None => Ok(()),
+    }
 }
 
 fn check_questions(questions: &[Question]) -> Result<(), Problem> {

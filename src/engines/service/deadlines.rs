@@ -1,8 +1,8 @@
 //! Keeps the deadlines of the ports in step with the leases.
 //!
 //! The script `port-up` gives a new port a classifier of its own, with the deadline that is on
-//! disk. The service replaces that with its own classifier, whose map it can change. A new service
-//! does the same, so it never has to find the map of an earlier one.
+//! disk. The service replaces that with its own classifier, whose maps it can change. A new service
+//! goes on with that of the last one, which has what gateways have renewed since.
 //!
 //! ```text
 //! port-up:   notes the port, then reads the deadline
@@ -22,7 +22,7 @@ use super::leases::{self, Expiry, Leases};
 use super::{InstanceDirs, guest};
 use crate::engine::InstanceDir;
 use crate::network::classifier::{Existing, has_gone};
-use crate::network::deadline::{self, Classifier};
+use crate::network::deadline::{self, Classifier, Deadline, KernelIds};
 use crate::network::filter::{self, PortFiles};
 use crate::network::netlink::{self, Link};
 use crate::network::ports;
@@ -33,6 +33,8 @@ use crate::records::{self, held};
 /// The file in a server's folder that makes `port-up` call [`set_port_deadline`]. Its lines are
 /// this program, the service's folder and the server's id.
 const HOOK_FILE: &str = "lease";
+/// The file in the service's folder with the boot's id, and the numbers of the service's classifier.
+const CLASSIFIER_FILE: &str = "classifier.json";
 /// The most ports with a deadline: many times those of a full host.
 const MAX_PORTS: u32 = 16_384;
 /// How long after a failure the classifier is not loaded again.
@@ -64,19 +66,27 @@ struct State {
 pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(), Problem> {
     let not_an_id = || invalid(format!("{} is not a server's id, which has 32 hex digits", quoted(server)));
     let vps = VpsId::parse(server).ok_or_else(not_an_id)?;
-    let Some(end) = leases::saved_deadline(directory, vps)? else { return Ok(()) };
+    let Some(deadline) = leases::saved_deadline(directory, vps)? else { return Ok(()) };
     let links = netlink::links().doing("list the host's interfaces")?;
     let found = ports::named(&links, port).filter(|link| ports::is_server_port(link));
     let port = found.ok_or_else(|| missing(format!("{} is not a server's port", quoted(port))))?.number;
-    let mut classifier = Classifier::load(1)?;
+    // Only the service's classifier knows what the gateway has renewed.
+    let shared = deadline.fence.as_ref().and_then(|_| saved_classifier(directory));
+    let mut classifier = shared.map_or_else(|| Classifier::load(1), Ok)?;
     // A classifier that the service has attached meanwhile has the newer deadline.
-    let attached = classifier.set(port, end).and_then(|()| classifier.attach(port, Existing::Keep));
+    let attached =
+        classifier.set_first(port, &deadline).and_then(|()| classifier.attach(port, Existing::Keep));
     attached.doing("give the port the deadline of its lease")?;
     // The service may have released the lease before the classifier was there.
     if leases::saved_deadline(directory, vps)?.is_none() {
         deadline::detach(port).doing("remove the deadline of a port")?;
     }
     Ok(())
+}
+
+fn saved_classifier(directory: &Path) -> Option<Classifier> {
+    let (boot, ids): (String, KernelIds) = records::read(&directory.join(CLASSIFIER_FILE)).ok()??;
+    Classifier::find(&Some(ids).filter(|_| leases::boot_id() == Ok(boot))?)
 }
 
 impl Deadlines {
@@ -90,7 +100,11 @@ impl Deadlines {
             places: places.clone(),
             leases: Arc::clone(leases),
             program: std::env::current_exe().doing("find this program")?,
-            state: Mutex::new(State { without_script, ..State::default() }),
+            state: Mutex::new(State {
+                without_script,
+                classifier: saved_classifier(&places.directory),
+                ..State::default()
+            }),
             writing: Mutex::default(),
         })
     }
@@ -100,6 +114,31 @@ impl Deadlines {
         let mut state = held(&self.state);
         state.without_script.retain(runs_without_script);
         if state.without_script.is_empty() && state.load() { Expiry::Unplug } else { Expiry::Stop }
+    }
+
+    /// The numbers under which the fence agent finds the classifier.
+    pub(super) fn classifier_ids(&self) -> Option<KernelIds> {
+        let mut state = held(&self.state);
+        state.load();
+        state.classifier.as_ref().map(|classifier| classifier.ids().clone())
+    }
+
+    /// Whether any port is fenced by its gateway.
+    pub(super) fn has_fenced_ports(&self) -> bool {
+        held(&self.state).classifier.as_ref().is_some_and(|classifier| !classifier.fenced_ports().is_empty())
+    }
+
+    /// Whether its gateway keeps a server on the network.
+    pub(super) fn is_kept_by_gateway(&self, vps: VpsId) -> bool {
+        let state = held(&self.state);
+        state.classifier.as_ref().filter(|_| self.leases.is_fenced(vps)).is_some_and(|classifier| {
+            // A new service attaches nothing before the first grant.
+            let known = state.attached.iter().find(|(_, own)| **own == vps).map(|(port, _)| vec![*port]);
+            let ports = known.unwrap_or_else(|| classifier.fenced_ports()).into_iter();
+            ports
+                .filter_map(|port| classifier.fenced_port(port))
+                .any(|own| own.vps == vps && own.gate.is_open(since_boot()))
+        })
     }
 
     /// Makes the kernel follow the leases. It writes no file.
@@ -114,20 +153,24 @@ impl Deadlines {
             return self.set_expired_ports_down(&wanted);
         };
         // The known ports go first, since the list of interfaces waits for a busy kernel.
-        attached.retain(|port, vps| wanted.get(vps).is_none_or(|end| classifier.set(*port, *end).is_ok()));
+        attached.retain(|port, vps| wanted.get(vps).is_none_or(|end| classifier.set(*port, end).is_ok()));
+        // A port that `port-up` adds after this is not taken for one that has gone.
+        let known = classifier.ports();
         let links = netlink::links().doing("list the host's interfaces")?;
         let present: BTreeSet<_> = links.iter().map(|link| link.number).collect();
         let is_done = |port: &u32, vps: &mut VpsId| {
             !present.contains(port) || (!wanted.contains_key(vps) && deadline::detach(*port).is_ok())
         };
         attached.extract_if(.., is_done).for_each(|(port, _)| classifier.forget(port));
+        known.into_iter().filter(|port| !present.contains(port)).for_each(|port| classifier.forget(port));
+        classifier.keep_fenced(|vps| wanted.get(&vps).is_some_and(|own| own.fence.is_some()));
         let mut outcome = Ok(());
         for (vps, end) in wanted {
             for port in ports_of(&self.places.of(vps), &links) {
                 if attached.contains_key(&port.number) {
                     continue;
                 }
-                let set = classifier.set(port.number, end);
+                let set = classifier.set(port.number, &end);
                 match set.and_then(|()| classifier.attach(port.number, Existing::Replace)) {
                     Ok(()) => drop(attached.insert(port.number, vps)),
                     Err(error) => {
@@ -141,9 +184,9 @@ impl Deadlines {
     }
 
     /// Stands in for a classifier that an earlier service could load, and this one cannot.
-    fn set_expired_ports_down(&self, wanted: &BTreeMap<VpsId, Duration>) -> Result<(), Problem> {
+    fn set_expired_ports_down(&self, wanted: &BTreeMap<VpsId, Deadline>) -> Result<(), Problem> {
         let links = netlink::links().doing("list the host's interfaces")?;
-        let expired = wanted.iter().filter(|(_, end)| **end <= since_boot());
+        let expired = wanted.iter().filter(|(_, own)| own.end <= since_boot());
         let found = expired.flat_map(|(vps, _)| ports_of(&self.places.of(*vps), &links));
         found.filter(|port| port.is_up).try_for_each(ports::unplug)
     }
@@ -169,7 +212,14 @@ impl Deadlines {
     pub(super) fn settle(&self) -> Result<(), Problem> {
         let places = self.places.all();
         let prepared = places.iter().try_for_each(|place| self.prepare(place));
-        self.follow().and(self.detach_released(&places)).and(prepared)
+        self.follow().and(self.detach_released(&places)).and(prepared).and(self.save_classifier())
+    }
+
+    fn save_classifier(&self) -> Result<(), Problem> {
+        let ids = held(&self.state).classifier.as_ref().map(|classifier| classifier.ids().clone());
+        let Some(ids) = ids else { return Ok(()) };
+        let text = serde_json::to_vec(&(leases::boot_id()?, ids)).doing("note the classifier")?;
+        records::provide(&self.places.directory.join(CLASSIFIER_FILE), &text)
     }
 
     /// Removes the classifiers of `port-up` and of earlier services where no lease needs them.
@@ -182,11 +232,8 @@ impl Deadlines {
             }
             for port in ports_of(place, &links) {
                 deadline::detach(port.number).doing("remove the deadline of a port")?;
-                if let (Some(_), Some(classifier)) =
-                    (state.attached.remove(&port.number), &mut state.classifier)
-                {
-                    classifier.forget(port.number);
-                }
+                state.attached.remove(&port.number);
+                state.classifier.iter_mut().for_each(|classifier| classifier.forget(port.number));
             }
         }
         Ok(())

@@ -71,17 +71,20 @@ fn check_ancestor(above: &Path, user: User) -> Result<(), Problem> {
 /// Ends the service that holds the folder's lock, and takes the lock. It is held for as long as the
 /// returned file is open.
 pub(super) fn take_over(directory: &Path) -> Result<File, Problem> {
+    take_lock(&directory.join("service.lock"), SIGTERM_TIMEOUT)
+}
+
+/// Ends the process that holds a lock, which may take so long before it is killed.
+pub(crate) fn take_lock(path: &Path, patience: Duration) -> Result<File, Problem> {
     umask(Mode::RWXG | Mode::RWXO);
-    let lock = File::create(directory.join("service.lock")).doing("open the service's lock")?;
+    let lock = File::create(path).doing("open the service's lock")?;
     let start = Instant::now();
     let is_ours = wait_for(OLD_SERVICE_EXIT_TIMEOUT, || {
         // An `fcntl` lock is used, since it reveals the holder's PID and children do not inherit
         // it.
         if let Ok(Some(Flock { pid: Some(holder), .. })) = fcntl_getlk(&lock, &FlockType::WriteLock.into()) {
-            let _ended = kill_process(
-                holder,
-                if start.elapsed() < SIGTERM_TIMEOUT { Signal::TERM } else { Signal::KILL },
-            );
+            let _ended =
+                kill_process(holder, if start.elapsed() < patience { Signal::TERM } else { Signal::KILL });
         }
         fcntl_lock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok()
     });

@@ -5,17 +5,19 @@
 //! without a lease. The expiry times change every few seconds and are not synced: they are times of
 //! the boot clock, and after a reboot every lease counts as expired.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::Duration;
 
+use engine_protocol::fencing::FencedServer;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
 use super::DEFAULT_GRACE_PERIOD;
+use crate::network::deadline::Deadline;
 use crate::problem::{IoContext, invalid};
 use crate::process::since_boot;
 use crate::records::{self, held};
@@ -53,11 +55,15 @@ pub(super) struct Change<'a> {
     pub(super) released: &'a [VpsId],
     pub(super) renewed: &'a [(VpsId, u32)],
     pub(super) revoked: &'a [VpsId],
+    /// The renewed servers whose leases their gateways renew, too.
+    pub(super) fenced: &'a [FencedServer],
 }
 
 #[derive(Clone, Default)]
 struct Table {
     leases: BTreeMap<VpsId, Lease>,
+    /// It has only servers with a lease whose end the kernel keeps.
+    fenced: BTreeMap<VpsId, FencedServer>,
     /// The highest sequence that was applied in this boot.
     sequence: Duration,
     /// Counts the changes that did more than extend leases.
@@ -80,6 +86,8 @@ struct ExpiryTimes {
     /// The servers with [`Expiry::Unplug`], sorted.
     #[serde(default)]
     unplugs: Vec<VpsId>,
+    #[serde(default)]
+    fenced: Vec<FencedServer>,
 }
 
 pub(super) fn boot_id() -> Result<String, Problem> {
@@ -87,10 +95,11 @@ pub(super) fn boot_id() -> Result<String, Problem> {
 }
 
 /// The deadline of a server's ports as it is on disk; `None` if they have none.
-pub(super) fn saved_deadline(directory: &Path, vps: VpsId) -> Result<Option<Duration>, Problem> {
+pub(super) fn saved_deadline(directory: &Path, vps: VpsId) -> Result<Option<Deadline>, Problem> {
     let times = ExpiryTimes::read(directory, &boot_id()?)?;
     let end = times.ends.iter().find_map(|(leased, end)| (*leased == vps).then_some(*end));
-    Ok(end.filter(|_| times.unplugs.contains(&vps)))
+    let fence = times.fenced.into_iter().find(|own| own.vps == vps);
+    Ok(end.filter(|_| times.unplugs.contains(&vps)).map(|end| Deadline { end, fence }))
 }
 
 impl ExpiryTimes {
@@ -101,6 +110,16 @@ impl ExpiryTimes {
 }
 
 impl Table {
+    fn fenced_after(&self, change: &Change<'_>) -> BTreeMap<VpsId, FencedServer> {
+        let (mut fenced, renewed) =
+            (self.fenced.clone(), BTreeSet::from_iter(change.renewed.iter().map(|own| own.0)));
+        change.released.iter().chain(&renewed).for_each(|vps| _ = fenced.remove(vps));
+        let is_kept = |own: &&FencedServer| change.expiry == Expiry::Unplug && renewed.contains(&own.vps);
+        fenced.extend(change.fenced.iter().filter(is_kept).map(|own| (own.vps, own.clone())));
+        change.revoked.iter().for_each(|vps| _ = fenced.remove(vps));
+        fenced
+    }
+
     fn apply(&mut self, change: &Change<'_>, now: Duration) -> Result<(), Problem> {
         if let Some(late) = change.sequence.filter(|sequence| *sequence < self.sequence) {
             let (late, last) = (late.as_nanos(), self.sequence.as_nanos());
@@ -125,8 +144,15 @@ impl Table {
             let new = leases.get(vps);
             new.is_some_and(|new| new.end >= old.end && (new.grace, new.expiry) == (old.grace, old.expiry))
         };
-        let is_extension = leases.len() == self.leases.len() && self.leases.iter().all(is_extended);
+        let fenced = self.fenced_after(change);
+        let ways = |all: &BTreeMap<VpsId, FencedServer>| {
+            Vec::from_iter(all.values().map(|own| (own.vps, own.network.clone(), own.address)))
+        };
+        let is_extension = leases.len() == self.leases.len()
+            && self.leases.iter().all(is_extended)
+            && ways(&fenced) == ways(&self.fenced);
         self.revision += u64::from(!is_extension);
+        self.fenced = fenced;
         (self.leases, self.sequence) = (leases, change.sequence.unwrap_or(self.sequence));
         Ok(())
     }
@@ -143,8 +169,10 @@ impl Leases {
             let expiry = times.unplugs.binary_search(&vps).map_or(Expiry::Stop, |_| Expiry::Unplug);
             (vps, Lease { end: ends.get(&vps).copied().unwrap_or_default(), grace, expiry })
         };
-        let table =
-            Table { leases: saved.iter().map(lease).collect(), sequence: times.sequence, revision: 0 };
+        let leases = BTreeMap::from_iter(saved.iter().map(lease));
+        let fenced = times.fenced.into_iter().filter(|own| leases.contains_key(&own.vps));
+        let fenced = fenced.map(|own| (own.vps, own)).collect();
+        let table = Table { leases, fenced, sequence: times.sequence, revision: 0 };
         Ok(Self {
             directory: directory.to_owned(),
             boot,
@@ -162,6 +190,7 @@ impl Leases {
     pub(super) fn end_all(&self) {
         let (mut table, now) = (held(&self.current), since_boot());
         table.leases.values_mut().for_each(|lease| lease.end = lease.end.min(now));
+        table.fenced.clear();
         (table.sequence, table.revision) = (now, table.revision + 1);
     }
 
@@ -171,6 +200,7 @@ impl Leases {
         let mut table = held(&self.current);
         if table.leases.get(&vps).is_some_and(|lease| lease.end <= since_boot()) {
             table.leases.remove(&vps);
+            table.fenced.remove(&vps);
             table.revision += 1;
         }
     }
@@ -182,13 +212,19 @@ impl Leases {
 
     pub(super) fn save(&self) -> Result<(), Problem> {
         let mut saved = held(&self.saved);
-        let Table { leases, sequence, .. } = held(&self.current).clone();
+        let Table { leases, fenced, sequence, .. } = held(&self.current).clone();
         let ends = leases.iter().map(|(vps, lease)| (*vps, lease.end)).collect();
         let unplugs = leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Unplug);
         let unplugs = unplugs.map(|(vps, _)| *vps).collect();
         records::replace_without_sync(
             &self.directory.join(EXPIRY_TIMES_FILE),
-            &ExpiryTimes { boot: self.boot.clone(), ends, sequence, unplugs },
+            &ExpiryTimes {
+                boot: self.boot.clone(),
+                ends,
+                sequence,
+                unplugs,
+                fenced: fenced.into_values().collect(),
+            },
         )?;
         let graces: Vec<_> = leases.iter().map(|(vps, lease)| (*vps, lease.grace)).collect();
         if graces != *saved {
@@ -220,10 +256,17 @@ impl Leases {
     }
 
     /// The servers that the kernel must unplug, each with the time for that.
-    pub(super) fn deadlines(&self) -> BTreeMap<VpsId, Duration> {
+    pub(super) fn deadlines(&self) -> BTreeMap<VpsId, Deadline> {
         let table = held(&self.current);
         let unplugs = table.leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Unplug);
-        unplugs.map(|(vps, lease)| (*vps, lease.end)).collect()
+        unplugs
+            .map(|(vps, lease)| (*vps, Deadline { end: lease.end, fence: table.fenced.get(vps).cloned() }))
+            .collect()
+    }
+
+    /// Whether its gateway renews a server's lease, too.
+    pub(super) fn is_fenced(&self, vps: VpsId) -> bool {
+        held(&self.current).fenced.contains_key(&vps)
     }
 
     pub(super) fn has_deadline(&self, vps: VpsId) -> bool {
@@ -252,7 +295,15 @@ mod tests {
 
     fn renewal(sequence: u64, end: u64) -> Change<'static> {
         let (sequence, end) = (Some(Duration::from_secs(sequence)), Duration::from_secs(end));
-        Change { sequence, end, expiry: Expiry::Unplug, released: &[], renewed: &[(ONE, 60)], revoked: &[] }
+        Change {
+            sequence,
+            end,
+            expiry: Expiry::Unplug,
+            released: &[],
+            renewed: &[(ONE, 60)],
+            revoked: &[],
+            fenced: &[],
+        }
     }
 
     #[test]

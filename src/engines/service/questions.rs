@@ -56,7 +56,7 @@ impl Service {
                     Some(container_target(run, card.as_ref(), port))
                 }
                 // No question passes the port of a machine that the kernel has unplugged.
-                (EngineKind::Qemu, _) if self.leases.allow_start(vps).is_err() => None,
+                (EngineKind::Qemu, _) if self.need_lease(vps).is_err() => None,
                 (EngineKind::Qemu, Ask::Sip { card: Some(card), port }) if card.bridge.is_some() => {
                     self.machine_target((vps, port), (run.id, card), (number, sender.clone()))
                 }

@@ -11,6 +11,7 @@ use log_format::ids::VpsId;
 use super::leases::{Change, Expiry};
 use super::locks::LockKind;
 use super::{Service, guest, spawn_background};
+use crate::network::deadline::Deadline;
 use crate::problem::invalid;
 use crate::process::{millis, since_boot};
 use crate::records::held;
@@ -40,14 +41,22 @@ impl Service {
         released: &[VpsId],
     ) -> Result<(), Problem> {
         let (end, expiry) = (since_boot() + length, Expiry::Stop);
-        self.change_leases(&Change { sequence: None, end, expiry, released, renewed, revoked: &[] })
+        self.change_leases(&Change {
+            sequence: None,
+            end,
+            expiry,
+            released,
+            renewed,
+            revoked: &[],
+            fenced: &[],
+        })
     }
 
     pub(super) fn lease_from(self: &Arc<Self>, grant: &LeaseGrant) -> Result<EngineResponse, Problem> {
-        let LeaseGrant { sequence, until_millis, renewed, released, revoked } = grant;
+        let LeaseGrant { sequence, until_millis, renewed, released, revoked, fenced } = grant;
         let (made, end, now) =
             (Duration::from_nanos(*sequence), Duration::from_millis(*until_millis), since_boot());
-        if made > now {
+        if fenced.iter().map(|own| own.confirmed_at).chain([made]).any(|time| time > now) {
             let now = now.as_nanos();
             return Err(invalid(format!(
                 "the sequence {sequence} is in the future; the boot clock shows {now} ns"
@@ -60,8 +69,37 @@ impl Service {
             )));
         }
         let expiry = self.deadlines.expiry();
-        self.change_leases(&Change { sequence: Some(made), end, expiry, released, renewed, revoked })?;
+        self.change_leases(&Change {
+            sequence: Some(made),
+            end,
+            expiry,
+            released,
+            renewed,
+            revoked,
+            fenced,
+        })?;
         Ok(EngineResponse::Leased { unplugs: expiry == Expiry::Unplug })
+    }
+
+    /// Lets these servers run without a lease, until the next grant.
+    pub(super) fn release_leases(self: &Arc<Self>, released: &[VpsId]) -> Result<(), Problem> {
+        let (now, expiry) = (since_boot(), Expiry::Stop);
+        self.change_leases(&Change {
+            sequence: None,
+            end: now,
+            expiry,
+            released,
+            renewed: &[],
+            revoked: &[],
+            fenced: &[],
+        })
+    }
+
+    /// Fails if the end of a running server's lease keeps it off the network.
+    pub(super) fn need_lease(&self, vps: VpsId) -> Result<(), Problem> {
+        self.leases
+            .allow_start(vps)
+            .or_else(|ended| self.deadlines.is_kept_by_gateway(vps).then_some(()).ok_or(ended))
     }
 
     fn change_leases(self: &Arc<Self>, change: &Change<'_>) -> Result<(), Problem> {
@@ -71,8 +109,8 @@ impl Service {
         let now = since_boot();
         self.forget_leases_of_wiped_servers(change);
         let saved = self.save_leases();
-        let is_back = |(vps, end): (VpsId, Duration)| {
-            (end <= now && self.leases.allow_start(vps).is_ok()).then_some(vps)
+        let is_back = |(vps, before): (VpsId, Deadline)| {
+            (before.end <= now && self.leases.allow_start(vps).is_ok()).then_some(vps)
         };
         self.announce_all(&Vec::from_iter(before.into_iter().filter_map(is_back)));
         followed.and(saved)

@@ -33,6 +33,11 @@ impl Service {
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         checks::request(&request)?;
+        if let EngineRequest::Wipe(fence) = request {
+            self.alone.allow_wipe(fence.vps)?;
+        } else if request == EngineRequest::Survey {
+            self.alone.note_host();
+        }
         self.name_image(&mut request);
         self.dispatch(request, context)
     }
@@ -47,6 +52,8 @@ impl Service {
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
             EngineRequest::Survey => Ok(survey(())),
+            EngineRequest::Watch(orders) => self.watch(orders).map(EngineResponse::Findings),
+            EngineRequest::Alone(request) => self.execute_alone_request(request),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
             EngineRequest::Vitals => Ok(EngineResponse::Vitals(self.vitals())),
             EngineRequest::Audio(servers) => Ok(EngineResponse::Audio(self.audio(&servers))),

@@ -2,6 +2,7 @@
 //! the transfers to and from other hosts.
 
 mod actions;
+pub(crate) mod alone;
 pub(crate) mod bridges;
 pub(crate) mod certificates;
 mod customer_sessions;
@@ -19,5 +20,7 @@ pub(crate) mod routing;
 mod sessions;
 pub(crate) mod sip_reports;
 pub(crate) mod sites;
+mod standbys;
 pub(crate) mod state_backup;
 pub(crate) mod tasks;
+pub(crate) mod watch;

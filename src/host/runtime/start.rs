@@ -27,6 +27,7 @@ use tokio::sync::watch;
 
 use super::api_backend::ApiBackend;
 use super::clocks::Clocks;
+use super::compute::alone::AloneTask;
 use super::compute::bridges::BridgeTask;
 use super::compute::certificates::console::ConsoleCertificateTask;
 use super::compute::certificates::guests::GuestCertificateTask;
@@ -41,6 +42,7 @@ use super::compute::sip_reports::SipReportTask;
 use super::compute::sites::{SiteDesk, SiteTask};
 use super::compute::state_backup::StateBackupTask;
 use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
+use super::compute::watch::WatchTask;
 use super::driver::{self, Outlets};
 use super::figures::handover::HandoverTask;
 use super::figures::reports::FigureReports;
@@ -384,6 +386,8 @@ impl Startup<'_> {
         self.start_task(LeaseTask(engines()));
         self.start_task(ReconcilerTask::new(engines()));
         self.start_task(BridgeTask(engines()));
+        self.start_task(WatchTask::new(engines()));
+        self.start_task(AloneTask::new(engines()));
         self.start_task(IsolationTask::new(engines()));
         self.start_task(RoutingTask::new(engines()));
         self.start_task(LostSnapshotCheckTask(engines()));

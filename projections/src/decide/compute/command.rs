@@ -5,6 +5,7 @@
 mod batch;
 mod calls;
 mod certificate;
+mod fencing;
 mod partition;
 mod remote;
 mod routing;
@@ -25,6 +26,7 @@ use serde::{Deserialize, Serialize};
 pub use self::batch::BatchCommand;
 pub use self::calls::{RecordedSystem, RetentionChange};
 pub use self::certificate::CertificateCommand;
+pub use self::fencing::FencingReport;
 pub use self::partition::{DescriptionChange, NetworkOffer, PartitionCommand, UsageReport};
 pub use self::remote::{
     FoundCopy, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,
@@ -313,6 +315,8 @@ pub enum Report {
     LastCopies,
     /// A hook has run on the reporting host.
     Hook(engine_protocol::HookResult),
+    /// A report about fencing by gateways.
+    Fencing(FencingReport),
 }
 
 /// A command about virtual servers.

@@ -116,6 +116,7 @@ fn dispatch_routing(rules: &Rules<'_>, asked: RoutingCommand) -> Decided {
             rules.add_network(network, services, policy, routing)
         }
         RoutingCommand::Change { name, spans, on_move } => rules.change_routing(&name, spans, on_move),
+        RoutingCommand::SetFence(name, fence) => rules.set_fence(&name, fence),
         RoutingCommand::AddForward(vps, forward, at) => rules.add_forward(vps, forward, at),
         RoutingCommand::RemoveForward(vps, protocol, ports) => rules.remove_forward(vps, protocol, ports),
     }

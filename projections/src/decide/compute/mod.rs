@@ -18,6 +18,7 @@ mod sites;
 mod state;
 mod values;
 
+pub use command::FencingReport;
 pub use command::{
     BatchCommand, CertificateCommand, DefaultsChange, DescriptionChange, NetworkOffer, NewRestore,
     NewRouting, PartitionCommand, RecordedSystem, RetentionChange, RoutineResult, RoutingCommand, Trusted,
@@ -43,10 +44,12 @@ pub use failover::automatic::{COLD_START_WAIT, FailoverHold, MAX_FAILOVERS_AN_HO
 pub use failover::drain::DrainState;
 pub use failover::faults::Outage;
 pub use failover::forecast::{Need, Survival};
+pub use failover::gateway::FenceGap;
 pub use failover::removal::HostTies;
 pub use jobs::batches::MAX_BATCH_SERVERS;
 pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use networks::following::{Follows, MoveWarning, Unreachable};
+pub use networks::paths::PathTrouble;
 pub use servers::certificates::{check_acme, plain_dns_name};
 pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
 pub use servers::shared::Recovery;
@@ -62,6 +65,7 @@ pub use state::copies::{Check, PointFacts};
 pub use state::defaults::{DEFAULT_BACKUPS, DEFAULT_COPIES, Safety};
 pub use state::failover::Drain;
 pub use state::failover::HostLeases;
+pub use state::fencing::ServerFence;
 pub use state::job::{Job, Run, RunState, StepResult, Tally};
 pub use state::networks::{Forwards, Holder};
 pub use state::partition_lists::{PartitionEntry, PartitionLists, Unblock};

@@ -7,6 +7,7 @@ pub(super) mod copies;
 pub(super) mod defaults;
 mod derived;
 pub(super) mod failover;
+pub(super) mod fencing;
 mod fold;
 pub(super) mod job;
 pub(super) mod networks;
@@ -276,6 +277,7 @@ pub struct Compute {
     /// The policies of the networks that have one, under the keys of `networks`.
     pub(super) policies: BTreeMap<String, NetworkPolicy>,
     pub(super) routes: Routes,
+    pub(super) fencing: fencing::Fencing,
     pub(super) certificates: certificates::Certificates,
     /// The quotas that the provider has set, by partition.
     pub(super) quotas: BTreeMap<String, BTreeMap<Resource, u64>>,
@@ -558,6 +560,7 @@ impl Compute {
             .chain(of_setups)
             .chain(of_repositories)
             .chain(of_sites)
+            .chain(self.fence_key().map(|sealed| sealed.key))
             .chain(self.certificates.secret_keys())
             .collect()
     }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine_protocol::LeaseGrant;
-use log_format::event::{Leftover, LeftoverKind, Step};
+use engine_protocol::fencing::FencedServer;
+use log_format::event::{FenceStage, Leftover, LeftoverKind, Step};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 
@@ -27,6 +28,10 @@ pub(super) struct Lists {
     pub(super) to_waive: Vec<VpsId>,
     /// The renewed servers whose waivers can end, each with the time of its waiver.
     pub(super) resumed: Vec<(VpsId, Timestamp)>,
+    /// The renewed servers whose gateways renew their leases, too.
+    fenced: Vec<FencedServer>,
+    /// The servers whose stage of fencing this grant completes, each with the time of that stage.
+    pub(super) staged: Vec<(VpsId, Timestamp)>,
 }
 
 impl Lists {
@@ -45,12 +50,15 @@ impl Lists {
         let may_have_longer = may_have_longer && !log_format::planted::is_on("long_lease_outlives_terms");
         for vps in compute.servers().filter(|vps| vps.place.host == host) {
             if compute.takeover_of(vps).is_some_and(Job::ends_lease) {
-                lists.revoked.extend(may_have_longer.then_some(vps.id));
+                lists.revoked.extend((may_have_longer && !compute.is_armed(vps.id)).then_some(vps.id));
+                continue;
             } else if seconds == 0 || !compute.is_leased(vps) {
                 lists.free.push(vps.id);
             } else {
                 lists.add_replicated(compute, vps, spent.get(&vps.id));
             }
+            let changing = compute.fence_of(vps.id).filter(|fence| fence.stage != FenceStage::Armed);
+            lists.staged.extend(changing.map(|fence| (vps.id, fence.since)));
         }
         // A machine that arrives live has a lease here before this host owns it.
         let arriving = || compute.open_jobs().filter(|job| job.may_have_arrived() && job.host() == host);
@@ -85,6 +93,16 @@ impl Lists {
             return self.waived.push(vps.id);
         }
         self.renewed.push((vps.id, vps.profile.grace_seconds));
+        let fence = compute.fence_of(vps.id).filter(|fence| fence.stage != FenceStage::Disarming);
+        #[cfg(bug = "gateway_renews_nothing")]
+        let fence = fence.filter(|_| !log_format::planted::is_on("gateway_renews_nothing"));
+        self.fenced.extend(fence.map(|fence| FencedServer {
+            vps: vps.id,
+            epoch: compute.settled_epoch(vps),
+            network: fence.network.clone(),
+            address: fence.address,
+            confirmed_at: Duration::ZERO,
+        }));
         if may_waive {
             self.to_waive.push(vps.id);
         } else {
@@ -96,10 +114,14 @@ impl Lists {
         [self.free.as_slice(), &self.waived].concat()
     }
 
-    pub(super) fn into_grant(self, until: Duration) -> LeaseGrant {
+    /// The grant of leases that count from `begin`.
+    pub(super) fn into_grant(mut self, begin: Duration, seconds: u32) -> LeaseGrant {
+        let until = begin + Duration::from_secs(seconds.into());
         let (until_millis, released) =
             (u64::try_from(until.as_millis()).unwrap_or(u64::MAX), self.released());
-        LeaseGrant { sequence: 0, until_millis, renewed: self.renewed, released, revoked: self.revoked }
+        self.fenced.iter_mut().for_each(|server| server.confirmed_at = begin);
+        let Self { renewed, revoked, fenced, .. } = self;
+        LeaseGrant { sequence: 0, until_millis, renewed, released, revoked, fenced }
     }
 }
 
@@ -139,7 +161,7 @@ mod tests {
         let release = &|| lists(vec![], vec![one]);
         let (other, renewal) = (&|| lists(vec![], vec![one, two]), &|| lists(vec![(two, 60)], vec![one]));
         let after = |all: &[&dyn Fn() -> Lists]| {
-            let grants = all.iter().map(|lists| lists().into_grant(Duration::ZERO));
+            let grants = all.iter().map(|lists| lists().into_grant(Duration::ZERO, 0));
             grants.fold(ConfirmedReleases::default(), |known, grant| known.after(&grant))
         };
         let certain = after(&[release, release, release]);

@@ -245,3 +245,21 @@ fn a_change_by_an_older_command_keeps_the_failover_settings() {
     cluster.grant(ComputeCommand::change_schedule(geo(3)));
     assert_eq!(cluster.state().plan("geo").unwrap().failover.mode, Automatic);
 }
+
+#[test]
+fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
+    for (holder, winner, loser) in [(ONE, TWO, ONE), (THREE, ONE, TWO)] {
+        let mut cluster = Cluster::protected(Automatic);
+        let (vps, pool) =
+            (cluster.pbx, cluster.state().replicas(cluster.vps("pbx")).next().unwrap().place.pool.clone());
+        cluster.lose(ONE);
+        cluster.report(THREE, Report::FailOver(vps));
+        let ran = Report::Fencing(projections::decide::FencingReport::RanAlone { vps, pool, holder });
+        assert_ne!(cluster.report(TWO, ran.clone()), []);
+        let left =
+            cluster.state().leftovers().filter(|(own, _)| !matches!(own.remains, LeftoverKind::Snapshot(_)));
+        let left = Vec::from_iter(left.map(|(own, _)| (own.place.host, own.remains.kept_as().is_some())));
+        assert_eq!((cluster.vps("pbx").place.host, left), (winner, vec![(loser, true)]));
+        assert_eq!(cluster.report(TWO, ran), []);
+    }
+}

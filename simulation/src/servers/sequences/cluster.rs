@@ -23,7 +23,7 @@ use projections::read::ReadModels;
 use crate::host::address_of;
 use crate::prng::Prng;
 use crate::servers::engine::{Engine, SHARED, Store, problem};
-use crate::servers::plain::{INACTIVE_AFTER, MOST_DECISIONS, START};
+use crate::servers::plain::{MOST_DECISIONS, START, inactive_after};
 use crate::servers::shell::Shell;
 use crate::servers::{Around, LEASE_SECONDS, Request, Site};
 
@@ -44,6 +44,8 @@ pub(super) struct Machine {
     pub(super) is_cut: bool,
     /// Whether the disk of its log hangs. It is then cut off, except that its pings arrive.
     pub(super) is_hung: bool,
+    /// Whether Palisade does not run there, and does not start at a boot. It is then cut off, too.
+    pub(super) is_crashed: bool,
     /// Its uplinks and pools that are broken.
     pub(super) faults: BTreeSet<HostFault>,
     pub(super) booted_at: Duration,
@@ -150,6 +152,7 @@ impl Cluster {
             power: Power::On,
             is_cut: false,
             is_hung: false,
+            is_crashed: false,
             faults: BTreeSet::new(),
             booted_at: now,
             connected_since: now,
@@ -184,9 +187,9 @@ impl Cluster {
     }
 
     pub(super) fn set_cut(&mut self, host: HostId, is_cut: bool) {
-        self.machines
-            .entry(host)
-            .and_modify(|own| (own.is_cut, own.is_hung, own.connected_since) = (is_cut, false, self.now));
+        self.machines.entry(host).and_modify(|own| {
+            (own.is_cut, own.is_hung, own.is_crashed, own.connected_since) = (is_cut, false, false, self.now);
+        });
         self.count_votes();
     }
 
@@ -206,8 +209,9 @@ impl Cluster {
     fn count_votes(&mut self) {
         let members = self.members();
         let voters = members.iter().take(if members.len() < 3 { 1 } else { members.len() });
-        let is_connected =
-            |own: &Machine| own.is_connected() || (members.len() == 1 && own.power == Power::On);
+        let is_connected = |own: &Machine| {
+            own.is_connected() || (members.len() == 1 && own.power == Power::On && !own.is_crashed)
+        };
         let (all, here) =
             (voters.clone().count(), voters.filter(|host| self.is(**host, is_connected)).count());
         self.leader = (all < 2 * here).then(|| self.leader.take().unwrap_or((Lapses::default(), self.now)));
@@ -247,11 +251,15 @@ impl Cluster {
         let stall = HostFault::Pool(SHARED.to_owned());
         let stalled = self.machines.iter().filter(|(_, own)| own.faults.contains(&stall));
         self.site.ceph.stalled = stalled.map(|(host, _)| *host).collect();
+        let has_no_uplink =
+            |own: &Machine| own.faults.iter().any(|fault| matches!(fault, HostFault::Uplink(_)));
+        self.site.phones.without_uplink =
+            self.machines.iter().filter(|(_, own)| has_no_uplink(own)).map(|(host, _)| *host).collect();
         self.report_faults();
         self.run_hooks();
         self.keep_house();
         let mut around = Around { now, states: BTreeMap::new(), cut: [].into() };
-        for (host, own) in self.machines.iter().filter(|(_, own)| own.power == Power::On) {
+        for (host, own) in self.machines.iter().filter(|(_, own)| own.power == Power::On && !own.is_crashed) {
             around.states.insert(*host, own.old_state.as_deref().unwrap_or(self.model.compute()));
             let others = self.machines.keys().filter(|_| own.in_majority_since.is_none());
             around.cut.extend(others.flat_map(|other| [(*host, *other), (*other, *host)]));
@@ -307,10 +315,15 @@ impl Cluster {
                 .faults_of(host)
                 .map(|(fault, _)| fault)
                 .filter(|fault| **fault != HostFault::Stalled);
-            let news = known
-                .chain(broken)
+            let is_uplink = |fault: &&HostFault| matches!(fault, HostFault::Uplink(_));
+            let others = known.chain(broken).filter(|fault| !is_uplink(fault));
+            let news = others
                 .filter_map(|fault| self.state().fault_news(host, fault.clone(), broken.contains(fault)));
-            for report in Vec::from_iter(news) {
+            let uplinks = self.state().networks().filter_map(|network| {
+                let lacks_carrier = broken.contains(&HostFault::Uplink(network.name.clone()));
+                self.state().uplink_news(host, network, Some(lacks_carrier))
+            });
+            for report in Vec::from_iter(uplinks.chain(news)) {
                 self.report_from(host, report);
             }
         }
@@ -334,7 +347,9 @@ impl Cluster {
             let (host, last_heard) = (*host, START.after(own.heard_at));
             marks.extend(match self.model.host_is_active(host) {
                 Some(false) if own.heard_at == now => Some(CommandBody::MarkHostActive { host }),
-                Some(true) if own.heard_at.max(*since) + INACTIVE_AFTER <= now => {
+                Some(true)
+                    if own.heard_at.max(*since) + inactive_after(self.model.compute(), host) <= now =>
+                {
                     Some(CommandBody::MarkHostInactive { host, last_heard })
                 }
                 Some(_) | None => None,

@@ -33,6 +33,7 @@ commands! {
     "OfferNetwork": Asked::OfferNetwork(_) => ONLY_REFUSES;
     "AddRoutedNetwork": Asked::Routing(RoutingCommand::AddNetwork(..)) => DRAWN;
     "ChangeRouting": Asked::Routing(RoutingCommand::Change { .. }) => DRAWN;
+    "SetFence": Asked::Routing(RoutingCommand::SetFence(..)) => DRAWN;
     "AddForward": Asked::Routing(RoutingCommand::AddForward(..)) => DRAWN;
     "RemoveForward": Asked::Routing(RoutingCommand::RemoveForward(..)) => DRAWN;
     "Create": Asked::Create(..) => DRAWN;

@@ -25,6 +25,9 @@ excuses! {
     Alone "a host that is alone starts its servers 30 s after its boot (reference/recovery.md)",
     SiteUnheard "source and site act apart until they reach each other (sites.md)",
     DiskGone "what a server wrote after its last copy goes with its disk (takeover.md)",
+    MajorityLease "a server without a gateway that fences it needs a majority, or its standbys (takeover.md)",
+    SplitSwitch "hosts that reach the router and not each other may both run a server (takeover.md)",
+    RunAlone "after `host run-alone`, a server may run twice until the hosts hear each other (emergency.md)",
     // A person has chosen it.
     CopiesOff "a person has switched the server's copies off",
     CopiesChanged "a person has changed or removed the server's copies during its move",

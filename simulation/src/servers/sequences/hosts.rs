@@ -41,7 +41,7 @@ impl World {
         }
     }
 
-    fn set_cut(&mut self, host: HostId, is_cut: bool) {
+    pub(super) fn set_cut(&mut self, host: HostId, is_cut: bool) {
         if self.source.is(host, |own| own.is_cut != is_cut) {
             self.note_fault(&format!(
                 "h{host} {}",
@@ -153,6 +153,7 @@ impl World {
             self.cut_link(choice);
         }
         self.set_power(Side::Site, SITE_HOST, Power::On);
+        self.mend_phones();
         for host in Vec::from_iter(self.source.machines.keys().copied()) {
             self.set_cut(host, false);
             if self

@@ -5,6 +5,7 @@ mod alerts;
 mod data;
 mod forecasts;
 mod holders;
+mod plain;
 mod power;
 mod shared;
 
@@ -70,6 +71,7 @@ pub(super) struct Judge {
     moves: BTreeMap<JobId, (usize, Option<Excuse>)>,
     /// What `readiness` said before the last death, until something else happens.
     pub(super) forecast: Option<Forecast>,
+    pub(super) plain: plain::Paths,
 }
 
 impl World {
@@ -134,6 +136,7 @@ impl World {
             self.follow_data((side, subject.id), job);
             if side == Side::Source {
                 self.check_age_at_end(job, subject.id);
+                self.check_failover(job, subject.id);
             }
         }
     }
@@ -144,6 +147,7 @@ impl World {
         self.write();
         self.watch_data();
         self.watch_ceph();
+        self.watch_plain();
         self.watch_wire();
     }
 
@@ -154,5 +158,6 @@ impl World {
         self.check_power();
         self.check_alerts();
         self.check_forecast();
+        self.check_boots();
     }
 }

@@ -10,6 +10,7 @@ use projections::decide::Vps;
 
 use super::world::{Side, World};
 use crate::prng::Prng;
+use crate::servers::plain::has_agents;
 
 /// The steps of a sequence after its set-up.
 const LENGTH: u64 = 40;
@@ -55,6 +56,22 @@ const LAST_SHARED_KIND: (&str, u64, Play) = ("tend_orphans", 0, World::tend_orph
 
 /// The further kinds for the seeds that end in 600 to 699.
 const FURTHER_KINDS: &[(&str, u64, Play)] = &[("batch", 20, World::batch), ("certify", 12, World::certify)];
+
+/// The further kinds for the seeds that end in 300 to 599, whose hosts run fence agents.
+const FENCING_KINDS: &[(&str, u64, Play)] = &[
+    ("start_agents", 0, World::start_agents),
+    ("connect_phones", 0, World::connect_phones),
+    ("set_fence", 2, World::set_fence),
+    ("cut_management", 6, World::cut_management),
+    ("crash", 6, World::crash),
+    ("boot_crashed", 4, World::boot_crashed),
+    ("cut_all_links", 8, World::cut_all_links),
+    ("split_switch", 4, World::split_switch),
+    ("filter_bridge", 3, World::filter_bridge),
+    ("restart_router", 3, World::restart_router),
+    ("rejoin_phones", 8, World::rejoin_phones),
+    ("run_alone", 3, World::run_alone),
+];
 
 /// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
 const SET_UP: [&str; 11] = [
@@ -107,7 +124,8 @@ impl FromStr for Step {
 }
 
 fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
-    let all = KINDS.iter().chain(SHARED_KINDS).chain(FURTHER_KINDS).chain([&LAST_SHARED_KIND]);
+    let all =
+        KINDS.iter().chain(SHARED_KINDS).chain(FURTHER_KINDS).chain(FENCING_KINDS).chain([&LAST_SHARED_KIND]);
     all.copied().find(|(own, ..)| *own == name)
 }
 
@@ -117,6 +135,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let is_shared = 700 <= seed % 1_000;
     let all = KINDS.iter().chain(SHARED_KINDS.iter().filter(|_| is_shared));
     let all = all.chain(FURTHER_KINDS.iter().filter(|_| (600..700).contains(&(seed % 1_000))));
+    let all = all.chain(FENCING_KINDS.iter().filter(|_| has_agents(seed)));
     let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance(650)));
     let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
     let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
@@ -126,11 +145,18 @@ pub fn draw(seed: u64) -> Vec<Step> {
     }
     // A third of the clusters have a routed network, and a third forwards into a spanning one.
     let mut step = |kind| Step { kind, seed: prng.next(), pause: Some(2) };
-    if seed % 3 == 1 {
+    // Of those with fence agents, three in four have a switch with a router instead.
+    if has_agents(seed) && !(seed / 2).is_multiple_of(4) {
+        steps.insert(0, step("connect_phones"));
+        steps.push(Step { pause: None, ..step("copy_now") });
+    } else if seed % 3 == 1 {
         steps.insert(0, step("route_network"));
     } else if seed % 3 == 2 {
         steps.insert(0, step("span_network"));
-        steps.extend(["forward"; 3].map(step));
+        steps.extend(["forward"; 3].map(&mut step));
+    }
+    if has_agents(seed) {
+        steps.insert(0, step("start_agents"));
     }
     if is_shared {
         steps
@@ -158,11 +184,13 @@ pub fn in_order(kinds: &[&'static str], seed: u64) -> Vec<Step> {
 
 /// For each kind of step, a sequence that plays it a few times where it has something to do.
 pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
-    KINDS.iter().chain(SHARED_KINDS).chain(FURTHER_KINDS).map(|(kind, ..)| {
+    let fencing = FENCING_KINDS.iter().filter(|(name, ..)| *name == "set_fence");
+    KINDS.iter().chain(SHARED_KINDS).chain(FURTHER_KINDS).chain(fencing).map(|(kind, ..)| {
         let before: &[&str] = match *kind {
             "move_live" => &["create_machine"],
             "move_to_pool" | "interrupt" | "stall_ceph" => &["share_pool", "create", "create"],
             "import" => &["export"],
+            "set_fence" => &["start_agents", "connect_phones"],
             "resume" => &["suspend", "suspend"],
             "undrain" => &["drain"],
             "remove_forward" => &["forward"],

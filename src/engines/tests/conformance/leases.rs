@@ -5,8 +5,14 @@ use std::net::UdpSocket;
 use std::process::Command;
 use std::time::Duration;
 
-use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant, NicConfig};
+use engine_protocol::fencing::{
+    Duty, FenceKey, FencedServer, Findings, GATEWAY_LEASE, Orders, ProbedNetwork, Watched,
+};
+use engine_protocol::{
+    AloneRequest, EngineRequest, EngineResponse, LeaseGrant, NicConfig, Startable, Tenure,
+};
 use log_format::event::{AddressFilter, ProblemCode, StoreKind, VpsOption};
+use log_format::ids::{Epoch, HostId};
 use rustix::process::Signal;
 use rustix::time::{ClockId, clock_gettime};
 
@@ -322,4 +328,96 @@ fn only_a_machine_that_shuts_down_stops_its_servers_and_then_starts_none() {
     host.refuses(EngineRequest::Start(fence(1), host.definition(1)), ProblemCode::Fenced, "lease");
     host.start(2);
     assert_eq!(host.read(2, "last"), "stopped\n");
+}
+
+/// Orders for a host whose own bridge stands in for the router. It claims server 1 in the epoch
+/// after this one.
+fn watch(host: &Host, claim: Option<u64>) -> Findings {
+    let (name, address) = ("lan".to_owned(), ADDRESS.parse().unwrap());
+    let claim = claim.map(|epoch| Watched {
+        vps: vps(1),
+        holder: HostId::new(2),
+        epoch: Epoch::new(epoch),
+        network: name.clone(),
+        address,
+        mac: mac(1),
+        duty: Duty::Claim,
+    });
+    let (gateway, guest) = ("10.9.0.254".parse().unwrap(), "10.9.0.1/24".parse().unwrap());
+    let network = ProbedNetwork { name, bridge: "br9".to_owned(), vlan: None, gateway, guest, peers: vec![] };
+    let (key, watched) = (FenceKey([7; 16]), Vec::from_iter(claim));
+    match host.ok(EngineRequest::Watch(Orders {
+        host: HostId::new(1),
+        key,
+        networks: vec![network],
+        watched,
+    })) {
+        EngineResponse::Findings(findings) => findings,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Broadcasts a claim for server 1 as one would who lacks the key.
+fn forge_claim(host: &Host) {
+    let script = "import socket, sys
+wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW); wire.bind(('br9', 0))
+notice = b'PLSD' + bytes([3, 1, 0, 0]) + bytes(8) + bytes.fromhex(sys.argv[1]) + bytes([9]) + bytes(15)
+wire.send(bytes.fromhex('ffffffffffff 020000000009 88b5') + notice)";
+    output_of(host.command("python3").args(["-c", script, &vps(1).to_string()]));
+}
+
+#[test]
+fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim_ends_that() {
+    need_root!();
+    let mut host = host_with(&[1]);
+    host.start(1);
+    let path = |host: &Host| watch(host, None).paths.pop().map(|(_, path)| path);
+    wait_until("the gateway answers", || path(&host).is_some_and(|path| path.gateway.is_some()));
+    assert_eq!(path(&host).map(|path| (path.filter, path.is_gateway)), Some((None, true)));
+    let (confirmed_at, address) = (since_boot(), ADDRESS.parse().unwrap());
+    let fenced =
+        FencedServer { vps: vps(1), epoch: Epoch::new(1), network: "lan".to_owned(), address, confirmed_at };
+    send(&host, LeaseGrant { fenced: vec![fenced], ..grant(SOON, &[1]) });
+    host.kill_service();
+    wait_for_clock(confirmed_at + 2 * GATEWAY_LEASE);
+    forge_claim(&host);
+    assert_eq!(passes(&host, "10.9.0.255"), [true; 2]);
+
+    host.start_engine_service(&[]);
+    let is_fenced = |epoch| watch(&host, Some(epoch)).sightings.iter().any(|own| own.is_fenced);
+    wait_until("the claims of a cancelled takeover are over", || is_fenced(0));
+    assert_eq!(passes(&host, "10.9.0.255"), [true; 2]);
+    wait_until("the claims have lasted", || is_fenced(1));
+    is_unplugged(&host);
+    watch(&host, None);
+    is_plugged(&host);
+
+    output_of(host.command("nft").arg(
+        "table bridge other { chain one { type filter hook forward priority 0; ether type ip drop; }; }",
+    ));
+    wait_until("the probe is dropped", || path(&host).is_some_and(|path| path.filter.is_some()));
+    engines::stop_servers(host.client.directory()).unwrap();
+    wait_until("the probe port has gone with its agent", || !host.run("ip link").contains("probe"));
+}
+
+#[test]
+fn a_service_without_its_host_starts_only_what_no_other_host_could_have() {
+    need_root!();
+    let mut host = host_with(&[1, 2]);
+    let entry =
+        |(number, tenure)| Startable { fence: fence(number), definition: host.definition(number), tenure };
+    let changed = [(1, Tenure::Sole), (2, Tenure::Copied)].map(entry).to_vec();
+    host.ok(EngineRequest::Alone(AloneRequest::Prepare {
+        changed,
+        all: None,
+        heard: vec![],
+        settled: vec![],
+    }));
+    revoke(&host, 2);
+    host.kill_service();
+    host.start_engine_service(&[]);
+    wait_until("it starts by itself", || !host.running().is_empty());
+    assert_eq!(Vec::from_iter(host.running().iter().map(|own| own.vps)), [vps(1)]);
+    host.ok(EngineRequest::Alone(AloneRequest::Run { with_copies: false, is_trial: false }));
+    wait_until("a person has started the other", || host.reaches("10.9.0.2"));
 }

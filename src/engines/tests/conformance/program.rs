@@ -35,6 +35,9 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
     if has("--deadline-of") {
         return Ok(engines::set_port_deadline(directory, value("--deadline-of")?, value("--port")?)?);
     }
+    if has("--fence-agent") {
+        return Ok(engines::run_fence_agent(directory)?);
+    }
     if has("--stop-servers") {
         return Ok(engines::stop_servers(directory)?);
     }

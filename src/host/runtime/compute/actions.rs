@@ -22,6 +22,8 @@ use super::host::EngineHost;
 /// without a majority.
 const MAX_STATE_REPORT_ATTEMPTS: u32 = 5;
 const REPORT_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// For so long after its start, a host asks its standbys before it starts a server.
+const BOOT_LASTS: Duration = Duration::from_secs(300);
 /// How often the calls of a server are counted while a task waits for a moment without one.
 const CALL_COUNT_INTERVAL: Duration = Duration::from_millis(100);
 /// How many counts in a row must find no call. The sensors tell of calls twice a second, so a
@@ -33,6 +35,12 @@ const QUIET_TIME: Duration = Duration::from_millis(400);
 
 /// Runs an action, and submits the report that it returns, unless the reconciler does.
 pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option<Report> {
+    if let (ActionKey::Power(vps), true) = (&planned.name, planned.is_restart)
+        && engines::since_boot() < engines.started + BOOT_LASTS
+        && engines.runs_elsewhere(*vps).await
+    {
+        return None;
+    }
     let report = match &planned.action {
         Action::Report(report) => Some(report.clone()),
         Action::Transfer(transfer) => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engines::{Interface, Uplink, inspect_bridge};
-use log_format::event::{BridgeState, HostFault, VpsNetwork};
+use log_format::event::{BridgeState, VpsNetwork};
 use projections::decide::{Compute, Report};
 
 use super::host::EngineHost;
@@ -58,18 +58,14 @@ impl EngineHost {
         }
         had_uplink.retain(|name| found.iter().any(|(network, ..)| network.name == *name));
         for (network, _, uplink) in found {
-            let is_lost = match uplink {
-                Some(Uplink::Up) => false,
-                Some(Uplink::Down) => true,
-                Some(Uplink::NoPort) if had_uplink.contains(&network.name) => true,
-                Some(Uplink::NoPort) | None => continue,
+            let lacks_carrier = match uplink {
+                Some(Uplink::Up) => Some(false),
+                Some(Uplink::Down) => Some(true),
+                Some(Uplink::NoPort) if had_uplink.contains(&network.name) => Some(true),
+                Some(Uplink::NoPort) | None => None,
             };
-            had_uplink.insert(network.name.clone());
-            let report = self.host.views().compute.fault_news(
-                self.local_host_id(),
-                HostFault::Uplink(network.name),
-                is_lost,
-            );
+            had_uplink.extend(lacks_carrier.map(|_| network.name.clone()));
+            let report = self.host.views().compute.uplink_news(self.local_host_id(), &network, lacks_carrier);
             if let Some(report) = report {
                 self.report(report).await?;
             }

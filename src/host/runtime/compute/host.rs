@@ -49,7 +49,7 @@ const MAX_INCOMING_TRANSFERS: usize = 16;
 
 /// The requests that other hosts may send to this host. None of them changes a virtual server.
 #[derive(Serialize, Deserialize)]
-enum PeerEngineRequest {
+pub(super) enum PeerEngineRequest {
     Progress,
     Space,
     Usage(VpsId),
@@ -57,6 +57,9 @@ enum PeerEngineRequest {
     Measure(HostId),
     Bridges,
     Holdings(String),
+    /// Asks for a promise to take none of these servers over for so many seconds.
+    Promise(u32, Vec<VpsId>),
+    Borrowed,
 }
 
 /// This host's client for its engine service. It also transfers snapshots.
@@ -68,6 +71,8 @@ pub(crate) struct EngineHost {
     pub(super) outside: Outside,
     lease_seconds: u32,
     pub(super) long_lease_seconds: u32,
+    /// When this process began, by the boot clock.
+    pub(super) started: Duration,
     /// The sensors, which count the calls of servers. They start after this.
     pub(crate) sensors: OnceLock<Arc<SensorState>>,
     /// The ports on which this host listens for its peers, and for console and API.
@@ -97,6 +102,7 @@ impl EngineHost {
             outside: config.outside.clone(),
             lease_seconds: config.lease_seconds,
             long_lease_seconds: config.long_lease_seconds,
+            started: since_boot(),
             sensors: OnceLock::new(),
             own_ports: (config.cluster.listen.port(), config.console.listen.port()),
             incoming_transfers: Semaphore::new(MAX_INCOMING_TRANSFERS),
@@ -279,12 +285,12 @@ impl EngineHost {
             Ok(PeerEngineRequest::Measure(_) | PeerEngineRequest::Holdings(_)) if only_senses => {
                 Err(Rejection::SensorOnly { host: from }.to_string())
             }
-            Ok(question) => self.handle_request(question).await,
+            Ok(question) => self.handle_request(from, question).await,
             Err(_) => Err("this version does not know the question".to_owned()),
         })
     }
 
-    async fn handle_request(&self, question: PeerEngineRequest) -> Result<Bytes, String> {
+    async fn handle_request(&self, from: HostId, question: PeerEngineRequest) -> Result<Bytes, String> {
         let json = match question {
             PeerEngineRequest::Progress => serde_json::to_vec(&Vec::from_iter(self.progress().clone())),
             PeerEngineRequest::Space => {
@@ -302,6 +308,10 @@ impl EngineHost {
             PeerEngineRequest::Holdings(pool) => serde_json::to_vec(
                 &self.client.order(EngineRequest::Archive(ArchiveRequest::Holdings(pool))).await,
             ),
+            PeerEngineRequest::Promise(seconds, servers) => serde_json::to_vec(
+                &self.reconcile(|reconciler, at, _| reconciler.promise(at, (from, seconds), servers)),
+            ),
+            PeerEngineRequest::Borrowed => serde_json::to_vec(&self.borrowed_servers().await),
             PeerEngineRequest::Measure(to) => {
                 let measuring = async { streams::measure(self.open_stream_to(to).await?).await };
                 serde_json::to_vec(&measuring.await.map_err(|problem| problem.detail)?)
@@ -310,13 +320,13 @@ impl EngineHost {
         json.map(Bytes::from).map_err(|error| error.to_string())
     }
 
-    async fn request_from_host<T: DeserializeOwned>(
+    pub(super) async fn request_from_host<T: DeserializeOwned>(
         &self,
         host: HostId,
         question: PeerEngineRequest,
     ) -> Result<T, String> {
         let answer = if host == self.local_host_id() {
-            self.handle_request(question).await?
+            self.handle_request(host, question).await?
         } else {
             let asking = async {
                 let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&question)?].concat();

@@ -174,6 +174,10 @@ impl ReconcilerTask {
                 let taken_over = answer.unwrap_or_default();
                 engines.tell(|reconciler, at, _| reconciler.site_answered(at, &site, taken_over));
             })),
+            Effect::AskStandbys(seconds, asked) => drop(tokio::spawn(async move {
+                let promised = engines.ask_for_promises(seconds, asked).await;
+                engines.tell(|reconciler, at, effects| reconciler.leases.promised(at, &promised, effects));
+            })),
             // A report that is lost is made again after the next renewal.
             Effect::Report(report) => drop(tokio::spawn(async move { engines.report(report).await })),
         }

@@ -29,7 +29,7 @@ const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
 /// [`LEVEL`]. Each sentence continues "Until it is upgraded,".
 const HELD_UP: [&str; (LEVEL.get() - OLDEST_LEVEL.get()) as usize] = [
     "no copy of a server can be made beside its original, except with --with-trunks, and a failback goes only to a server's own host",
-    "no witness can join",
+    "no gateway fences a server, and no witness can join",
 ];
 
 /// A trouble and its remedy.

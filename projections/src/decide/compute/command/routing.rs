@@ -2,7 +2,9 @@
 
 use std::net::IpAddr;
 
-use log_format::event::{Forward, NetworkPolicy, NetworkServices, PortRange, Protocol, VpsNetwork};
+use log_format::event::{
+    Forward, NetworkFence, NetworkPolicy, NetworkServices, PortRange, Protocol, VpsNetwork,
+};
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
@@ -33,4 +35,6 @@ pub enum RoutingCommand {
     AddForward(VpsId, Forward, Option<IpAddr>),
     /// Remove the forward of these outside ports.
     RemoveForward(VpsId, Protocol, PortRange),
+    /// Choose how the network with this name is fenced.
+    SetFence(String, NetworkFence),
 }

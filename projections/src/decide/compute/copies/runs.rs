@@ -59,6 +59,7 @@ impl Compute {
             || self.untidy_dataset(now).is_some()
             || !self.backups_to_prove(now).is_empty()
             || !self.routines.open.is_empty()
+            || !self.stages_due().is_empty()
             || self.has_chores_of_defaults()
             || !self.servers_for_round(now).is_empty()
     }

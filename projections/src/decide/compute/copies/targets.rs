@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use log_format::event::PoolRef;
 use log_format::ids::HostId;
+use log_format::time::Timestamp;
 
 use crate::decide::compute::servers::placement::Needs;
 use crate::decide::compute::servers::spread::Loads;
@@ -12,6 +13,8 @@ use crate::decide::compute::state::{Compute, ScheduleState, Vps};
 /// How long a host that has stopped in order keeps its copies. A restart takes less, and another
 /// host would need all the data.
 const ORDERLY_ABSENCE: Duration = Duration::from_secs(15 * 60);
+/// How long a host keeps its copies whose machine works, while Palisade there does not.
+const HICCUP: Duration = Duration::from_secs(5 * 60);
 
 impl Compute {
     /// The host to which a job last tried to copy a server, or else the one with its newest point.
@@ -25,13 +28,21 @@ impl Compute {
         self.last_target(plan, vps).filter(|host| {
             let (leases, now) = (self.leases_of(*host), self.routines.round_at.max(plan.claimed_until));
             let is_expected = (leases.terms.absence.is_some() && now.since(leases.since) < ORDERLY_ABSENCE)
-                || self.awaited_until(*host).is_some_and(|end| now < end);
+                || self.awaited_until(*host).is_some_and(|end| now < end)
+                || self.hiccup_since(*host).is_some_and(|since| now.since(since) < HICCUP);
             let has_left_it = vps.former_place.as_ref().is_some_and(|place| place.host == *host);
             match self.pool_for_copy(*host, vps) {
                 Some(_) => !(has_left_it && self.is_draining(*host)),
                 None => is_expected && !has_left_it,
             }
         })
+    }
+
+    /// Since when a host is down although its machine works: it is heard, or its servers answer.
+    fn hiccup_since(&self, host: HostId) -> Option<Timestamp> {
+        let works =
+            || !self.silent.contains_key(&host) || self.servers_at(host).any(|own| self.is_answering(own.id));
+        self.down_since(host).filter(|_| self.knows_fencing() && works())
     }
 
     /// The pool in which a host could take a copy of a server now.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::event::{
     Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, JobKind, Point, Schedule,
-    SnapshotPurpose, VpsSpec,
+    SnapshotPurpose, Step, VpsSpec,
 };
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
@@ -143,6 +143,25 @@ impl Compute {
         })?
     }
 
+    /// Whether a takeover gives way to its source: it is a failover, and the source's pool works.
+    pub fn gives_way(&self, job: &Job) -> bool {
+        let outage = job.vps().and_then(|id| self.outage_of(self.vps(id)?));
+        self.knows_fencing() && job.is_failover() && !matches!(outage, Some((Outage::Pool, _)))
+    }
+
+    /// Whether a failover has lost its cause, and its successor does not run yet. The source then
+    /// keeps the server with all its writes.
+    pub(in crate::decide::compute) fn is_source_back(&self, job: &Job) -> bool {
+        #[cfg(bug = "returning_source_loses")]
+        if log_format::planted::is_on("returning_source_loses") {
+            return false;
+        }
+        let is_down = |vps: &Vps| matches!(self.outage_of(vps), Some((Outage::Host, _)));
+        self.gives_way(job)
+            && matches!(job.step(), Some(Step::CheckTarget | Step::Stop | Step::MakeVolume))
+            && job.vps().and_then(|id| self.vps(id)).is_some_and(|vps| !is_down(vps))
+    }
+
     /// What a failure means for a server; `None`: its failover is not automatic.
     pub(super) fn failover_after<'a>(
         &'a self,
@@ -233,7 +252,13 @@ impl Compute {
         let (newest, limit) = *points.last().ok_or(FailoverHold::Outdated)?;
         // The server may have written until its host fell silent, or until its long lease ended.
         let leases = self.leases_of(vps.place.host);
-        let end = if leases.long_lease().is_zero() { since } else { leases.since.after(leases.long_lease()) };
+        let end = match leases.long_lease() {
+            _ if self.is_armed(vps.id) => since,
+            Duration::ZERO => since,
+            long => leases.since.after(long),
+        };
+        // Its gateway may have kept it on the network for days after that.
+        let end = end.max(self.unanswered_since(vps.id).unwrap_or(end));
         #[cfg(bug = "failover_from_old_point")]
         let end = if log_format::planted::is_on("failover_from_old_point") { Timestamp::ZERO } else { end };
         points.retain(|(point, limit)| end.since(point.taken_at) <= *limit);
@@ -302,6 +327,7 @@ impl Compute {
 
     pub(super) fn could_take_over(&self, vps: &Vps, at: Recovery<'_>) -> bool {
         self.usable_pool(at.host, Needs { pool: Some(at.pool), ..Needs::of(&vps.profile) }).is_some()
+            && !self.is_deaf_to(vps, at.host)
     }
 
     /// The place with the newest data at which a person could take a server over now. An outdated

@@ -95,7 +95,8 @@ impl Compute {
         let (network, _) = self
             .lost_uplink(place.host, cards)
             .filter(|(_, since)| self.has_uplink_anywhere(cards) || self.had_uplink_after(cards, *since))?;
-        Some(format!("does not reach the network {network}; check the cable of its bridge"))
+        let advice = self.network(network).map(|known| self.uplink_advice(place.host, known));
+        Some(format!("does not reach the network {network}; {}", advice.unwrap_or_default()))
     }
 
     /// What a host lacks that cannot route a network. The text follows the host's name.
@@ -125,7 +126,12 @@ impl Compute {
     /// Ceph is none, since it would follow the server.
     pub fn outage_of(&self, vps: &Vps) -> Option<(Outage, Timestamp)> {
         let host = vps.place.host;
-        (self.down_since(host).map(|since| (Outage::Host, since)))
+        // A server that phones reach is served, whatever has become of Palisade on its host.
+        let is_served = self.is_answering(vps.id);
+        #[cfg(bug = "answering_server_fails_over")]
+        let is_served = is_served && !log_format::planted::is_on("answering_server_fails_over");
+        let down_since = self.down_since(host).filter(|_| !is_served);
+        (down_since.map(|since| (Outage::Host, since)))
             .or_else(|| {
                 Some((
                     Outage::Pool,
@@ -135,8 +141,16 @@ impl Compute {
             .or_else(|| Some((Outage::Uplink, self.lost_uplink(host, &vps.profile.nics)?.1)))
     }
 
+    /// When a host last got a lost uplink back. Others that lack theirs may be about to follow.
+    pub const fn uplink_back_at(&self) -> Timestamp {
+        self.fencing.uplink_back_at
+    }
+
     pub(in crate::decide::compute) fn apply_fault(&mut self, observed: &FaultObserved, at: Timestamp) {
         let faults = self.faults.entry(observed.host).or_default();
+        if observed.seconds.is_none() && matches!(observed.fault, HostFault::Uplink(_)) {
+            self.fencing.uplink_back_at = at;
+        }
         match observed.seconds.map(|seconds| at.before(Duration::from_secs(seconds.into()))) {
             Some(since) => faults.insert(observed.fault.clone(), since),
             None => faults.remove(&observed.fault),

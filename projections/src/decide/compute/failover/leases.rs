@@ -22,6 +22,8 @@ const UNPLUG_MARGIN: Duration = Duration::from_secs(2);
 const STOP_MARGIN: Duration = Duration::from_secs(10);
 /// Two clocks that a time server corrects differ by at most this part of a wait.
 const DRIFT_DIVISOR: u32 = 500;
+/// How long a target may take for its claims, beyond any wait for a lease.
+const CLAIMS_TIMEOUT: Duration = Duration::from_secs(40);
 
 impl Compute {
     /// The terms of a host's leases. A host that has set none stops its servers when their leases
@@ -47,6 +49,12 @@ impl Compute {
     /// The open takeover of a server.
     pub fn takeover_of(&self, vps: &Vps) -> Option<&Job> {
         self.open_jobs().find(|job| job.vps() == Some(vps.id) && matches!(job.work, JobKind::Takeover { .. }))
+    }
+
+    /// The hosts that could take a server over, now or after a running job. A host may come twice.
+    pub fn standbys<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = HostId> {
+        let sharing = self.sharing_hosts(vps).map(|own| own.host);
+        self.replication_targets(vps).map(|(host, _)| host).chain(sharing)
     }
 
     /// The hosts that have or are getting a recovery point of a server, each with the job's name.
@@ -100,6 +108,28 @@ impl Compute {
         self.wait_for(vps, self.lease_length(vps.place.host))
     }
 
+    /// Whether a takeover of a server has to claim it on the phones' network, since its gateway may
+    /// renew its lease.
+    pub fn needs_claims(&self, vps: &Vps) -> bool {
+        self.fence_of(vps.id).is_some() && !self.is_off_for_certain(vps)
+    }
+
+    /// When a takeover gives up whose target has not fenced the server by its claims.
+    pub(in crate::decide::compute) fn claims_due_by(&self, job: &Job) -> Option<Timestamp> {
+        let is_waiting =
+            matches!(job.work, JobKind::Takeover { is_forced: false, .. }) && self.may_lapse(job);
+        let vps = self.vps(job.vps()?).filter(|vps| is_waiting && self.needs_claims(vps))?;
+        let wait = self.wait_after_renewal(vps).max(self.wait_after_stop(vps));
+        Some(job.done.last().map_or(job.started_at, |done| done.at).after(wait + CLAIMS_TIMEOUT))
+    }
+
+    /// Whether a server's host has shut down, or has confirmed its stop and needs a majority to
+    /// start it again.
+    fn is_off_for_certain(&self, vps: &Vps) -> bool {
+        (!vps.is_on && vps.is_reconciled && matches!(vps.condition.0, Condition::Stopped(_)))
+            || self.leases_of(vps.place.host).terms.absence == Some(Absence::ShutDown)
+    }
+
     /// The length of a host's leases. A new host has them a moment before the log has their terms.
     pub fn lease_length(&self, host: HostId) -> Duration {
         let declared = self.host(host).map_or(0, |known| known.lease_seconds);
@@ -119,14 +149,13 @@ impl Compute {
 
     fn wait_for(&self, vps: &Vps, lease: Duration) -> Duration {
         let terms = self.leases_of(vps.place.host).terms;
-        // The server's host has confirmed the stop, and needs a majority to start it again.
-        let has_stopped = !vps.is_on && vps.is_reconciled && matches!(vps.condition.0, Condition::Stopped(_));
         #[cfg(bug = "old_host_not_awaited")]
         let terms = LeaseTerms {
             unplugs: terms.unplugs || log_format::planted::is_on("old_host_not_awaited"),
             ..terms
         };
-        if has_stopped || terms.absence == Some(Absence::ShutDown) {
+        // An armed server has no lease that outlasts the claims.
+        if self.is_off_for_certain(vps) || self.is_armed(vps.id) {
             Duration::ZERO
         } else if terms.unplugs {
             lease + lease / DRIFT_DIVISOR + UNPLUG_MARGIN

@@ -1,9 +1,11 @@
 //! Leaving a host: moves, takeovers, drains, and the leases that make a takeover safe.
 
+mod alone;
 pub(super) mod automatic;
 pub(super) mod drain;
 pub(super) mod faults;
 pub(super) mod forecast;
+pub(super) mod gateway;
 mod leases;
 pub(super) mod removal;
 mod switch;

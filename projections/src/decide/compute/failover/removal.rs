@@ -73,6 +73,7 @@ impl Compute {
         self.silent.remove(&host);
         self.drains.remove(&host);
         self.faults.remove(&host);
+        self.fencing.forget_host(host);
         self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));
         self.hosts.entry(host).and_modify(|known| known.is_answering = false);
         let gone = self.leftovers.keys().filter(|own| own.place.host == host && !self.lies_in_image(own));

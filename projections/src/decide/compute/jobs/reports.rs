@@ -47,6 +47,7 @@ impl Rules<'_> {
             Report::FailOver(vps) => self.fail_over(vps),
             Report::Fault(observed) => self.record_fault(observed),
             Report::Hook(result) => self.record_hook(result),
+            Report::Fencing(report) => self.record_fencing(report),
             Report::PhonesBack(job, count) => self.record_phones_back(job, count),
             Report::Usage(report) => self.record_usage(report),
             Report::VolumeSize(vps, bytes) => self.record_volume_size(vps, bytes),
@@ -58,11 +59,12 @@ impl Rules<'_> {
                 .compute
                 .open_jobs()
                 .find_map(|job| {
-                    self.cancel_outdated_copy(job)
+                    self.cancel_needless_job(job)
                         .or_else(|| self.hand_over_or_end_stuck_job(job))
                         .or_else(|| self.end_overdue_wait(job))
                 })
                 .or_else(|| self.drop_routines())
+                .or_else(|| self.begin_stages())
                 .or_else(|| self.advance_drains())
                 .or_else(|| self.advance_removals())
                 .or_else(|| self.advance_batches())
@@ -107,7 +109,7 @@ impl Rules<'_> {
         result: Result<Output, Problem>,
     ) -> Option<Vec<Event>> {
         let reporter = self.command.origin.host;
-        if let Some(cancelled) = self.cancel_outdated_copy(job) {
+        if let Some(cancelled) = self.cancel_needless_job(job) {
             return Some(cancelled);
         }
         if job.may_have_arrived() {
@@ -142,15 +144,20 @@ impl Rules<'_> {
         })
     }
 
-    /// Cancels the copy of a server that a site has turned out to run.
-    fn cancel_outdated_copy(&self, job: &Job) -> Option<Vec<Event>> {
-        (job.run().is_some() && self.compute.has_outdated_volume(job.vps()?))
-            .then(|| self.end(job, JobOutcome::Cancelled(self.actor())))
+    /// Cancels the copy of a server that a site has turned out to run, and a failover whose source
+    /// is back.
+    fn cancel_needless_job(&self, job: &Job) -> Option<Vec<Event>> {
+        ((job.run().is_some() && self.compute.has_outdated_volume(job.vps()?))
+            || self.compute.is_source_back(job))
+        .then(|| self.end(job, JobOutcome::Cancelled(self.actor())))
     }
 
     fn record_lapse(&self, job: &Job) -> Option<Vec<Event>> {
-        (self.compute.may_lapse(job) && self.removed_target(job).is_none())
-            .then(|| self.step_done_events(job, Step::Stop, Output::Lapsed))
+        let has_lapsed = self.compute.may_lapse(job) && self.removed_target(job).is_none();
+        has_lapsed.then(|| {
+            self.cancel_needless_job(job)
+                .unwrap_or_else(|| self.step_done_events(job, Step::Stop, Output::Lapsed))
+        })
     }
 
     pub(super) fn step_done_events(&self, job: &Job, step: Step, output: Output) -> Vec<Event> {
@@ -225,6 +232,14 @@ impl Rules<'_> {
         {
             let detail = self.advice_to_force(job.at.host, &job.subject.as_ref()?.name);
             return Some(Problem::new(ProblemCode::HostInactive, detail));
+        }
+        if self.compute.claims_due_by(job).is_some_and(|end| end <= self.now.log) {
+            let detail = format!(
+                "host {} cannot claim the server, since the gateway or its fence agent does not answer; {}",
+                self.host_name(job.work.target()?.host),
+                "if the source is off, add --force --i-know-the-source-is-off"
+            );
+            return Some(Problem::new(ProblemCode::TargetUnreachable, detail));
         }
         let (to, doer) = match job.work.target().filter(|_| matches!(job.work, JobKind::Takeover { .. })) {
             // A takeover does not need its source host, unless that host has reported a failed

@@ -10,4 +10,5 @@ mod holders;
 mod isolation;
 pub(super) mod nics;
 mod offers;
+pub(super) mod paths;
 pub(super) mod routing;

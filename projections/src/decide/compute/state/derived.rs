@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use log_format::event::{Absence, JobOutcome, VpsNetwork};
+use log_format::event::{Absence, FenceStage, JobOutcome, VpsNetwork};
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
 
@@ -19,6 +19,7 @@ pub(super) struct Derived {
     by_host: OnceLock<BTreeMap<HostId, Vec<VpsId>>>,
     fallen_silent: OnceLock<Vec<(HostId, Timestamp)>>,
     by_network: OnceLock<BTreeMap<String, BTreeSet<VpsId>>>,
+    stages_due: OnceLock<Vec<(VpsId, FenceStage)>>,
 }
 
 impl Compute {
@@ -60,6 +61,11 @@ impl Compute {
         self.derived
             .fallen_silent
             .get_or_init(|| silent.filter(|(host, _)| self.should_answer(*host)).collect())
+    }
+
+    /// The servers whose fencing by their gateway should begin or end now.
+    pub(in crate::decide::compute) fn stages_due(&self) -> &[(VpsId, FenceStage)] {
+        self.derived.stages_due.get_or_init(|| self.next_stages())
     }
 
     /// The servers of a host.

@@ -156,6 +156,7 @@ impl Compute {
             }
             ComputeEvent::VpsImported(imported) => self.note_ancestor(imported.subject.id, imported.original),
             ComputeEvent::NetworkDefined(defined) => {
+                self.note_new_network(&defined.network.name);
                 self.networks.insert(defined.network.name.to_ascii_lowercase(), defined.network.clone());
             }
             ComputeEvent::NetworkRemoved(removed) => {
@@ -166,6 +167,15 @@ impl Compute {
                 self.offers.remove(&removed.name.to_ascii_lowercase());
                 self.routes.networks.remove(&removed.name.to_ascii_lowercase());
                 self.forget_uplinks(&removed.name);
+                self.fencing.networks.remove(&removed.name.to_ascii_lowercase());
+            }
+            ComputeEvent::NetworkFenceSet(set) => self.fencing.network(&set.name).fence = set.fence,
+            ComputeEvent::FenceKeySet(set) => self.fencing.key = Some(set.key.clone()),
+            ComputeEvent::PathProbed(probed) => self.fencing.apply_path(probed),
+            ComputeEvent::FenceStageSet(set) => self.apply_fence_stage(set, at),
+            ComputeEvent::ServersAsked(asked) => self.fencing.apply_asked(asked, at),
+            ComputeEvent::VpsRanAlone(ran) => {
+                self.change_desired_state(ran.subject.id, |vps| vps.epoch = ran.epoch);
             }
             ComputeEvent::NetworkRoutingSet(set) => self.apply_routing(set),
             ComputeEvent::AddressRouted(routed) => self.apply_address_routed(routed),
@@ -440,6 +450,7 @@ impl Compute {
     fn apply_vps_moved(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
         self.note_move_in_drains(subject.id, to.host);
         self.move_image(subject.id, to);
+        self.move_fence(subject.id, to.host, at);
         self.set_new_host(subject.id, to, at);
         // Only a takeover sets `mac_held_by`, and its job has just ended, so it is the last ended
         // job.
@@ -500,6 +511,7 @@ impl Compute {
         self.remember_deleted(id);
         self.keep_limits_of_deleted(id);
         self.terms.volumes.remove(&id);
+        self.fencing.forget_server(id);
         self.filtered.remove(&id);
         self.service_facts.remove(&id);
         self.drains.values_mut().for_each(|drain| drain.forget_server(id));
@@ -621,6 +633,10 @@ impl Compute {
             // Raise the epoch again: the job's own epoch is used up by the clean-up on the host
             // that does not keep the server.
             self.change_desired_state(vps, |vps| vps.epoch = job.epoch.next());
+        }
+        if matches!(ending, JobOutcome::Cancelled(_)) && job.is_failover() && self.knows_fencing() {
+            // A failover that has given way to its source has cost nothing.
+            self.servers.entry(vps).and_modify(|vps| vps.failovers.retain(|(at, _)| *at != job.started_at));
         }
         if *ending == JobOutcome::Completed {
             self.note_use_of_point(&job);

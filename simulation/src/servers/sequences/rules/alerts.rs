@@ -7,6 +7,7 @@ use projections::cluster_view::ClusterView;
 use projections::decide::Vps;
 use projections::read::Hosting;
 
+use crate::servers::phones::Flaw;
 use crate::servers::sequences::cluster::Power;
 use crate::servers::sequences::world::{Side, World};
 use crate::servers::sequences::{Check, Excuse};
@@ -60,6 +61,8 @@ impl World {
                 .map(|own| own.address)
                 .chain(outside)
                 .all(|own| self.source.is_routed(own))
+            && (vps.profile.nics.is_empty()
+                || self.source.site.phones.flaws.get(&vps.place.host).is_none_or(|flaw| *flaw == Flaw::Split))
             && self.source.is(vps.place.host, |own| own.power == Power::On && !own.faults.iter().any(hinders))
     }
 

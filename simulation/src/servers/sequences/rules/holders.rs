@@ -193,7 +193,8 @@ impl World {
         let is_unheard = one.0 != other.0
             && !self
                 .has_heard_site_since(self.judge.taken.get(&other_id(other.2)).copied().unwrap_or(self.now));
-        own.or(is_unheard.then_some(Excuse::SiteUnheard))
+        let is_split = self.is_split() && (one.0, one.2) == (other.0, other.2);
+        own.or(is_unheard.then_some(Excuse::SiteUnheard)).or(is_split.then_some(Excuse::SplitSwitch))
     }
 
     /// Checks the addresses of a server that a takeover of all has started. `present` are the

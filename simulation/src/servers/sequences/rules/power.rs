@@ -265,7 +265,10 @@ impl World {
 
     fn judge_start(&mut self, (side, host, id): Guest) -> Option<Excuse> {
         let (own, server) = (self.cluster(side).machines.get(&host)?, (side, id));
-        let has_waited = own.is_confirmed || own.booted_at + ALONE_AFTER <= self.now;
+        // The engine service starts only the servers that no other host has, so that excuses no twin.
+        let (is_by_service, has_waited) =
+            (own.is_crashed, own.is_confirmed || own.booted_at + ALONE_AFTER <= self.now);
+        let has_waited = has_waited || is_by_service;
         let is_told = self.cluster(side).site.outside.removed.contains(&host)
             && own.connected_since + IN_FLIGHT <= self.now;
         let is_alone =
@@ -289,7 +292,7 @@ impl World {
             ];
             self.find_unless(Check::StartedByItself, &excuses, detail);
         }
-        is_alone.then_some(Excuse::Alone).or(taken_at.map(|_| Excuse::SiteUnheard))
+        (is_alone && !is_by_service).then_some(Excuse::Alone).or(taken_at.map(|_| Excuse::SiteUnheard))
     }
 
     pub(super) fn check_power(&mut self) {

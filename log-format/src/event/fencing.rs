@@ -1,0 +1,174 @@
+//! Fencing by the phones' network, and what the hosts find on a guest's path to it.
+
+use serde::{Deserialize, Serialize};
+
+use super::named::named;
+use super::{Fields, Mac, Sealed, Subject};
+use crate::ids::{Epoch, HostId, VpsId};
+
+named! {
+    /// What keeps the servers of a network on the wire.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+    pub enum NetworkFence {
+        /// A lease that a majority of the hosts renews.
+        #[default]
+        Majority = "majority",
+        /// Also every frame from the network's gateway.
+        Gateway = "gateway",
+    }
+}
+
+/// A network is fenced in another way.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkFenceSet {
+    /// The network's name.
+    pub name: String,
+    /// The new way.
+    pub fence: NetworkFence,
+}
+
+impl NetworkFenceSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("name", &self.name);
+        out.word("fence", self.fence.name());
+    }
+}
+
+/// The cluster has a key with which its hosts sign their frames on the phones' networks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FenceKeySet {
+    /// The key.
+    pub key: Sealed,
+}
+
+impl FenceKeySet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("key", self.key.key);
+    }
+}
+
+named! {
+    /// The rules of a host that drop what its bridges forward.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum BridgeFilter {
+        /// Those of Docker.
+        Docker = "docker",
+        /// Those of ufw.
+        Ufw = "ufw",
+        /// Those of another program, or of the administrator.
+        Other = "other",
+    }
+}
+
+/// What a host finds from a port like a guest's.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct GuestPath {
+    /// The MAC address with which the gateway answers; `None`: it does not.
+    pub gateway: Option<Mac>,
+    /// What drops IP packets in the bridge.
+    pub filter: Option<BridgeFilter>,
+    /// Whether the host has an address of the network on the bridge.
+    pub has_address: bool,
+    /// Whether the host has the gateway's address itself.
+    pub is_gateway: bool,
+    /// Whether the broadcasts of each other host arrive, in the order of their ids. A host that is
+    /// not listed is untested.
+    pub peers: Vec<(HostId, bool)>,
+}
+
+/// A host has found something new on a guest's path.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PathProbed {
+    /// The host.
+    pub host: HostId,
+    /// The network's name.
+    pub network: String,
+    /// What it has found.
+    pub path: GuestPath,
+}
+
+impl PathProbed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let GuestPath { gateway, filter, peers, .. } = &self.path;
+        let hosts = |is_heard| peers.iter().filter(move |own| own.1 == is_heard).map(|own| own.0);
+        out.word("host", self.host);
+        out.string("network", &self.network);
+        out.string("gateway", &gateway.map(|mac| mac.to_string()).unwrap_or_default());
+        out.word("filter", filter.map_or("none", BridgeFilter::name));
+        out.list("heard", hosts(true));
+        out.list("unheard", hosts(false));
+    }
+}
+
+named! {
+    /// How far a server is fenced by its gateway. While that changes, its host may keep either kind
+    /// of lease, so a takeover waits for both.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum FenceStage {
+        /// It is not.
+        Off = "off",
+        /// Its host is to let the gateway renew its lease.
+        Arming = "arming",
+        /// Its host's kernel does so.
+        Armed = "armed",
+        /// Its host is to go back to the majority's lease.
+        Disarming = "disarming",
+    }
+}
+
+/// The fencing of servers by their gateway has reached another stage.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FenceStageSet {
+    /// The servers, at most [`Self::MAX`].
+    pub servers: Vec<VpsId>,
+    /// The stage.
+    pub stage: FenceStage,
+}
+
+impl FenceStageSet {
+    /// The most servers in one event.
+    pub const MAX: usize = 1_000;
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.list("servers", self.servers.iter());
+        out.word("stage", self.stage.name());
+    }
+}
+
+/// A standby host has asked for servers on the phones' network, since their host is not heard.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServersAsked {
+    /// The host that asks.
+    pub host: HostId,
+    /// The servers, at most [`FenceStageSet::MAX`].
+    pub servers: Vec<VpsId>,
+    /// Whether they answer; `None`: the host no longer knows.
+    pub answer: Option<bool>,
+}
+
+impl ServersAsked {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("host", self.host);
+        out.list("servers", self.servers.iter());
+        out.word("answer", self.answer.map_or("unknown", |answers| if answers { "yes" } else { "no" }));
+    }
+}
+
+/// A person has started a server from its recovery point on a host that was alone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VpsRanAlone {
+    /// The server.
+    pub subject: Subject,
+    /// That host.
+    pub host: HostId,
+    /// The server's epoch from now on. The one before it belongs to the data that is left behind.
+    pub epoch: Epoch,
+}
+
+impl VpsRanAlone {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.word("host", self.host);
+        out.word("epoch", self.epoch);
+    }
+}

@@ -1,0 +1,64 @@
+//! What becomes of a server that a person has started from its recovery point on a lone host.
+
+use log_format::event::{
+    ComputeEvent, Event, JobKind, Leftover, LeftoverKind, LeftoverRemoved, PoolRef, VpsMoved, VpsRanAlone,
+};
+use log_format::ids::{HostId, PointId, VpsId};
+
+use crate::decide::compute::leftovers::leftover_in;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::job::Job;
+
+impl Rules<'_> {
+    /// It counts as a forced takeover from `holder`, whose data is left behind. If the server has
+    /// got another host meanwhile, the data of the lone host is left behind instead.
+    pub(super) fn record_run_alone(&self, id: VpsId, pool: String, holder: HostId) -> Option<Vec<Event>> {
+        let (host, compute) = (self.command.origin.host, self.compute);
+        let vps = compute.vps(id).filter(|_| !compute.knows_volume_at(id, host))?;
+        let here = Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
+        let gives_way = |job: &Job| {
+            matches!(
+                job.work,
+                JobKind::Copy { .. } | JobKind::Snapshot { .. } | JobKind::Restart | JobKind::Stop { .. }
+            ) || (job.changes_host() && !job.has_switched() && !job.may_have_arrived())
+        };
+        let mut events = self.end_jobs_or_refuse(vps, gives_way).ok()?;
+        // A takeover that was to come here has made no volume, and its leftover would wipe this one.
+        let is_wipe = |own: &Leftover| {
+            (own.vps, own.place.host) == (id, host) && matches!(own.remains, LeftoverKind::Volume(_))
+        };
+        for event in &mut events {
+            if let Event::Compute(event) = event
+                && let ComputeEvent::LeftoversNoted(noted) = &mut **event
+            {
+                noted.leftovers.retain(|own| !is_wipe(own));
+            }
+        }
+        let wipes = compute.leftovers().filter(|(own, _)| is_wipe(own));
+        events.extend(wipes.map(|(own, _)| LeftoverRemoved { leftover: own.clone() }.into()));
+        let ended = compute.open_jobs().filter(|job| job.vps() == Some(id)).map(|job| job.epoch.next());
+        let epoch = ended.fold(vps.epoch, Ord::max).next();
+        events.push(VpsRanAlone { subject: vps.subject(), host, epoch: epoch.next() }.into());
+        let wins = vps.place.host == holder && !compute.is_shared(&vps.place);
+        events.extend(
+            wins.then(|| VpsMoved { subject: vps.subject(), to: here.clone(), mac_held_by: None }.into()),
+        );
+        let left = LeftoverKind::Diverged(epoch, PointId::new(self.unique_bytes(b"left behind")));
+        events.extend(
+            self.mark_for_removal(None, vec![leftover_in(if wins { &vps.place } else { &here }, id, left)]),
+        );
+        Some(events)
+    }
+}
+
+impl Compute {
+    /// Whether the log has a volume of a server on a host: as the server's own, or as one to keep.
+    pub fn knows_volume_at(&self, id: VpsId, host: HostId) -> bool {
+        let is_kept = |own: &Leftover| {
+            (own.vps, own.place.host) == (id, host) && matches!(own.remains, LeftoverKind::Diverged(..))
+        };
+        self.vps(id).is_some_and(|vps| vps.place.host == host)
+            || self.leftovers().any(|(own, _)| is_kept(own))
+    }
+}

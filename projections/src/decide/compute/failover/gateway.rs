@@ -1,0 +1,262 @@
+//! Which servers their gateway fences, and what standby hosts hear of them.
+//! [`crate::plan::watch`] is the hosts' side. See docs/internals/fencing.md.
+
+use log_format::event::{
+    Event, FenceKeySet, FenceStage, FenceStageSet, NetworkFence, NetworkFenceSet, Privilege, Sealed,
+    ServersAsked, VpsNetwork,
+};
+use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::time::Timestamp;
+
+use crate::decide::Refused;
+use crate::decide::access::reach::allow;
+use crate::decide::compute::command::FencingReport;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::fencing::ServerFence;
+use crate::decide::compute::state::{Compute, Vps};
+
+/// Why a server leaves the network when its host loses the majority.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FenceGap {
+    /// Its network is set to `majority`.
+    Chosen,
+    /// Its network has no single gateway outside the hosts, or one of its addresses is routed.
+    NoSingleGateway,
+    /// Its host has no leases, or a kernel that cannot end them.
+    Kernel,
+    /// The gateway does not answer its host.
+    GatewaySilent,
+    /// Its host and this standby do not hear each other's broadcasts.
+    Unheard(HostId),
+    /// The hosts have not tested the way yet.
+    Untested,
+}
+
+impl FenceGap {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Chosen => "chosen",
+            Self::NoSingleGateway => "no_single_gateway",
+            Self::Kernel => "kernel",
+            Self::GatewaySilent => "gateway_silent",
+            Self::Unheard(_) => "unheard",
+            Self::Untested => "untested",
+        }
+    }
+}
+
+impl Compute {
+    /// How a network is to be fenced.
+    pub fn network_fence(&self, network: &VpsNetwork) -> NetworkFence {
+        self.fencing.networks.get(&network.name.to_ascii_lowercase()).map(|own| own.fence).unwrap_or_default()
+    }
+
+    /// Whether a network has a gateway that could fence its servers: one that is no host and no guest.
+    pub fn has_single_gateway(&self, network: &VpsNetwork) -> bool {
+        let known = self.fencing.networks.get(&network.name.to_ascii_lowercase());
+        self.is_probed(network) && known.is_none_or(|own| own.paths.values().all(|path| !path.is_gateway))
+    }
+
+    /// The key with which hosts sign their frames.
+    pub const fn fence_key(&self) -> Option<&Sealed> {
+        self.fencing.key.as_ref()
+    }
+
+    /// How a server is fenced by its gateway; `None`: it has the majority's lease, or none.
+    pub fn fence_of(&self, vps: VpsId) -> Option<&ServerFence> {
+        self.fencing.servers.get(&vps)
+    }
+
+    /// The name of the network of each server that its gateway fences.
+    pub fn fenced_networks(&self) -> impl Iterator<Item = &str> {
+        self.fencing.servers.values().map(|fence| fence.network.as_str())
+    }
+
+    /// Whether a server stays on the network for as long as it hears its gateway.
+    pub fn is_armed(&self, vps: VpsId) -> bool {
+        self.fence_of(vps).is_some_and(|fence| fence.stage == FenceStage::Armed)
+    }
+
+    /// Why its gateway should not fence a server.
+    pub fn fence_gap(&self, vps: &Vps) -> Option<FenceGap> {
+        let first = vps.profile.addresses().next().and_then(|own| self.network(&own.network));
+        let is_plain = |network: &VpsNetwork| {
+            let routing = self.routing_of(network);
+            !routing.is_routed && routing.on_move.is_none()
+        };
+        let is_switched =
+            || self.forwards_of(vps.id).is_none() && self.networks_of(&vps.profile).all(is_plain);
+        let Some(network) = first.filter(|own| self.has_single_gateway(own) && is_switched()) else {
+            return Some(FenceGap::NoSingleGateway);
+        };
+        let (host, name) = (vps.place.host, network.name.as_str());
+        if self.network_fence(network) == NetworkFence::Majority {
+            return Some(FenceGap::Chosen);
+        }
+        if !self.has_leases(host) || !self.leases_of(host).terms.unplugs {
+            return Some(FenceGap::Kernel);
+        }
+        let Some(path) = self.path_of(host, name) else { return Some(FenceGap::Untested) };
+        if path.gateway.is_none() {
+            return Some(FenceGap::GatewaySilent);
+        }
+        // A standby that phones do not reach takes nothing over, so it need not be heard.
+        let standbys = self.standbys(vps).filter(|own| self.path_trouble(*own, network).is_none());
+        let gap = |own| match [self.hears(host, own, name), self.hears(own, host, name)] {
+            [Some(false), _] | [_, Some(false)] => Some(FenceGap::Unheard(own)),
+            [Some(true), Some(true)] => None,
+            _ => Some(FenceGap::Untested),
+        };
+        standbys.filter_map(gap).min_by_key(|gap| *gap == FenceGap::Untested)
+    }
+
+    /// The stage that a server should begin now.
+    fn next_stage(&self, vps: &Vps) -> Option<FenceStage> {
+        let is_moving = || self.open_jobs().any(|job| job.vps() == Some(vps.id) && job.changes_host());
+        let first = vps.profile.addresses().next().map(|own| (&own.network, own.address));
+        let next = match self.fence_of(vps.id) {
+            None => (self.is_leased(vps) && self.fence_gap(vps).is_none()).then_some(FenceStage::Arming),
+            Some(fence) if fence.stage == FenceStage::Disarming => None,
+            // A successor has no standby until its first copy, and must not lose its fence meanwhile.
+            Some(fence) => (first != Some((&fence.network, fence.address))
+                || self.fence_gap(vps).is_some_and(|gap| gap != FenceGap::Untested))
+            .then_some(FenceStage::Disarming),
+        };
+        next.filter(|_| {
+            !self.is_away(vps.place.host) && self.down_since(vps.place.host).is_none() && !is_moving()
+        })
+    }
+
+    /// The servers that should begin another stage, with that stage.
+    pub(in crate::decide::compute) fn next_stages(&self) -> Vec<(VpsId, FenceStage)> {
+        let is_of_use = !self.fencing.servers.is_empty()
+            || self
+                .fencing
+                .networks
+                .values()
+                .any(|own| own.has_answered && own.fence == NetworkFence::Gateway);
+        let all = self.servers().take_while(|_| is_of_use);
+        all.filter_map(|vps| Some((vps.id, self.next_stage(vps)?))).collect()
+    }
+
+    /// Whether a server answers the standbys that ask for it, and since when. One answer outweighs
+    /// any silence.
+    pub fn answer_of(&self, vps: VpsId) -> Option<(bool, Timestamp)> {
+        let all = self.fencing.answers.get(&vps)?.iter().filter(|(host, _)| !self.is_away(**host));
+        all.map(|(_, answer)| *answer).max()
+    }
+
+    /// Whether a server is known to answer on the phones' network.
+    pub fn is_answering(&self, vps: VpsId) -> bool {
+        self.answer_of(vps).is_some_and(|(answers, _)| answers)
+    }
+
+    /// Since when a server is known not to answer there.
+    pub fn unanswered_since(&self, vps: VpsId) -> Option<Timestamp> {
+        self.answer_of(vps).filter(|(answers, _)| !answers).map(|(_, since)| since)
+    }
+
+    /// What the log has of a standby's questions: each server, and whether it answers.
+    pub fn answers_to(&self, host: HostId) -> impl Iterator<Item = (VpsId, bool)> {
+        self.fencing.answers.iter().filter_map(move |(id, answers)| Some((*id, answers.get(&host)?.0)))
+    }
+
+    /// Whether a server of a host is silent on the phones' network, and none answers there.
+    pub fn has_vanished(&self, host: HostId) -> bool {
+        let own =
+            self.fencing.answers.keys().filter(|id| self.vps(**id).is_some_and(|vps| vps.place.host == host));
+        own.filter_map(|id| Some(self.answer_of(*id)?.0)).max() == Some(false)
+    }
+
+    /// The last epoch in which a server is its host's for certain. A takeover claims the next one.
+    pub fn settled_epoch(&self, vps: &Vps) -> Epoch {
+        self.takeover_of(vps).map_or(vps.epoch, |job| Epoch::new(job.epoch.get().saturating_sub(1)))
+    }
+
+    /// Whether a server's host is known not to hear the claims of a standby.
+    pub(super) fn is_deaf_to(&self, vps: &Vps, standby: HostId) -> bool {
+        self.fence_of(vps.id)
+            .is_some_and(|own| self.hears(vps.place.host, standby, &own.network) == Some(false))
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn set_fence(&self, name: &str, fence: NetworkFence) -> Decided {
+        let (network, compute) = (self.network(name)?, self.compute);
+        self.rights.need(Privilege::StorageEdit)?;
+        allow(self.is_provider(), "only the provider chooses how a network is fenced")?;
+        if !compute.knows_fencing() && fence == NetworkFence::Gateway {
+            let detail = "fencing by the gateway needs version 0.3.0; upgrade all hosts";
+            return Err(Refused::Conflict("older_host", detail.to_owned()));
+        }
+        if fence == NetworkFence::Gateway
+            && compute.is_own(network).is_some()
+            && !compute.has_single_gateway(network)
+        {
+            let advice = format!(
+                "needs one router on a switch that all hosts share, which {} has not; keep `majority`",
+                network.name
+            );
+            return Err(Refused::invalid("fence", fence.name(), advice));
+        }
+        let set = NetworkFenceSet { name: network.name.clone(), fence };
+        Ok(Vec::from_iter((compute.network_fence(network) != fence).then(|| set.into())))
+    }
+
+    pub(in crate::decide::compute) fn record_fencing(&self, report: FencingReport) -> Option<Vec<Event>> {
+        self.compute.knows_fencing().then_some(())?;
+        match report {
+            FencingReport::Key(key) => {
+                self.compute.fence_key().is_none().then(|| vec![FenceKeySet { key }.into()])
+            }
+            FencingReport::Paths(found) => Some(self.record_paths(found)),
+            FencingReport::Staged(servers) => Some(self.complete_stages(&servers)),
+            FencingReport::Asked(answers) => Some(self.record_answers(&answers)),
+            FencingReport::RanAlone { vps, pool, holder } => self.record_run_alone(vps, pool, holder),
+        }
+    }
+
+    pub(in crate::decide::compute) fn begin_stages(&self) -> Option<Vec<Event>> {
+        Some(stage_events(self.compute.stages_due())).filter(|events| !events.is_empty())
+    }
+
+    /// A late report names an earlier stage, and so changes nothing.
+    fn complete_stages(&self, servers: &[(VpsId, Timestamp)]) -> Vec<Event> {
+        let next = |(id, since): &(VpsId, Timestamp)| {
+            self.server_of_reporter(*id)?;
+            match self.compute.fence_of(*id).filter(|fence| fence.since == *since)?.stage {
+                FenceStage::Arming => Some((*id, FenceStage::Armed)),
+                FenceStage::Disarming => Some((*id, FenceStage::Off)),
+                FenceStage::Armed | FenceStage::Off => None,
+            }
+        };
+        stage_events(&Vec::from_iter(servers.iter().filter_map(next)))
+    }
+
+    /// An answer about a server's former host changes nothing.
+    fn record_answers(&self, answers: &[(VpsId, HostId, Option<bool>)]) -> Vec<Event> {
+        let (host, compute) = (self.command.origin.host, self.compute);
+        let is_news = |(id, holder, answer): &&(VpsId, HostId, Option<bool>)| {
+            let known = compute.fencing.answers.get(id).and_then(|all| all.get(&host)).map(|own| own.0);
+            let is_there = compute.vps(*id).is_some_and(|vps| vps.place.host == *holder && *holder != host);
+            known != *answer && is_there && compute.fence_of(*id).is_some()
+        };
+        let events = |answer| {
+            let all = answers.iter().take(FenceStageSet::MAX).filter(is_news).filter(|own| own.2 == answer);
+            let servers = Vec::from_iter(all.map(|own| own.0));
+            (!servers.is_empty()).then(|| ServersAsked { host, servers, answer }.into())
+        };
+        [Some(true), Some(false), None].into_iter().filter_map(events).collect()
+    }
+}
+
+fn stage_events(next: &[(VpsId, FenceStage)]) -> Vec<Event> {
+    let events = |stage| {
+        let ids = Vec::from_iter(next.iter().filter(|own| own.1 == stage).map(|own| own.0));
+        Vec::from_iter(
+            ids.chunks(FenceStageSet::MAX).map(|some| FenceStageSet { servers: some.to_vec(), stage }.into()),
+        )
+    };
+    FenceStage::ALL.into_iter().flat_map(events).collect()
+}

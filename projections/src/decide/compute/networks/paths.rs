@@ -1,0 +1,141 @@
+//! What follows from the probes that hosts send along a guest's path.
+
+use log_format::event::{BridgeFilter, Event, Feature, GuestPath, HostFault, PathProbed, VpsNetwork};
+use log_format::ids::HostId;
+
+use super::following::Follows;
+use crate::decide::compute::command::Report;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
+
+/// Why phones would not reach a guest on a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PathTrouble {
+    /// The gateway does not answer there, as when the VLAN is missing at the switch.
+    GatewaySilent,
+    /// The bridge leads to another router, and to none of the hosts that are in the network.
+    OtherSubnet,
+    /// The host's firewall drops what the bridge forwards.
+    Filtered(BridgeFilter),
+}
+
+impl PathTrouble {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::GatewaySilent => "gateway_silent",
+            Self::OtherSubnet => "other_subnet",
+            Self::Filtered(BridgeFilter::Docker) => "docker",
+            Self::Filtered(BridgeFilter::Ufw) => "ufw",
+            Self::Filtered(BridgeFilter::Other) => "firewall",
+        }
+    }
+}
+
+impl Compute {
+    /// Whether the log's level lets hosts probe networks, and fence by their gateways.
+    pub fn knows_fencing(&self) -> bool {
+        self.has(Feature::GatewayFencing)
+    }
+
+    /// Whether the hosts probe a network: it is a switch that they share, and not one of their own.
+    pub fn is_probed(&self, network: &VpsNetwork) -> bool {
+        self.knows_fencing()
+            && self.is_own(network) == Some(false)
+            && self.follows(network) == Follows::Switch
+    }
+
+    /// What a host last found on the path to the network with this name.
+    pub fn path_of(&self, host: HostId, network: &str) -> Option<&GuestPath> {
+        self.fencing.networks.get(&network.to_ascii_lowercase())?.paths.get(&host)
+    }
+
+    /// Whether the broadcasts of `peer` reach `host` on a network; `None`: that is untested.
+    pub fn hears(&self, host: HostId, peer: HostId, network: &str) -> Option<bool> {
+        self.path_of(host, network)?.peers.iter().find(|(own, _)| *own == peer).map(|(_, is_heard)| *is_heard)
+    }
+
+    /// Why phones would not reach a guest of a network on a host.
+    pub fn path_trouble(&self, host: HostId, network: &VpsNetwork) -> Option<PathTrouble> {
+        #[cfg(bug = "reachability_inferred")]
+        if log_format::planted::is_on("reachability_inferred") {
+            return None;
+        }
+        let known = self.fencing.networks.get(&network.name.to_ascii_lowercase())?;
+        let path = known.paths.get(&host).filter(|_| self.is_probed(network))?;
+        // The hosts that have an address of the network, or else its servers, show where it is.
+        let has_addresses = known.paths.values().any(|own| own.has_address);
+        let is_inside = |host: HostId, own: &GuestPath| match has_addresses {
+            true => own.has_address,
+            false => self.servers_on(network).any(|vps| vps.place.host == host),
+        };
+        let is_elsewhere = |(peer, its): (&HostId, &GuestPath)| {
+            its.gateway.is_some_and(|mac| Some(mac) != path.gateway)
+                && self.hears(host, *peer, &network.name) == Some(false)
+                && is_inside(*peer, its)
+        };
+        match (path.filter, path.gateway) {
+            (Some(filter), _) => Some(PathTrouble::Filtered(filter)),
+            (None, None) => known.has_answered.then_some(PathTrouble::GatewaySilent),
+            (None, Some(_)) => (known.paths.iter().any(is_elsewhere) && !is_inside(host, path))
+                .then_some(PathTrouble::OtherSubnet),
+        }
+    }
+
+    /// The report that a host has lost a network or has it again, by its probes and by whether its
+    /// bridge lacks a carrier. `None`: the log knows that, or neither says anything.
+    pub fn uplink_news(
+        &self,
+        host: HostId,
+        network: &VpsNetwork,
+        lacks_carrier: Option<bool>,
+    ) -> Option<Report> {
+        let is_reached = self.path_of(host, &network.name).is_some_and(|path| path.gateway.is_some());
+        let is_lost = match self.path_trouble(host, network) {
+            Some(_) => true,
+            None => lacks_carrier.or(is_reached.then_some(false))?,
+        };
+        self.fault_news(host, HostFault::Uplink(network.name.clone()), is_lost)
+    }
+
+    /// Why a host does not reach a network, and what to do about it.
+    pub fn uplink_advice(&self, host: HostId, network: &VpsNetwork) -> String {
+        let VpsNetwork { bridge, gateway, .. } = network;
+        match (self.path_trouble(host, network), self.policy_of(network).vlan) {
+            (None, _) => format!("check the cable and the switch at its bridge {bridge}"),
+            (Some(PathTrouble::GatewaySilent), Some(vlan)) => format!(
+                "the gateway {gateway} does not answer in VLAN {vlan}; allow that VLAN on the uplink of its bridge {bridge}, and at the switch"
+            ),
+            (Some(PathTrouble::GatewaySilent), None) => format!(
+                "the gateway {gateway} does not answer; check the cable, the switch and the VLAN at its bridge {bridge}"
+            ),
+            (Some(PathTrouble::OtherSubnet), _) => format!(
+                "its bridge {bridge} is in another subnet than the other hosts; put them on one switch, or route the network"
+            ),
+            (Some(PathTrouble::Filtered(BridgeFilter::Docker)), _) => format!(
+                "the rules of Docker drop what its bridge forwards; run `iptables -I DOCKER-USER -i {bridge} -o {bridge} -j ACCEPT` there"
+            ),
+            (Some(PathTrouble::Filtered(BridgeFilter::Ufw)), _) => format!(
+                "the rules of ufw drop what its bridge forwards; run `ufw route allow in on {bridge} out on {bridge}` there"
+            ),
+            (Some(PathTrouble::Filtered(BridgeFilter::Other)), _) => format!(
+                "its firewall drops what the bridge {bridge} forwards; accept that in the chain FORWARD there"
+            ),
+        }
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn record_paths(&self, found: Vec<(String, GuestPath)>) -> Vec<Event> {
+        let (host, compute) = (self.command.origin.host, self.compute);
+        let event = |(network, mut path): (String, GuestPath)| {
+            compute.network(&network).filter(|known| known.name == network)?;
+            path.peers.retain(|(peer, _)| compute.host(*peer).is_some());
+            path.peers.sort();
+            path.peers.dedup_by_key(|(peer, _)| *peer);
+            (compute.path_of(host, &network) != Some(&path))
+                .then(|| PathProbed { host, network, path }.into())
+        };
+        found.into_iter().take(Compute::MAX_BRIDGES_REPORTED).filter_map(event).collect()
+    }
+}

@@ -1,0 +1,126 @@
+//! The state of fencing by gateways, and what the hosts have found on the guests' paths.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use log_format::event::{
+    Feature, FenceStage, FenceStageSet, GuestPath, NetworkFence, PathProbed, Sealed, ServersAsked,
+};
+use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::Compute;
+
+/// How a server is fenced by its gateway.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerFence {
+    /// The stage, which is never `Off`.
+    pub stage: FenceStage,
+    /// Since when it has that stage on its present host.
+    pub since: Timestamp,
+    /// The name of the network of its first address when the fencing began.
+    pub network: String,
+    /// That address.
+    pub address: IpAddr,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct ProbedNetwork {
+    pub(in crate::decide::compute) fence: NetworkFence,
+    /// Whether its gateway has ever answered a host. One that has not may only ignore probes.
+    pub(in crate::decide::compute) has_answered: bool,
+    pub(in crate::decide::compute) paths: BTreeMap<HostId, GuestPath>,
+}
+
+/// Each map has at most one entry for a network, or for a server.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct Fencing {
+    pub(in crate::decide::compute) key: Option<Sealed>,
+    /// By the network's name in lower case.
+    pub(in crate::decide::compute) networks: BTreeMap<String, ProbedNetwork>,
+    pub(in crate::decide::compute) servers: BTreeMap<VpsId, ServerFence>,
+    /// Whether a server answers each host that asks for it, and since when.
+    pub(in crate::decide::compute) answers: BTreeMap<VpsId, BTreeMap<HostId, (bool, Timestamp)>>,
+    /// When a host last got a lost uplink back.
+    pub(in crate::decide::compute) uplink_back_at: Timestamp,
+}
+
+impl Fencing {
+    pub(super) fn network(&mut self, name: &str) -> &mut ProbedNetwork {
+        self.networks.entry(name.to_ascii_lowercase()).or_default()
+    }
+
+    pub(super) fn apply_path(&mut self, PathProbed { host, network, path }: &PathProbed) {
+        let network = self.network(network);
+        network.has_answered |= path.gateway.is_some();
+        network.paths.insert(*host, path.clone());
+    }
+
+    pub(super) fn apply_asked(
+        &mut self,
+        ServersAsked { host, servers, answer }: &ServersAsked,
+        at: Timestamp,
+    ) {
+        for id in servers {
+            let answers = self.answers.entry(*id).or_default();
+            match answer {
+                Some(answer) => answers.insert(*host, (*answer, at)),
+                None => answers.remove(host),
+            };
+        }
+        self.answers.retain(|_, answers| !answers.is_empty());
+    }
+
+    pub(super) fn forget_server(&mut self, id: VpsId) {
+        self.servers.remove(&id);
+        self.answers.remove(&id);
+    }
+
+    pub(in crate::decide::compute) fn forget_host(&mut self, host: HostId) {
+        self.networks.values_mut().for_each(|network| _ = network.paths.remove(&host));
+        self.answers.values_mut().for_each(|answers| _ = answers.remove(&host));
+        self.answers.retain(|_, answers| !answers.is_empty());
+    }
+}
+
+impl Compute {
+    /// A network that was added before all hosts could fence by its gateway keeps the majority.
+    pub(super) fn note_new_network(&mut self, name: &str) {
+        if self.has(Feature::GatewayFencing) && self.network(name).is_none() {
+            self.fencing.network(name).fence = NetworkFence::Gateway;
+        }
+    }
+
+    pub(super) fn apply_fence_stage(
+        &mut self,
+        FenceStageSet { servers, stage }: &FenceStageSet,
+        at: Timestamp,
+    ) {
+        for id in servers {
+            let first = self.vps(*id).and_then(|vps| vps.profile.addresses().next());
+            let first = first.map(|own| (own.network.clone(), own.address));
+            match (stage, first) {
+                (FenceStage::Off, _) => self.fencing.forget_server(*id),
+                (FenceStage::Arming, Some((network, address))) => {
+                    self.fencing
+                        .servers
+                        .insert(*id, ServerFence { stage: *stage, since: at, network, address });
+                }
+                (FenceStage::Arming | FenceStage::Armed | FenceStage::Disarming, _) => {
+                    self.fencing.servers.entry(*id).and_modify(|own| (own.stage, own.since) = (*stage, at));
+                }
+            }
+        }
+    }
+
+    /// A server's new host may have either kind of lease for it, as when a move turns back.
+    pub(super) fn move_fence(&mut self, id: VpsId, to: HostId, at: Timestamp) {
+        self.fencing.answers.remove(&id);
+        let Some(fence) = self.fencing.servers.get(&id) else { return };
+        let goes_on = fence.stage != FenceStage::Disarming
+            && self.path_of(to, &fence.network).is_some_and(|path| path.gateway.is_some());
+        let stage = if goes_on { FenceStage::Arming } else { FenceStage::Disarming };
+        self.fencing.servers.entry(id).and_modify(|own| (own.stage, own.since) = (stage, at));
+    }
+}

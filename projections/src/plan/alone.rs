@@ -1,0 +1,47 @@
+//! What a host's engine service may start while the cluster cannot decide, and what the cluster
+//! is told of that afterwards.
+
+use std::collections::BTreeSet;
+
+use engine_protocol::{Fence, Startable, Tenure};
+use log_format::event::{JobKind, Step};
+use log_format::ids::HostId;
+
+use super::servers::run_config;
+use crate::decide::{Compute, FencingReport, Job, Report, Vps};
+
+/// The servers that should run, and whose data a host has. One that is being made, moved, rolled
+/// back or deleted is left out: only the log knows which of its volumes counts.
+pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
+    // A failover may stay at its wait for good, as when the majority is lost meanwhile.
+    let is_waiting = |job: &Job| job.is_failover() && job.result_of(Step::Stop).is_none();
+    let is_in_doubt =
+        |job: &&Job| job.controls_start_and_stop() && job.work != JobKind::Restart && !is_waiting(job);
+    let in_doubt = BTreeSet::from_iter(compute.open_jobs().filter(is_in_doubt).filter_map(Job::vps));
+    let at_sites = BTreeSet::from_iter(compute.sites().flat_map(|own| compute.sent_to(&own.site.name)));
+    let entry = |vps: &Vps| {
+        let (pool, tenure) = if vps.place.host == host {
+            let is_copied = compute.is_leased(vps) || at_sites.contains(&vps.id);
+            #[cfg(bug = "copied_server_boots_alone")]
+            let is_copied = is_copied && !log_format::planted::is_on("copied_server_boots_alone");
+            (&vps.place.pool, if is_copied { Tenure::Copied } else { Tenure::Sole })
+        } else {
+            let point = compute.replicas(vps).rfind(|point| point.place.host == host)?;
+            compute.knows_fencing().then_some(())?;
+            (!compute.is_shared(&vps.place) && !compute.is_outdated(point)).then_some(())?;
+            (&point.place.pool, Tenure::Standby(vps.place.host, point.id))
+        };
+        let fence = Fence { vps: vps.id, epoch: vps.epoch };
+        let is_wanted = vps.is_on && compute.taken_over_by(vps.id).is_none() && !in_doubt.contains(&vps.id);
+        is_wanted.then(|| Startable { fence, definition: run_config(compute, &vps.profile, pool), tenure })
+    };
+    compute.servers().filter_map(entry).collect()
+}
+
+/// The report about a server that a person has started on a host from a recovery point; `None`:
+/// the log knows of that volume.
+pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Report> {
+    let (Tenure::Standby(holder, _), vps) = (started.tenure, started.fence.vps) else { return None };
+    let ran = FencingReport::RanAlone { vps, pool: started.definition.pool.clone(), holder };
+    (!compute.knows_volume_at(vps, host)).then_some(Report::Fencing(ran))
+}

@@ -1,0 +1,95 @@
+//! Leases without a majority. A standby promises to start no successor for the length of a lease,
+//! and the promises of all its standbys renew a server's lease as a majority does.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{JobKind, Output, Step};
+use log_format::ids::{HostId, VpsId};
+
+use super::Situation;
+use crate::decide::{Compute, Job, Vps};
+
+/// The longest lease that a standby promises, in seconds. It bounds the wait of a takeover.
+const MAX_SECONDS: u32 = 600;
+/// What a standby waits beyond its promise, for the drift of clocks and frames on their way.
+const MARGIN: Duration = Duration::from_secs(2);
+
+/// The servers for which each standby is asked, or has promised.
+pub type Promised = BTreeMap<HostId, Vec<VpsId>>;
+
+/// Whether promises can renew a server's lease. Any host of a shared pool could take it over, and
+/// a gateway needs no help.
+fn takes_promises(compute: &Compute, vps: &Vps) -> bool {
+    compute.knows_fencing() && !compute.is_shared(&vps.place) && compute.fence_of(vps.id).is_none()
+}
+
+/// Whom to ask for these servers.
+pub(super) fn questions(compute: &Compute, renewed: &[(VpsId, u32)]) -> Promised {
+    let mut asked = Promised::new();
+    let servers = renewed.iter().filter_map(|(id, _)| compute.vps(*id));
+    for vps in servers.filter(|vps| takes_promises(compute, vps) && compute.takeover_of(vps).is_none()) {
+        compute.standbys(vps).for_each(|host| asked.entry(host).or_default().push(vps.id));
+    }
+    asked.values_mut().for_each(Vec::dedup);
+    asked
+}
+
+/// Whether every standby of a server of this host has promised.
+pub(super) fn is_promised(compute: &Compute, (host, id): (HostId, VpsId), promised: &Promised) -> bool {
+    let has_promised = |standby| promised.get(&standby).is_some_and(|servers| servers.contains(&id));
+    compute.vps(id).is_some_and(|vps| {
+        vps.place.host == host
+            && takes_promises(compute, vps)
+            && compute.standbys(vps).map(has_promised).min() == Some(true)
+    })
+}
+
+/// What one process of a standby has promised.
+#[derive(Debug, Clone)]
+pub(in crate::plan) struct Promises {
+    /// The process before it may have promised until then.
+    started: Duration,
+    /// It has at most one entry for each server of the cluster.
+    until: BTreeMap<VpsId, Duration>,
+}
+
+impl Promises {
+    pub(in crate::plan) const fn new(now: Duration) -> Self {
+        Self { started: now, until: BTreeMap::new() }
+    }
+
+    /// Promises those of these servers that are `holder`'s, and that nobody is taking over.
+    pub(in crate::plan) fn give(
+        &mut self,
+        at: Situation<'_>,
+        (holder, seconds): (HostId, u32),
+        mut servers: Vec<VpsId>,
+    ) -> Vec<VpsId> {
+        // The next process knows only the log's terms, so no promise may be longer.
+        let length = Duration::from_secs(seconds.into());
+        let is_fair = seconds <= MAX_SECONDS && length <= at.compute.lease_length(holder);
+        let is_its = |vps: &Vps| vps.place.host == holder && at.compute.takeover_of(vps).is_none();
+        servers.retain(|id| is_fair && at.compute.vps(*id).is_some_and(is_its));
+        self.until.retain(|_, until| at.now < *until);
+        for id in &servers {
+            let until = self.until.entry(*id).or_default();
+            *until = (at.now + length + MARGIN).max(*until);
+        }
+        servers
+    }
+
+    /// Until when a takeover that has outwaited its source must not go on.
+    pub(in crate::plan) fn binding_until(&self, compute: &Compute, job: &Job) -> Option<Duration> {
+        #[cfg(bug = "promise_forgotten")]
+        if log_format::planted::is_on("promise_forgotten") {
+            return None;
+        }
+        let has_outwaited = matches!(job.work, JobKind::Takeover { is_forced: false, .. })
+            && job.output_of(Step::Stop) == Some(&Output::Lapsed);
+        let vps = compute.vps(job.vps()?).filter(|_| has_outwaited && compute.knows_fencing())?;
+        let wait = compute.wait_after_renewal(vps);
+        let inherited = self.started + wait;
+        (!wait.is_zero()).then(|| self.until.get(&vps.id).map_or(inherited, |own| inherited.max(*own)))
+    }
+}

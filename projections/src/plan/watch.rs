@@ -1,0 +1,192 @@
+//! What a host orders its fence agent to do, and what it tells the cluster of the findings. It does
+//! no IO, and its times are those of the machine's boot clock. See docs/internals/fencing.md.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use engine_protocol::fencing::{
+    Duty, FenceKey, Findings, MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders, ProbedNetwork, Sighting,
+    Watched,
+};
+use ipnet::IpNet;
+use log_format::event::{FenceStageSet, GuestPath, JobKind, LeftoverKind, Output, Step, VpsNetwork};
+use log_format::ids::{Epoch, HostId, JobId};
+
+use super::servers::takeover_wait;
+use crate::decide::{Compute, FencingReport, Job, Report, Vps};
+
+/// After so long without a ping, a standby asks for the servers of a host. That harms nobody.
+pub const SUSPECT_AFTER: Duration = Duration::from_millis(1_200);
+/// After so long without a ping, the leader takes a host for dead whose servers do not answer either.
+pub const VANISHED_AFTER: Duration = Duration::from_secs(3);
+/// How long a source that is heard may stop its server in order, before a takeover claims it.
+const ORDERLY_STOP: Duration = Duration::from_secs(8);
+
+/// The watch of one host's process.
+#[derive(Debug, Clone)]
+pub struct Watch {
+    host: HostId,
+    /// When this process first saw each takeover to its host wait for the source.
+    waiting: BTreeMap<JobId, Duration>,
+}
+
+impl Watch {
+    /// The watch of a process that starts now.
+    pub const fn new(host: HostId) -> Self {
+        Self { host, waiting: BTreeMap::new() }
+    }
+
+    /// The orders, without their key. `unheard` has the hosts whose pings are overdue.
+    pub fn orders(&mut self, compute: &Compute, unheard: &[HostId], now: Duration) -> Orders {
+        let is_own =
+            |job: &&Job| job.ends_lease() && job.work.target().is_some_and(|to| to.host == self.host);
+        let takeovers = Vec::from_iter(compute.open_jobs().filter(is_own));
+        let since = |job: &&Job| (job.id, self.waiting.get(&job.id).copied().unwrap_or(now));
+        self.waiting = takeovers.iter().map(since).collect();
+        let is_suspect = |host: &HostId| unheard.contains(host) || compute.down_since(*host).is_some();
+        let mut watched = BTreeMap::new();
+        let suspects = compute.engine_hosts().filter(|host| *host != self.host).filter(is_suspect);
+        let asked = suspects.flat_map(|host| compute.servers_at(host));
+        let asked = asked.filter(|vps| vps.is_on && self.stands_by(compute, vps)).map(|vps| (vps, Duty::Ask));
+        let claimed = takeovers.iter().filter_map(|job| {
+            let has_waited = self.waiting.get(&job.id).is_some_and(|since| *since + ORDERLY_STOP <= now);
+            let duty = match job.step() {
+                Some(Step::Stop) if compute.gives_way(job) => Duty::ClaimIfSilent,
+                Some(Step::Stop) if !has_waited && !is_suspect(&job.at.host) => Duty::Ask,
+                _ => Duty::Claim,
+            };
+            Some((compute.vps(job.vps()?)?, duty))
+        });
+        for (vps, duty) in asked.chain(claimed).filter(|(vps, _)| compute.fence_of(vps.id).is_some()) {
+            let order = order_for(compute, vps, (vps.place.host, compute.settled_epoch(vps)), duty);
+            watched.extend(order.map(|order| (vps.id, order)));
+        }
+        let watched = watched.into_values().chain(self.replaced(compute)).take(MAX_WATCHED_SERVERS).collect();
+        Orders { host: self.host, key: FenceKey::default(), networks: self.networks(compute), watched }
+    }
+
+    fn stands_by(&self, compute: &Compute, vps: &Vps) -> bool {
+        compute.fence_of(vps.id).is_some() && compute.standbys(vps).any(|host| host == self.host)
+    }
+
+    /// The claims go on until the former host has stopped its instance, so that an overlap ends as
+    /// soon as any frame passes.
+    fn replaced<'a>(&'a self, compute: &'a Compute) -> impl Iterator<Item = Watched> {
+        compute.leftovers().filter_map(move |(left, job)| {
+            let (LeftoverKind::Diverged(epoch, _) | LeftoverKind::Attachment(epoch)) = left.remains else {
+                return None;
+            };
+            #[cfg(bug = "overlap_lasts")]
+            if log_format::planted::is_on("overlap_lasts") {
+                return None;
+            }
+            // The state forgets old jobs, and a host may be away for longer.
+            let is_takeover = compute
+                .job(job?)
+                .is_none_or(|job| matches!(job.work, JobKind::Takeover { .. }) && job.at == left.place);
+            let vps = compute.vps(left.vps).filter(|vps| is_takeover && vps.place.host != left.place.host)?;
+            let is_concerned = vps.place.host == self.host || self.stands_by(compute, vps);
+            (is_concerned && left.place.host != self.host).then_some(())?;
+            order_for(compute, vps, (left.place.host, epoch), Duty::Replace)
+        })
+    }
+
+    /// The networks with servers come first.
+    fn networks(&self, compute: &Compute) -> Vec<ProbedNetwork> {
+        let fenced = BTreeSet::from_iter(compute.fenced_networks());
+        let is_wanted = |own: &&VpsNetwork| compute.is_probed(own) || fenced.contains(own.name.as_str());
+        let mut all = Vec::from_iter(compute.networks().filter(is_wanted));
+        all.sort_by_cached_key(|own| {
+            (!fenced.contains(own.name.as_str()), compute.servers_on(own).next().is_none())
+        });
+        let is_expected = |host: &HostId, network: &VpsNetwork| {
+            *host != self.host
+                && !compute.is_away(*host)
+                && compute.survey_of(*host).is_ok()
+                && compute.path_of(*host, &network.name).is_some_and(|path| path.gateway.is_some())
+        };
+        let probed = |network: &VpsNetwork| {
+            let used =
+                compute.servers_on(network).flat_map(|vps| vps.profile.addresses()).map(|own| own.address);
+            let free = network.range.hosts().filter(|own| *own != network.gateway).take(1);
+            let guest = used.chain(free).find(|own| network.range.contains(own))?;
+            Some(ProbedNetwork {
+                name: network.name.clone(),
+                bridge: network.bridge.clone(),
+                vlan: compute.policy_of(network).vlan,
+                gateway: network.gateway,
+                guest: IpNet::new(guest, network.range.prefix_len()).ok()?,
+                peers: compute.engine_hosts().filter(|host| is_expected(host, network)).collect(),
+            })
+        };
+        all.into_iter().filter_map(probed).take(MAX_PROBED_NETWORKS).collect()
+    }
+
+    /// What the log has yet to learn from the findings that these orders have brought.
+    pub fn reports(
+        &self,
+        compute: &Compute,
+        orders: &Orders,
+        found: &Findings,
+        now: Duration,
+    ) -> Vec<Report> {
+        let paths = found.paths.iter().filter_map(|(name, path)| self.path_news(compute, name, path));
+        let paths = Vec::from_iter(paths.take(Compute::MAX_BRIDGES_REPORTED));
+        let seen = BTreeMap::from_iter(found.sightings.iter().map(|own| (own.vps, own)));
+        let sighting = |vps: &Vps| {
+            let is_asked = |own: &Watched| (own.vps, own.holder) == (vps.id, vps.place.host);
+            let current = |own: &&Sighting| own.epoch == compute.settled_epoch(vps);
+            seen.get(&vps.id).copied().filter(|_| orders.watched.iter().any(is_asked)).filter(current)
+        };
+        let logged = BTreeMap::from_iter(compute.answers_to(self.host));
+        let news = |vps: &Vps| {
+            let (known, is_down) =
+                (logged.get(&vps.id).copied(), compute.down_since(vps.place.host).is_some());
+            let answer = match sighting(vps) {
+                // An answer during a short pause of the pings is not worth an entry.
+                Some(own) => own.answers.filter(|answers| !answers || is_down || known.is_some()),
+                // The findings are from before the last change of its epoch.
+                None if seen.contains_key(&vps.id) => known,
+                None => None,
+            };
+            (answer != known).then_some((vps.id, vps.place.host, answer))
+        };
+        let ids = BTreeSet::from_iter(seen.keys().chain(logged.keys()));
+        let answers = ids.into_iter().filter_map(|id| compute.vps(*id)).filter_map(news);
+        let answers = Vec::from_iter(answers.take(FenceStageSet::MAX));
+        let lapsed = self.waiting.iter().filter_map(|(id, since)| {
+            let job = compute.job(*id).filter(|job| compute.may_lapse(job))?;
+            let vps = compute.vps(job.vps()?).filter(|vps| compute.needs_claims(vps))?;
+            let is_over = sighting(vps)?.is_fenced && *since + takeover_wait(compute, vps) <= now;
+            is_over.then_some(Report::Step {
+                job: *id,
+                step: Step::Stop,
+                failures: 0,
+                result: Ok(Output::Lapsed),
+            })
+        });
+        let paths = (!paths.is_empty()).then_some(FencingReport::Paths(paths));
+        let answers = (!answers.is_empty()).then_some(FencingReport::Asked(answers));
+        answers.into_iter().chain(paths).map(Report::Fencing).chain(lapsed).collect()
+    }
+
+    /// A host of which the agent knows nothing now stays as the log has it.
+    fn path_news(&self, compute: &Compute, network: &str, found: &GuestPath) -> Option<(String, GuestPath)> {
+        compute.network(network)?;
+        let known = compute.path_of(self.host, network);
+        let mut peers = BTreeMap::from_iter(known.iter().flat_map(|known| known.peers.iter().copied()));
+        peers.extend(found.peers.iter().copied());
+        let peers = peers.into_iter().filter(|(peer, _)| !compute.is_removed(*peer)).collect();
+        let path = GuestPath { peers, ..found.clone() };
+        (known != Some(&path)).then(|| (network.to_owned(), path))
+    }
+}
+
+fn order_for(compute: &Compute, vps: &Vps, (holder, epoch): (HostId, Epoch), duty: Duty) -> Option<Watched> {
+    let first = || vps.profile.addresses().next().map(|own| (&own.network, own.address));
+    let (network, address) =
+        compute.fence_of(vps.id).map(|own| (&own.network, own.address)).or_else(first)?;
+    let is_probed = compute.fence_of(vps.id).is_some() || compute.is_probed(compute.network(network)?);
+    let mac = vps.profile.nics.first()?.mac;
+    is_probed.then(|| Watched { vps: vps.id, holder, epoch, network: network.clone(), address, mac, duty })
+}

@@ -1,0 +1,155 @@
+//! Two fence agents in steps of 10 ms, on a link that loses frames. The simulator's steps are too
+//! coarse for that.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use engine_protocol::fencing::agent::{Act, Agent, CLAIM_INTERVAL, Frame, Held, Notice};
+use engine_protocol::fencing::{Duty, Gate, Orders, ProbedNetwork, Watched};
+use log_format::event::Mac;
+use log_format::ids::{Epoch, HostId, VpsId};
+
+const PBX: VpsId = VpsId::new([1; 16]);
+const CARD: Mac = Mac([2, 0, 0, 0, 0, 1]);
+const ROUTER: Mac = Mac([2, 0, 0, 0, 0, 9]);
+/// The step at which the story begins, and the number of steps in a second.
+const BEGIN: u64 = 300;
+const SECOND: u64 = 100;
+
+fn address(last: u8) -> IpAddr {
+    [192, 0, 2, last].into()
+}
+
+fn orders(host: u64, duty: Option<Duty>) -> Orders {
+    let (name, guest) = ("lan".to_owned(), "192.0.2.9/24".parse().unwrap());
+    let (holder, epoch) = (HostId::new(1), Epoch::new(1));
+    let watched = duty.map(|duty| Watched {
+        vps: PBX,
+        holder,
+        epoch,
+        network: name.clone(),
+        address: address(9),
+        mac: CARD,
+        duty,
+    });
+    let network = ProbedNetwork {
+        name,
+        bridge: "br0".to_owned(),
+        vlan: None,
+        gateway: address(1),
+        guest,
+        peers: vec![],
+    };
+    Orders {
+        host: HostId::new(host),
+        networks: vec![network],
+        watched: Vec::from_iter(watched),
+        ..Orders::default()
+    }
+}
+
+/// A source with 20 calls and without a majority, and its standby.
+struct Pair {
+    source: Agent,
+    target: Agent,
+    gate: Gate,
+    has_successor: bool,
+    random: u64,
+}
+
+impl Pair {
+    fn chance(&mut self, percent: u64) -> bool {
+        self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (self.random >> 33) % 100 < percent
+    }
+
+    fn held(&self) -> [Held; 1] {
+        [Held { vps: PBX, network: "lan".to_owned(), address: address(9), gate: self.gate }]
+    }
+
+    /// Carries out what the source does. So many percent of the frames pass its port.
+    fn act(&mut self, mut acts: Vec<Act>, link: u64, now: Duration) {
+        while let Some(act) = acts.pop() {
+            let answer = match act {
+                Act::Renew(_, at) => return self.gate.renewed_at = self.gate.renewed_at.max(at),
+                Act::Send(..) if !self.chance(link) => continue,
+                Act::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => Frame::Has(asked, ROUTER),
+                Act::Send(_, Frame::WhoHas(asked, _)) if self.has_successor => Frame::Has(asked, CARD),
+                Act::Send(_, frame) => {
+                    self.target.hear(("lan", &frame), &[], now, &mut Vec::new());
+                    continue;
+                }
+                Act::Confirm(..) => continue,
+            };
+            if self.chance(link) {
+                self.source.hear(("lan", &answer), &self.held(), now, &mut acts);
+            }
+        }
+    }
+
+    fn step(&mut self, link: u64, now: Duration) {
+        if self.gate.is_open(now) && (0..10).any(|_| self.chance(link)) {
+            self.gate.renewed_at = now;
+        }
+        let (mut own, mut sent) = (Vec::new(), Vec::new());
+        self.source.tick(&self.held(), now, &mut own);
+        self.target.tick(&[], now, &mut sent);
+        for act in sent {
+            match act {
+                Act::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => {
+                    self.target.hear(("lan", &Frame::Has(asked, ROUTER)), &[], now, &mut Vec::new());
+                }
+                Act::Send(_, frame @ Frame::Notice(notice, ..)) if self.chance(link) => {
+                    if matches!(notice, Notice::Claim | Notice::Replaced) {
+                        self.gate.claimed_at = now;
+                    }
+                    self.source.hear(("lan", &frame), &self.held(), now, &mut own);
+                }
+                _ => {}
+            }
+        }
+        own.into_iter().for_each(|act| self.act(vec![act], link, now));
+    }
+}
+
+/// Plays a minute in which `link` gives the share of frames that pass at each step. Returns whether
+/// the server has failed over, and whether its source serves at the end.
+fn play(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
+    let at = |step| CLAIM_INTERVAL * u32::try_from(step).unwrap();
+    let gate = Gate { epoch: Epoch::new(1), renewed_at: at(1), ..Gate::default() };
+    let mut pair =
+        Pair { source: Agent::default(), target: Agent::default(), gate, has_successor: false, random: seed };
+    pair.source.order(&orders(1, None), at(1));
+    pair.target.order(&orders(2, Some(Duty::ClaimIfSilent)), at(1));
+    for step in 1..60 * SECOND {
+        let (link, now) = (step.checked_sub(BEGIN).map_or(100, &link), at(step));
+        pair.step(link, now);
+        if pair.target.findings(now).sightings.iter().any(|own| own.is_fenced) {
+            pair.target.order(&orders(2, Some(Duty::Replace)), now);
+            pair.has_successor = true;
+        }
+        assert!(!(pair.has_successor && pair.gate.is_open(now)), "twice at {now:?} with the seed {seed}");
+    }
+    (pair.has_successor, pair.gate.is_open(at(60 * SECOND)))
+}
+
+#[test]
+fn a_cut_of_less_than_ten_seconds_ends_with_the_source_and_a_long_one_with_its_successor() {
+    for tenths in (1..100).step_by(7) {
+        assert_eq!(play(1, |step| 100 * u64::from(10 * tenths <= step)), (false, true), "{tenths}");
+    }
+    for seconds in [11, 12, 15, 30] {
+        assert_eq!(play(1, |step| 100 * u64::from(seconds * SECOND <= step)), (true, false), "{seconds}");
+    }
+}
+
+#[test]
+fn a_bad_link_leaves_the_server_on_the_network_once() {
+    for seed in 1..=10 {
+        let loose_cable = |step| 100 * u64::from(step % (200 + 20 * seed) <= seed % 4 || 20 * SECOND < step);
+        let heavy_loss = |step| if step < 20 * SECOND { 3 } else { 100 };
+        for (has_failed_over, serves) in [play(seed, loose_cable), play(seed, heavy_loss)] {
+            assert_ne!(has_failed_over, serves, "{seed}");
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Starts without the cluster, as the real service does them.
+
+use std::time::Duration;
+
+use engine_protocol::{Contents, EngineRequest, GuestSetup, Startable, Tenure};
+use log_format::ids::VpsId;
+
+use super::{Ceph, Engine};
+
+/// How long the service waits for its host after a boot.
+pub(in crate::servers) const HOST_WAIT: Duration = Duration::from_secs(20);
+
+impl Engine {
+    /// Starts the servers that no other host could have, unless the host has come up.
+    pub(super) fn start_without_host(&mut self, ceph: &mut Ceph, now: Duration) {
+        let since = self.awaits_host.as_mut().map(|since| *since.get_or_insert(now));
+        if since.is_some_and(|since| since + HOST_WAIT <= now) {
+            self.awaits_host = None;
+            for server in self.startable.clone().into_iter().filter(|own| own.tenure == Tenure::Sole) {
+                let _said_in_its_log =
+                    self.finish(ceph, &EngineRequest::Start(server.fence, server.definition), now);
+            }
+        }
+    }
+
+    /// What `host run-alone` does. Returns the servers that it has started.
+    pub(in crate::servers) fn run_alone(
+        &mut self,
+        ceph: &mut Ceph,
+        with_copies: bool,
+        now: Duration,
+    ) -> Vec<VpsId> {
+        let is_wanted = |own: &Startable| with_copies || !matches!(own.tenure, Tenure::Standby(..));
+        let is_new = |own: &Startable| self.borrowed.iter().all(|its| its.fence.vps != own.fence.vps);
+        let all = self.startable.iter().filter(|own| is_wanted(own) && is_new(own)).chain(&self.borrowed);
+        let all = Vec::from_iter(all.cloned());
+        all.into_iter().filter_map(|server| self.start_alone(ceph, server, now)).collect()
+    }
+
+    fn start_alone(&mut self, ceph: &mut Ceph, server: Startable, now: Duration) -> Option<VpsId> {
+        let Startable { fence, definition, tenure } = server.clone();
+        if let (Tenure::Standby(_, point), false) = (tenure, self.borrowed.contains(&server)) {
+            self.find(ceph, fence.vps).ok()?.is_none().then_some(())?;
+            let (pool, contents) = (definition.pool.clone(), Contents::Point { of: fence.vps, point });
+            let setup = GuestSetup::default();
+            self.finish(
+                ceph,
+                &EngineRequest::MakeVolume { fence, pool, contents, password: None, setup },
+                now,
+            )
+            .ok()?;
+            self.borrowed.push(server);
+        }
+        self.leases.remove(&fence.vps);
+        self.gates.remove(&fence.vps);
+        self.finish(ceph, &EngineRequest::Start(fence, definition), now).ok().map(|_| fence.vps)
+    }
+}

@@ -1,0 +1,130 @@
+//! The steps in which Palisade's own machinery fails, and those of the phones' network.
+
+use std::time::Duration;
+
+use log_format::event::{BridgeState, NetworkFence};
+use projections::decide::{ComputeCommand, Report, RoutingCommand};
+
+use super::Excuse;
+use super::cluster::Power;
+use super::steps::Choice;
+use super::world::{Side, World};
+use crate::servers::phones::Flaw;
+
+impl World {
+    /// From now on the hosts run fence agents, and rule 9 is judged.
+    pub(super) fn start_agents(&mut self, _: &mut Choice) -> Option<()> {
+        self.source.site.phones.has_agents = !self.judge.plain.is_released_version;
+        self.judge.plain.is_judged = true;
+        Some(())
+    }
+
+    /// The network becomes a switch of the administrator's, with a router.
+    pub(super) fn connect_phones(&mut self, _: &mut Choice) -> Option<()> {
+        let lan = self.source.state().network("lan")?.clone();
+        self.source
+            .report_from(*self.source.members().first()?, Report::Bridges(vec![(lan, BridgeState::Other)]));
+        self.judge.plain.gateway_since = Some(self.now);
+        self.note("the hosts share a switch with a router");
+        Some(())
+    }
+
+    pub(super) fn set_fence(&mut self, choice: &mut Choice) -> Option<()> {
+        self.source.state().network("lan").filter(|lan| self.source.state().is_probed(lan))?;
+        let fence = if choice.chance(650) { NetworkFence::Gateway } else { NetworkFence::Majority };
+        let command = ComputeCommand::Routing(RoutingCommand::SetFence("lan".to_owned(), fence));
+        self.ask(Side::Source, &format!("network set lan --fence {}", fence.name()), command).ok()?;
+        let since = self.judge.plain.gateway_since.unwrap_or(self.now);
+        self.judge.plain.gateway_since = (fence == NetworkFence::Gateway).then_some(since);
+        Some(())
+    }
+
+    pub(super) fn cut_management(&mut self, _: &mut Choice) -> Option<()> {
+        let members = Some(self.source.members()).filter(|all| 1 < all.len())?;
+        members.into_iter().for_each(|host| self.set_cut(host, true));
+        Some(())
+    }
+
+    /// Palisade ends on one host or on all, and does not start again by itself.
+    pub(super) fn crash(&mut self, choice: &mut Choice) -> Option<()> {
+        let hosts = if choice.chance(300) { self.source.members() } else { vec![self.busy_host(choice)?] };
+        for host in hosts {
+            self.note_fault(&format!("Palisade crashes on h{host}, and does not start"));
+            self.source.set_cut(host, true);
+            self.source.site.kill_process(host);
+            self.source.site.outside.steps.retain(|(asker, _), _| *asker != host);
+            self.source.machines.get_mut(&host)?.is_crashed = true;
+        }
+        Some(())
+    }
+
+    /// A host boots while Palisade does not start there.
+    pub(super) fn boot_crashed(&mut self, choice: &mut Choice) -> Option<()> {
+        let host =
+            self.busy_host(choice).filter(|host| self.source.is(*host, |own| own.power != Power::Gone))?;
+        self.set_power(Side::Source, host, Power::Off);
+        self.source.set_cut(host, true);
+        self.source.machines.get_mut(&host)?.is_crashed = true;
+        self.set_power(Side::Source, host, Power::On);
+        self.note_fault(&format!("Palisade does not start on h{host}"));
+        Some(())
+    }
+
+    fn spoil_path(&mut self, choice: &mut Choice, flaw: Flaw, what: &str) -> Option<()> {
+        let lan = self.source.state().network("lan")?;
+        let host = if flaw == Flaw::Filtered { choice.host(self, |_| true) } else { self.busy_host(choice) };
+        let host = host.filter(|_| self.source.state().is_probed(lan) && 1 < self.source.members().len())?;
+        self.note_fault(&format!("h{host} {what}"));
+        self.source.site.phones.flaws.insert(host, flaw);
+        if flaw == Flaw::Unplugged || (flaw == Flaw::Split && choice.chance(700)) {
+            self.set_cut(host, true);
+        }
+        Some(())
+    }
+
+    pub(super) fn cut_all_links(&mut self, choice: &mut Choice) -> Option<()> {
+        self.spoil_path(choice, Flaw::Unplugged, "loses all links")
+    }
+
+    pub(super) fn split_switch(&mut self, choice: &mut Choice) -> Option<()> {
+        self.spoil_path(choice, Flaw::Split, "reaches the router, and no other host on the phones' network")
+    }
+
+    pub(super) fn filter_bridge(&mut self, choice: &mut Choice) -> Option<()> {
+        self.spoil_path(choice, Flaw::Filtered, "gets the rules of Docker")
+    }
+
+    pub(super) fn restart_router(&mut self, choice: &mut Choice) -> Option<()> {
+        self.source.state().network("lan").filter(|lan| self.source.state().is_probed(lan))?;
+        let seconds = 2 + choice.prng.below(24);
+        self.note_fault(&format!("the router restarts for {seconds} s"));
+        self.source.site.phones.router_back_at = self.now + Duration::from_secs(seconds);
+        self.fault_at = self.source.site.phones.router_back_at;
+        Some(())
+    }
+
+    /// The links between the hosts stay as they are.
+    pub(super) fn mend_phones(&mut self) {
+        if !std::mem::take(&mut self.source.site.phones.flaws).is_empty() {
+            self.note_fault("the phones' network is whole again");
+        }
+    }
+
+    pub(super) fn rejoin_phones(&mut self, _: &mut Choice) -> Option<()> {
+        self.mend_phones();
+        Some(())
+    }
+
+    /// The other hosts lose their power, and a person starts the servers on the one that is left.
+    pub(super) fn run_alone(&mut self, choice: &mut Choice) -> Option<()> {
+        let host = choice.host(self, |host| self.source.is(host, |own| own.power == Power::On))?;
+        let others = Vec::from_iter(self.source.members().into_iter().filter(|own| *own != host));
+        (self.source.is(host, |own| own.power == Power::On) && !others.is_empty()).then_some(())?;
+        others.into_iter().for_each(|other| self.set_power(Side::Source, other, Power::Off));
+        let (with_copies, site) = (choice.chance(500), &mut self.source.site);
+        let started = site.engines.get_mut(&host)?.run_alone(&mut site.ceph, with_copies, self.now);
+        self.note_fault(&format!("host run-alone{} on h{host}", if with_copies { " --all" } else { "" }));
+        started.into_iter().for_each(|id| self.excuse_guest((Side::Source, host, id), Excuse::RunAlone));
+        Some(())
+    }
+}

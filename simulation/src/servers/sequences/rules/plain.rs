@@ -1,0 +1,184 @@
+//! Rule 9: no worse than plain LXC. A server whose host, pool and path to the phones are well
+//! answers, and loses no write.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::ids::{HostId, VpsId};
+use projections::decide::{Job, Vps};
+
+use super::{Guest, Wish};
+use crate::servers::engine::HOST_WAIT;
+use crate::servers::phones::Flaw;
+use crate::servers::sequences::cluster::Power;
+use crate::servers::sequences::world::{AFTERMATH, Side, World};
+use crate::servers::sequences::{Check, Excuse};
+
+/// How long a host listens before it plugs a server in again, and a moment.
+const REOPENS_WITHIN: Duration = Duration::from_secs(5);
+/// How long hosts need a majority to test the way of their claims, and to arm a server.
+const ARMS_WITHIN: Duration = Duration::from_secs(15);
+
+/// What the judge knows of the hosts' paths to the phones.
+#[derive(Default)]
+pub(in crate::servers::sequences) struct Paths {
+    pub(in crate::servers::sequences) is_judged: bool,
+    /// The control: no host runs a fence agent.
+    pub(in crate::servers::sequences) is_released_version: bool,
+    /// Since when the network has a router that is to fence its servers.
+    pub(in crate::servers::sequences) gateway_since: Option<Duration>,
+    /// Since when each host has power, its pools, and a path to the phones.
+    well_since: BTreeMap<HostId, Duration>,
+    /// Since when the whole cluster is without a fault.
+    calm_since: Option<Duration>,
+    /// Since when each running server is where it is, and whether its gateway must fence it by now.
+    stays: BTreeMap<(HostId, VpsId), (Duration, bool)>,
+    /// When the switch was last split, and when each host's bridge was last whole.
+    split_at: Option<Duration>,
+    unfiltered_at: BTreeMap<HostId, Duration>,
+}
+
+impl World {
+    pub(in crate::servers::sequences) fn excuse_guest(&mut self, guest: Guest, excuse: Excuse) {
+        self.judge.guests.insert(guest, Some(excuse));
+    }
+
+    /// Whether hosts cannot hear each other's claims, or could not a moment ago.
+    pub(super) fn is_split(&self) -> bool {
+        self.judge.plain.split_at.is_some_and(|at| self.now <= at + Duration::from_secs(1))
+    }
+
+    fn follow_paths(&mut self) {
+        let (cluster, now, paths) = (&self.source, self.now, &mut self.judge.plain);
+        let phones = &cluster.site.phones;
+        for (host, own) in &cluster.machines {
+            let is_filtered = phones.has(*host, Flaw::Filtered);
+            match own.power == Power::On
+                && own.faults.is_empty()
+                && phones.reaches_router(*host, now)
+                && !is_filtered
+            {
+                true => drop(paths.well_since.entry(*host).or_insert(now)),
+                false => drop(paths.well_since.remove(host)),
+            }
+            // Only a host that follows the leader can tell it of its filter.
+            paths.unfiltered_at.extend((!is_filtered || !cluster.follows(*host)).then_some((*host, now)));
+        }
+        paths.split_at =
+            phones.flaws.values().any(|flaw| *flaw == Flaw::Split).then_some(now).or(paths.split_at);
+        let members = cluster.members();
+        let is_calm = phones.flaws.is_empty()
+            && 3 <= members.len()
+            && members.iter().all(|host| cluster.follows(*host) && paths.well_since.contains_key(host));
+        paths.calm_since = is_calm.then(|| paths.calm_since.unwrap_or(now));
+        // The hosts go back to the majority's lease while their test fails, and a majority knows that.
+        let is_tested =
+            phones.router_back_at <= now && phones.flaws.values().all(|flaw| *flaw != Flaw::Split);
+        let stay = |(_, host, id): &Guest| {
+            let (since, was_due) = paths.stays.get(&(*host, *id)).copied().unwrap_or((now, false));
+            let vps = cluster.state().vps(*id).filter(|vps| !vps.profile.nics.is_empty());
+            let is_copied = vps.is_some_and(|vps| cluster.state().is_leased(vps));
+            let since = if is_copied { since } else { now };
+            let ready = paths.calm_since.zip(paths.gateway_since).map(|(calm, set)| calm.max(set).max(since));
+            let holds = is_tested
+                && paths.gateway_since.is_some()
+                && 3 <= members.len()
+                && paths.well_since.contains_key(host);
+            let is_due = ready.is_some_and(|ready| ready + ARMS_WITHIN <= now);
+            ((*host, *id), (since, is_due || (was_due && (holds || !cluster.follows(*host)) && is_copied)))
+        };
+        paths.stays = self.judge.guests.keys().filter(|guest| guest.0 == Side::Source).map(stay).collect();
+    }
+
+    fn is_well(&self, host: HostId) -> bool {
+        self.judge.plain.well_since.get(&host).is_some_and(|since| *since + REOPENS_WITHIN <= self.now)
+    }
+
+    fn must_be_fenced(&self, host: HostId, id: VpsId) -> bool {
+        self.judge.plain.stays.get(&(host, id)).is_some_and(|(_, is_due)| *is_due)
+    }
+
+    pub(super) fn watch_plain(&mut self) {
+        if !self.judge.plain.is_judged {
+            return;
+        }
+        self.follow_paths();
+        let is_off = |(host, id): &&(HostId, VpsId)| {
+            let is_own = self.source.state().vps(*id).is_some_and(|vps| vps.place.host == *host && vps.is_on);
+            let engine = self.source.site.engines.get(host);
+            is_own && self.is_well(*host) && engine.is_some_and(|own| !own.is_plugged_in(*id, self.now))
+        };
+        for (host, id) in Vec::from_iter(self.judge.plain.stays.keys().filter(is_off).copied()) {
+            let state = self.source.state();
+            let is_asked_for =
+                |job: &Job| job.vps() == Some(id) && job.controls_start_and_stop() && !state.gives_way(job);
+            let excuses = [
+                (state.open_jobs().any(is_asked_for), Excuse::TaskOpen),
+                (!self.must_be_fenced(host, id), Excuse::MajorityLease),
+                (self.is_split(), Excuse::SplitSwitch),
+            ];
+            let detail = format!(
+                "{} is unplugged on h{host}, where phones could reach it",
+                self.name((Side::Source, id))
+            );
+            self.find_unless(Check::WorseThanPlain, &excuses, detail);
+        }
+    }
+
+    /// A failover has given a server older data on another host.
+    pub(super) fn check_failover(&mut self, job: &Job, id: VpsId) {
+        let Some(to) = job.work.target().filter(|_| self.judge.plain.is_judged && job.is_failover()) else {
+            return;
+        };
+        let (from, name) = (job.at.host, self.name((Side::Source, id)));
+        if self.judge.plain.unfiltered_at.get(&to.host).is_some_and(|at| *at + AFTERMATH < self.now) {
+            let is_open = |host: &HostId| self.source.follows(*host) && self.is_well(*host);
+            let excuses = [(!self.source.members().iter().any(is_open), Excuse::HostAway)];
+            let detail = format!("{name} fails over to h{}, which no phone reaches", to.host);
+            self.find_unless(Check::FailoverToNowhere, &excuses, detail);
+        }
+        let has_run = self.judge.plain.stays.get(&(from, id)).is_some();
+        let is_back = self
+            .source
+            .is(from, |own| own.in_majority_since.is_some_and(|since| since + REOPENS_WITHIN <= self.now));
+        if self.is_well(from) && (has_run || is_back) {
+            let excuses = [
+                (!is_back && !self.must_be_fenced(from, id), Excuse::MajorityLease),
+                (!is_back && self.is_split(), Excuse::SplitSwitch),
+            ];
+            self.find_unless(
+                Check::NeedlessFailover,
+                &excuses,
+                format!("{name} fails over from h{from}, which serves it"),
+            );
+        }
+    }
+
+    /// A host on which Palisade does not start runs the servers that no other host could have.
+    pub(super) fn check_boots(&mut self) {
+        let is_due = |vps: &&Vps| {
+            let (host, state) = (vps.place.host, self.source.state_at(vps.place.host));
+            let has_waited =
+                self.source.is(host, |own| own.is_crashed && own.booted_at + HOST_WAIT < self.now);
+            let is_sent = state.sites().any(|own| state.sent_to(&own.site.name).contains(&vps.id));
+            let is_sole = state.vps(vps.id).is_some_and(|known| {
+                known.is_on
+                    && known.is_reconciled
+                    && known.place.host == host
+                    && !state.is_leased(known)
+                    && !is_sent
+            });
+            let is_busy = state.open_jobs().any(|job| job.vps() == Some(vps.id));
+            has_waited
+                && is_sole
+                && !is_busy
+                && self.is_well(host)
+                && self.wish_of((Side::Source, vps.id)) == Wish::On
+        };
+        let is_off = |vps: &&Vps| !self.judge.guests.contains_key(&(Side::Source, vps.place.host, vps.id));
+        let off = self.source.state().servers().filter(is_due).find(is_off);
+        if let Some(detail) = off.map(|vps| format!("{} does not boot without Palisade", vps.profile.name)) {
+            self.find(Check::WorseThanPlain, detail);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! `palisade host run-alone`: starts this host's servers while the cluster cannot decide. It asks
+//! only the engine service, so it also works while `palisade serve` does not.
+
+#![expect(clippy::disallowed_methods, reason = "a shell: asks the person at the terminal")]
+
+use std::io::IsTerminal;
+use std::path::PathBuf;
+
+use anyhow::anyhow;
+use clap::Args;
+use engine_protocol::{AloneRequest, AloneResult, EngineRequest, EngineResponse, Tenure};
+use engines::Client;
+use serde::Serialize;
+
+use crate::host::USUAL_CONFIG;
+use crate::{Failure, output};
+
+const RISK: &str = "If another host runs one of these servers, it is then on the network twice, until the hosts \
+    hear each other again. The data of one of the two is left behind.";
+
+#[derive(Args)]
+pub struct Arguments {
+    /// Also start the servers of other hosts of which this one has a recovery point
+    #[arg(long)]
+    all: bool,
+    /// Do not ask
+    #[arg(long)]
+    yes: bool,
+    /// Configuration file of a host that runs on this machine
+    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    config: PathBuf,
+}
+
+/// One server of the result as JSON.
+#[derive(Serialize)]
+struct Started<'a> {
+    name: &'a str,
+    from_recovery_point: bool,
+    running: bool,
+    problem: Option<&'a str>,
+}
+
+pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Failure> {
+    let client = Client::at(config::engines_folder(config)?);
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(anyhow::Error::from)?;
+    let ask = |is_trial| {
+        let request = EngineRequest::Alone(AloneRequest::Run { with_copies: *all, is_trial });
+        match runtime.block_on(client.order(request)) {
+            Ok(EngineResponse::Alone(mut results)) => {
+                results.sort_by(|one, other| one.name.cmp(&other.name));
+                Ok(results)
+            }
+            Ok(_) => Err(anyhow!("the engine service gave another answer than was asked for")),
+            Err(problem) => Err(anyhow!("{}", problem.detail)),
+        }
+    };
+    let planned = ask(true)?;
+    let names = Vec::from_iter(planned.iter().filter(|own| own.problem.is_none()).map(in_words));
+    if !names.is_empty() {
+        eprintln!("This starts {}, or plugs them in, without a majority. {RISK}", names.join(", "));
+        if !yes {
+            confirm()?;
+        }
+    }
+    let results = if names.is_empty() { planned } else { ask(false)? };
+    output::set("servers", &Vec::from_iter(results.iter().map(as_json)));
+    for result in &results {
+        match &result.problem {
+            None => println!("{} runs here", in_words(result)),
+            Some(problem) => println!("{} was not started: {}", result.name, problem.detail),
+        }
+    }
+    match results.iter().filter(|own| own.problem.is_some()).count() {
+        0 if results.is_empty() && *all => {
+            println!("this host has no server that should run, and no recovery point")
+        }
+        0 if results.is_empty() => {
+            println!("this host has no server that should run; --all starts those of other hosts")
+        }
+        0 => {}
+        failed => return Err(anyhow!("{failed} of {} servers were not started", results.len()).into()),
+    }
+    Ok(())
+}
+
+const fn is_copy(result: &AloneResult) -> bool {
+    matches!(result.tenure, Tenure::Standby(..))
+}
+
+fn in_words(result: &AloneResult) -> String {
+    format!("{}{}", result.name, if is_copy(result) { " (from its recovery point)" } else { "" })
+}
+
+fn as_json(result: &AloneResult) -> Started<'_> {
+    let problem = result.problem.as_ref().map(|problem| problem.detail.as_str());
+    Started { name: &result.name, from_recovery_point: is_copy(result), running: problem.is_none(), problem }
+}
+
+/// Without a terminal there is no consent.
+fn confirm() -> Result<(), Failure> {
+    if !std::io::stdin().is_terminal() {
+        return Err(Failure::Refused("nothing was started; add --yes if the other hosts are off".to_owned()));
+    }
+    eprint!("Are the other hosts off? [y/N] ");
+    let mut typed = String::new();
+    std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
+    let is_yes = matches!(typed.trim().to_ascii_lowercase().as_str(), "y" | "yes");
+    is_yes.then_some(()).ok_or_else(|| Failure::Refused("nothing was started".to_owned()))
+}

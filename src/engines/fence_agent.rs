@@ -1,0 +1,174 @@
+//! The fence agent: a small process that keeps servers on the network while their gateway answers,
+//! and claims those of a dead host. It outlives the engine service, is locked in memory, and needs
+//! no disk. [`engine_protocol::fencing::agent`] has its rules. See docs/internals/fencing.md.
+//!
+//! ```text
+//! orders thread:  socket <──> State <── upkeep thread: probe ports, the host's interfaces
+//! main thread:    frames <──> State ──> the classifier's maps
+//! ```
+
+pub(crate) mod frames;
+mod state;
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use std::{fs, io, thread};
+
+use engine_protocol::fencing::{Findings, Orders};
+use log_format::event::Problem;
+use rustix::buffer::spare_capacity;
+use rustix::event::{Timespec, epoll};
+use rustix::mm::{MlockAllFlags, mlockall};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use self::state::State;
+use crate::network::deadline::{Classifier, KernelIds};
+use crate::network::probe::{self, Interfaces, Probes};
+use crate::problem::IoContext;
+use crate::process::since_boot;
+use crate::records::{self, held};
+use crate::service::folder;
+use crate::user::User;
+use crate::wire::{MAX_LINE, ShortPath};
+
+const SOCKET: &str = "fence-agent.sock";
+const LOCK: &str = "fence-agent.lock";
+/// How long one side waits for the other's line.
+const LINE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often the agent looks at the host's interfaces.
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// After so long without orders, an agent that keeps no server on the network ends.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
+/// The most probe ports that are read after one wait.
+const MAX_EVENTS: usize = 64;
+/// The agent runs before the guests, and takes next to no time from them.
+const NICENESS: i32 = -10;
+
+/// What the engine service sends.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Instruction {
+    pub(crate) orders: Orders,
+    /// `None`: this kernel has no classifier, and the agent only probes.
+    pub(crate) classifier: Option<KernelIds>,
+}
+
+/// What the agent answers.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Answer {
+    pub(crate) findings: Findings,
+    pub(crate) program: ProgramFile,
+}
+
+/// Tells the running program from the one that an upgrade has installed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ProgramFile(u64, i64);
+
+impl ProgramFile {
+    pub(crate) fn of(file: &fs::Metadata) -> Self {
+        Self(file.ino(), file.mtime())
+    }
+
+    pub(crate) fn own() -> Result<Self, Problem> {
+        fs::metadata("/proc/self/exe").map(|file| Self::of(&file)).doing("find this program")
+    }
+}
+
+fn write_line(mut stream: &UnixStream, value: &impl Serialize) -> io::Result<()> {
+    stream.set_write_timeout(Some(LINE_TIMEOUT))?;
+    stream.write_all(&[serde_json::to_vec(value)?, vec![b'\n']].concat())
+}
+
+fn read_line<T: DeserializeOwned>(stream: &UnixStream) -> io::Result<T> {
+    stream.set_read_timeout(Some(LINE_TIMEOUT))?;
+    let mut line = Vec::new();
+    BufReader::new(stream).take(2 * MAX_LINE).read_until(b'\n', &mut line)?;
+    Ok(serde_json::from_slice(&line)?)
+}
+
+/// Hands the agent of this folder its orders.
+pub(crate) fn instruct(directory: &Path, instruction: &Instruction) -> io::Result<Answer> {
+    let stream = UnixStream::connect(ShortPath::to(&directory.join(SOCKET))?)?;
+    write_line(&stream, instruction).and_then(|()| read_line(&stream))
+}
+
+/// Ends the agent of this folder, if there is one.
+pub(crate) fn end(directory: &Path) -> Result<(), Problem> {
+    if directory.join(LOCK).exists() {
+        folder::take_lock(&directory.join(LOCK), Duration::ZERO).map(drop)
+    } else {
+        Ok(())
+    }
+}
+
+/// Runs the fence agent of the engine service in `directory`, in place of any other. The process
+/// must exit when this function returns.
+pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
+    let directory = folder::prepare(directory, User::ROOT)?;
+    let (probes, program) = (Probes::new()?, ProgramFile::own()?);
+    let _lock = folder::take_lock(&directory.join(LOCK), Duration::ZERO)?;
+    let _best_effort = (
+        fs::write("/proc/self/oom_score_adj", "-1000"),
+        rustix::process::setpriority_process(None, NICENESS),
+        mlockall(MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT),
+    );
+    let socket = directory.join(SOCKET);
+    let listener = records::remove(&socket).and_then(|()| UnixListener::bind(ShortPath::to(&socket)?));
+    let listener = listener.doing("open the fence agent's socket")?;
+    let frames = Arc::new(epoll::create(epoll::CreateFlags::CLOEXEC).doing("wait for frames")?);
+    let state = Arc::new(Mutex::new(State::new(Arc::clone(&frames), since_boot())));
+    let (shared, own) = (Arc::clone(&state), Arc::clone(&state));
+    let upkeep = thread::Builder::new().spawn(move || keep_up(&own, &probes)).doing("start a thread")?;
+    let waker = upkeep.thread().clone();
+    let take_orders = move || {
+        for stream in listener.incoming().flatten() {
+            let _asked_again =
+                answer(&stream, &shared, program).map(|has_news| has_news.then(|| waker.unpark()));
+        }
+    };
+    thread::Builder::new().spawn(take_orders).doing("start a thread")?;
+    let mut events: Vec<epoll::Event> = Vec::with_capacity(MAX_EVENTS);
+    while !upkeep.is_finished() {
+        let next = held(&state).step(events.iter().map(|event| event.data.u64()), since_boot());
+        let patience = Timespec::try_from(next.saturating_sub(since_boot())).unwrap_or_default();
+        events.clear();
+        let _interrupted = epoll::wait(&frames, spare_capacity(&mut events), Some(&patience));
+    }
+    Ok(())
+}
+
+/// Returns whether the orders name other networks than before.
+fn answer(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io::Result<bool> {
+    let Instruction { orders, classifier } = read_line(stream)?;
+    let is_new = held(state).classifier_ids() != classifier.as_ref();
+    let found = classifier.as_ref().filter(|_| is_new).and_then(Classifier::find);
+    let (has_news, findings) = held(state).order(orders, found, since_boot());
+    write_line(stream, &Answer { findings, program }).map(|()| has_news)
+}
+
+/// Makes and removes probe ports. That starts programs, which a hung disk holds up, so the lock is
+/// not held meanwhile.
+fn keep_up(state: &Mutex<State>, probes: &Probes) {
+    let mut last_problem = None;
+    while !held(state).is_idle(IDLE_TIMEOUT, since_boot()) {
+        if let Ok(interfaces) = Interfaces::read() {
+            let (surplus, missing) = held(state).follow(&interfaces, since_boot());
+            surplus.into_iter().for_each(probe::remove);
+            for (network, mac) in missing {
+                match probes.add(&network, mac, &frames::capture_filter(mac)) {
+                    Ok((port, capture)) => held(state).add_port(network, mac, (port, capture), &interfaces),
+                    Err(problem) if last_problem.as_ref() == Some(&network.name) => drop(problem),
+                    Err(problem) => {
+                        tracing::warn!(network = network.name, "cannot make a probe port: {problem}");
+                        last_problem = Some(network.name);
+                    }
+                }
+            }
+        }
+        thread::park_timeout(UPKEEP_INTERVAL);
+    }
+}

@@ -1,0 +1,248 @@
+//! The bytes of the frames on a probe port. Anybody on the network can send some.
+//!
+//! ```text
+//! notice: Ethernet, type 0x88b5 | "PLSD" kind entries 0 0 | host | entries: server epoch signature
+//! ```
+//! Numbers are little-endian. `palisade_lease.c` reads claims, too.
+
+use std::hash::Hasher;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use engine_protocol::fencing::agent::{Frame, Notice};
+use engine_protocol::fencing::{FenceKey, ProbedNetwork};
+use etherparse::{Icmpv6Type, PacketBuilder};
+use log_format::event::Mac;
+use log_format::ids::{Epoch, HostId, VpsId};
+use siphasher::sip::SipHasher24;
+
+use crate::network::deadline::network_number;
+
+const BROADCAST: [u8; 6] = [0xff; 6];
+const ARP_TYPE: [u8; 2] = [0x08, 0x06];
+const IPV4_TYPE: [u8; 2] = [0x08, 0x00];
+const IPV6_TYPE: [u8; 2] = [0x86, 0xdd];
+/// The first type that IEEE 802 leaves to local use.
+const NOTICE_TYPE: [u8; 2] = [0x88, 0xb5];
+const MAGIC: [u8; 4] = *b"PLSD";
+const KINDS: [Notice; 5] = [Notice::Beacon, Notice::Ask, Notice::Here, Notice::Claim, Notice::Replaced];
+/// The most servers in one notice, which then has 798 bytes.
+const MAX_ENTRIES: usize = 24;
+const ENTRY_BYTES: usize = 32;
+const NOTICE_BYTES: usize = 14 + 16 + MAX_ENTRIES * ENTRY_BYTES;
+const SHORTEST_FRAME: usize = 60;
+/// Ethernet, IPv4, the lengths of their addresses, and the first byte of the operation.
+const ARP_START: [u8; 7] = [0, 1, 8, 0, 6, 4, 0];
+const SOLICITATION: u8 = 135;
+const ADVERTISEMENT: u8 = 136;
+const ICMPV6: u8 = 58;
+const UDP: u8 = 17;
+/// A firewall that lets calls through passes one of these ports of RTP.
+const LOOP_PORTS: [u16; 2] = [10_500, 19_000];
+const DISCARD_PORT: u16 = 9;
+
+/// One probe port.
+pub(crate) struct Wire<'a> {
+    pub(crate) key: FenceKey,
+    pub(crate) mac: Mac,
+    pub(crate) network: &'a ProbedNetwork,
+}
+
+/// The MAC address of a host's probe port. It stays the same, for switches that count addresses.
+pub(super) fn probe_mac(key: FenceKey, host: HostId, network: &str) -> Mac {
+    let named = [&key.0[..], &host.get().to_le_bytes(), network.as_bytes()].concat();
+    let [a, b, c, d, e, ..] = *blake3::hash(&named).as_bytes();
+    Mac([0x02, a, b, c, d, e])
+}
+
+/// The frames that the kernel hands to the agent.
+pub(super) fn capture_filter(own: Mac) -> String {
+    format!("(ether proto 0x88b5 and not ether src {own}) or ether dst {own}")
+}
+
+impl Wire<'_> {
+    fn signature(&self, (kind, host): (u8, u64), server: &[u8; 16], epoch: u64) -> [u8; 8] {
+        let mut hasher = SipHasher24::new_with_key(&self.key.0);
+        hasher.write(
+            &[&u64::from(kind).to_le_bytes(), &host.to_le_bytes(), &server[..], &epoch.to_le_bytes()]
+                .concat(),
+        );
+        hasher.finish().to_le_bytes()
+    }
+
+    /// A beacon names its network in place of a server.
+    fn beacon(&self) -> (VpsId, Epoch) {
+        (VpsId::new([0; 16]), Epoch::new(network_number(&self.network.name)))
+    }
+
+    fn ethernet(&self, to: [u8; 6], kind: [u8; 2], payload: &[&[u8]], length: usize) -> Vec<u8> {
+        let mut frame = [&[&to[..], &self.mac.0, &kind], payload].concat().concat();
+        frame.resize(frame.len().max(length), 0);
+        frame
+    }
+
+    pub(crate) fn encode(&self, frame: &Frame) -> Vec<Vec<u8>> {
+        match frame {
+            Frame::Has(..) => Vec::new(),
+            // A probe without a sender's address, as in RFC 5227, changes nobody's cache.
+            Frame::WhoHas(IpAddr::V4(address), to) => {
+                let payload = [&ARP_START[..], &[1], &self.mac.0, &[0; 10], &address.octets()];
+                vec![self.ethernet(to.map_or(BROADCAST, |to| to.0), ARP_TYPE, &payload, SHORTEST_FRAME)]
+            }
+            Frame::WhoHas(IpAddr::V6(address), to) => Vec::from_iter(self.solicitation(*address, *to)),
+            Frame::Loop => LOOP_PORTS.into_iter().filter_map(|port| self.loop_packet(port)).collect(),
+            // It is as long as the longest claim, so that it tests the way for that.
+            Frame::Notice(Notice::Beacon, host, _) => {
+                vec![self.notice((Notice::Beacon, *host), &[self.beacon()], NOTICE_BYTES)]
+            }
+            Frame::Notice(kind, host, servers) => servers
+                .chunks(MAX_ENTRIES)
+                .map(|some| self.notice((*kind, *host), some, SHORTEST_FRAME))
+                .collect(),
+        }
+    }
+
+    fn notice(&self, (kind, host): (Notice, HostId), servers: &[(VpsId, Epoch)], length: usize) -> Vec<u8> {
+        let (kind, host) = (kind as u8, host.get());
+        let entry = |(vps, epoch): &(VpsId, Epoch)| {
+            let signature = self.signature((kind, host), &vps.get(), epoch.get());
+            [&vps.get()[..], &epoch.get().to_le_bytes(), &signature].concat()
+        };
+        let entries = Vec::from_iter(servers.iter().flat_map(entry));
+        let payload = [&MAGIC[..], &[kind, servers.len() as u8, 0, 0], &host.to_le_bytes(), &entries];
+        self.ethernet(BROADCAST, NOTICE_TYPE, &payload, length)
+    }
+
+    fn solicitation(&self, address: Ipv6Addr, to: Option<Mac>) -> Option<Vec<u8>> {
+        let ([a, b, c, d, e, f], [.., x, y, z]) = (self.mac.0, address.octets());
+        let own = [0xfe, 0x80, 0, 0, 0, 0, 0, 0, a ^ 2, b, c, 0xff, 0xfe, d, e, f];
+        let group = [0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, x, y, z];
+        let to = to.map_or([0x33, 0x33, 0xff, x, y, z], |to| to.0);
+        let kind = Icmpv6Type::Unknown { type_u8: SOLICITATION, code_u8: 0, bytes5to8: [0; 4] };
+        let (mut frame, body) = (Vec::new(), [&address.octets()[..], &[1, 1], &self.mac.0].concat());
+        PacketBuilder::ethernet2(self.mac.0, to)
+            .ipv6(own, group, u8::MAX)
+            .icmpv6(kind)
+            .write(&mut frame, &body)
+            .ok()?;
+        Some(frame)
+    }
+
+    /// A packet as from the gateway to a guest. It is sent to this port, so it reaches neither.
+    fn loop_packet(&self, port: u16) -> Option<Vec<u8>> {
+        let (link, mut frame) = (PacketBuilder::ethernet2(self.mac.0, self.mac.0), Vec::new());
+        let packet = match (self.network.gateway, self.network.guest.addr()) {
+            (IpAddr::V4(from), IpAddr::V4(to)) => link.ipv4(from.octets(), to.octets(), 1),
+            (IpAddr::V6(from), IpAddr::V6(to)) => link.ipv6(from.octets(), to.octets(), 1),
+            (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => return None,
+        };
+        packet.udp(DISCARD_PORT, port).write(&mut frame, &[]).ok().map(|()| frame)
+    }
+
+    /// What a frame says, and the MAC address from which it came; `None`: nothing for the agent.
+    pub(crate) fn decode(&self, bytes: &[u8]) -> Option<(Frame, Mac)> {
+        let (source, rest) = bytes.get(6..)?.split_first_chunk::<6>()?;
+        let (kind, payload) = rest.split_first_chunk::<2>()?;
+        let is_own = *source == self.mac.0;
+        let frame = match *kind {
+            IPV4_TYPE if is_own && payload.get(9) == Some(&UDP) => Frame::Loop,
+            IPV6_TYPE if is_own && payload.get(6) == Some(&UDP) => Frame::Loop,
+            _ if is_own => return None,
+            ARP_TYPE => {
+                let (mac, rest) =
+                    payload.strip_prefix(&ARP_START)?.strip_prefix(&[2])?.split_first_chunk::<6>()?;
+                Frame::Has(Ipv4Addr::from(*rest.first_chunk::<4>()?).into(), Mac(*mac))
+            }
+            IPV6_TYPE if payload.get(6) == Some(&ICMPV6) && payload.get(40) == Some(&ADVERTISEMENT) => {
+                Frame::Has(Ipv6Addr::from(*payload.get(48..)?.first_chunk::<16>()?).into(), Mac(*source))
+            }
+            NOTICE_TYPE => self.read_notice(payload)?,
+            _ => return None,
+        };
+        Some((frame, Mac(*source)))
+    }
+
+    fn read_notice(&self, payload: &[u8]) -> Option<Frame> {
+        let ([kind, count, ..], rest) = payload.strip_prefix(&MAGIC)?.split_first_chunk::<4>()?;
+        let (host, entries) = rest.split_first_chunk::<8>()?;
+        let (notice, host) = (*KINDS.get(usize::from(*kind))?, u64::from_le_bytes(*host));
+        let signed = |entry: &[u8]| {
+            let (server, rest) = entry.split_first_chunk::<16>()?;
+            let (epoch, signature) = rest.split_first_chunk::<8>()?;
+            let epoch = u64::from_le_bytes(*epoch);
+            (*signature == self.signature((*kind, host), server, epoch))
+                .then(|| (VpsId::new(*server), Epoch::new(epoch)))
+        };
+        let entries = entries.chunks_exact(ENTRY_BYTES).take(usize::from(*count).min(MAX_ENTRIES));
+        let mut servers = entries.map(signed).collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())?;
+        if notice == Notice::Beacon {
+            (std::mem::take(&mut servers) == [self.beacon()]).then_some(())?;
+        }
+        Some(Frame::Notice(notice, HostId::new(host), servers))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::{Config, RngSeed};
+
+    use super::*;
+
+    fn network(name: &str) -> ProbedNetwork {
+        let (gateway, guest) = ([192, 0, 2, 1].into(), "192.0.2.9/24".parse().unwrap());
+        ProbedNetwork {
+            name: name.to_owned(),
+            bridge: "br0".to_owned(),
+            vlan: None,
+            gateway,
+            guest,
+            peers: vec![],
+        }
+    }
+
+    fn wire(network: &ProbedNetwork, key: u8, host: u64) -> Wire<'_> {
+        let key = FenceKey([key; 16]);
+        Wire { key, mac: probe_mac(key, HostId::new(host), &network.name), network }
+    }
+
+    fn claim(servers: u8) -> Frame {
+        Frame::Notice(
+            Notice::Claim,
+            HostId::new(1),
+            (0..servers).map(|id| (VpsId::new([id; 16]), Epoch::new(7))).collect(),
+        )
+    }
+
+    #[test]
+    fn a_notice_counts_only_with_the_clusters_key_and_a_beacon_only_in_its_network() {
+        let (lan, other) = (network("lan"), network("other"));
+        let beacon = Frame::Notice(Notice::Beacon, HostId::new(2), vec![]);
+        let heard =
+            |frame: &Frame, at: Wire<'_>| at.decode(&wire(&lan, 1, 2).encode(frame)[0]).map(|own| own.0);
+        for frame in [claim(24), beacon.clone()] {
+            assert_eq!(heard(&frame, wire(&lan, 1, 1)), Some(frame.clone()));
+            assert_eq!(heard(&frame, wire(&lan, 9, 1)), None);
+        }
+        assert_eq!(heard(&beacon, wire(&other, 1, 1)), None);
+        assert_eq!(heard(&Frame::Loop, wire(&lan, 1, 2)), Some(Frame::Loop));
+        assert_eq!(heard(&Frame::Loop, wire(&lan, 1, 1)), None);
+        assert_eq!(
+            Vec::from_iter(wire(&lan, 1, 2).encode(&claim(25)).iter().map(Vec::len)),
+            [NOTICE_BYTES, 62]
+        );
+    }
+
+    proptest! {
+        #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+
+        #[test]
+        fn a_damaged_claim_names_nothing_new(at in 0..NOTICE_BYTES, byte: u8, length in 0..=NOTICE_BYTES) {
+            let lan = network("lan");
+            let mut bytes = wire(&lan, 1, 2).encode(&claim(24)).remove(0);
+            bytes[at] = byte;
+            if let Some((heard, _)) = wire(&lan, 1, 1).decode(&bytes[..length]) {
+                prop_assert!((1..=24).any(|servers| heard == claim(servers)), "{heard:?}");
+            }
+        }
+    }
+}

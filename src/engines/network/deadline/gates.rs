@@ -1,0 +1,108 @@
+//! The classifier's maps for the servers that their gateway fences. `palisade_lease.c` has the
+//! layout of each entry.
+
+use std::io;
+use std::net::{IpAddr, Ipv6Addr};
+use std::time::Duration;
+
+use engine_protocol::fencing::{FenceKey, FencedServer, Gate};
+use log_format::event::Mac;
+use log_format::ids::{Epoch, VpsId};
+
+use super::{BPF_NOEXIST, Classifier};
+
+/// A `struct fence`.
+pub(super) type FenceWords = [u64; 7];
+
+/// A fenced port, as the kernel has it.
+pub(crate) struct FencedPort {
+    pub(crate) vps: VpsId,
+    pub(crate) network: u64,
+    pub(crate) address: IpAddr,
+    pub(crate) gate: Gate,
+}
+
+/// The number under which the kernel knows the network with this name.
+pub(crate) fn network_number(name: &str) -> u64 {
+    let hash = blake3::hash(name.to_ascii_lowercase().as_bytes());
+    hash.as_bytes().first_chunk().map_or(0, |first| u64::from_le_bytes(*first))
+}
+
+/// The bytes stay in their order, since the kernel compares them with those of a frame.
+const fn words(bytes: [u8; 16]) -> [u64; 2] {
+    let all = u128::from_le_bytes(bytes);
+    [all as u64, (all >> 64) as u64]
+}
+
+const fn bytes([low, high]: [u64; 2]) -> [u8; 16] {
+    ((high as u128) << 64 | low as u128).to_le_bytes()
+}
+
+impl Classifier {
+    pub(super) fn set_fence(&mut self, port: u32, fence: &FencedServer, flags: u64) -> io::Result<()> {
+        let FencedServer { vps, epoch, network, address, confirmed_at } = fence;
+        let mapped = match address {
+            IpAddr::V4(address) => address.to_ipv6_mapped(),
+            IpAddr::V6(address) => *address,
+        };
+        let ([a, b], [c, d]) = (words(vps.get()), words(mapped.octets()));
+        let _has_one_already = self.seen.insert([a, b], [0, 0], BPF_NOEXIST);
+        let entry = [a, b, epoch.get(), self.kernel_time(*confirmed_at), network_number(network), c, d];
+        self.fences.insert(port, entry, flags).map_err(io::Error::other)
+    }
+
+    /// Forgets what the kernel has seen for all other servers.
+    pub(crate) fn keep_fenced(&mut self, is_fenced: impl Fn(VpsId) -> bool) {
+        let all = Vec::from_iter(self.seen.keys().map_while(Result::ok));
+        for server in all.into_iter().filter(|server| !is_fenced(VpsId::new(bytes(*server)))) {
+            let _had_none = (self.seen.remove(&server), self.kept.remove(&server));
+        }
+    }
+
+    /// The ports whose server its gateway fences.
+    pub(crate) fn fenced_ports(&self) -> Vec<u32> {
+        self.fences.keys().map_while(Result::ok).collect()
+    }
+
+    pub(crate) fn fenced_port(&self, port: u32) -> Option<FencedPort> {
+        let [a, b, epoch, confirmed_at, network, c, d] = self.fences.get(&port, 0).ok()?;
+        let [seen_at, claimed_at] = self.seen.get(&[a, b], 0).ok()?;
+        let [kept_at, kept_epoch] = self.kept.get(&[a, b], 0).unwrap_or_default();
+        let time = |nanos: u64| match nanos {
+            0 => Duration::ZERO,
+            _ => {
+                Duration::from_nanos(u64::try_from(i128::from(nanos) + self.clock_offset).unwrap_or_default())
+            }
+        };
+        let gate = Gate {
+            epoch: Epoch::new(epoch.max(kept_epoch)),
+            renewed_at: time(confirmed_at.max(seen_at).max(kept_at)),
+            claimed_at: time(claimed_at),
+        };
+        let address = Ipv6Addr::from(bytes([c, d])).to_canonical();
+        Some(FencedPort { vps: VpsId::new(bytes([a, b])), network, address, gate })
+    }
+
+    /// Moves on what the fence agent has set for a server: the start of its lease, and its epoch.
+    pub(crate) fn keep(&mut self, vps: VpsId, renewed_at: Option<Duration>, epoch: Epoch) -> io::Result<()> {
+        let server = words(vps.get());
+        let [before, known] = self.kept.get(&server, 0).unwrap_or_default();
+        let renewed_at = renewed_at.map_or(before, |at| before.max(self.kernel_time(at)));
+        self.kept.insert(server, [renewed_at, known.max(epoch.get())], 0).map_err(io::Error::other)
+    }
+
+    /// Lets the frames from this MAC address renew leases, and claims with this key end them.
+    pub(crate) fn set_gateway(&mut self, network: u64, key: FenceKey, Mac(mac): Mac) -> io::Result<()> {
+        let ([low, high], [a, b, c, d, e, f]) = (words(key.0), mac);
+        let entry = [low, high, u64::from_le_bytes([a, b, c, d, e, f, 0, 0])];
+        self.gateways.insert(network, entry, 0).map_err(io::Error::other)
+    }
+
+    /// Forgets the gateways of all other networks.
+    pub(crate) fn keep_gateways(&mut self, is_kept: impl Fn(u64) -> bool) {
+        for network in Vec::from_iter(self.gateways.keys().map_while(Result::ok).filter(|own| !is_kept(*own)))
+        {
+            let _has_gone = self.gateways.remove(&network);
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! Probe ports: a veth in a network's bridge like a guest's, whose other end is in a network
+//! namespace of the fence agent. They go when the agent ends.
+
+use std::fs;
+use std::os::fd::{AsRawFd, OwnedFd};
+
+use engine_protocol::fencing::ProbedNetwork;
+use log_format::event::{Mac, Problem};
+use pcap::{Active, Capture, Direction};
+
+use super::netlink::{self, Link};
+use super::sip::private_link::new_namespace;
+use super::wake::inside;
+use super::{batch, ip, ports};
+use crate::problem::{IoContext, failed, missing};
+
+/// Room for the largest notice.
+const FRAME_BYTES: i32 = 1_024;
+/// Room for the answers of about a hundred servers at once.
+const BUFFER_BYTES: i32 = 128 << 10;
+
+/// The namespace of all probe ports of one agent.
+pub(crate) struct Probes(OwnedFd);
+
+/// What a host has on the bridge of a network.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct OwnAddresses {
+    pub(crate) has_address: bool,
+    pub(crate) is_gateway: bool,
+}
+
+/// The host's interfaces and addresses at one moment.
+pub(crate) struct Interfaces {
+    links: Vec<Link>,
+    addresses: Vec<netlink::Prefix>,
+}
+
+impl Interfaces {
+    pub(crate) fn read() -> std::io::Result<Self> {
+        Ok(Self { links: netlink::links()?, addresses: netlink::addresses()? })
+    }
+
+    /// Whether a port is up, and in a bridge that is up.
+    pub(crate) fn is_plugged(&self, port: u32, bridge: Option<&str>) -> bool {
+        self.links.iter().any(|link| link.number == port && ports::is_plugged(&self.links, link, bridge))
+    }
+
+    /// Whether a guest could get a port in a network.
+    pub(crate) fn has_bridge(&self, network: &ProbedNetwork) -> bool {
+        ports::named(&self.links, &network.bridge).is_some_and(|own| {
+            own.kind == "bridge" && own.is_up && (network.vlan.is_none() || own.filters_vlans)
+        })
+    }
+
+    pub(crate) fn own_addresses(&self, network: &ProbedNetwork) -> OwnAddresses {
+        let own = || self.addresses.iter().map(|own| own.net.addr());
+        OwnAddresses {
+            has_address: own().any(|own| network.guest.contains(&own)),
+            is_gateway: own().any(|own| own == network.gateway),
+        }
+    }
+}
+
+impl Probes {
+    pub(crate) fn new() -> Result<Self, Problem> {
+        let probes = Self(new_namespace()?.into());
+        // The kernel must neither ask for routers there nor take an address from them.
+        let silence = || Ok(fs::write("/proc/sys/net/ipv6/conf/default/disable_ipv6", "1").ok());
+        inside(&probes.0, silence).map(|_| probes)
+    }
+
+    /// Makes a port, and returns its interface index with the frames that pass `filter`.
+    pub(crate) fn add(
+        &self,
+        network: &ProbedNetwork,
+        mac: Mac,
+        filter: &str,
+    ) -> Result<(u32, Capture<Active>), Problem> {
+        let name = format!("{}{:08x}", ports::PROBE_NAME_FORMAT.0, getrandom::u32().map_err(failed)?);
+        let namespace = format!("/proc/{}/fd/{}", std::process::id(), self.0.as_raw_fd());
+        ip(&format!("link add name {name} type veth peer name {name} address {mac} netns {namespace}"))?;
+        let made = self.plug_in(&name, network, filter);
+        if made.is_err() {
+            let _goes_with_the_namespace = ip(&format!("link delete dev {name}"));
+        }
+        made
+    }
+
+    fn plug_in(
+        &self,
+        name: &str,
+        network: &ProbedNetwork,
+        filter: &str,
+    ) -> Result<(u32, Capture<Active>), Problem> {
+        let links = netlink::links().doing("list the host's interfaces")?;
+        let port = ports::named(&links, name).ok_or_else(|| missing("a new probe port has gone"))?;
+        let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/disable_ipv6"), "1");
+        ports::join(&links, port, &network.bridge, "down")?;
+        // With hairpin mode, the bridge forwards a packet back to this port as to any guest's.
+        let mut lines = vec![format!("link set dev {name} hairpin on")];
+        if let Some(vlan) = network.vlan {
+            lines.push(format!("vlan delete dev {name} vid 1-4094"));
+            lines.push(format!("vlan add dev {name} vid {vlan} pvid untagged"));
+        }
+        batch("bridge", &lines)?;
+        let up = || ip(&format!("link set dev {name} up"));
+        up()?;
+        let capture = || {
+            let wanted = Capture::from_device(name)?.immediate_mode(true).snaplen(FRAME_BYTES);
+            let mut capture = wanted.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
+            capture.direction(Direction::In).and_then(|()| capture.filter(filter, true)).map(|()| capture)
+        };
+        let opened =
+            || up().and_then(|_| capture().map_err(|error| failed(format!("cannot listen: {error}"))));
+        inside(&self.0, opened).map(|capture| (port.number, capture))
+    }
+}
+
+/// Removes the probe port with this interface index, if it is there.
+pub(crate) fn remove(port: u32) {
+    let links = netlink::links().unwrap_or_default();
+    let found = links.iter().find(|link| link.number == port && ports::is_probe_port(link));
+    let _goes_with_the_namespace = found.map(ports::remove);
+}

@@ -1,0 +1,192 @@
+//! Starts servers without the cluster: by itself those that no other host could have, and the
+//! others when a person says so.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
+
+use engine_protocol::{
+    AloneRequest, AloneResult, Contents, EngineRequest, EngineResponse, GuestSetup, Startable, Tenure,
+};
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{HostId, VpsId};
+use serde::{Deserialize, Serialize};
+
+use super::{Service, guest};
+use crate::context::CallContext;
+use crate::problem::invalid;
+use crate::process::since_boot;
+use crate::records::{self, held};
+
+const FILE: &str = "alone.json";
+/// How long a service that has started waits for its host, before it starts servers by itself.
+const HOST_WAIT: Duration = Duration::from_secs(20);
+/// The pause between two attempts at that. A pool or a bridge may come late.
+const RETRY_DELAY: Duration = Duration::from_secs(15);
+/// For so long, the host's word counts that another host answers.
+const HEARD_WITHIN: Duration = Duration::from_secs(10);
+/// The most servers in the list: all of a cluster.
+const MAX_SERVERS: usize = 4_096;
+/// The most servers that start at once.
+const MAX_STARTS: usize = 8;
+
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Saved {
+    startable: Vec<Startable>,
+    /// The servers that were started from a recovery point, of whose volumes the log knows nothing.
+    borrowed: Vec<Startable>,
+}
+
+pub(super) struct Alone {
+    path: PathBuf,
+    /// It is as on disk, and is locked during a write.
+    saved: Mutex<Saved>,
+    /// When the host last showed that it is at work, and which other hosts it heard.
+    host: Mutex<Option<(Duration, Vec<HostId>)>>,
+}
+
+impl Alone {
+    pub(super) fn open(directory: &Path) -> Self {
+        let path = directory.join(FILE);
+        let saved = records::read(&path).inspect_err(|problem| tracing::warn!("{problem}"));
+        Self { path, saved: Mutex::new(saved.ok().flatten().unwrap_or_default()), host: Mutex::default() }
+    }
+
+    /// A host of any version asks for a survey once it follows its log.
+    pub(super) fn note_host(&self) {
+        held(&self.host).get_or_insert_default();
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Saved)) -> Result<(), Problem> {
+        let mut saved = held(&self.saved);
+        let mut new = saved.clone();
+        change(&mut new);
+        if new != *saved {
+            records::write(&self.path, &new)?;
+            *saved = new;
+        }
+        Ok(())
+    }
+
+    fn is_borrowed(&self, vps: VpsId) -> bool {
+        held(&self.saved).borrowed.iter().any(|own| own.fence.vps == vps)
+    }
+
+    /// Refuses to wipe a volume that has the only copy of what a server wrote on a lone host.
+    pub(super) fn allow_wipe(&self, vps: VpsId) -> Result<(), Problem> {
+        match self.is_borrowed(vps) {
+            true => Err(invalid(format!(
+                "{vps} was started here by `palisade host run-alone`, and its data stays"
+            ))),
+            false => Ok(()),
+        }
+    }
+}
+
+impl Service {
+    pub(super) fn execute_alone_request(
+        self: &Arc<Self>,
+        request: AloneRequest,
+    ) -> Result<EngineResponse, Problem> {
+        match request {
+            AloneRequest::Prepare { changed, all, heard, settled } => {
+                *held(&self.alone.host) = Some((since_boot(), heard));
+                self.alone.change(|saved| {
+                    let known = saved.startable.drain(..).chain(changed);
+                    let mut by_id = BTreeMap::from_iter(known.map(|own| (own.fence.vps, own)));
+                    by_id.retain(|id, _| all.as_ref().is_none_or(|all| all.contains(id)));
+                    saved.startable = by_id.into_values().take(MAX_SERVERS).collect();
+                    saved.borrowed.retain(|own| !settled.contains(&own.fence.vps));
+                })?;
+                Ok(EngineResponse::Borrowed(held(&self.alone.saved).borrowed.clone()))
+            }
+            AloneRequest::Borrowed => Ok(EngineResponse::Borrowed(held(&self.alone.saved).borrowed.clone())),
+            AloneRequest::Run { with_copies, is_trial } => {
+                let Saved { mut startable, borrowed } = held(&self.alone.saved).clone();
+                // A server that was borrowed before goes on with the volume that it has here.
+                startable.retain(|own| borrowed.iter().all(|its| its.fence.vps != own.fence.vps));
+                startable.retain(|own| with_copies || !matches!(own.tenure, Tenure::Standby(..)));
+                startable.extend(borrowed);
+                Ok(EngineResponse::Alone(self.start_all(&startable, is_trial)))
+            }
+        }
+    }
+
+    fn start_all(self: &Arc<Self>, servers: &[Startable], is_trial: bool) -> Vec<AloneResult> {
+        let start = |server: &Startable| {
+            let started = self
+                .check_holder(server)
+                .and_then(|()| if is_trial { Ok(()) } else { self.start_alone(server) });
+            AloneResult {
+                name: server.definition.name.clone(),
+                tenure: server.tenure,
+                problem: started.err(),
+            }
+        };
+        let shares = servers.chunks(servers.len().div_ceil(MAX_STARTS).max(1));
+        thread::scope(|scope| {
+            let starts =
+                Vec::from_iter(shares.map(|share| scope.spawn(|| Vec::from_iter(share.iter().map(start)))));
+            starts.into_iter().filter_map(|share| share.join().ok()).flatten().collect()
+        })
+    }
+
+    fn check_holder(&self, server: &Startable) -> Result<(), Problem> {
+        let Tenure::Standby(holder, _) = server.tenure else { return Ok(()) };
+        let host = held(&self.alone.host).clone().filter(|(at, _)| since_boot() < *at + HEARD_WITHIN);
+        if host.is_some_and(|(_, heard)| heard.contains(&holder)) && !self.alone.is_borrowed(server.fence.vps)
+        {
+            return Err(Problem::new(ProblemCode::Fenced, "its own host answers"));
+        }
+        Ok(())
+    }
+
+    fn start_alone(self: &Arc<Self>, server: &Startable) -> Result<(), Problem> {
+        let Startable { fence, definition, tenure } = server.clone();
+        let execute = |request| self.execute_request(request, &CallContext::default()).map(drop);
+        if let Tenure::Standby(_, point) = tenure {
+            // A volume that is here already belongs to an earlier stay, and is not this one's to run.
+            if !self.alone.is_borrowed(fence.vps) && self.find_volume(fence.vps)?.is_some() {
+                return Err(invalid("this host still has an earlier volume of it"));
+            }
+            let (pool, contents) = (definition.pool.clone(), Contents::Point { of: fence.vps, point });
+            if self.find_volume(fence.vps)?.is_none() {
+                let setup = GuestSetup::default();
+                execute(EngineRequest::MakeVolume { fence, pool, contents, password: None, setup })?;
+            }
+            self.alone.change(|saved| {
+                saved.borrowed.retain(|own| own.fence.vps != fence.vps);
+                saved.borrowed.push(server.clone());
+            })?;
+        }
+        if tenure != Tenure::Sole {
+            self.release_leases(&[fence.vps])?;
+        }
+        execute(EngineRequest::Start(fence, definition))
+    }
+
+    /// Starts the servers that no other host could have, for as long as the host does not come up.
+    pub(super) fn start_without_host(self: &Arc<Self>) {
+        thread::sleep(HOST_WAIT);
+        while held(&self.alone.host).is_none() {
+            let mut due = held(&self.alone.saved).startable.clone();
+            due.retain(|Startable { fence, tenure, .. }| {
+                let is_sole = *tenure == Tenure::Sole && self.leases.end(fence.vps).is_none();
+                is_sole && guest(&self.places.of(fence.vps)).is_none()
+            });
+            for AloneResult { name, problem, .. } in self.start_all(&due, false) {
+                match problem {
+                    None => tracing::warn!(
+                        "has started {name} by itself, since `palisade serve` does not come up"
+                    ),
+                    Some(problem) => tracing::warn!(
+                        "`palisade serve` does not come up, and {name} does not start: {problem}"
+                    ),
+                }
+            }
+            thread::sleep(RETRY_DELAY);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Keeps the [fence agent](crate::fence_agent) running, and hands it the host's orders.
+
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use std::{fs, io, thread};
+
+use engine_protocol::fencing::{Duty, Findings, Orders};
+use log_format::event::{BridgeFilter, Problem};
+
+use super::Service;
+use super::leases::boot_id;
+use crate::fence_agent::{self, Instruction, ProgramFile};
+use crate::problem::{IoContext, failed};
+use crate::process::{since_boot, wait_for};
+use crate::program;
+use crate::records::{self, held};
+
+/// The file in the service's folder with the boot's id and the last orders.
+const FILE: &str = "fence-orders.json";
+/// How often the service looks after the agent while the host sends no orders.
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// After so long without orders, the service repeats the last ones.
+const REPEAT_AFTER: Duration = Duration::from_secs(3);
+/// How long a new agent may take to answer.
+const START_TIMEOUT: Duration = Duration::from_secs(5);
+/// An agent that has let so many orders in a row time out is replaced.
+const MAX_TIMEOUTS: u8 = 3;
+
+pub(super) struct FenceAgent {
+    /// This program. It is read at the start, since an upgrade unlinks the running file.
+    program: (PathBuf, ProgramFile),
+    /// The last orders, and when they came.
+    orders: Mutex<Option<(Orders, Duration)>>,
+    /// How many orders in a row have timed out. It is locked while the agent is asked.
+    timeouts: Mutex<u8>,
+}
+
+impl FenceAgent {
+    pub(super) fn open(directory: &Path) -> Result<Self, Problem> {
+        let saved = records::read::<(String, Orders)>(&directory.join(FILE)).ok().flatten();
+        let saved = saved.filter(|(boot, _)| boot_id().as_ref() == Ok(boot));
+        Ok(Self {
+            program: (std::env::current_exe().doing("find this program")?, ProgramFile::own()?),
+            orders: Mutex::new(saved.map(|(_, orders)| (orders, Duration::ZERO))),
+            timeouts: Mutex::default(),
+        })
+    }
+
+    /// The new agent ends the one before it.
+    fn start(&self, directory: &Path) -> Result<(), Problem> {
+        let mut command = Command::new(&self.program.0);
+        command.args(["engines", "--fence-agent", "--directory"]).arg(directory).current_dir("/");
+        command.env_clear().env("PATH", program::search_path()).process_group(0);
+        let mut child =
+            command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().doing("start the fence agent")?;
+        thread::Builder::new().spawn(move || child.wait()).map(drop).doing("start a thread")
+    }
+}
+
+impl Service {
+    /// The request `Watch`.
+    pub(super) fn watch(&self, orders: Orders) -> Result<Findings, Problem> {
+        *held(&self.fence_agent.orders) = Some((orders.clone(), since_boot()));
+        let mut findings = self.instruct(orders)?;
+        for filter in findings.paths.iter_mut().filter_map(|(_, path)| path.filter.as_mut()) {
+            *filter = bridge_filter();
+        }
+        Ok(findings)
+    }
+
+    fn instruct(&self, orders: Orders) -> Result<Findings, Problem> {
+        let (directory, agent) = (&self.places.directory, &self.fence_agent);
+        let instruction = Instruction { orders, classifier: self.deadlines.classifier_ids() };
+        let mut timeouts = held(&agent.timeouts);
+        let mut answer = fence_agent::instruct(directory, &instruction);
+        let is_slow = answer.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock);
+        *timeouts = if is_slow { timeouts.saturating_add(1) } else { 0 };
+        // After an upgrade, a service that was not restarted can only start the new program.
+        let is_current =
+            fs::metadata(&agent.program.0).is_ok_and(|file| ProgramFile::of(&file) == agent.program.1);
+        let is_outdated = answer.as_ref().is_ok_and(|own| is_current && own.program != agent.program.1);
+        if is_outdated || (answer.is_err() && !is_slow) || MAX_TIMEOUTS <= *timeouts {
+            *timeouts = 0;
+            agent.start(directory)?;
+            wait_for(START_TIMEOUT, || {
+                answer = fence_agent::instruct(directory, &instruction);
+                answer.as_ref().is_ok_and(|own| !is_outdated || own.program == agent.program.1)
+            });
+        }
+        answer
+            .map(|own| own.findings)
+            .map_err(|error| failed(format!("the fence agent does not answer: {error}")))
+    }
+
+    /// Servers need the agent most while their host is down, so the service restarts it by itself.
+    pub(super) fn keep_fence_agent(self: &Arc<Self>) {
+        loop {
+            thread::sleep(LOOK_INTERVAL);
+            let Some((mut orders, at)) = held(&self.fence_agent.orders).clone() else { continue };
+            // Only a host that follows the log knows whether a takeover is still at work.
+            orders.watched.retain(|own| own.duty == Duty::Replace);
+            if at + REPEAT_AFTER <= since_boot()
+                && self.deadlines.has_fenced_ports()
+                && let Err(problem) = self.instruct(orders.clone())
+            {
+                tracing::warn!("{problem}");
+            }
+            let text =
+                boot_id().and_then(|boot| serde_json::to_vec(&(boot, orders)).doing("note the orders"));
+            let _saved_later =
+                text.and_then(|text| records::provide(&self.places.directory.join(FILE), &text));
+        }
+    }
+}
+
+/// The likeliest owner of the rules that drop what a bridge forwards.
+fn bridge_filter() -> BridgeFilter {
+    let has_ufw = fs::read_to_string("/etc/ufw/ufw.conf")
+        .is_ok_and(|text| text.lines().any(|line| line == "ENABLED=yes"));
+    match has_ufw {
+        true => BridgeFilter::Ufw,
+        false if Path::new("/run/docker.sock").exists() => BridgeFilter::Docker,
+        false => BridgeFilter::Other,
+    }
+}

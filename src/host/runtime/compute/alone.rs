@@ -1,0 +1,101 @@
+//! The shell of [`projections::plan::alone`]: keeps the engine service's list of what may start
+//! without the cluster, and tells the cluster what a person has started from it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine_protocol::{AloneRequest, EngineRequest, EngineResponse, Startable};
+use futures_util::future::join_all;
+use log_format::event::ProblemCode;
+use log_format::ids::VpsId;
+use projections::plan::alone;
+
+use super::host::EngineHost;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+const INTERVAL: Duration = Duration::from_secs(2);
+/// A host whose last ping is older does not answer.
+const HEARD_WITHIN: Duration = Duration::from_secs(5);
+/// The most entries in one request.
+const MAX_CHANGED: usize = 256;
+
+pub(crate) struct AloneTask {
+    engines: Arc<EngineHost>,
+    /// The revision of the state whose list the engine service has, and that list.
+    sent: Option<(u64, BTreeMap<VpsId, Startable>)>,
+    borrowed: Vec<Startable>,
+}
+
+impl BackgroundTask for AloneTask {
+    const NAME: &'static str = "vps_alone";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let next = Next::After(INTERVAL);
+        self.prepare()
+            .await
+            .map_or_else(|problem| TaskOutcome::failed(next, problem), |()| TaskOutcome::ok(next))
+    }
+}
+
+impl AloneTask {
+    pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
+        Self { engines, sent: None, borrowed: Vec::new() }
+    }
+
+    /// The request that brings the list up to date, and what the service has afterwards.
+    fn request(&self) -> Option<(AloneRequest, Option<(u64, BTreeMap<VpsId, Startable>)>)> {
+        let (this, heard) = (self.engines.local_host_id(), self.engines.hosts_heard_within(HEARD_WITHIN).0);
+        let compute = &self.engines.host.views().compute;
+        compute.host(this)?;
+        let is_settled = |own: &&Startable| alone::report(compute, this, own).is_none();
+        let settled = self.borrowed.iter().filter(is_settled).map(|own| own.fence.vps).collect();
+        if self.sent.as_ref().is_some_and(|(revision, _)| *revision == compute.revision()) {
+            return Some((AloneRequest::Prepare { changed: Vec::new(), all: None, heard, settled }, None));
+        }
+        let is_removed = self.engines.host.picture().as_ref().is_some_and(|picture| picture.is_removed);
+        let wanted = if is_removed { Vec::new() } else { alone::startable(compute, this) };
+        let known = |own: &Startable| self.sent.as_ref()?.1.get(&own.fence.vps);
+        let all = Some(wanted.iter().map(|own| own.fence.vps).collect());
+        let (mut kept, mut changed): (Vec<_>, Vec<_>) =
+            wanted.into_iter().partition(|own| known(own) == Some(own));
+        // The rest follows in the next round, since no state has this revision.
+        let revision = if changed.len() <= MAX_CHANGED { compute.revision() } else { u64::MAX };
+        changed.truncate(MAX_CHANGED);
+        kept.extend(changed.iter().cloned());
+        let list = kept.into_iter().map(|own| (own.fence.vps, own)).collect();
+        Some((AloneRequest::Prepare { changed, all, heard, settled }, Some((revision, list))))
+    }
+
+    async fn prepare(&mut self) -> Result<(), String> {
+        let Some((request, list)) = self.request() else { return Ok(()) };
+        match self.engines.query(EngineRequest::Alone(request)).await {
+            Ok(EngineResponse::Borrowed(borrowed)) => self.borrowed = borrowed,
+            // Another alert tells of an engine service that is down, or older.
+            Err(problem)
+                if problem.code != ProblemCode::EnginesUnreachable
+                    && !problem.detail.starts_with(engines::UNKNOWN_REQUEST) =>
+            {
+                return Err(problem.detail);
+            }
+            Ok(_) | Err(_) => return Ok(()),
+        }
+        self.sent = list.or(self.sent.take());
+        if self.borrowed.is_empty() || self.engines.host.leader().is_none() {
+            return Ok(());
+        }
+        let (this, mut deleted) = (self.engines.local_host_id(), Vec::new());
+        let reports = {
+            let compute = &self.engines.host.views().compute;
+            deleted.extend(self.borrowed.iter().filter(|own| compute.vps(own.fence.vps).is_none()));
+            Vec::from_iter(self.borrowed.iter().filter_map(|own| alone::report(compute, this, own)))
+        };
+        join_all(reports.into_iter().map(|report| self.engines.report(report))).await;
+        // The log has no place for the data of a deleted server, so it stays in its pool.
+        join_all(deleted.iter().map(|own| self.engines.query(EngineRequest::Stop(own.fence, 0)))).await;
+        deleted.first().map_or(Ok(()), |own| {
+            let (name, pool) = (&own.definition.name, &own.definition.pool);
+            Err(format!("{name} was deleted while it ran here alone; its volume stays in the pool {pool}"))
+        })
+    }
+}

@@ -1,0 +1,61 @@
+//! What a host asks of the standbys of its servers while it may have no majority.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use engine_protocol::{AloneRequest, EngineRequest, EngineResponse};
+use futures_util::future::join_all;
+use log_format::ids::{HostId, VpsId};
+use projections::plan::leases::Promised;
+use tokio::time::timeout;
+
+use super::host::{EngineHost, PeerEngineRequest};
+
+/// How long a standby may take to answer.
+const STANDBY_TIMEOUT: Duration = Duration::from_secs(2);
+
+impl EngineHost {
+    /// The other hosts whose last ping is younger than this, and the rest.
+    pub(super) fn hosts_heard_within(&self, limit: Duration) -> (Vec<HostId>, Vec<HostId>) {
+        let picture = self.host.picture();
+        let others = picture.iter().flat_map(|own| &own.hosts).filter(|own| own.host != self.local_host_id());
+        let (heard, rest): (Vec<_>, Vec<_>) =
+            others.partition(|own| own.last_heard.is_some_and(|age| age < limit));
+        [heard, rest].map(|all| all.into_iter().map(|own| own.host).collect()).into()
+    }
+
+    /// The servers of an answer; none if the host does not give one in time.
+    async fn ask_standby(&self, host: HostId, question: PeerEngineRequest) -> Vec<VpsId> {
+        let answer = timeout(STANDBY_TIMEOUT, self.request_from_host(host, question)).await;
+        answer.ok().and_then(Result::ok).unwrap_or_default()
+    }
+
+    pub(super) async fn ask_for_promises(&self, seconds: u32, asked: Promised) -> Promised {
+        let ask = async |(host, servers)| {
+            (host, self.ask_standby(host, PeerEngineRequest::Promise(seconds, servers)).await)
+        };
+        join_all(asked.into_iter().map(ask)).await.into_iter().collect()
+    }
+
+    /// The servers of other hosts that a person has started here.
+    pub(super) async fn borrowed_servers(&self) -> Vec<VpsId> {
+        match self.query(EngineRequest::Alone(AloneRequest::Borrowed)).await {
+            Ok(EngineResponse::Borrowed(all)) => all.into_iter().map(|own| own.fence.vps).collect(),
+            Ok(_) | Err(_) => Vec::new(),
+        }
+    }
+
+    /// Whether a standby runs a server of this host alone. The log learns of that a moment later.
+    pub(super) async fn runs_elsewhere(&self, id: VpsId) -> bool {
+        let standbys = {
+            let compute = &self.host.views().compute;
+            let vps = compute.vps(id).filter(|_| compute.knows_fencing());
+            BTreeSet::from_iter(
+                vps.into_iter().flat_map(|vps| compute.replicas(vps)).map(|point| point.place.host),
+            )
+        };
+        let answers =
+            join_all(standbys.into_iter().map(|host| self.ask_standby(host, PeerEngineRequest::Borrowed)));
+        answers.await.concat().contains(&id)
+    }
+}

@@ -1,0 +1,122 @@
+//! The shell of [`projections::plan::watch`]: gives the fence agent its orders, and reports what
+//! that finds.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine_protocol::fencing::{Duty, FenceKey, Orders};
+use engine_protocol::{EngineRequest, EngineResponse};
+use engines::since_boot;
+use futures_util::future::join_all;
+use log_format::event::ProblemCode;
+use log_format::ids::HostId;
+use projections::decide::{FencingReport, Report};
+use projections::plan::watch::{SUSPECT_AFTER, Watch};
+use tokio::time::timeout;
+
+use super::host::EngineHost;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+/// What the cluster's key is sealed for.
+const FENCE_KEY: &str = "fence key";
+/// How often the pings are looked at, and the agent is asked while it watches a server.
+const BUSY_INTERVAL: Duration = Duration::from_millis(200);
+/// How often the agent is asked otherwise.
+const QUIET_INTERVAL: Duration = Duration::from_secs(2);
+/// How long the reports of one round may take. The next round repeats those that are lost.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(crate) struct WatchTask {
+    engines: Arc<EngineHost>,
+    watch: Watch,
+    key: Option<FenceKey>,
+    /// The revision of the state and the overdue hosts for which the last orders were made.
+    seen: (u64, Vec<HostId>),
+    /// The last orders, when they were sent, and why they failed.
+    sent: (Orders, Duration, Option<String>),
+}
+
+impl BackgroundTask for WatchTask {
+    const NAME: &'static str = "vps_fencing";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        if let Some(orders) = self.due_orders() {
+            let problem = self.send(orders.clone()).await.err();
+            self.sent = (orders, since_boot(), problem);
+        }
+        let next =
+            Next::After(if self.sent.0.networks.is_empty() { QUIET_INTERVAL / 2 } else { BUSY_INTERVAL });
+        self.sent
+            .2
+            .clone()
+            .map_or_else(|| TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+    }
+}
+
+impl WatchTask {
+    pub(crate) fn new(engines: Arc<EngineHost>) -> Self {
+        let watch = Watch::new(engines.local_host_id());
+        Self { engines, watch, key: None, seen: Default::default(), sent: Default::default() }
+    }
+
+    fn due_orders(&mut self) -> Option<Orders> {
+        let (unheard, now) = (self.engines.hosts_heard_within(SUSPECT_AFTER).1, since_boot());
+        let compute = &self.engines.host.views().compute;
+        compute.host(self.engines.local_host_id())?;
+        let (last, sent_at, _) = &self.sent;
+        let is_busy = last.watched.iter().any(|own| own.duty != Duty::Replace);
+        let is_due = is_busy || *sent_at + QUIET_INTERVAL <= now;
+        let seen = (compute.revision(), unheard);
+        (is_due || seen != self.seen).then_some(())?;
+        let orders = self.watch.orders(compute, &seen.1, now);
+        self.seen = seen;
+        let is_needed = !orders.networks.is_empty() || !last.networks.is_empty();
+        (is_needed && (is_due || orders != *last)).then_some(orders)
+    }
+
+    async fn send(&mut self, orders: Orders) -> Result<(), String> {
+        let Some(key) = self.key().await? else { return Ok(()) };
+        let found = match self.engines.query(EngineRequest::Watch(Orders { key, ..orders.clone() })).await {
+            Ok(EngineResponse::Findings(found)) => Ok(found),
+            // Another alert tells of an engine service that is down, or older.
+            Err(problem)
+                if problem.code != ProblemCode::EnginesUnreachable
+                    && !problem.detail.starts_with(engines::UNKNOWN_REQUEST) =>
+            {
+                Err(problem.detail)
+            }
+            Ok(_) | Err(_) => Ok(Default::default()),
+        };
+        let reports = {
+            let (compute, none) = (&self.engines.host.views().compute, Default::default());
+            self.watch.reports(compute, &orders, found.as_ref().unwrap_or(&none), since_boot())
+        };
+        if self.engines.host.leader().is_some() {
+            let reporting = join_all(reports.into_iter().map(|report| self.engines.report(report)));
+            drop(timeout(REPORT_TIMEOUT, reporting).await);
+        }
+        found.map(drop)
+    }
+
+    /// `None`: the cluster has no key yet. The first host that proposes one gives it.
+    async fn key(&mut self) -> Result<Option<FenceKey>, String> {
+        let (sealed, secrets) =
+            (self.engines.host.views().compute.fence_key().cloned(), &self.engines.secrets);
+        match sealed {
+            _ if self.key.is_some() => {}
+            Some(sealed) => {
+                let opened = secrets.open(sealed, FENCE_KEY.to_owned()).await.map_err(|error| error.0)?;
+                self.key = Some(FenceKey(opened.try_into().map_err(|_| "the key for fencing is damaged")?));
+            }
+            None if self.engines.host.leader().is_some() => {
+                let mut key = FenceKey::default();
+                getrandom::fill(&mut key.0).map_err(|error| error.to_string())?;
+                let sealed =
+                    secrets.seal(key.0.to_vec(), FENCE_KEY.to_owned()).await.map_err(|error| error.0)?;
+                self.engines.report(Report::Fencing(FencingReport::Key(sealed))).await?;
+            }
+            None => {}
+        }
+        Ok(self.key)
+    }
+}
