@@ -102,6 +102,7 @@ kinds! {
     TrunksOff = "trunks-off", Warning, SET_UP, "Trunks Off";
     RouteMissing = "route-missing", Warning, SET_UP, "Route Missing";
     NetworkSplit = "network-split", Warning, SET_UP, "Network Split";
+    FenceUnheard = "fence-unheard", Warning, Some(30), "Hosts Do Not Hear Each Other";
     CertificateFailing = "certificate-failing", Warning, SET_UP, "Certificate Failing";
     RepositoryFailing = "repository-failing", Warning, Some(2), "Repository Failing";
     CheckFailed = "check-failed", Warning, Some(0), "Check Failed";
@@ -132,6 +133,7 @@ kinds! {
     MessagesFailed = "messages-failed", Warning, SET_UP, "Messages Not Sent";
     License = "license", Warning, SET_UP, "Licence Expiring";
     NoDefaults = "no-defaults", Notice, SET_UP, "No Defaults for Safety";
+    FenceUnchosen = "fence-unchosen", Notice, SET_UP, "Network Not Fenced by Its Gateway";
     CallsOff = "calls-off", Notice, SET_UP, "Calls Not Recorded";
     SafetyOff = "safety-off", Notice, SET_UP, "Servers Without Failover";
     BackupsLacking = "backups-lacking", Notice, SET_UP, "Backups Lacking";

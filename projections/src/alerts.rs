@@ -14,6 +14,7 @@ mod copies;
 mod direct;
 mod failover;
 mod faults;
+mod fencing;
 mod fraud;
 mod hosts;
 mod list;

@@ -4,13 +4,13 @@ mod words;
 
 use std::collections::BTreeMap;
 
-use log_format::event::{BackupExclusion, HostFault, Point, SnapshotPurpose};
+use log_format::event::{BackupExclusion, HostFault, Point, SnapshotPurpose, VpsNetwork};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use crate::cluster_view::ClusterView;
-use crate::decide::{FailoverHold, Follows, Need, Survival, Vps};
-use crate::read::{Hosting, hosts_for_servers};
+use crate::decide::{Compute, FailoverHold, Follows, Need, Survival, Vps};
+use crate::read::{Hosting, MajorityReason, hosts_for_servers};
 
 /// Below so many voters, the cluster has no leases and does not outlast its first host.
 const VOTERS_FOR_FAILOVER: usize = 3;
@@ -20,6 +20,8 @@ const VOTERS_FOR_FAILOVER: usize = 3;
 pub enum GapKind {
     /// No other host has a pool for a server's copies.
     NoOtherHost,
+    /// Phones do not reach the hosts that could take a server over.
+    StandbyUnreached,
     /// No other host can use a server's shared pool.
     PoolNotShared,
     /// No job copies a server to another host.
@@ -71,6 +73,7 @@ impl GapKind {
     pub const fn name(self) -> &'static str {
         match self {
             Self::NoOtherHost => "no_other_host",
+            Self::StandbyUnreached => "standby_unreached",
             Self::PoolNotShared => "pool_not_shared",
             Self::NotCopied => "not_copied",
             Self::NoCopy => "no_copy",
@@ -255,6 +258,11 @@ pub fn gap_of_fate(
         Survival::FailsOver(_) => return gap_of_address(shown, vps),
         Survival::SwitchedOff(_) => return None,
         Survival::NoCopy | Survival::NeedsPerson(_, Need::Held(FailoverHold::NoTarget))
+            if unreached_standby(compute, vps).is_some() =>
+        {
+            GapKind::StandbyUnreached
+        }
+        Survival::NoCopy | Survival::NeedsPerson(_, Need::Held(FailoverHold::NoTarget))
             if compute.is_shared(&vps.place) =>
         {
             GapKind::PoolNotShared
@@ -281,6 +289,28 @@ pub fn gap_of_fate(
             FailoverHold::AddressStays => GapKind::AddressStays,
         },
     })
+}
+
+/// A host with a server's data that does not reach one of its networks, and that network.
+fn unreached_standby<'a>(compute: &'a Compute, vps: &Vps) -> Option<(HostId, &'a VpsNetwork)> {
+    compute.recoveries(vps).find_map(|at| {
+        let (network, _) = compute.lost_uplink(at.host, &vps.profile.nics)?;
+        Some((at.host, compute.network(network)?))
+    })
+}
+
+/// The running servers that leave the network when their host loses the majority and its standbys,
+/// by reason. That is no gap: they fail over as well as any, and many networks allow nothing else.
+pub fn left_to_majority<'a>(
+    shown: Hosting<'a>,
+    sees: impl Fn(&Vps) -> bool,
+) -> BTreeMap<MajorityReason, Vec<&'a Vps>> {
+    let mut by_reason: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let running = shown.compute.servers().filter(|vps| vps.is_on && sees(vps));
+    for (reason, vps) in running.filter_map(|vps| Some((shown.majority_reason(vps)?, vps))) {
+        by_reason.entry(reason).or_default().push(vps);
+    }
+    by_reason
 }
 
 /// Why a server would not be reached after its failover.

@@ -35,7 +35,9 @@ pub enum Fate {
     NeedsPerson,
     /// No other host could start it.
     NoPoint,
-    /// It has no lease, and its host only renews none.
+    /// Its gateway may keep it on the network, and no standby has said whether it answers.
+    Unknown,
+    /// It answers on the phones' network; or it has no lease, and its host only renews none.
     StaysPluggedIn,
 }
 
@@ -48,6 +50,7 @@ impl Fate {
             Self::HasLeft(_) => "moved",
             Self::NeedsPerson => "needs_person",
             Self::NoPoint => "no_point",
+            Self::Unknown => "unknown",
             Self::StaysPluggedIn => "stays_plugged_in",
         }
     }
@@ -56,7 +59,7 @@ impl Fate {
     pub const fn target(self) -> Option<HostId> {
         match self {
             Self::FailsOver(to) | Self::TakenOver(to) | Self::HasLeft(to) => Some(to),
-            Self::NeedsPerson | Self::NoPoint | Self::StaysPluggedIn => None,
+            Self::NeedsPerson | Self::NoPoint | Self::Unknown | Self::StaysPluggedIn => None,
         }
     }
 
@@ -68,6 +71,7 @@ impl Fate {
             Self::HasLeft(_) => ("has moved", "have moved"),
             Self::NeedsPerson => ("waits for you", "wait for you"),
             Self::NoPoint => ("has no copy", "have no copy"),
+            Self::Unknown => ("may run on", "may run on"),
             Self::StaysPluggedIn => ("runs on", "run on"),
         };
         if servers == 1 { one } else { many }
@@ -95,6 +99,7 @@ pub fn affected<'a>(shown: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<
         let vps = host.and(shown.compute.vps(server.id));
         let (fate, point) = vps.zip(host).map(|(vps, host)| fate_of(shown, vps, host)).unzip();
         let since = vps.and_then(|vps| shown.compute.outage_of(vps)).map_or(alert.since, |(_, since)| since);
+        let since = shown.compute.unanswered_since(server.id).map_or(since, |silent| silent.max(since));
         let hold = vps.and_then(|vps| shown.compute.failover_of(vps, shown.now)?.err());
         Affected { server, fate, point_age: point.flatten().map(|point| since.since(point.taken_at)), hold }
     };
@@ -141,6 +146,8 @@ pub(super) fn fate_of<'a>(shown: Hosting<'a>, vps: &'a Vps, host: HostId) -> (Fa
     let (outage, is_leased) =
         (compute.outage_of(vps).map(|(outage, _)| outage), compute.is_leased(vps) && compute.has_lease(vps));
     match (compute.failover_of(vps, shown.now), outage, compute.best_recovery(vps)) {
+        (_, None, _) if compute.is_answering(vps.id) => (Fate::StaysPluggedIn, None),
+        (_, Some(Outage::Host), _) if shown.may_run_on(vps) => (Fate::Unknown, None),
         (Some(Ok(at)), Some(Outage::Uplink), _) => (Fate::FailsOver(at.host), None),
         (Some(Ok(at)), ..) => (Fate::FailsOver(at.host), at.point),
         (_, Some(Outage::Uplink), _) => (Fate::NeedsPerson, None),

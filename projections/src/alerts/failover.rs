@@ -27,33 +27,38 @@ const MAX_REASON_CHARACTERS: usize = 250;
 pub(super) fn with_fates(shown: Hosting<'_>, mut alert: Alert, host: HostId, since: Timestamp) -> Alert {
     let here = shown.compute.servers_by_priority(host).into_iter().filter(|vps| vps.is_on);
     let all = Vec::from_iter(here.chain(taken_over(shown, &alert, host)).take(Alert::MAX_SERVERS));
-    let mut fates: BTreeMap<Fate, Vec<String>> = BTreeMap::new();
-    let mut needs_force = false;
+    let mut fates: BTreeMap<(Fate, bool), Vec<String>> = BTreeMap::new();
+    let (mut needs_force, mut may_need_person) = (false, false);
     for vps in &all {
         let (fate, point) = fate_of(shown, vps, host);
+        let since = shown.compute.unanswered_since(vps.id).unwrap_or(since);
         let age = point.map(|point| seconds_in_words(since.since(point.taken_at).as_secs()));
         let age = age.map(|age| format!(" (recovery point {age} old)")).unwrap_or_default();
-        fates.entry(fate).or_default().push(format!("{}{age}", vps.profile.name));
+        let answers = fate == Fate::StaysPluggedIn && shown.compute.is_answering(vps.id);
+        may_need_person |= fate == Fate::Unknown && shown.compute.best_recovery(vps).is_some();
+        fates.entry((fate, answers)).or_default().push(format!("{}{age}", vps.profile.name));
         needs_force |= fate == Fate::NeedsPerson && !shown.compute.has_lease(vps);
     }
     let name = shown.host_name(host);
-    if fates.contains_key(&Fate::NeedsPerson) {
+    if fates.contains_key(&(Fate::NeedsPerson, false)) {
         alert.remedy += &format!("; {}", takeover_remedy(&name, needs_force));
+    } else if may_need_person {
+        alert.remedy += &format!("; if its servers do not answer, {}", takeover_remedy(&name, false));
     }
-    if fates.contains_key(&Fate::NoPoint) {
+    if fates.contains_key(&(Fate::NoPoint, false)) {
         alert.remedy +=
             "; if it stays away, switch it off, and delete and restore the servers without a recovery point";
     }
     if shown.compute.abandoned_on(host).any(|(id, _)| shown.compute.vps(id).is_none()) {
         alert.remedy += "; deleted servers may still run there, so switch it off or connect it again";
     }
-    if fates.keys().any(|fate| *fate < Fate::NoPoint) {
+    if fates.keys().any(|(fate, _)| *fate < Fate::NoPoint) {
         alert.remedy += &format!(
             "; once it works again, `palisade server failback --all-of {name}` brings its servers back"
         );
     }
-    let groups = Vec::from_iter(fates.into_iter().map(|(fate, names)| {
-        let words = fate_in_words(shown, fate, names.len());
+    let groups = Vec::from_iter(fates.into_iter().map(|((fate, answers), names)| {
+        let words = fate_in_words(shown, fate, answers, names.len());
         (names, format!(" {words}"))
     }));
     with_servers(with_error(alert, &groups_in_words(&groups)), all.into_iter())
@@ -85,7 +90,7 @@ pub(super) fn taken_over<'a>(
         .filter(move |vps| has_left(vps, host))
 }
 
-fn fate_in_words(shown: Hosting<'_>, fate: Fate, servers: usize) -> String {
+fn fate_in_words(shown: Hosting<'_>, fate: Fate, answers: bool, servers: usize) -> String {
     let verb = |one, many| if servers == 1 { one } else { many };
     let name = |host| shown.host_name(host);
     match fate {
@@ -93,6 +98,8 @@ fn fate_in_words(shown: Hosting<'_>, fate: Fate, servers: usize) -> String {
         Fate::TakenOver(to) => format!("{} being taken over by {}", verb("is", "are"), name(to)),
         Fate::HasLeft(to) => format!("{} taken over by {}", verb("was", "were"), name(to)),
         Fate::NeedsPerson => format!("{} for a person", verb("waits", "wait")),
+        Fate::Unknown => format!("may run on, and {} not been asked yet", verb("has", "have")),
+        Fate::StaysPluggedIn if answers => verb("answers and runs on", "answer and run on").to_owned(),
         Fate::StaysPluggedIn => format!("{} not unplugged", verb("is", "are")),
         Fate::NoPoint => format!("{} no recovery point that another host could start", verb("has", "have")),
     }
@@ -147,15 +154,15 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
         true if !is_down => Some(FAULT_SETTLES),
         true | false => None,
     };
-    if shown.long_lease_until(host).is_some_and(|until| shown.now < until)
-        || !(is_down || shown.compute.faults_of(host).next().is_some())
-    {
+    if !(is_down || shown.compute.faults_of(host).next().is_some()) {
         return None;
     }
+    let has_long_lease = shown.long_lease_until(host).is_some_and(|until| shown.now < until);
+    let is_out = |vps: &&Vps| !has_long_lease || shown.has_fallen_silent(vps);
     let has_lasted = |vps: &&Vps| {
         shown.compute.outage_of(vps).is_some_and(|(_, since)| patience <= Some(shown.now.since(since)))
     };
-    let servers = shown.compute.servers_by_priority(host).into_iter().filter(has_lasted);
+    let servers = shown.compute.servers_by_priority(host).into_iter().filter(is_out).filter(has_lasted);
     let holds = servers.filter_map(|vps| Some((vps, shown.compute.failover_of(vps, shown.now)?.err()?)));
     // A server without a lease runs on if only Palisade or its engine service has stopped.
     let has_stopped = shown.long_lease_until(host).is_some() || shown.is_active(host);

@@ -38,8 +38,8 @@ fn uplinks(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
     let more = if lost.len() == 1 { "" } else { ", and others" };
     let text = format!("{} does not reach the network {}{more}", about.name(), network.name);
     let remedy = format!(
-        "check the cable and the switch at its bridge {}; `palisade server move NAME --to HOST` moves a server without loss",
-        network.bridge
+        "{}; `palisade server move NAME --to HOST` moves a server without loss",
+        shown.compute.uplink_advice(host, network)
     );
     let alert = Alert { since, ..about.alert(AlertKind::UplinkDown, &text, &remedy) };
     let here = shown.compute.servers_by_priority(host).into_iter();

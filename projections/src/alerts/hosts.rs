@@ -88,11 +88,15 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
             match until.filter(|until| shown.now < *until) {
                 // No server is affected yet, so no customer sees this alert.
                 Some(_) if running().next().is_none() => return alert(text, start),
-                Some(until) => return alert(&format!("{text}; {}", runs_on_until(until)), start),
-                None => alert(text, start),
+                Some(until) if !running().any(|vps| shown.has_fallen_silent(vps)) => {
+                    let servers = Vec::from_iter(running());
+                    return alert(&format!("{text}; {}", runs_on_until(shown, &servers, until)), start);
+                }
+                Some(_) | None => alert(text, start),
             }
         }
     };
+    let long_lease = long_lease.filter(|until| *until <= shown.now);
     match shown.compute.down_since(host.id) {
         Some(_) => with_fates(shown, alert, host.id, since.max(long_lease.unwrap_or(since))),
         // Until the log has the host as silent, no failover is planned.
@@ -100,26 +104,37 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
     }
 }
 
-fn runs_on_until(end: Timestamp) -> String {
-    format!(
-        "its servers run on, the replicated ones until {}, when they are unplugged and automatic failovers begin",
-        moment(end)
-    )
+fn runs_on_until(Hosting { compute, .. }: Hosting<'_>, servers: &[&Vps], end: Timestamp) -> String {
+    let (kept, others): (Vec<&Vps>, Vec<&Vps>) =
+        servers.iter().partition(|vps| compute.is_kept_by_gateway(vps));
+    let until = format!("until {}, when they are unplugged and automatic failovers begin", moment(end));
+    if kept.is_empty() {
+        format!("its servers run on, the replicated ones {until}")
+    } else if others.iter().any(|vps| compute.is_leased(vps) && compute.has_lease(vps)) {
+        format!("its servers run on, the replicated ones that no gateway fences {until}")
+    } else if kept.iter().all(|vps| compute.is_answering(vps.id)) {
+        "its servers answer and run on".to_owned()
+    } else {
+        "its servers run on while it hears their gateway".to_owned()
+    }
 }
 
 fn engines(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
     let since = shown.compute.host(host).filter(|known| !known.is_answering)?.failed_at;
-    let is_unplugged = |vps: &Vps| {
+    let is_leased = |vps: &&Vps| {
         vps.place.host == host && vps.is_on && shown.compute.is_leased(vps) && shown.compute.has_lease(vps)
     };
+    let (kept, unplugged): (Vec<&Vps>, Vec<&Vps>) = (shown.compute.servers().filter(is_leased))
+        .partition(|vps| shown.compute.is_kept_by_gateway(vps) || shown.compute.is_answering(vps.id));
     let text = format!("the engine service of {} does not answer", about.name());
     let alert = |text: &str| {
         about.alert(AlertKind::EnginesDown, text, "run `systemctl restart palisade-engines` there")
     };
     let alert = if shown.compute.down_since(host).is_none() {
         with_servers(alert(&text), shown.compute.servers().filter(|vps| vps.is_on && vps.place.host == host))
-    } else if shown.compute.servers().any(is_unplugged) {
-        with_fates(shown, alert(&format!("{text}, so its replicated servers are unplugged")), host, since)
+    } else if !unplugged.is_empty() {
+        let which = if kept.is_empty() { "its replicated" } else { "some of its" };
+        with_fates(shown, alert(&format!("{text}, so {which} servers are unplugged")), host, since)
     } else {
         with_fates(shown, alert(&text), host, since)
     };

@@ -12,8 +12,8 @@ use log_format::time::Timestamp;
 
 use super::own::{FailingTask, failing_tasks};
 use super::{
-    AlertKind, Findings, certificates, cluster, copies, failover, faults, fraud, hosts, keeper, readiness,
-    remotes, routes, servers,
+    AlertKind, Findings, certificates, cluster, copies, failover, faults, fencing, fraud, hosts, keeper,
+    readiness, remotes, routes, servers,
 };
 use crate::cluster_view::ClusterView;
 use crate::decide::HostState;
@@ -38,6 +38,7 @@ fn findings_about(
     remotes::find(shown, &mut findings);
     copies::find(shown, cluster, only, &mut findings);
     faults::find(shown, &mut findings);
+    fencing::find(shown, &mut findings);
     fraud::find(shown, &mut findings);
     routes::find(shown, &mut findings);
     certificates::find(shown, &mut findings);

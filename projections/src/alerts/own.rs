@@ -118,8 +118,11 @@ impl OffNetwork {
 
 /// Why a server is off the network, by the log and by what its host has seen of its port.
 pub fn off_network(compute: &Compute, vps: &Vps, seen: Option<Connection>) -> Option<OffNetwork> {
-    let has_no_lease =
-        compute.down_since(vps.place.host).is_some() && compute.is_leased(vps) && compute.has_lease(vps);
+    let may_be_there = || compute.answer_of(vps.id).map_or(compute.is_kept_by_gateway(vps), |own| own.0);
+    let has_no_lease = compute.down_since(vps.place.host).is_some()
+        && compute.is_leased(vps)
+        && compute.has_lease(vps)
+        && !may_be_there();
     let cause = match seen {
         Some(Connection::LeaseEnded) => OffNetwork::LeaseEnded,
         None if has_no_lease => OffNetwork::LeaseEnded,

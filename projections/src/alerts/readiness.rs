@@ -25,9 +25,12 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
         | GapKind::AddressStays
         | GapKind::ForwardAtHost
         | GapKind::NoLease => AlertKind::SafetyOff,
-        GapKind::NoCopy | GapKind::NoMajority | GapKind::OldCopy | GapKind::NoRoom | GapKind::Held => {
-            AlertKind::WouldNotSurvive
-        }
+        GapKind::NoCopy
+        | GapKind::StandbyUnreached
+        | GapKind::NoMajority
+        | GapKind::OldCopy
+        | GapKind::NoRoom
+        | GapKind::Held => AlertKind::WouldNotSurvive,
         GapKind::Misplaced => AlertKind::Misplaced,
         GapKind::NotBackedUp | GapKind::NoFreshBackup | GapKind::BackupInside | GapKind::NotProven => {
             AlertKind::BackupsLacking
@@ -98,7 +101,9 @@ const fn is_at_work(gap: GapKind) -> bool {
 
 /// Whether an alert about the server itself, its job or its pool says the same.
 fn has_own_alert(shown: Hosting<'_>, gap: GapKind, vps: &Vps) -> bool {
-    if gap == GapKind::PoolNotShared {
+    if gap == GapKind::PoolNotShared
+        || (gap == GapKind::StandbyUnreached && shown.compute.is_shared(&vps.place))
+    {
         let has_fault = |host| shown.compute.faults_of(host).next().is_some();
         return shown.compute.sharing_hosts(vps).any(|own| has_fault(own.host));
     }

@@ -1,5 +1,6 @@
 //! The virtual servers at one time, as both the API and the alerts need them.
 
+mod fencing;
 mod words;
 
 use std::time::Duration;
@@ -8,6 +9,7 @@ use log_format::event::{self, Absence, Destination, HostRole, SnapshotPurpose};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
+pub use self::fencing::MajorityReason;
 pub use self::words::{actor_name, escape_for_display, filtered_in_words};
 use super::ReadModels;
 use crate::decide::{CLOCK_TOLERANCE, Compute, HostState, ScheduleState, Vps};

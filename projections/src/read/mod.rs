@@ -31,7 +31,8 @@ pub use cluster::join_tokens::JoinTokensView;
 pub use entries::EntryFilter;
 pub use filter::{Found, Page, TextFilter};
 pub use hosting::{
-    Hosting, actor_name, escape_for_display, filtered_in_words, has_left, hosts_for_servers, site_of,
+    Hosting, MajorityReason, actor_name, escape_for_display, filtered_in_words, has_left, hosts_for_servers,
+    site_of,
 };
 pub use protection::attacks::{
     ATTACKS_KEPT_FOR, AttackFilter, AttackLog, AttackOrder, AttackRow, Bucket, Dimension, FilterError,

@@ -1,15 +1,19 @@
 //! A gap in words, and the command that closes it.
 
+use std::collections::BTreeMap;
+
 use log_format::event::{BackupTo, CopyEvery, FailoverMode, OwnFailover};
 
-use super::{Gap, GapKind};
+use super::{Gap, GapKind, unreached_standby};
 use crate::decide::{Compute, Follows, Vps};
+use crate::read::Hosting;
 
 impl GapKind {
     /// What is wrong, as the end of a sentence that names no server.
     pub const fn reason(self) -> &'static str {
         match self {
             Self::NoOtherHost => "no copy, since no other host has a pool of the same kind",
+            Self::StandbyUnreached => "phones do not reach the hosts that could take over",
             Self::PoolNotShared => "no other host can use the shared pool now",
             Self::NotCopied => "not copied to another host",
             Self::NoCopy => "no copy yet that another host could start",
@@ -41,6 +45,17 @@ impl GapKind {
 }
 
 impl Gap<'_> {
+    /// What is wrong, with the cause that a host has found.
+    pub fn reason(&self, shown: Hosting<'_>) -> String {
+        let (compute, reason) = (shown.compute, self.kind.reason());
+        let servers = self.servers.iter().filter(|_| self.kind == GapKind::StandbyUnreached);
+        let standbys = servers.filter_map(|vps| unreached_standby(compute, vps));
+        let causes = BTreeMap::from_iter(standbys).into_iter().map(|(host, network)| {
+            format!("; at {}, {}", shown.host_name(host), compute.uplink_advice(host, network))
+        });
+        reason.to_owned() + &String::from_iter(causes)
+    }
+
     /// The command that closes it. `NAME` stands for each of several servers, and other words in
     /// capitals for what a person has to choose.
     pub fn command(&self, compute: &Compute) -> String {
@@ -90,6 +105,7 @@ impl Gap<'_> {
             }
             GapKind::Manual => format!("server set {name} --failover automatic"),
             GapKind::NoLease => "doctor".to_owned(),
+            GapKind::StandbyUnreached => "network list".to_owned(),
             GapKind::PoolNotShared => "storage list".to_owned(),
             GapKind::NoRoom | GapKind::Misplaced => "host balance --apply".to_owned(),
             GapKind::AddressStays => self.make_follow(compute),

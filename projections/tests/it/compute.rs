@@ -62,13 +62,17 @@ struct Cluster {
 
 impl Cluster {
     fn new() -> Self {
+        Self::at_level(LEVEL)
+    }
+
+    fn at_level(level: Level) -> Self {
         let mut cluster = Self { world: World::new(), pbx: VpsId::default(), credential: None };
         for (number, host) in (1..).zip([ONE, TWO, THREE]) {
             let (name, addresses) =
                 (Text::new(format!("host{host}").as_bytes()), vec![[10, 1, 0, 100 + number].into()]);
             cluster.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
         }
-        cluster.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+        cluster.order(CommandBody::RaiseLevel(LevelRaised { level }));
         for host in [ONE, TWO, THREE] {
             cluster.report(host, Report::Survey(Some(survey()), 20));
         }

@@ -37,6 +37,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         shared_pools(),
         batches(),
         certificates(),
+        fencing(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -785,6 +786,27 @@ fn routing() -> [Event; 6] {
         fault(HostFault::Tunnel(HostId::new(3))),
         fault(HostFault::Port(Protocol::Tcp, 5060)),
     ]
+}
+
+fn fencing() -> Vec<Event> {
+    let (host, peers) = (HostId::new(2), vec![(HostId::new(1), true), (HostId::new(3), false)]);
+    let probed = |path| PathProbed { host, network: "LAN".to_owned(), path }.into();
+    let path = GuestPath { gateway: Some(MAC), filter: None, has_address: true, is_gateway: false, peers };
+    let others = [
+        FenceKeySet { key: Sealed { key: SecretId::new([0xe7; 16]), bytes: vec![1, 2, 3] } }.into(),
+        VpsRanAlone { subject: subject(), host, epoch: Epoch::new(4) }.into(),
+        probed(path.clone()),
+        probed(GuestPath { is_gateway: true, ..GuestPath::default() }),
+    ];
+    [
+        &others[..],
+        &BridgeFilter::ALL.map(|filter| probed(GuestPath { filter: Some(filter), ..path.clone() })),
+        &NetworkFence::ALL.map(|fence| NetworkFenceSet { name: "LAN".to_owned(), fence }.into()),
+        &FenceStage::ALL.map(|stage| FenceStageSet { servers: vec![VPS], stage }.into()),
+        &[Some(true), Some(false), None]
+            .map(|answer| ServersAsked { host, servers: vec![VPS], answer }.into()),
+    ]
+    .concat()
 }
 
 fn repository_checks() -> [Event; 6] {

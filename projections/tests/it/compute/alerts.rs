@@ -1,5 +1,6 @@
 //! Every kind of alert begins with its cause and ends with its cure, in simulated time.
 
+mod fencing;
 mod hosts;
 mod own;
 mod rules;
@@ -17,7 +18,10 @@ use super::*;
 type Row = (AlertKind, fn(&mut Scene), fn(&mut Scene));
 
 fn rows() -> impl Iterator<Item = Row> {
-    [hosts::ROWS, own::ROWS, safety::ROWS, servers::ROWS, settings::ROWS].into_iter().flatten().copied()
+    [fencing::ROWS, hosts::ROWS, own::ROWS, safety::ROWS, servers::ROWS, settings::ROWS]
+        .into_iter()
+        .flatten()
+        .copied()
 }
 
 fn play((kind, cause, cure): Row) {

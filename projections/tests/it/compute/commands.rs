@@ -88,6 +88,7 @@ fn reports() -> Vec<Report> {
         }]),
         Report::LastCopies,
         Report::Hook(engine_protocol::HookResult { address: routing::PUBLIC, turn: 7, problem: None }),
+        Report::Fencing(FencingReport::Key(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] })),
     ]
 }
 
@@ -436,6 +437,24 @@ fn further_routing_commands() -> [ComputeCommand; 3] {
     ]
 }
 
+fn fencing_commands() -> impl Iterator<Item = ComputeCommand> {
+    let path = GuestPath {
+        gateway: Some(Mac([2, 0, 0, 0, 0, 9])),
+        filter: Some(BridgeFilter::Docker),
+        has_address: true,
+        is_gateway: false,
+        peers: vec![(TWO, true)],
+    };
+    let reports = [
+        FencingReport::Paths(vec![(text("lan"), path)]),
+        FencingReport::Staged(vec![(VPS, Timestamp::ZERO)]),
+        FencingReport::Asked(vec![(VPS, TWO, Some(false))]),
+        FencingReport::RanAlone { vps: VPS, pool: text("main"), holder: ONE },
+    ];
+    let choice = ComputeCommand::Routing(RoutingCommand::SetFence(text("lan"), NetworkFence::Gateway));
+    reports.into_iter().map(|report| ComputeCommand::Report(Report::Fencing(report))).chain([choice])
+}
+
 #[test]
 fn no_command_changes_its_bytes() {
     let golden = include_str!("../../../golden/commands/compute.txt");
@@ -456,6 +475,7 @@ fn no_command_changes_its_bytes() {
         .chain(remote)
         .chain(learnt)
         .chain(further_routing_commands())
+        .chain(fencing_commands())
         .chain([ComputeCommand::Batch(BatchCommand::Cancel(BatchId::new([1; 16])))])
         .chain(partition_commands().into_iter().skip(1))
         .map(line)

@@ -58,6 +58,13 @@ impl Compute {
         self.is_probed(network) && known.is_none_or(|own| own.paths.values().all(|path| !path.is_gateway))
     }
 
+    /// Whether a network keeps the majority only because it is older than fencing by gateways.
+    pub fn awaits_fence_choice(&self, network: &VpsNetwork) -> bool {
+        let known = self.fencing.networks.get(&network.name.to_ascii_lowercase());
+        known.is_some_and(|own| own.fence == NetworkFence::Majority && !own.is_chosen && own.has_answered)
+            && self.has_single_gateway(network)
+    }
+
     /// The key with which hosts sign their frames.
     pub const fn fence_key(&self) -> Option<&Sealed> {
         self.fencing.key.as_ref()
@@ -76,6 +83,11 @@ impl Compute {
     /// Whether a server stays on the network for as long as it hears its gateway.
     pub fn is_armed(&self, vps: VpsId) -> bool {
         self.fence_of(vps).is_some_and(|fence| fence.stage == FenceStage::Armed)
+    }
+
+    /// Whether its gateway may keep a server on the network, whatever becomes of its lease.
+    pub fn is_kept_by_gateway(&self, vps: &Vps) -> bool {
+        self.needs_claims(vps) && self.fence_of(vps.id).is_some_and(|own| own.stage != FenceStage::Disarming)
     }
 
     /// Why its gateway should not fence a server.
@@ -201,7 +213,10 @@ impl Rules<'_> {
             return Err(Refused::invalid("fence", fence.name(), advice));
         }
         let set = NetworkFenceSet { name: network.name.clone(), fence };
-        Ok(Vec::from_iter((compute.network_fence(network) != fence).then(|| set.into())))
+        // A first choice is written even if it changes nothing, since it ends the notice.
+        let known = compute.fencing.networks.get(&network.name.to_ascii_lowercase());
+        let is_news = compute.knows_fencing() && known.is_none_or(|own| !own.is_chosen || own.fence != fence);
+        Ok(Vec::from_iter(is_news.then(|| set.into())))
     }
 
     pub(in crate::decide::compute) fn record_fencing(&self, report: FencingReport) -> Option<Vec<Event>> {

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use log_format::event::{
-    Feature, FenceStage, FenceStageSet, GuestPath, NetworkFence, PathProbed, Sealed, ServersAsked,
+    Feature, FenceStage, FenceStageSet, GuestPath, NetworkFence, NetworkFenceSet, PathProbed, Sealed,
+    ServersAsked,
 };
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
@@ -28,6 +29,8 @@ pub struct ServerFence {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct ProbedNetwork {
     pub(in crate::decide::compute) fence: NetworkFence,
+    /// Whether a person has chosen that.
+    pub(in crate::decide::compute) is_chosen: bool,
     /// Whether its gateway has ever answered a host. One that has not may only ignore probes.
     pub(in crate::decide::compute) has_answered: bool,
     pub(in crate::decide::compute) paths: BTreeMap<HostId, GuestPath>,
@@ -49,6 +52,11 @@ pub(in crate::decide::compute) struct Fencing {
 impl Fencing {
     pub(super) fn network(&mut self, name: &str) -> &mut ProbedNetwork {
         self.networks.entry(name.to_ascii_lowercase()).or_default()
+    }
+
+    pub(super) fn apply_choice(&mut self, NetworkFenceSet { name, fence }: &NetworkFenceSet) {
+        let network = self.network(name);
+        (network.fence, network.is_chosen) = (*fence, true);
     }
 
     pub(super) fn apply_path(&mut self, PathProbed { host, network, path }: &PathProbed) {

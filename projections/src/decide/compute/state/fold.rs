@@ -169,7 +169,7 @@ impl Compute {
                 self.forget_uplinks(&removed.name);
                 self.fencing.networks.remove(&removed.name.to_ascii_lowercase());
             }
-            ComputeEvent::NetworkFenceSet(set) => self.fencing.network(&set.name).fence = set.fence,
+            ComputeEvent::NetworkFenceSet(set) => self.fencing.apply_choice(set),
             ComputeEvent::FenceKeySet(set) => self.fencing.key = Some(set.key.clone()),
             ComputeEvent::PathProbed(probed) => self.fencing.apply_path(probed),
             ComputeEvent::FenceStageSet(set) => self.apply_fence_stage(set, at),

@@ -1,0 +1,57 @@
+//! Networks whose gateways could keep their servers on the wire, and do not.
+
+use log_format::event::{Alert, VpsNetwork};
+use log_format::ids::HostId;
+
+use super::{About, AlertKind, Findings};
+use crate::decide::{FenceGap, Vps};
+use crate::read::Hosting;
+
+pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
+    findings.found.extend(unchosen(shown));
+    let compute = shown.compute;
+    let misses_a_peer = |network: &VpsNetwork| {
+        let mut paths = compute.engine_hosts().filter_map(|host| compute.path_of(host, &network.name));
+        paths.any(|path| path.peers.iter().any(|(_, is_heard)| !is_heard))
+    };
+    if compute.networks().any(misses_a_peer) {
+        let present = compute.engine_hosts().filter(|host| !compute.is_away(*host));
+        findings.found.extend(present.filter_map(|host| unheard(shown, host)));
+    }
+}
+
+fn unchosen(shown: Hosting<'_>) -> Option<Alert> {
+    let mut networks = shown.compute.networks().filter(|own| shown.compute.awaits_fence_choice(own));
+    let name = &networks.next()?.name;
+    let more = networks.next().map_or("", |_| ", and others");
+    let text = format!(
+        "the gateway does not fence the network {name}{more}; its copied servers leave the network when \
+         their host loses the majority and its standbys"
+    );
+    let remedy = format!(
+        "`palisade network set {name} --fence gateway` keeps them on it; `--fence majority` declines"
+    );
+    Some(About::cluster().alert(AlertKind::FenceUnchosen, &text, &remedy))
+}
+
+/// It names no server, since all of them serve, and no customer can mend it.
+fn unheard(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
+    let compute = shown.compute;
+    let failed_test = |vps: &Vps| {
+        let FenceGap::Unheard(standby) = compute.fence_gap(vps)? else { return None };
+        let network = compute.network(&vps.profile.addresses().next()?.network)?;
+        (vps.is_on && !compute.is_away(standby)).then_some((standby, network))
+    };
+    let (standby, network) = compute.servers_by_priority(host).into_iter().find_map(failed_test)?;
+    let (name, VpsNetwork { name: network, bridge, .. }) = (shown.host_name(host), network);
+    let text = format!(
+        "{name} and {} do not hear each other on the network {network}; its gateway does not fence the \
+         servers that they share, so these leave the network when {name} loses the majority and its standbys",
+        shown.host_name(standby)
+    );
+    let remedy = format!(
+        "let the switch pass broadcasts between their bridges {bridge}, without port isolation; \
+         `palisade network set {network} --fence majority` accepts it"
+    );
+    Some(About::host(host, &name).alert(AlertKind::FenceUnheard, &text, &remedy))
+}

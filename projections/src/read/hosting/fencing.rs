@@ -1,0 +1,63 @@
+//! What people are told about the fence of a server.
+
+use super::Hosting;
+use crate::decide::{FenceGap, Vps};
+
+/// Why a server with a lease is not fenced by its gateway.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct MajorityReason {
+    /// The name in the API.
+    pub name: &'static str,
+    /// The end of a sentence that names no server.
+    pub detail: String,
+    /// The command that changes it, or says more.
+    pub command: Option<String>,
+}
+
+impl Hosting<'_> {
+    /// Whether its gateway may keep a server on the network, and no standby has said if it answers.
+    pub fn may_run_on(self, vps: &Vps) -> bool {
+        self.compute.is_kept_by_gateway(vps) && self.compute.answer_of(vps.id).is_none()
+    }
+
+    /// Whether a server is silent although its gateway would keep it on the network.
+    pub fn has_fallen_silent(self, vps: &Vps) -> bool {
+        self.compute.is_kept_by_gateway(vps) && self.compute.unanswered_since(vps.id).is_some()
+    }
+
+    /// Why a server leaves the network when its host loses the majority and its standbys. `None`:
+    /// it does not, since its gateway fences it or it has no lease.
+    pub fn majority_reason(self, vps: &Vps) -> Option<MajorityReason> {
+        let compute = self.compute;
+        if compute.is_armed(vps.id) || !compute.is_leased(vps) || !compute.has_lease(vps) {
+            return None;
+        }
+        let reason = |name, detail, command| Some(MajorityReason { name, detail, command });
+        if !compute.knows_fencing() {
+            return reason("older_host", "a host of the cluster is older than 0.3.0".to_owned(), None);
+        }
+        let Some(gap) = compute.fence_gap(vps) else {
+            return reason("changing", "the change to the gateway is not complete yet".to_owned(), None);
+        };
+        let network = vps.profile.addresses().next().map_or("", |own| &own.network);
+        let (host, show) = (self.host_name(vps.place.host), Some(format!("palisade network show {network}")));
+        let (detail, command) = match gap {
+            FenceGap::Chosen => (
+                format!("the network {network} is set to the majority"),
+                Some(format!("palisade network set {network} --fence gateway")),
+            ),
+            FenceGap::NoSingleGateway => {
+                ("no single gateway on a switch that the hosts share leads to all addresses".to_owned(), None)
+            }
+            FenceGap::Kernel => {
+                (format!("the kernel of {host} cannot end leases"), Some("palisade doctor".to_owned()))
+            }
+            FenceGap::GatewaySilent => (format!("the gateway of {network} does not answer {host}"), show),
+            FenceGap::Unheard(standby) => {
+                (format!("{host} and {} do not hear each other on {network}", self.host_name(standby)), show)
+            }
+            FenceGap::Untested => (format!("the hosts have not tested {network} yet"), show),
+        };
+        reason(gap.name(), detail, command)
+    }
+}
