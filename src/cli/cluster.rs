@@ -209,7 +209,7 @@ pub fn server_notes(cluster: &Cluster) -> Vec<String> {
         let stopped = match parsed(&cluster.now) < until.and_then(parsed) {
             true => {
                 format!(
-                    "Palisade has stopped in order; its replicated servers run on until {}",
+                    "Palisade has stopped in order; its replicated servers that no gateway fences run on until {}",
                     or_never(until)
                 )
             }

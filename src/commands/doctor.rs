@@ -117,11 +117,12 @@ fn read<T: DeserializeOwned>(config: &Config, path: &str) -> Option<T> {
     ask::read(Answer { behind: None, ..get(config, path)? }).ok()
 }
 
-/// The open alerts about hosts that answer and cannot serve their servers.
+/// The open alerts about hosts that answer, and cannot serve their servers or fence them.
 fn faults_of_hosts(config: &Config) -> Vec<Finding> {
     let open = read::<List<ClusterAlert>>(config, "/alerts").map(|list| list.items).unwrap_or_default();
     let finding = |alert: &ClusterAlert| {
-        let subject = ["uplink-down", "host-stalled"].into_iter().find(|kind| *kind == alert.kind)?;
+        let subject =
+            ["uplink-down", "host-stalled", "fence-unheard"].into_iter().find(|kind| *kind == alert.kind)?;
         Some(Finding {
             subject,
             health: Health::Limited,

@@ -17,6 +17,7 @@ mod endpoints;
 mod explain;
 mod failover;
 mod feeds;
+mod fencing;
 mod figures;
 mod files;
 mod geo;

@@ -69,6 +69,7 @@ words! {
         Moved = "moved",
         NeedsPerson = "needs_person",
         NoPoint = "no_point",
+        Unknown = "unknown",
         StaysPluggedIn = "stays_plugged_in",
     }
 }

@@ -10,13 +10,15 @@ use crate::Time;
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct VpsFailover {
-    /// `waiting`: it begins once the server's lease has ended. `held`: it needs a person.
+    /// `waiting`: it begins once the server's lease has ended, or once it is silent if its gateway
+    /// fences it. `held`: it needs a person.
     pub state: FailoverState,
     /// Why it is held.
     pub reason: Option<HoldReason>,
     /// The state in one sentence.
     pub detail: String,
-    /// When the server's lease ends at the earliest. Null if it has none.
+    /// When the server's lease ends at the earliest. Null if it has none, or if its gateway may
+    /// still renew it.
     pub not_before: Option<Time>,
 }
 

@@ -48,6 +48,13 @@ pub struct VpsNetwork {
     pub not_routing: Vec<HostName>,
     /// The first error of each hook that has not succeeded since. Only the provider sees them.
     pub hook_errors: Vec<String>,
+    /// What keeps its copied servers on the wire. Always `majority` without a single gateway.
+    pub fence: Fence,
+    /// Whether it has one gateway outside the hosts, on a switch that they share.
+    pub single_gateway: bool,
+    /// What each host finds from a port like a guest's. Empty if the hosts share no switch. Only
+    /// the provider sees it.
+    pub paths: Vec<NetworkPath>,
     pub servers: usize,
     pub next_free_address: Option<String>,
 }
@@ -55,6 +62,54 @@ pub struct VpsNetwork {
 words! {
     /// How an address follows its server to another host.
     Follows { Switch = "switch", Tunnel = "tunnel", Bgp = "bgp", Hook = "hook", No = "no" }
+}
+
+words! {
+    /// What keeps a copied server on the network: frames from its gateway, or only a lease that the
+    /// majority of the hosts or its standbys renew.
+    Fence { Gateway = "gateway", Majority = "majority" }
+}
+
+words! {
+    /// Why a server with a lease is not fenced by its gateway.
+    FenceReason {
+        Chosen = "chosen",
+        NoSingleGateway = "no_single_gateway",
+        Kernel = "kernel",
+        GatewaySilent = "gateway_silent",
+        Unheard = "unheard",
+        Untested = "untested",
+        Changing = "changing",
+        OlderHost = "older_host",
+    }
+}
+
+/// The result of a host's probe of a network.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct NetworkPath {
+    pub host: HostName,
+    /// Whether phones would reach a guest there. Null: the host is down or has not probed yet, or
+    /// the gateway answers no host.
+    pub reached: Option<bool>,
+    /// Why they would not. Null if only the bridge lacks a carrier.
+    pub cause: Option<PathCause>,
+    /// The cause in words, and what to do about it.
+    pub detail: Option<String>,
+    /// The hosts whose broadcasts do not arrive there.
+    pub unheard: Vec<HostName>,
+}
+
+words! {
+    /// Why phones would not reach a guest on a host.
+    PathCause {
+        GatewaySilent = "gateway_silent",
+        OtherSubnet = "other_subnet",
+        Docker = "docker",
+        Ufw = "ufw",
+        Firewall = "firewall",
+    }
 }
 
 /// A host that lacks a network's bridge.
@@ -146,4 +201,7 @@ pub struct PatchVpsNetwork {
     /// The name of a hook that root has installed on each host. An empty text means none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on_move: Option<String>,
+    /// What keeps its copied servers on the wire. Only the provider chooses it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fence: Option<Fence>,
 }

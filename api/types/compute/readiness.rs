@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::FailoverMode;
+use super::{FailoverMode, FenceReason};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -17,7 +17,24 @@ pub struct Readiness {
     pub backups: BackupReadiness,
     pub alerts: AlertReadiness,
     pub gaps: Vec<ReadinessGap>,
+    /// The running servers that leave the network when their host loses the majority and its
+    /// standbys. That is no gap.
+    pub left_to_majority: Vec<LeftToMajority>,
     pub defaults: SafetyDefaults,
+}
+
+/// Servers that their gateway does not fence, for one reason.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct LeftToMajority {
+    pub reason: FenceReason,
+    /// Their names.
+    pub servers: Vec<String>,
+    /// The reason in words.
+    pub detail: String,
+    /// The command that changes it, or says more.
+    pub command: Option<String>,
 }
 
 /// What would happen if a host died now. The lists hold names of servers.
@@ -261,6 +278,7 @@ words! {
     /// Why a cluster would not survive a failure, or nobody would hear of it.
     GapKind {
         NoOtherHost = "no_other_host",
+        StandbyUnreached = "standby_unreached",
         PoolNotShared = "pool_not_shared",
         NotCopied = "not_copied",
         NoCopy = "no_copy",

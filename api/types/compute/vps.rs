@@ -54,6 +54,15 @@ pub struct Vps {
     pub iso: Option<String>,
     /// Set while the server's host is down, its failover is automatic, and no takeover is at work.
     pub failover: Option<VpsFailover>,
+    /// `gateway`: it stays on the network while its host hears the gateway. `majority`: it leaves
+    /// when its host loses the majority and its standbys. Null: it has no lease.
+    pub fence: Option<super::Fence>,
+    /// Why its fence is `majority`.
+    pub fence_reason: Option<super::FenceReason>,
+    /// That in words.
+    pub fence_detail: Option<String>,
+    /// Whether it answers its standbys on the phones' network. They ask while its host is down.
+    pub answers_standbys: Option<bool>,
     /// The site that has taken the server over. It cannot start here until its failback.
     pub taken_over_by: Option<String>,
     /// The source from which this cluster has taken the server over.

@@ -1,14 +1,14 @@
 //! `palisade network`: the ranges from which virtual servers get their addresses.
 
-use api_types::compute::{Follows, PatchVpsNetwork, PostVpsNetwork, VpsNetwork};
+use api_types::compute::{Fence, Follows, PatchVpsNetwork, PostVpsNetwork, VpsNetwork};
 use clap::{ArgGroup, Args, Subcommand};
 
-use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty};
+use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty, word};
 use crate::print::plain;
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format, Host, output};
 
-const TABLE: Table<VpsNetwork, 15> = Table {
+const TABLE: Table<VpsNetwork, 16> = Table {
     headings: [
         "NAME",
         "RANGE",
@@ -25,6 +25,7 @@ const TABLE: Table<VpsNetwork, 15> = Table {
         "OPEN TO",
         "OFFERED TO",
         "FOLLOWS",
+        "FENCE",
     ],
     row: |network| {
         [
@@ -43,6 +44,7 @@ const TABLE: Table<VpsNetwork, 15> = Table {
             plain(&network.open_to.join(",")),
             plain(&network.offered_to.join(",")),
             plain(network.follows.as_str()),
+            plain(network.fence.as_str()),
         ]
     },
     empty: "no networks; `palisade network add LAN 10.1.0.0/24` adds one",
@@ -52,8 +54,8 @@ const TABLE: Table<VpsNetwork, 15> = Table {
 pub enum Command {
     /// Add a network for virtual servers
     Add(Box<Add>),
-    /// Change a network's name servers, NAT, given addresses, neighbours, tunnels or hook. It
-    /// applies at once
+    /// Change a network's name servers, NAT, given addresses, neighbours, tunnels, hook or fence.
+    /// It applies at once
     #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["give", "open_to", "offer_to", "reach_console", "on_move"]))]
     Set {
         #[command(flatten)]
@@ -68,12 +70,17 @@ pub enum Command {
         /// bridge: whether the hosts share a switch
         #[arg(long, value_parser = ["on", "off"], group = "changes")]
         span: Option<String>,
+        /// What keeps a copied server on the network. gateway: it stays while its host hears the
+        /// gateway, whatever happens to Palisade. majority: it leaves when its host loses the
+        /// majority and its standbys
+        #[arg(long, value_parser = ["gateway", "majority"], group = "changes")]
+        fence: Option<String>,
         #[command(flatten)]
         policy: Policy,
     },
     /// List the networks
     List(List),
-    /// Show a network, and whether its addresses follow their servers
+    /// Show a network, whether its addresses follow their servers, and which hosts phones reach
     Show(NameArguments),
     /// Turn decoys on or off: unused addresses of a network that detect scanners
     Decoys {
@@ -181,19 +188,24 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Show(NameArguments { name, host }) => {
             let network = TABLE.print_named(all_pages(host, "/networks", "")?, "network", name)?;
             print_following(&network);
+            print_fence(&network);
             print_troubles(&network);
         }
-        Command::Set { network: NameArguments { name, host }, dns, nat, span, policy } => {
+        Command::Set { network: NameArguments { name, host }, dns, nat, span, fence, policy } => {
             let form = PatchVpsNetwork {
                 dns: without_empty(dns.as_ref()),
                 nat: is_on(nat),
                 span: is_on(span),
+                fence: word(fence),
                 ..policy.form()
             };
             submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("changed the network {name}");
             if span.is_some() || policy.on_move.is_some() {
                 listed(host, name).iter().for_each(print_following);
+            }
+            if fence.is_some() {
+                listed(host, name).iter().for_each(print_fence);
             }
         }
         Command::Decoys { network: NameArguments { name, host }, state } => {
@@ -283,6 +295,23 @@ fn print_following(network: &VpsNetwork) {
     }
 }
 
+fn print_fence(network: &VpsNetwork) {
+    if network.fence == Fence::Gateway {
+        println!("a copied server stays on the network while its host hears the gateway");
+    } else if network.fence == Fence::Majority {
+        let why = if network.single_gateway { "" } else { "it has no single gateway, so " };
+        println!("{why}a copied server leaves the network when its host loses the majority and its standbys");
+    }
+    for (reached, words) in [(Some(true), "the gateway answers at"), (None, "not known whether phones reach")]
+    {
+        let paths = network.paths.iter().filter(|path| path.reached == reached);
+        let hosts = Vec::from_iter(paths.map(|path| path.host.name.as_str()));
+        if !hosts.is_empty() {
+            println!("{words} {}", plain(&hosts.join(", ")));
+        }
+    }
+}
+
 fn print_troubles(network: &VpsNetwork) {
     network.hook_errors.iter().for_each(|error| println!("{}", plain(error)));
     let lack = network.on_move.as_ref().map_or("a BGP session".to_owned(), |hook| format!("the hook {hook}"));
@@ -290,13 +319,17 @@ fn print_troubles(network: &VpsNetwork) {
         println!("{}", plain(&format!("host {} lacks {lack} for the network {}", host.name, network.name)));
     }
     network.bridge_missing.iter().for_each(|missing| println!("{}", plain(&missing.detail)));
+    let (name, cable) = (&network.name, format!("check the cable at its bridge {}", network.bridge));
     for host in &network.without_uplink {
-        println!(
-            "{}",
-            plain(&format!(
-                "host {} does not reach the network {}; check the cable at its bridge {}",
-                host.name, network.name, network.bridge
-            ))
-        );
+        let path = network.paths.iter().find(|path| path.host == *host);
+        let advice = path.and_then(|path| path.detail.as_ref()).unwrap_or(&cable);
+        println!("{}", plain(&format!("host {} does not reach the network {name}; {advice}", host.name)));
+    }
+    let is_lost = |host| network.without_uplink.contains(host);
+    for path in network.paths.iter().filter(|path| !is_lost(&path.host)) {
+        for peer in path.unheard.iter().filter(|peer| !is_lost(peer)) {
+            let (host, peer) = (&path.host.name, &peer.name);
+            println!("{}", plain(&format!("host {host} does not hear {peer} on the network {name}")));
+        }
     }
 }

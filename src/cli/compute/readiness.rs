@@ -96,6 +96,13 @@ fn print_answer(answer: &Readiness) {
         ("alerts", alerts_in_words(&answer.alerts)),
         ("defaults", defaults_in_words(&answer.defaults)),
     ]);
+    if !answer.left_to_majority.is_empty() {
+        println!("\nthese servers leave the network when their host loses the majority and its standbys:");
+    }
+    for left in &answer.left_to_majority {
+        println!("  {}: {}", named(&left.servers), plain(&left.detail));
+        left.command.iter().for_each(|command| println!("    {}", plain(command)));
+    }
     if answer.ok {
         println!("\nno gaps");
         return;

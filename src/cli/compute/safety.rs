@@ -1,7 +1,7 @@
 //! A server's safety: the options of `server add` and `server set`, its rows in `server show`, and
 //! `server copy` and `server backup`.
 
-use api_types::compute::{PatchVps, RunsStarted, ServerSurvival, SurvivalFate, Vps, seconds_in_words};
+use api_types::compute::{Fence, PatchVps, RunsStarted, ServerSurvival, SurvivalFate, Vps, seconds_in_words};
 use clap::Args;
 
 use super::vps::VpsWaitArguments;
@@ -91,6 +91,19 @@ fn fate_in_words(own: &ServerSurvival) -> String {
     }
 }
 
+fn fence_in_words(vps: &Vps) -> String {
+    match &vps.fence {
+        Some(Fence::Gateway) => {
+            "gateway: it stays on the network while its host hears the gateway".to_owned()
+        }
+        Some(Fence::Majority) => format!(
+            "majority: it leaves the network when its host loses the majority and its standbys, since {}",
+            text_or_empty(vps.fence_detail.as_ref())
+        ),
+        other => text_or_empty(other.as_ref()),
+    }
+}
+
 /// The rows of `server show`.
 pub(super) fn rows(vps: &Vps, survival: Option<&ServerSurvival>) -> Vec<(&'static str, String)> {
     let own = &vps.safety;
@@ -103,8 +116,13 @@ pub(super) fn rows(vps: &Vps, survival: Option<&ServerSurvival>) -> Vec<(&'stati
     let copied = own
         .copied_every_minutes
         .map(|minutes| format!("every {}", seconds_in_words(u64::from(minutes) * 60)));
+    let asked = vps.answers_standbys.map(|answers| {
+        format!("it {} on the phones' network", if answers { "answers" } else { "is silent" })
+    });
     vec![
         ("if its host dies", survival.map(fate_in_words).unwrap_or_default()),
+        ("fence", fence_in_words(vps)),
+        ("standbys find", asked.unwrap_or_default()),
         ("backup proven", vps.safety.backup_proven_at.as_ref().map(super::format_time).unwrap_or_default()),
         (
             "own safety",

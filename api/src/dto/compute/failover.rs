@@ -35,7 +35,16 @@ impl ComputeView<'_> {
                     || "with every write".to_owned(),
                     |age| format!("from a recovery point that is {age} old"),
                 );
-                format!("it fails over to host {} once its lease has ended, {data}", self.host_name(at.host))
+                let to = self.host_name(at.host);
+                if self.may_run_on(vps) {
+                    format!(
+                        "nobody knows yet whether it answers; if it is silent, it fails over to host {to}, {data}"
+                    )
+                } else if self.has_fallen_silent(vps) {
+                    format!("it is silent on the phones' network, so it fails over to host {to}, {data}")
+                } else {
+                    format!("it fails over to host {to} once its lease has ended, {data}")
+                }
             }
             Err(hold) => escape_for_display(&self.hold_in_words(vps, hold)),
         };
@@ -50,8 +59,11 @@ impl ComputeView<'_> {
     /// When the lease of a server ends whose host or engine service is down.
     fn failover_time(self, vps: &Vps) -> Option<Timestamp> {
         let since = self.compute.down_since(vps.place.host).filter(|_| self.compute.has_lease(vps))?;
-        let end =
-            self.compute.lease_end(vps).unwrap_or_else(|| since.after(self.compute.wait_after_renewal(vps)));
+        let lease_end = || since.after(self.compute.wait_after_renewal(vps));
+        let end = match self.compute.is_kept_by_gateway(vps) {
+            true => self.compute.unanswered_since(vps.id)?,
+            false => self.compute.lease_end(vps).unwrap_or_else(lease_end),
+        };
         Some(end).max(self.compute.awaited_until(vps.place.host))
     }
 
@@ -62,13 +74,20 @@ impl ComputeView<'_> {
             && self.compute.has_lease(vps)
             && (self.compute.may_lapse(job) || job.is_before(Step::Stop));
         let (name, end) = (self.host_name(host), self.compute.lease_end(vps));
-        let code = match self.long_lease_until(host) {
+        let is_claimed = self.compute.is_armed(vps.id) && self.compute.needs_claims(vps);
+        let code = match self.long_lease_until(host).filter(|_| !is_claimed) {
             _ if !is_waiting => return None,
             Some(_) => WaitCode::LongLease,
             None if end.is_some() => WaitCode::HostSilent,
             None if self.compute.host(host)?.is_answering => return None,
             None => WaitCode::EnginesSilent,
         };
+        if is_claimed {
+            let (wait, cause) = wait_for_host(code, name);
+            let claims =
+                "the takeover claims the server on the phones' network, and waits until it is silent there";
+            return (!job.is_before(Step::Stop)).then(|| (wait, format!("{cause}; {claims}")));
+        }
         let until = end.filter(|end| self.now < *end);
         let latest = match until {
             Some(end) => end,

@@ -1,6 +1,8 @@
 //! API responses about the IP networks of virtual servers.
 
-use api_types::compute::{MissingBridge, MoveWarning, Unreachable, VpsForward, VpsNetwork};
+use api_types::compute::{
+    Fence, MissingBridge, MoveWarning, NetworkPath, Unreachable, VpsForward, VpsNetwork,
+};
 use log_format::event;
 use projections::alerts::{move_warning_in_words, unreachable_in_words};
 use projections::decide::Vps;
@@ -38,6 +40,34 @@ impl ComputeView<'_> {
             Some(format!("{address} has not come to {}: {error}", self.host_name(holder.host)))
         })
         .collect()
+    }
+
+    pub(crate) fn paths(self, network: &event::VpsNetwork) -> Vec<NetworkPath> {
+        let (compute, fault) = (self.compute, event::HostFault::Uplink(network.name.clone()));
+        let shown = |host| {
+            let is_heard = compute.down_since(host).is_none();
+            let path = compute.path_of(host, &network.name).filter(|_| is_heard);
+            let trouble = compute.path_trouble(host, network).filter(|_| is_heard);
+            let is_lost = trouble.is_some() || (is_heard && compute.fault_since(host, &fault).is_some());
+            let peers = path.into_iter().flat_map(|path| &path.peers);
+            let unheard = peers.filter(|(peer, is_heard)| !is_heard && !compute.is_away(*peer));
+            NetworkPath {
+                host: self.host(host),
+                reached: if is_lost { Some(false) } else { path.and_then(|path| path.gateway).map(|_| true) },
+                cause: trouble.map(|trouble| trouble.name().into()),
+                detail: is_lost.then(|| compute.uplink_advice(host, network)),
+                unheard: unheard.map(|(peer, _)| self.host(*peer)).collect(),
+            }
+        };
+        hosts_for_servers(self.views).filter(|_| compute.is_probed(network)).map(shown).collect()
+    }
+
+    /// Until all hosts have reported on its bridge, a network may yet turn out to have a gateway.
+    fn network_fence(self, network: &event::VpsNetwork) -> Fence {
+        match self.compute.is_own(network).is_none() || self.compute.has_single_gateway(network) {
+            true => self.compute.network_fence(network).name().into(),
+            false => Fence::Majority,
+        }
     }
 
     pub(super) fn forwards(self, vps: &Vps) -> Vec<VpsForward> {
@@ -112,6 +142,9 @@ impl ComputeView<'_> {
             follows: self.compute.follows(network).name().into(),
             not_routing: not_routing.map(|host| self.host(host)).collect(),
             hook_errors: Vec::new(),
+            fence: self.network_fence(network),
+            single_gateway: self.compute.has_single_gateway(network),
+            paths: Vec::new(),
             servers: self.compute.servers_on(network).count(),
             next_free_address: next_free.map(|address| address.to_string()),
         }

@@ -2,8 +2,8 @@
 
 use api_types::Time;
 use api_types::compute::{
-    AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, Readiness, ReadinessGap, SafetyDefaults,
-    ServerProof, ServerSurvival, SurvivalFate, VpsSafety,
+    AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, LeftToMajority, Readiness, ReadinessGap,
+    SafetyDefaults, ServerProof, ServerSurvival, SurvivalFate, VpsSafety,
 };
 use log_format::event::{BackupExclusion, Defaults, Destination, FailoverMode, Privilege};
 use log_format::ids::VpsId;
@@ -36,11 +36,15 @@ fn shown_defaults(defaults: &Defaults, chosen: bool) -> SafetyDefaults {
 
 impl ComputeView<'_> {
     pub(crate) fn readiness(self, cluster: &ClusterView, rights: &Rights) -> Readiness {
-        self.shown_readiness(
-            readiness::Readiness::of(self.hosting, cluster, |vps| sees(rights, vps)),
-            cluster,
-            rights,
-        )
+        let found = readiness::Readiness::of(self.hosting, cluster, |vps| sees(rights, vps));
+        let left = readiness::left_to_majority(self.hosting, |vps| sees(rights, vps));
+        let left = left.into_iter().map(|(reason, servers)| LeftToMajority {
+            reason: reason.name.into(),
+            servers: names(servers.into_iter()),
+            detail: reason.detail,
+            command: reason.command,
+        });
+        Readiness { left_to_majority: left.collect(), ..self.shown_readiness(found, cluster, rights) }
     }
 
     pub(super) fn shown_readiness(
@@ -56,7 +60,7 @@ impl ComputeView<'_> {
         let gap = |gap: &Gap<'_>| ReadinessGap {
             kind: gap.kind.name().into(),
             servers: names(gap.servers.iter().copied()),
-            reason: gap.kind.reason().to_owned(),
+            reason: gap.reason(self.hosting),
             command: gap.command(self.compute),
         };
         let mut hosts = Vec::from_iter(hosts.iter().map(|host| self.host_readiness(host, cluster)));
@@ -89,6 +93,7 @@ impl ComputeView<'_> {
                 addresses: if rights.has(Privilege::SipRead) { alerts.addresses } else { Vec::new() },
             },
             gaps: gaps.iter().map(gap).collect(),
+            left_to_majority: Vec::new(),
             defaults: self.defaults(),
         }
     }

@@ -32,9 +32,23 @@ impl<'a> ComputeView<'a> {
     }
 
     /// Whether this host has heard no leader for so long that a server's lease may have ended.
+    /// One that its gateway keeps on the network is as its host reports it.
     fn may_be_unplugged(self, vps: &decide::Vps) -> bool {
-        let lease = self.compute.lease_length(vps.place.host);
-        vps.is_on && lease < self.staleness && self.compute.is_leased(vps) && self.compute.has_lease(vps)
+        let is_seen = || self.compute.is_kept_by_gateway(vps) && self.health_of(vps).is_some();
+        vps.is_on
+            && self.is_stale_for(vps)
+            && self.compute.is_leased(vps)
+            && self.compute.has_lease(vps)
+            && !is_seen()
+    }
+
+    fn is_stale_for(self, vps: &decide::Vps) -> bool {
+        self.compute.lease_length(vps.place.host) < self.staleness
+    }
+
+    /// Whether a server answers on the phones' network, unless the log may be behind on that.
+    pub(super) fn answers_standbys(self, vps: &decide::Vps) -> Option<bool> {
+        Some(self.compute.answer_of(vps.id).filter(|_| !self.is_stale_for(vps))?.0)
     }
 
     /// The state that users see: that of the log, unless the server's host sees that it does not
@@ -42,11 +56,13 @@ impl<'a> ComputeView<'a> {
     pub(crate) fn true_state(self, vps: &decide::Vps) -> ServerState {
         let state = self.compute.state_of(vps);
         let answers = self.is_active(vps.place.host) && self.compute.survey_of(vps.place.host).is_ok();
-        // The state is unknown while the host does not answer, unless a running task determines it.
+        // The state is unknown while the host does not answer, unless a running task determines it,
+        // or the server answers its standbys.
         if (!answers || self.may_be_unplugged(vps))
             && !matches!(state, VpsState::Creating | VpsState::Moving | VpsState::Deleting)
         {
-            return ServerState::Unknown;
+            let is_running = self.answers_standbys(vps) == Some(true);
+            return if is_running { ServerState::Running } else { ServerState::Unknown };
         }
         if self.is_past
             && vps.is_on

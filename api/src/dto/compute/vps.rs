@@ -6,8 +6,8 @@ use std::time::Duration;
 use api_types::Time;
 use api_types::cluster::HostName;
 use api_types::compute::{
-    Firmware, RuleMode, ServerState, Service, ServiceState, Vps, VpsAddress, VpsEndings, VpsLoad, VpsNic,
-    VpsProcess, VpsRecovery, VpsStop, VpsStorage, VpsWithUsage, WantedState,
+    Fence, Firmware, RuleMode, ServerState, Service, ServiceState, Vps, VpsAddress, VpsEndings, VpsLoad,
+    VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsStorage, VpsWithUsage, WantedState,
 };
 use engine_protocol::Usage;
 use log_format::event::{self, Condition, VpsOption};
@@ -29,7 +29,13 @@ fn firmware(options: &[VpsOption]) -> Firmware {
 
 impl ComputeView<'_> {
     pub(crate) fn vps(self, vps: &decide::Vps) -> Vps {
+        let reason = self.majority_reason(vps);
+        let fence = self.compute.is_armed(vps.id).then_some(Fence::Gateway);
         Vps {
+            fence: fence.or(reason.as_ref().map(|_| Fence::Majority)),
+            fence_reason: reason.as_ref().map(|reason| reason.name.into()),
+            fence_detail: reason.map(|reason| reason.detail),
+            answers_standbys: self.answers_standbys(vps),
             partition_display_name: self.display_name(&vps.profile.partition),
             troubles: self.rows(std::iter::once(vps)).into_iter().flat_map(|row| row.troubles).collect(),
             safety: self.safety(vps, false),

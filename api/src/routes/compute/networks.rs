@@ -2,11 +2,11 @@
 
 use std::net::IpAddr;
 
-use api_types::compute::{PatchVpsNetwork, PostVpsNetwork};
+use api_types::compute::{Fence, PatchVpsNetwork, PostVpsNetwork};
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::ImageOffer;
-use log_format::event::{AddressSpan, NetworkPolicy, NetworkServices, Privilege, VpsNetwork};
+use log_format::event::{AddressSpan, NetworkFence, NetworkPolicy, NetworkServices, Privilege, VpsNetwork};
 use projections::decide::{
     CommandBody, ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand,
     SYSTEM, plain_name, quoted,
@@ -46,6 +46,7 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
         paginate(shown, own.collect(), page, |network| match rights.reaches(&network.partition) {
             true if rights.reaches(SYSTEM) => api_types::compute::VpsNetwork {
                 hook_errors: shown.hook_errors(network),
+                paths: shown.paths(network),
                 ..shown.network(network)
             },
             true => shown.network(network),
@@ -157,9 +158,24 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     Ok(added)
 }
 
+fn parse_fence(typed: &Fence) -> Result<NetworkFence, ApiError> {
+    let advice = || format!("{} is not gateway or majority", quoted(typed.as_str()));
+    NetworkFence::from_name(typed.as_str()).ok_or_else(|| ApiError::invalid_field("fence", advice()))
+}
+
 async fn change_network(mut call: Call) -> Result<Response, ApiError> {
-    let PatchVpsNetwork { decoys, dns, nat, give, open_to, reaches_console, offered_to, span, on_move } =
-        call.json().await?;
+    let PatchVpsNetwork {
+        decoys,
+        dns,
+        nat,
+        give,
+        open_to,
+        reaches_console,
+        offered_to,
+        span,
+        on_move,
+        fence,
+    } = call.json().await?;
     let give = give.as_deref().map(parse_given_addresses).transpose()?;
     let policy = PolicyChange { give, open_to: open_to.map(partition_names), reaches_console };
     let change = NetworkChange {
@@ -174,7 +190,9 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
     });
     let offer =
         offered_to.map(|typed| ComputeCommand::OfferNetwork(NetworkOffer(name.clone(), parse_offer(typed))));
-    let mut before = Vec::from_iter(offer.into_iter().chain(routing));
+    let fence = fence.as_ref().map(parse_fence).transpose()?;
+    let fence = fence.map(|fence| ComputeCommand::Routing(RoutingCommand::SetFence(name.clone(), fence)));
+    let mut before = Vec::from_iter(offer.into_iter().chain(routing).chain(fence));
     let is_all = (&change, &policy) == (&NetworkChange::default(), &PolicyChange::default());
     let last = before.pop_if(|_| is_all).unwrap_or(ComputeCommand::ChangeNetwork(name, change, policy));
     for (part, command) in (1..).zip(before) {
