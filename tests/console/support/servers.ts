@@ -8,6 +8,7 @@ export function aServer(host: { id: string; name: string }, change: object = {})
   return {
     ...nulls('off_network unreachable problem failover taken_over_by from_site endings former_host'),
     ...nulls('cpus iso time_zone running_mac last_stop recovery backup exposure task load survival'),
+    ...nulls('fence fence_reason fence_detail answers_standbys'),
     id: 'v1',
     name: 'pbx1',
     partition: 'system',

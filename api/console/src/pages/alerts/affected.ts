@@ -11,6 +11,7 @@ const TOLD: readonly Fate[] = [
   'failing_over',
   'needs_person',
   'no_point',
+  'unknown',
   'stays_plugged_in',
 ];
 /** In the order of a table: what needs a person comes first. */
@@ -19,6 +20,7 @@ const URGENT: readonly (Fate | null)[] = [
   'no_point',
   'failing_over',
   'being_taken_over',
+  'unknown',
   'stays_plugged_in',
   'moved',
   null,

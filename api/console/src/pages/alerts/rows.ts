@@ -52,6 +52,8 @@ const PLACES: Record<string, Place> = {
   'messages-failed': ['outbox', '/settings/notifications?part=outbox'],
   'repository-failing': ['datasets', '/backups'],
   'route-missing': ['networks', '/networks'],
+  'fence-unheard': ['networks', '/networks'],
+  'fence-unchosen': ['networks', '/networks'],
   'network-split': ['networks', '/networks'],
   'certificate-expired': ['certificates', '/certificates'],
   'certificate-failing': ['certificates', '/certificates'],
@@ -180,7 +182,9 @@ export function isMendedByTakeover(alert: Alert): boolean {
   if (!hasFates(alert)) return isAboutLostServers(alert);
   return (
     alert.subject.type === 'host' &&
-    alert.affected.some(({ fate }) => fate === 'needs_person' || fate === 'failing_over')
+    alert.affected.some(
+      ({ fate }) => fate === 'needs_person' || fate === 'failing_over' || fate === 'unknown',
+    )
   );
 }
 

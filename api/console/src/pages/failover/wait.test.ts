@@ -40,3 +40,9 @@ test('without a lease the takeover must be forced, and unknown terms give no fig
     'If host1 does not answer, the takeover waits until its lease has ended.',
   );
 });
+
+test('a server that its gateway fences waits for no lease, and one that answers is a warning', () => {
+  const stopped = { state: 'stopped', long_lease_until: '2026-01-02T03:58:00Z' } as const;
+  expect(wait(stopped, { ...lost, fence: 'gateway' })).toContain('until it is silent there');
+  expect(wait({}, sampleServer({ fence: 'gateway', answers_standbys: true }))).toContain('ends its calls');
+});

@@ -25,6 +25,9 @@ export function waitOf(
   const say = words.failover.waits;
   const plain = (text: string) => ({ text, isWarning: false });
   const until = lease?.long_lease_until ?? null;
+  const isFenced = servers.length > 0 && servers.every(({ fence }) => fence === 'gateway');
+  if (servers.some(({ answers_standbys: answers }) => answers))
+    return { text: say.runsOn(host), isWarning: true };
   if (
     lease?.state !== 'stopped' &&
     lease?.state !== 'shut_down' &&
@@ -33,6 +36,7 @@ export function waitOf(
     return plain(say.answers(host));
   if (lease?.seconds === 0 || servers.some(({ failover }) => failover?.reason === 'no_lease'))
     return { text: say.none(host), isWarning: true };
+  if (isFenced && lease?.state !== 'shut_down') return plain(say.claims);
   if (lease === null) return plain(say.unknown(host));
   if (lease.state === 'shut_down') return plain(say.shutDown(host));
   if (until !== null && now < instant(until))

@@ -9,11 +9,13 @@
   import Section from '../../components/Section.svelte';
   import type { Readiness } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
+  import Remark from '../compute/Remark.svelte';
   import { whyNoDefaults } from './actions';
   import { alertsInWords, backupsInWords, hasServers } from './answer';
   import ByHost from './ByHost.svelte';
   import Gaps from './Gaps.svelte';
   import { laterBalance, laterDefaults } from './later';
+  import Names from './Names.svelte';
   import { capital, summary } from './settings';
 
   const say = words.safety;
@@ -53,6 +55,12 @@
     {:else if value.ok}<p><strong class="good">{say.yes}</strong> <span class="dim">{say.yesMore}</span></p>
     {:else}<p><strong class="warn">{say.no(value.gaps.length)}</strong></p>{/if}
     <Gaps gaps={value.gaps} />
+    {#each value.left_to_majority as { reason, detail, servers } (detail)}
+      <Remark tone="plain">
+        <p>{say.leftToMajority} {say.fenceReasons[reason]}</p>
+        <Names names={servers} />
+      </Remark>
+    {/each}
     <div class="parts">
       {#if isHosting}<ByHost hosts={value.hosts} />{/if}
       <dl>

@@ -18,6 +18,12 @@
 
   const say = words.safety;
   const form = new Later(() => import('./ServerForm.svelte'));
+  const fence = $derived(
+    vps.fence &&
+      (vps.fence_reason
+        ? `${say.fences[vps.fence]}. ${say.fenceReasons[vps.fence_reason]}`
+        : say.fences[vps.fence]),
+  );
   let isAsked = $state(false);
   $effect(() => (isAsked ? void form.load() : undefined));
 </script>
@@ -44,6 +50,6 @@
   {/snippet}
   {#if mayAct('replication.edit') && mayAct('vps.edit')}<FailoverSwitch {vps} />{/if}
   <Fate {vps} withCause={isProvider()} />
-  <Facts facts={factsOf(vps.safety, clock.now)} />
+  <Facts facts={[...factsOf(vps.safety, clock.now), [say.fence, fence]]} />
 </Section>
 {#if isAsked && form.Component !== null}<form.Component {vps} onclose={() => (isAsked = false)} />{/if}

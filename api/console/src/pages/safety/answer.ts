@@ -105,6 +105,7 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
       return command.startsWith('palisade cluster token ')
         ? link('hosts', '/hosts')
         : { is: 'balance', text: say.balance };
+    case 'standby_unreached':
     case 'address_stays':
       return link('networks', '/networks');
     case 'forward_at_host':

@@ -91,6 +91,7 @@
               : say.cannotGoOn}
       >
         {#if vps.failover?.reason}<p><strong>{say.failoverHeld}</strong> {say.holds[vps.failover.reason]}</p>
+        {:else if vps.failover && vps.fence === 'gateway'}<p>{say.failsOverIfSilent}</p>
         {:else if vps.failover}<p>
             {say.failsOver(vps.failover.not_before && shortTime(vps.failover.not_before, clock.now))}
           </p>{/if}

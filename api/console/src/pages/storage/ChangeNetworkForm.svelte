@@ -1,4 +1,4 @@
-<!-- Changes a network: how its addresses follow, its name servers, NAT, given addresses and neighbours. -->
+<!-- Changes a network: how its addresses follow, its fence, name servers, NAT, given addresses and neighbours. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
@@ -20,8 +20,20 @@
   const say = words.storage;
   const shared = words.compute;
   const sending = new Sending();
-  const { name, partition, own, dns, nat, routed, span, on_move: hook, ...had } = untrack(() => network);
-  const wish = $state({ dns: dns.join(', '), nat, span, hook: hook ?? '' });
+  const {
+    name,
+    partition,
+    own,
+    dns,
+    nat,
+    routed,
+    span,
+    fence,
+    on_move: hook,
+    ...had
+  } = untrack(() => network);
+  const wish = $state({ dns: dns.join(', '), nat, span, hook: hook ?? '', byGateway: fence === 'gateway' });
+  const wishedFence = $derived(wish.byGateway ? 'gateway' : 'majority');
   let policy = $state(policyOf(had));
   const strangers = strangersTo(partition, [...(sessions.me?.partitions ?? []), ...had.open_to]);
 
@@ -31,6 +43,7 @@
       nat: wish.nat,
       ...(wish.span !== span && { span: wish.span }),
       ...(wish.hook.trim() !== (hook ?? '') && { on_move: wish.hook.trim() }),
+      ...(wishedFence !== fence && { fence: wishedFence }),
       ...changedPolicy(policyOf(had), policy),
     };
     if ((await sending.run(() => api.write('PATCH', `/networks/${encodeURIComponent(name)}`, body))) === null)
@@ -55,6 +68,10 @@
     {:else if wish.span && own !== false}
       <Remark tone="plain">{say.tunnelsMore}</Remark>
     {/if}
+  {/if}
+  {#if had.single_gateway && isProvider()}
+    <Check label={say.fenceOn} bind:checked={wish.byGateway} />
+    <Remark tone="plain">{say.fenceMore[wishedFence]}</Remark>
   {/if}
   {#if (routed || own !== true || hook !== null) && isProvider()}
     <HookField isRouted={routed} {sending} bind:value={wish.hook} />

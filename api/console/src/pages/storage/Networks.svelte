@@ -22,6 +22,7 @@
   import Turn, { pageIn } from '../compute/Turn.svelte';
   import { act, mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
+  import { hostsWith, troublesOf } from './paths';
 
   const PER = 25;
   const say = words.storage;
@@ -95,6 +96,8 @@
       {#each found.slice((pageIn('page') - 1) * PER, pageIn('page') * PER) as network (network.name)}
         {@const { name, decoys, servers } = network}
         {@const toggles = decoys ? say.decoysOff : say.decoysOn}
+        {@const reached = hostsWith(network, true)}
+        {@const unknown = hostsWith(network, null)}
         <tr>
           <th scope="row" class="wide">
             <strong>{name}</strong>
@@ -114,6 +117,8 @@
             <div class="dim small">
               {network.routed ? say.routed : `${say.gateway} ${network.gateway}`}{network.nat ? ' · NAT' : ''}
             </div>
+            {#if reached !== ''}<div class="dim small">{say.reachedOn(reached)}</div>{/if}
+            {#if unknown !== ''}<div class="dim small">{say.unknownOn(unknown)}</div>{/if}
             {#if network.give !== null}<div class="dim small">{say.gives(network.give)}</div>{/if}
             {#if network.dns.length > 0}<div class="dim small">DNS {network.dns.join(', ')}</div>{/if}
           </td>
@@ -132,6 +137,7 @@
             <span class:warn={network.follows === 'no'}>{say.follows[network.follows]}</span>
             {#if network.follows === 'tunnel'}<div class="dim small">{say.notEncrypted}</div>{/if}
             {#if network.on_move !== null}<div class="dim small">{network.on_move}</div>{/if}
+            <div class="dim small">{say.fence}: {say.fences[network.fence]}</div>
             {#if network.not_routing.length > 0}
               {@const names = network.not_routing.map((host) => host.name).join(', ')}
               <div class="small bad">{(network.on_move === null ? say.noBgpOn : say.noHookOn)(names)}</div>
@@ -165,7 +171,11 @@
     </tbody>
   </table>
   <Turn name="page" total={found.length} per={PER} />
-  {#each networks.value as { name, hook_errors: errors } (name)}
+  {#each networks.value as network (network.name)}
+    {@const { name, hook_errors: errors } = network}
+    {#each troublesOf(network) as { what, advice, tone } (what)}
+      <Remark {tone}><strong>{what}</strong> {advice}</Remark>
+    {/each}
     {#each errors as error (error)}
       <Remark tone="bad">
         <strong>{say.hookFails(name)}</strong>

@@ -66,12 +66,11 @@ export function lampOf(
 }
 
 /** The site that has taken a server over, or what its automatic failover does while its host is down; empty otherwise. */
-export function failoverMark({ failover, taken_over_by: site }: Vps): string {
+export function failoverMark({ failover, fence, taken_over_by: site }: Vps): string {
   if (site) return words.vps.runsAt(site);
   if (!failover) return '';
-  return failover.reason === null
-    ? words.vps.failsOver
-    : words.vps.failoverHeld(words.vps.holds[failover.reason]);
+  if (failover.reason !== null) return words.vps.failoverHeld(words.vps.holds[failover.reason]);
+  return fence === 'gateway' ? words.vps.failsOverIfSilent : words.vps.failsOver;
 }
 
 export function fits(verb: Verb, vps: Vps): boolean {

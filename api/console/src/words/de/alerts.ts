@@ -35,11 +35,20 @@ export const alerts: Words['alerts'] = {
     ],
     'host-stalled': [
       (hosts, n) => `${hosts} ${verb(n, 'hängt', 'hängen')}.`,
-      'Der Host antwortet, kann aber weder sein Log schreiben noch seine Leases erneuern. Seine replizierten Server sind daher vom Netz getrennt. Prüfen Sie seine Platte.',
+      'Der Host antwortet, kann aber weder sein Log schreiben noch seine Leases erneuern. Replizierte Server ohne Fencing durch das Gateway sind daher vom Netz getrennt. Prüfen Sie seine Platte.',
     ],
     'uplink-down': [
       (hosts) => `Ein Uplink von ${hosts} ist ausgefallen.`,
-      'Telefone erreichen seine Server in diesem Netz nicht. Prüfen Sie das Kabel und den Port am Switch, oder verschieben Sie die Server.',
+      'Telefone erreichen seine Server in diesem Netz nicht. Die Seite Netze nennt die Ursache. Beheben Sie sie, oder verschieben Sie die Server.',
+    ],
+    'fence-unheard': [
+      (hosts, n) =>
+        `${hosts} ${verb(n, 'hat', 'haben')} im Netz der Telefone keinen Kontakt zu einem Ersatzhost.`,
+      'Das Gateway hält die Server daher nicht im Netz. Lassen Sie am Switch Broadcasts zwischen den Hosts zu.',
+    ],
+    'fence-unchosen': [
+      () => 'Ein Netz nutzt noch kein Fencing durch sein Gateway.',
+      'Damit bleiben seine kopierten Server im Netz, was auch immer mit Palisade geschieht.',
     ],
     'tunnel-down': [
       (hosts) => `Ein Tunnel von ${hosts} ist ausgefallen.`,
@@ -410,7 +419,8 @@ export const alerts: Words['alerts'] = {
     failing_over: ['ist im Failover', 'sind im Failover'],
     needs_person: ['wartet auf Sie', 'warten auf Sie'],
     no_point: ['hat keine Kopie', 'haben keine Kopie'],
-    stays_plugged_in: ['bleibt angeschlossen', 'bleiben angeschlossen'],
+    unknown: ['läuft vielleicht weiter', 'laufen vielleicht weiter'],
+    stays_plugged_in: ['läuft weiter', 'laufen weiter'],
   },
   affected: 'Betroffene Server',
   columns: { server: 'Server', customer: 'Kunde', fate: 'Zustand', point: 'Replikat' },
@@ -420,7 +430,8 @@ export const alerts: Words['alerts'] = {
     failing_over: (to) => (to === null ? 'Im Failover' : `Im Failover auf ${to}`),
     needs_person: () => 'Wartet auf Sie',
     no_point: () => 'Keine Kopie',
-    stays_plugged_in: () => 'Bleibt angeschlossen',
+    unknown: () => 'Noch unbekannt, ob er antwortet',
+    stays_plugged_in: () => 'Läuft weiter',
   },
   holds: {
     no_lease: 'er hat keine Lease',

@@ -149,6 +149,8 @@ export const audit: Words['audit'] = {
     'network.remove': 'Netz entfernt',
     'network.set-services': 'Nameserver und NAT geändert',
     'network.route': 'Routing des Netzes geändert',
+    'network.fence': 'Fencing des Netzes gewählt',
+    'vps.run-alone': 'Server ohne Mehrheit gestartet',
     'vps.forward': 'Weiterleitungen geändert',
     'network.set-policy': 'Regeln des Netzes geändert',
     'network.offer': 'Angebot des Netzes geändert',

@@ -73,6 +73,28 @@ function routing({ of }: Told): string {
   return `Das Netz „${of('name')}“ ${of('routed') === 'true' ? 'wird geroutet' : reach}${hook}.`;
 }
 
+function probed({ of, host }: Told): string {
+  const found =
+    of('gateway') === ''
+      ? 'erhält keine Antwort vom Gateway'
+      : of('filter') === 'none'
+        ? 'erreicht das Gateway'
+        : 'verwirft die Pakete';
+  return `${host(of('host'))} ${found} des Netzes „${of('network')}“.`;
+}
+
+const FENCE_STAGES: Record<string, string> = {
+  off: 'ist das Fencing durch das Gateway aus',
+  arming: 'beginnt das Fencing durch das Gateway',
+  armed: 'gilt das Fencing durch das Gateway',
+  disarming: 'endet das Fencing durch das Gateway',
+};
+const ANSWERS: Record<string, string> = {
+  yes: 'erhält Antwort von Servern eines anderen Hosts',
+  no: 'erhält keine Antwort von Servern eines anderen Hosts',
+  unknown: 'fragt nicht mehr nach Servern eines anderen Hosts',
+};
+
 const WORKS: Record<string, string> = {
   make_pool: 'Pool anlegen',
   grow_pool: 'Pool vergrößern',
@@ -471,6 +493,14 @@ export const events: Words['events'] = {
         ? `Ein Hook hat ${of('address')} zu ${host(of('host'))} umgeleitet.`
         : `Ein Hook konnte ${of('address')} nicht zu ${host(of('host'))} umleiten: ${of('problem')}.`,
     FaultObserved: fault,
+    NetworkFenceSet: ({ of }) =>
+      `Das Netz „${of('name')}“ nutzt Fencing durch ${of('fence') === 'gateway' ? 'sein Gateway' : 'die Mehrheit'}.`,
+    FenceKeySet: () => 'Der Cluster hat einen Schlüssel für das Fencing durch Gateways.',
+    PathProbed: probed,
+    FenceStageSet: ({ of }) => `Für Server ${FENCE_STAGES[of('stage')] ?? of('stage')}.`,
+    ServersAsked: ({ of, host }) => `${host(of('host'))} ${ANSWERS[of('answer')] ?? of('answer')}.`,
+    VpsRanAlone: ({ of, host }) =>
+      `${host(of('host'))} hat den Server ${of('vps')} ohne Mehrheit von einem Replikat gestartet.`,
     ImageDefined: ({ of }) => `Das Image „${of('image')}“ steht bereit.`,
     ImageUnpacked: (event) => `Ein Image wurde in den Pool ${pool(event)} entpackt.`,
     ImageRemoved: ({ of }) => `Das Image „${of('image')}“ wurde entfernt.`,

@@ -34,6 +34,9 @@ export const failover: Words['failover'] = {
   waits: {
     answers: (host) =>
       `${host} antwortet und erledigt den Stopp selbst; die Übernahme wartet auf keine Lease.`,
+    runsOn: (host) =>
+      `Ein Server auf ${host} antwortet noch im Netz der Telefone. Eine Übernahme beendet seine Gespräche und lässt seine neuesten Daten zurück.`,
+    claims: 'Die Übernahme beansprucht den Server im Netz der Telefone und wartet, bis er dort schweigt.',
     shutDown: (host) =>
       `${host} hat seine Server vor dem Herunterfahren gestoppt; die Übernahme wartet nicht.`,
     long: (host, time, left) =>
@@ -52,7 +55,7 @@ export const failover: Words['failover'] = {
   movedAway: (n) => `${many(n, 'Server ist', 'Server sind')} von hier weggezogen.`,
   seeThem: 'Zur Liste',
   stopped: (time) =>
-    `Palisade wurde geordnet beendet. Seine Server dürfen bis ${time} weiterlaufen; so lange wartet eine Übernahme.`,
+    `Palisade wurde geordnet beendet. Server mit Fencing durch das Gateway laufen weiter. Andere dürfen das bis ${time}; so lange wartet ihre Übernahme.`,
   shutDown: 'Die Maschine hat ihre Server gestoppt und ist heruntergefahren. Eine Übernahme wartet nicht.',
   draining: 'Er wird geräumt und nimmt keine neuen Server an.',
   drained: 'Er ist zur Wartung geräumt und nimmt keine neuen Server an.',

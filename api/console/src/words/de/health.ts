@@ -178,6 +178,8 @@ export const health: Words['health'] = {
     vps_certificates: 'Zertifikate in Servern',
     vps_routing: 'Tunnel, Routen und Weiterleitungen',
     vps_duties: 'Server und ihre Aufgaben',
+    vps_fencing: 'Prüfung der Netze und Fencing',
+    vps_alone: 'Server, die ohne den Cluster laufen',
     vps_leases: 'Leases der Server',
     mail: 'Versand von E-Mails',
     webhook: 'Versand an den Webhook',

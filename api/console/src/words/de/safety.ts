@@ -50,6 +50,10 @@ export const safety: Words['safety'] = {
       (n) => `${have(n)} keinen Host für eine Kopie.`,
       'Kein anderer Host hat einen Pool derselben Art.',
     ],
+    standby_unreached: [
+      (n) => `${have(n)} keinen Ersatzhost, den Telefone erreichen.`,
+      'Die Seite Netze nennt für jeden Host die Ursache.',
+    ],
     pool_not_shared: [
       (n) => `Für ${n} Server fehlt ein Host für den Failover.`,
       'Kein anderer Host kann den geteilten Pool gerade nutzen.',
@@ -212,8 +216,21 @@ export const safety: Words['safety'] = {
   mailsAdministrators: 'Administratoren erhalten E-Mails über Alarme, wenn sie diese nicht abbestellen.',
   noEffect: 'Kein Server bekommt oder verliert seine Kopien, seinen Failover oder seine Sicherungen.',
   unchanged: 'Noch ist nichts geändert.',
+  fence: 'Fencing',
+  fences: { gateway: 'Gateway', majority: 'Mehrheit' },
+  leftToMajority: 'Diese Server gehen vom Netz, wenn ihr Host die Mehrheit und seine Ersatzhosts verliert.',
+  fenceReasons: {
+    chosen: 'Das Netz ist so eingestellt.',
+    no_single_gateway: 'Das Netz hat kein einzelnes Gateway an einem gemeinsamen Switch.',
+    kernel: 'Der Kernel des Hosts kann Leases nicht beenden.',
+    gateway_silent: 'Das Gateway antwortet dem Host nicht.',
+    unheard: 'Der Host und ein Ersatzhost hören einander nicht.',
+    untested: 'Die Hosts haben das Netz noch nicht geprüft.',
+    changing: 'Der Wechsel zum Gateway läuft.',
+    older_host: 'Ein Host ist älter als 0.3.0.',
+  },
   lease:
-    'Der Failover hat einen Preis. Ein Server mit einer Kopie auf einem anderen Host geht vom Netz, wenn sein Host die anderen Hosts 15 Sekunden lang nicht erreicht, auch wenn Telefone ihn noch erreichen.',
+    'Ohne Fencing durch das Gateway geht ein Server mit einer Kopie auf einem anderen Host vom Netz, wenn sein Host die anderen Hosts 15 Sekunden lang nicht erreicht, auch wenn Telefone ihn noch erreichen.',
   leaseMore:
     'Verbinden Sie die Hosts daher nicht über ein einziges Kabel oder einen einzigen Switch, sondern mit einem Bond über zwei Switches.',
 

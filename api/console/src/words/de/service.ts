@@ -98,6 +98,7 @@ export const service: Words['service'] = {
     'Kein anderer Host hat ein Replikat. Bringen Sie den Host zurück, oder stellen Sie eine Sicherung wieder her.',
   failsOver: (time) =>
     `Sein Failover beginnt von selbst, sobald seine Lease abgelaufen ist${time === null ? '' : `, frühestens ${time}`}.`,
+  failsOverIfSilent: 'Sein Failover beginnt von selbst, wenn er im Netz der Telefone schweigt.',
   failoverHeld: 'Sein Failover wartet auf Sie.',
   holds: {
     no_lease: 'Er hat keine Lease, ist also vielleicht noch im Netz.',

@@ -94,6 +94,32 @@ export const storage: Words['storage'] = {
   bridge: 'Bridge',
   madeByHosts: 'von den Hosts angelegt',
   noUplinkOn: (hosts) => `Uplink ausgefallen auf ${hosts}`,
+  fence: 'Fencing',
+  fences: { gateway: 'Gateway', majority: 'Mehrheit' },
+  reachedOn: (hosts) => `antwortet auf ${hosts}`,
+  unknownOn: (hosts) => `unbekannt auf ${hosts}`,
+  fenceOn: 'Fencing durch das Gateway',
+  fenceMore: {
+    gateway:
+      'Ein kopierter Server bleibt im Netz, solange sein Host das Gateway hört, was auch immer mit Palisade geschieht.',
+    majority:
+      'Ein kopierter Server geht vom Netz, wenn sein Host die Mehrheit und seine Ersatzhosts verliert.',
+  },
+  unreached: (name, host) => `Telefone erreichen ${name} auf ${host} nicht.`,
+  causes: {
+    gateway_silent: () => 'Das Gateway antwortet dort nicht. Prüfen Sie Kabel, Switch und VLAN.',
+    other_subnet: () =>
+      'Seine Bridge liegt in einem anderen Subnetz. Schließen Sie die Hosts an einen Switch an, oder routen Sie das Netz.',
+    docker: (bridge) =>
+      `Die Regeln von Docker verwerfen die Pakete. Führen Sie dort aus: iptables -I DOCKER-USER -i ${bridge} -o ${bridge} -j ACCEPT`,
+    ufw: (bridge) =>
+      `Die Regeln von ufw verwerfen die Pakete. Führen Sie dort aus: ufw route allow in on ${bridge} out on ${bridge}`,
+    firewall: (bridge) =>
+      `Seine Firewall verwirft, was ${bridge} weiterleitet. Erlauben Sie das in der Kette FORWARD.`,
+  },
+  noCarrier: 'Prüfen Sie das Kabel und den Port am Switch.',
+  unheard: (name, host, peers) => `${host} hört ${peers} in ${name} nicht.`,
+  unheardMore: 'Lassen Sie am Switch Broadcasts zwischen den Hosts zu.',
   missingOn: (hosts) => `fehlt auf ${hosts}`,
   bridgeHint: 'Eine, die die Hosts haben, etwa br0. Leer: Sie legen eine an.',
   gateway: 'Gateway',

@@ -40,6 +40,7 @@ export const vps: Words['vps'] = {
   },
   atLeast: (n) => `mindestens ${n}`,
   failsOver: 'Failover nach Ablauf der Lease',
+  failsOverIfSilent: 'Failover, wenn er schweigt',
   failoverHeld: (why) => `Failover angehalten: ${why}`,
   holds: {
     no_lease: 'keine Lease',

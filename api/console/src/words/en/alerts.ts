@@ -22,11 +22,19 @@ const kinds = {
   ],
   'host-stalled': [
     (hosts, n) => `${hosts} ${verb(n, 'is', 'are')} stalled.`,
-    'It answers, but cannot write its log or renew its leases, so its replicated servers are unplugged. Check its disk.',
+    'It answers, but cannot write its log or renew its leases, so replicated servers that no gateway fences are unplugged. Check its disk.',
   ],
   'uplink-down': [
     (hosts) => `An uplink of ${hosts} is down.`,
-    'Phones cannot reach its servers on that network. Check the cable and the switch port, or move them.',
+    'Phones cannot reach its servers on that network. The page Networks names the cause. Mend that, or move them.',
+  ],
+  'fence-unheard': [
+    (hosts, n) => `${hosts} ${verb(n, 'is', 'are')} out of touch with a standby on the phones’ network.`,
+    'So the gateway does not fence its servers. Let the switch pass broadcasts between the hosts.',
+  ],
+  'fence-unchosen': [
+    () => 'A network is not fenced by its gateway yet.',
+    'With that fence, its copied servers stay on the network whatever happens to Palisade.',
   ],
   'tunnel-down': [
     (hosts) => `A tunnel of ${hosts} is down.`,
@@ -390,7 +398,8 @@ export const alerts = {
     failing_over: ['is failing over', 'are failing over'],
     needs_person: ['waits for you', 'wait for you'],
     no_point: ['has no copy', 'have no copy'],
-    stays_plugged_in: ['stays plugged in', 'stay plugged in'],
+    unknown: ['may run on', 'may run on'],
+    stays_plugged_in: ['runs on', 'run on'],
   },
   affected: 'Affected servers',
   columns: { server: 'Server', customer: 'Customer', fate: 'State', point: 'Recovery point' },
@@ -400,7 +409,8 @@ export const alerts = {
     failing_over: (to) => (to === null ? 'Failing over' : `Failing over to ${to}`),
     needs_person: () => 'Waits for you',
     no_point: () => 'No copy',
-    stays_plugged_in: () => 'Stays plugged in',
+    unknown: () => 'Not known yet whether it answers',
+    stays_plugged_in: () => 'Runs on',
   } as Record<Fate, (to: string | null) => string>,
   holds: {
     no_lease: 'it has no lease',

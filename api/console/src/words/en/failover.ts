@@ -34,6 +34,9 @@ export const failover = {
   waits: {
     answers: (host: string) =>
       `${host} answers and does the stop itself, so the takeover waits for no lease.`,
+    runsOn: (host: string) =>
+      `A server on ${host} still answers on the phones’ network. A takeover ends its calls, and leaves its newest data behind.`,
+    claims: 'The takeover claims the server on the phones’ network, and waits until it is silent there.',
     shutDown: (host: string) =>
       `${host} stopped its servers before it shut down, so the takeover does not wait.`,
     long: (host: string, time: string, left: string) =>
@@ -52,7 +55,7 @@ export const failover = {
   movedAway: (n: number) => `${servers(n)} moved from here to ${n === 1 ? 'another host' : 'other hosts'}.`,
   seeThem: 'See them',
   stopped: (time: string) =>
-    `Palisade was stopped in order. Its servers may run on until ${time}, and a takeover waits for that.`,
+    `Palisade was stopped in order. Servers that their gateway fences run on. Others may until ${time}, and their takeover waits for that.`,
   shutDown: 'The machine stopped its servers and shut down. A takeover does not wait.',
   draining: 'It is being drained, and takes no new servers.',
   drained: 'It is drained, and takes no new servers.',

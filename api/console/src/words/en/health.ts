@@ -177,6 +177,8 @@ export const health = {
     vps_certificates: 'Certificates in servers',
     vps_routing: 'Tunnels, routes and forwards',
     vps_duties: 'Servers and their tasks',
+    vps_fencing: 'Probes of the networks, and fencing',
+    vps_alone: 'Servers that run without the cluster',
     vps_leases: 'Leases of the servers',
     mail: 'Delivery of mail',
     webhook: 'Delivery to the webhook',

@@ -50,6 +50,10 @@ export const safety = {
   gapList: 'Gaps',
   gaps: {
     no_other_host: [(n) => `${have(n)} no host for a copy.`, 'No other host has a pool of the same kind.'],
+    standby_unreached: [
+      (n) => `${have(n)} no standby that phones reach.`,
+      'The page Networks names the cause for each host.',
+    ],
     pool_not_shared: [
       (n) => `${have(n)} no host to fail over to.`,
       'No other host can use the shared pool now.',
@@ -203,8 +207,21 @@ export const safety = {
   mailsAdministrators: 'Administrators get mails about alerts, unless they opt out.',
   noEffect: 'No server gains or loses its copies, its failover or its backups.',
   unchanged: 'Nothing is changed yet.',
+  fence: 'Fence',
+  fences: { gateway: 'Gateway', majority: 'Majority' },
+  leftToMajority: 'These servers leave the network when their host loses the majority and its standbys.',
+  fenceReasons: {
+    chosen: 'The network is set to that.',
+    no_single_gateway: 'The network has no single gateway on a shared switch.',
+    kernel: 'The host’s kernel cannot end leases.',
+    gateway_silent: 'The gateway does not answer the host.',
+    unheard: 'The host and a standby do not hear each other.',
+    untested: 'The hosts have not tested the network yet.',
+    changing: 'The change to the gateway is under way.',
+    older_host: 'A host is older than 0.3.0.',
+  },
   lease:
-    'Failover has a price. A server with a copy on another host leaves the network when its host loses the other hosts for 15 seconds, even if phones still reach it.',
+    'Unless its gateway fences it, a server with a copy on another host leaves the network when its host loses the other hosts for 15 seconds, even if phones still reach it.',
   leaseMore: 'So do not link the hosts by a single cable or switch: use a bond over two switches.',
 
   balance: 'Balance the hosts',

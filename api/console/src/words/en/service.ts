@@ -95,6 +95,7 @@ export const service = {
   cannotGoOn: 'No other host has a recovery point. Bring the host back, or restore a backup.',
   failsOver: (time: string | null) =>
     `It fails over by itself once its lease has ended${time === null ? '' : `, not before ${time}`}.`,
+  failsOverIfSilent: 'It fails over by itself if it is silent on the phones’ network.',
   failoverHeld: 'Its failover waits for you.',
   holds: {
     no_lease: 'It has no lease, so it may still be on the network.',

@@ -90,6 +90,30 @@ export const storage = {
   bridge: 'Bridge',
   madeByHosts: 'made by the hosts',
   noUplinkOn: (hosts: string) => `uplink down on ${hosts}`,
+  fence: 'Fence',
+  fences: { gateway: 'Gateway', majority: 'Majority' },
+  reachedOn: (hosts: string) => `answers on ${hosts}`,
+  unknownOn: (hosts: string) => `not known on ${hosts}`,
+  fenceOn: 'Fence by the gateway',
+  fenceMore: {
+    gateway:
+      'A copied server stays on the network while its host hears the gateway, whatever happens to Palisade.',
+    majority: 'A copied server leaves the network when its host loses the majority and its standbys.',
+  },
+  unreached: (name: string, host: string) => `Phones do not reach ${name} on ${host}.`,
+  causes: {
+    gateway_silent: () => 'The gateway does not answer there. Check the cable, the switch and the VLAN.',
+    other_subnet: () => 'Its bridge is in another subnet. Put the hosts on one switch, or route the network.',
+    docker: (bridge: string) =>
+      `The rules of Docker drop the packets. Run there: iptables -I DOCKER-USER -i ${bridge} -o ${bridge} -j ACCEPT`,
+    ufw: (bridge: string) =>
+      `The rules of ufw drop the packets. Run there: ufw route allow in on ${bridge} out on ${bridge}`,
+    firewall: (bridge: string) =>
+      `Its firewall drops what ${bridge} forwards. Accept that in the chain FORWARD.`,
+  },
+  noCarrier: 'Check the cable and the switch port.',
+  unheard: (name: string, host: string, peers: string) => `${host} does not hear ${peers} on ${name}.`,
+  unheardMore: 'Let the switch pass broadcasts between the hosts.',
   missingOn: (hosts: string) => `missing on ${hosts}`,
   bridgeHint: 'One that the hosts have, such as br0. Empty: they make one.',
   gateway: 'Gateway',

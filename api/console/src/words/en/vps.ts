@@ -39,6 +39,7 @@ export const vps = {
   },
   atLeast: (n: string) => `at least ${n}`,
   failsOver: 'Fails over when its lease ends',
+  failsOverIfSilent: 'Fails over if it is silent',
   failoverHeld: (why: string) => `Failover held: ${why}`,
   holds: {
     no_lease: 'no lease',
