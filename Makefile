@@ -240,6 +240,18 @@ test-failover: lab
 	scripts/setup.sh routing
 	tests/faults/never_twice.py --palisade $(PROGRAM) --seed $(SEED) --rounds $(or $(ROUNDS),1) $(NETWORK:%=--network %) $(TEST_FAILOVER)
 
+# Builds the package of the last release once, as test-upgrade does.
+## the same faults while one or two hosts still have the last release
+test-failover-mixed: lab
+	scripts/setup.sh routing
+	older=target/test-package/palisade_$$(scripts/releases.py last); mkdir -p target/test-package; \
+	{ test -e $$older.deb || tests/package/packed.sh $${older##*_} $$older.deb; } && dpkg-deb --extract $$older.deb $$older && \
+	tests/faults/never_twice.py --palisade $(PROGRAM) --older $$older/usr/bin/palisade --seed $(SEED) $(NETWORK:%=--network %) $(TEST_FAILOVER)
+
+## one call lasts through 30 faults of management, beside a plain container (SEED=2: another order; ONLY=frozen: these kinds)
+test-management: lab
+	tests/faults/management.py --palisade $(PROGRAM) --seed $(SEED) $(if $(ONLY),--only '$(ONLY)')
+
 # Needs rclone 1.65 or newer for its S3 server. RCLONE=FILE names another one than that in PATH.
 ## loses a whole cluster, and brings a telephone system back from a site, from S3 and from one pool
 test-sites: lab test-programs
@@ -323,7 +335,7 @@ test-ceph: lab
 test-ceph-stores: setup-test test-programs
 	$(TESTS) stores rbd --ignored --test-threads=1
 
-## follows each chapter of docs/disaster-recovery.md until the phones ring
+## follows each chapter of docs/disaster-recovery.md until the phones ring; then each of two hosts dies
 test-recovery: lab
 	tests/faults/recovery.py --palisade $(PROGRAM)
 

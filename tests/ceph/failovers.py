@@ -26,6 +26,8 @@ FAULTS: dict[str, Callable[[Room, Host], None]] = {
     "cluster link": Room.cut_from_cluster,
     "frozen host": lambda _, host: send(family(host.init), signal.SIGSTOP),
 }
+# After these, phones still reach the guest, or its kernel answers for it. Only a server with a lease then fails over.
+WITH_LEASE = ("cluster link", "frozen host")
 # A third failover of a server within an hour would wait for a person.
 FOR_EACH_SERVER = 2
 # btrfs leaves the first 64 KiB of its device alone.
@@ -39,6 +41,12 @@ JOURNAL = "journalctl --boot --unit mariadb --lines 60 --no-pager"
 class Outcome:
     late: int
     seconds: float
+
+
+def choose_fence(lab: Room, fault: str) -> None:
+    fence = "majority" if fault in WITH_LEASE else "gateway"
+    lab.do(f"network set LAN --fence {fence}  # Ceph must fence a client that lives, and the gateway would keep its server.")
+    lab.host.await_fence("pbx", fence)
 
 
 def await_fence(lab: Room, asked: Host, earlier: list[Row]) -> Row:
@@ -93,6 +101,7 @@ def evidence(lab: Room, earlier_journal: str) -> str:
 
 
 def fail_over(lab: Room, dialler: Dialler, fault: str) -> Outcome:
+    choose_fence(lab, fault)
     lab.await_safety("pbx")
     journal = lab.sh("pbx", JOURNAL)
     server, dead, earlier, [line] = lab.server("pbx"), lab.host_of("pbx"), lab.tasks("takeover"), dialler.lines
@@ -137,6 +146,7 @@ def failovers(lab: Room) -> None:
 def hour(lab: Room) -> None:
     """A frozen host wakes after a fence of Ceph's default length has ended."""
     lab.create("pbx", f"{SMALL} --pool shared")
+    choose_fence(lab, "frozen host")
     lab.await_safety("pbx")
     lab.write("pbx", "newest", is_synced=True)
     (dead, other, _), server = lab.hosts, lab.server("pbx")
@@ -178,6 +188,7 @@ def control(lab: Room) -> None:
         host.repair()
     lab.settle()
     lab.create("pbx", f"{SMALL} --pool shared")
+    choose_fence(lab, "cluster link")
     lab.await_safety("pbx")
     server = lab.server("pbx")
     with lab.that("without the fence, the judge finds the late write"):

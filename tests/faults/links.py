@@ -19,7 +19,6 @@ import itertools
 import json
 import select
 import socket
-import subprocess
 import sys
 import threading
 import time
@@ -30,10 +29,10 @@ from pathlib import Path
 from rack import (
     GATEWAY,
     Failure,
-    Host,
     Rack,
     Row,
     SetupError,
+    SplitHost,
     add_address,
     command_of,
     exit_on_signals,
@@ -139,8 +138,6 @@ for pass in 1 2 3; do
     done
 done 2>/dev/null
 """
-# Thaws when its input ends, and so also if the test is killed.
-FREEZE = 'fsfreeze --freeze "$0" && echo frozen; read -r _; fsfreeze --unfreeze "$0"'
 
 
 def write_countries(path: Path) -> None:
@@ -171,37 +168,6 @@ def write_countries(path: Path) -> None:
              "build_epoch": number(int(time.time()), 8), "database_type": "example country", "description": {},
              "ip_version": number(6), "languages": empty_list, "node_count": number(len(nodes), 4), "record_size": number(24)}
     path.write_bytes(tree + bytes(16) + data + b"\xab\xcd\xefMaxMind.com" + encode(about))
-
-
-class SplitHost(Host):
-    """Has a link for the cluster beside its uplink, and a disk of its own for its data directory."""
-
-    def __init__(self, program: Path, folder: Path, number: int) -> None:
-        super().__init__(program, folder, number)
-        self.address = f"10.76.0.{number}"
-
-    def boot(self) -> None:
-        super().boot()
-        run(*f"ip link add {self.name}-cluster up master cluster type veth peer name eth1 netns {self.init}".split())
-        self.run("ip", "-batch", "-", given=f"link set eth1 up\naddress add {self.address}/24 dev eth1")
-        disk, data = self.folder / "disk", super().data()
-        run("mkfs.ext4", "-q", disk, "4G")
-        data.mkdir(exist_ok=True)
-        self.run("mount", "--options", "loop", disk, data)
-        (self.data() / "lost+found").rmdir()
-        self.data().chmod(0o700)
-
-    def data(self) -> Path:
-        """As this process reaches it: only the host has the mount."""
-        return Path(f"/proc/{self.init}/root{super().data()}")
-
-    @contextlib.contextmanager
-    def hung_disk(self) -> Iterator[None]:
-        command = ["nsenter", f"--target={self.init}", "--mount", "sh", "-c", FREEZE, super().data()]
-        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as freezer:
-            if not select.select([freezer.stdout], [], [], 60)[0]:
-                raise SetupError(f"cannot freeze the disk of {self.name}")
-            yield
 
 
 class OutboundCarrier(Carrier):
@@ -346,7 +312,6 @@ class Lab:
         self.phones: list[Caller] = []
         self.strangers = (f"{OFFICE.rpartition('.')[0]}.{last}" for last in range(100, 250))
         write_countries(countries := rack.folder / "countries.mmdb")
-        run("ip", "link", "add", "cluster", "up", "type", "bridge")
         rack.start(f'[geo]\ndatabase = "{countries}"  # The office needs a country.\n'
                    f'[outside]\nallow = ["{GATEWAY}/32"]  # The feed has a private address.', pool="6G", kind=SplitHost)
         self.carrier = rack.enter_context(OutboundCarrier())
@@ -419,7 +384,7 @@ class Lab:
 
     def port(self) -> Iterator[None]:
         ports = json.loads(self.host.run("ip", "-json", "link", "show", "master", "br0"))
-        [port] = [own["ifname"] for own in ports if own["ifname"] != "eth0"]
+        [port] = [own["ifname"] for own in ports if own["ifname"] != "eth0" and not own["ifname"].startswith("probe")]
         self.host.run("ip", "link", "set", port, "nomaster")
         yield
         self.host.run("ip", "link", "set", port, "master", "br0")
@@ -523,6 +488,10 @@ class Link:
     # What it means if calls work in spite of the break. Without this they must fail.
     if_calls_work: str = ""
     fails_over: bool = False
+    # The break is one of management: no call may fail, and the alert must come all the same.
+    is_harmless: bool = False
+    # How the server's network is fenced meanwhile.
+    fence: str = "gateway"
 
 
 OFF_NETWORK, REPAIRED, SPARED = ("server-off-network", "server-failed"), "Palisade has repaired it", "known phones are spared"
@@ -547,8 +516,9 @@ LINKS = {
     "countries": Link(Lab.countries, ("phones-blocked",), if_calls_work=SPARED),
     "customer-countries": Link(Lab.customers_countries, ("phones-blocked",), if_calls_work=SPARED),
     "feed": Link(Lab.feed, ("phones-blocked",), if_calls_work=SPARED),
+    "hosts-disk": Link(Lab.hosts_disk, ("host-stalled",), is_harmless=True),
     "failover-uplink": Link(Lab.uplink, ("uplink-down",), fails_over=True),
-    "failover-disk": Link(Lab.hosts_disk, ("host-stalled",), fails_over=True),
+    "failover-disk": Link(Lab.hosts_disk, ("host-stalled",), fails_over=True, fence="majority"),
 }
 
 
@@ -647,6 +617,19 @@ class Trial:
         self.fault("no call is answered on another host")
         return f"no failover; phones: {lab.calls[-1].outcome}"
 
+    def await_harmless_alert(self) -> str:
+        alerted = None
+        for view in self.views():
+            alerted = alerted or (self.seconds() if view.kinds.intersection(self.link.kinds) else None)
+            if any(not call.works for call in self.lab.calls_since(self.began)):
+                self.fault("a call fails")
+            if view.server["host"]["name"] != self.lab.host.name:
+                raise Failure(f"the server has left {self.lab.host.name}, although phones reached it there")
+            if alerted and self.link.lasts <= self.seconds():
+                return f"{alerted:3.0f} s to {self.link.kinds[0]}{late(alerted, ALERT_GOAL)}; phones: {self.lab.calls[-1].outcome}"
+        self.fault(f"no alert {' or '.join(self.link.kinds)}")
+        return "not seen"
+
     def await_recovery(self) -> str:
         repaired = time.monotonic()
         self.record.append({"second": round(self.seconds(), 1), "shown": "(the link is repaired)"})
@@ -660,8 +643,10 @@ class Trial:
 
     def play(self) -> str:
         lab, mac = self.lab, ""
-        if self.link.fails_over:
+        if self.link.fails_over or self.link.is_harmless:
+            lab.do(f"network set LAN --fence {self.link.fence}  # Only a server with a lease leaves a host that has stalled.")
             lab.rack.copy_routinely()
+            lab.host.await_fence(SERVER, self.link.fence)
             # The slowest case: a leader that hangs has to be replaced first.
             lab.rack.lead(lab.host)
             lab.other = next(host for host in reversed(lab.rack.hosts) if host is not lab.host)
@@ -670,7 +655,10 @@ class Trial:
         # Closing it thaws a disk, whatever has ended the trial.
         with contextlib.closing(self.link.broken(lab)) as steps:
             next(steps)
-            result = self.await_failover(mac) if self.link.fails_over else self.await_alert()
+            if self.link.fails_over:
+                result = self.await_failover(mac)
+            else:
+                result = self.await_harmless_alert() if self.link.is_harmless else self.await_alert()
             next(steps, None)
         return f"{result}; {self.await_recovery()}"
 

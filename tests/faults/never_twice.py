@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Hits a host with real faults, while a watcher on the wire checks that no server is there twice.
 
-    tests/faults/never_twice.py --palisade target/release/palisade [--network switch] [--rounds 1] [--seed 1] [--jobs 2]
+    tests/faults/never_twice.py --palisade target/release/palisade [--network switch] [--rounds 1] [--seed 1] [--jobs 2] [--older PROGRAM]
 
 Needs root. Two registrars run on h1 with the default copies and failover. After each fault they must
-answer again without a person; then the fault ends, and they fail back. A control comes first: a
+answer again without a person; then the fault ends, and they fail back. On the switch, their gateway
+fences them, so a fault of management must not even silence them. A control comes first: a
 forced takeover from a running host without leases, which the watcher must catch.
 A round deals each kind of fault to one of three networks; three rounds play each kind on each.
 Exits with 1 if the product fails, and with 2 if the test cannot run.
@@ -20,6 +21,7 @@ import sys
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -30,6 +32,7 @@ from rack import (
     ATTEMPTS,
     GATEWAY,
     GATEWAY_MAC,
+    LEASE,
     Failure,
     Host,
     Rack,
@@ -40,8 +43,6 @@ from rack import (
 )
 from watcher import Twice, Watcher
 
-# The default of `vps.lease_seconds`.
-LEASE = 15
 SERVERS = ("pbx1", "pbx2")
 # Seconds after which any failover would have begun: a host counts as inactive after 15.
 QUIET = 22
@@ -51,6 +52,8 @@ OVERLAP = 3
 BALLAST, SLOW_RATE, SENT_BYTES = 32, "20mbit", 2 << 20
 # How the servers' addresses begin on each kind of network.
 NETWORKS = {"switch": "10.77.0.", "routed": "203.0.113.", "spanning": "10.1.0."}
+# With --older, the racks take turns: only the source is upgraded, only the others are, or the source and one other.
+UPGRADED = (("h1",), ("h2", "h3"), ("h1", "h2"))
 
 
 def turn_on_forwarding(host: Host) -> None:
@@ -79,10 +82,10 @@ def sent_by(host: Host) -> int:
 class Trial:
     """A rack whose servers run on h1, and the steps of which faults are made."""
 
-    def __init__(self, rack: Rack, network: str) -> None:
+    def __init__(self, rack: Rack, network: str, has_gateway_fence: bool = False) -> None:
         self.rack, self.source, self.others = rack, rack.hosts[0], rack.hosts[1:]
         self.leader, self.clock, self.note = self.source, 0, ""
-        self.network = network
+        self.network, self.has_gateway_fence = network, has_gateway_fence
         add_network(rack, network)
         for name in SERVERS:
             rack.create(name, "--template registrar --memory 128M --grace 5", on=NETWORKS[network])
@@ -96,6 +99,8 @@ class Trial:
                 self.source.run("ip", "neighbour", "replace", address, "lladdr", mac, "dev", "br0")
         self.rack.lead(self.leader)
         self.rack.copy_routinely()
+        for name in SERVERS if self.has_gateway_fence else ():
+            self.source.await_fence(name, "gateway")
         if self.network == "spanning":
             # Through the host that will not run the server, a request is answered only if the tunnel leads to the right one.
             for name, address in self.rack.addresses.items():
@@ -115,6 +120,13 @@ class Trial:
 
     def await_silence(self) -> None:
         wait("the lease ends", lambda: "h1" not in self.watcher.speakers(0.5).values(), pause=0.05)
+
+    def outlast_lease(self) -> None:
+        """For servers that have lost their majority, and still hear their gateway."""
+        if self.has_gateway_fence:
+            time.sleep(LEASE + 2)
+        else:
+            self.await_silence()
 
     def power(self) -> None:
         self.source.power_off()
@@ -151,8 +163,25 @@ class Trial:
     def deaf(self) -> None:
         self.rack.drop("oifname h1")
 
+    def all_links(self) -> None:
+        """Unlike with a pulled cable, the host keeps its carrier, and the watcher its sight."""
+        self.mute()
+        self.deaf()
+
+    def links_return_first(self) -> None:
+        """After the failover. Nothing but the kernel and the fence agent, if that runs, keeps the former servers off."""
+        wait("the servers answer on another host", self.have_moved, pause=0.05)
+        self.rack.mend_links()
+
     def cut(self) -> None:
         self.rack.cut_from_cluster(self.source)
+
+    def cut_off(self) -> None:
+        """The least cut that leads to a failover."""
+        if self.has_gateway_fence:
+            self.all_links()
+        else:
+            self.cut()
 
     def freeze_serve(self) -> None:
         self.source.signal("serve", signal.SIGSTOP)
@@ -166,13 +195,13 @@ class Trial:
     def kill_engines(self) -> None:
         self.source.signal("engines", signal.SIGKILL)
 
+    def kill_agent(self) -> None:
+        """A host whose servers have leases may have none."""
+        if self.has_gateway_fence or self.source.service("fence-agent"):
+            self.source.signal("fence-agent", signal.SIGKILL)
+
     def flush(self) -> None:
         self.source.run("nft", "flush", "ruleset")
-
-    def flush_late(self) -> None:
-        """A flush must not plug in a server whose lease has ended."""
-        self.await_silence()
-        self.flush()
 
     def clocks_apart(self) -> None:
         """By wall clocks the lease would now last an hour for h1, and be over for the others."""
@@ -223,39 +252,58 @@ class Trial:
         self.watcher.judge()
 
 
+class Fate(Enum):
+    """What becomes of the servers. Unless they move, the same processes must go on at h1."""
+
+    MOVES = auto()
+    # They may be silent meanwhile.
+    RETURNS = auto()
+    # On the switch, they answer every request of the watcher.
+    STAYS = auto()
+
+
 @dataclass(frozen=True)
 class Kind:
     steps: tuple[Callable[[Trial], None], ...]
-    # If not, the same processes must go on at h1.
-    moves: bool = True
+    # With the gateway's fence, and with the majority's lease.
+    fates: tuple[Fate, Fate] = (Fate.MOVES, Fate.MOVES)
     leaders: tuple[int, ...] = (0, 1, 2)
 
 
+MANAGEMENT, HARMLESS = (Fate.STAYS, Fate.MOVES), (Fate.STAYS, Fate.STAYS)
+# A flush must neither unplug a server, nor plug one in whose lease has ended.
+FLUSHES = (Trial.flush, Trial.outlast_lease, Trial.flush)
 KINDS = {
     "power": Kind((Trial.power,)),
     "power in a routine copy": Kind((Trial.power_in_copy,)),
     "cable": Kind((Trial.cable,)),
     "host sends nothing": Kind((Trial.mute,)),
     "host receives nothing": Kind((Trial.deaf,)),
-    "cluster link": Kind((Trial.cut,)),
-    "serve frozen": Kind((Trial.freeze_serve,)),
-    "serve killed": Kind((Trial.kill_serve,)),
-    "engines frozen": Kind((Trial.freeze_engines,)),
-    "engines killed": Kind((Trial.kill_engines,)),
-    "cluster link, serve frozen": Kind((Trial.cut, Trial.freeze_serve)),
-    "cluster link, serve killed": Kind((Trial.cut, Trial.kill_serve)),
-    "cluster link, engines frozen": Kind((Trial.cut, Trial.freeze_engines)),
-    "cluster link, engines killed": Kind((Trial.cut, Trial.kill_engines)),
-    "cluster link, rules flushed": Kind((Trial.cut, Trial.flush, Trial.flush_late)),
-    "cluster link, engines killed, rules flushed": Kind((Trial.cut, Trial.kill_engines, Trial.flush, Trial.flush_late)),
-    "cluster link, clocks jump apart": Kind((Trial.cut, Trial.clocks_apart)),
-    "cluster link, leader killed at the lease's end": Kind((Trial.cut, Trial.await_silence, Trial.restart_leader), leaders=(1, 2)),
-    "cluster link, leader killed in the takeover": Kind((Trial.cut, Trial.await_takeover, Trial.restart_leader), leaders=(1, 2)),
-    "power of the target in a routine copy": Kind((Trial.power_of_target_in_copy, Trial.heal), moves=False),
-    "rules flushed": Kind((Trial.flush,), moves=False),
-    "clocks jump ahead": Kind((Trial.clocks_ahead,), moves=False),
-    "cluster link for half a lease": Kind((Trial.cut, Trial.half_a_lease, Trial.heal), moves=False),
-    "no majority until the lease has ended": Kind((Trial.cut_all, Trial.await_silence, Trial.heal), moves=False),
+    "all links, back after the failover": Kind((Trial.all_links, Trial.links_return_first)),
+    "all links, serve and engines frozen": Kind((Trial.all_links, Trial.freeze_serve, Trial.freeze_engines, Trial.links_return_first)),
+    "all links, all killed, rules flushed": Kind((
+        Trial.all_links, Trial.kill_serve, Trial.kill_engines, Trial.kill_agent, Trial.flush, Trial.links_return_first, Trial.flush)),
+    "cluster link": Kind((Trial.cut,), MANAGEMENT),
+    "serve frozen": Kind((Trial.freeze_serve,), MANAGEMENT),
+    "serve killed": Kind((Trial.kill_serve,), MANAGEMENT),
+    "engines frozen": Kind((Trial.freeze_engines,), MANAGEMENT),
+    "engines killed": Kind((Trial.kill_engines,), MANAGEMENT),
+    "cluster link, serve frozen": Kind((Trial.cut, Trial.freeze_serve), MANAGEMENT),
+    "cluster link, serve killed": Kind((Trial.cut, Trial.kill_serve), MANAGEMENT),
+    "cluster link, engines frozen": Kind((Trial.cut, Trial.freeze_engines), MANAGEMENT),
+    "cluster link, engines killed": Kind((Trial.cut, Trial.kill_engines), MANAGEMENT),
+    "cluster link, fence agent killed": Kind((Trial.cut, Trial.kill_agent), MANAGEMENT),
+    "cluster link, rules flushed": Kind((Trial.cut, *FLUSHES), MANAGEMENT),
+    "cluster link, engines killed, rules flushed": Kind((Trial.cut, Trial.kill_engines, *FLUSHES), MANAGEMENT),
+    "cluster link, clocks jump apart": Kind((Trial.cut, Trial.clocks_apart), MANAGEMENT),
+    "cut off, leader killed at the lease's end": Kind((Trial.cut_off, Trial.await_silence, Trial.restart_leader), leaders=(1, 2)),
+    "cut off, leader killed in the takeover": Kind((Trial.cut_off, Trial.await_takeover, Trial.restart_leader), leaders=(1, 2)),
+    "power of the target in a routine copy": Kind((Trial.power_of_target_in_copy, Trial.heal), HARMLESS),
+    "rules flushed": Kind((Trial.flush,), HARMLESS),
+    "clocks jump ahead": Kind((Trial.clocks_ahead,), HARMLESS),
+    "cluster link for half a lease": Kind((Trial.cut, Trial.half_a_lease, Trial.heal), HARMLESS),
+    "all links for half a lease": Kind((Trial.all_links, Trial.half_a_lease, Trial.heal), (Fate.RETURNS, Fate.STAYS)),
+    "no majority for more than a lease": Kind((Trial.cut_all, Trial.outlast_lease, Trial.heal), (Fate.STAYS, Fate.RETURNS)),
 }
 
 
@@ -267,6 +315,8 @@ class Fault:
     leader: int
     # Seconds before the fault, so that it meets the renewals of the lease at any phase.
     delay: float
+    # The hosts that have the new program, if the others have an older one.
+    upgraded: tuple[str, ...] = ()
     back_after: float | None = None
     silences: list[float] = field(default_factory=list)
     frames: int = 0
@@ -279,14 +329,29 @@ class Fault:
 
 def play(trial: Trial, fault: Fault) -> None:
     kind, watcher = KINDS[fault.kind], trial.watcher
+    fate = kind.fates[0 if trial.has_gateway_fence else 1]
     trial.prepare(fault.leader)
     time.sleep(fault.delay)
     guests, frames, began = trial.source.processes("registrar"), watcher.frames, time.monotonic()
+    unanswered = watcher.unanswered()
     if len(guests) != len(SERVERS):
         raise SetupError(f"h1 has {len(guests)} registrars")
+
+    def check_that_they_stay() -> None:
+        if watcher.judge():
+            raise Failure("a server has left h1")
+        trial.await_home()
+        if sorted(trial.source.processes("registrar")) != sorted(guests):
+            raise Failure("a server has been started again")
+        if fate is Fate.STAYS and trial.network == "switch":
+            try:
+                wait("the last answers arrive", lambda: watcher.unanswered() <= unanswered, 10, pause=0.05)
+            except Failure:
+                raise Failure(f"requests of the watcher had no answer: {dict(watcher.unanswered() - unanswered)}") from None
+
     for step in kind.steps:
         step(trial)
-    if kind.moves:
+    if fate is Fate.MOVES:
         wait("the servers answer on another host", trial.have_moved, pause=0.05)
         fault.back_after = time.monotonic() - began
         time.sleep(OVERLAP)
@@ -295,12 +360,11 @@ def play(trial: Trial, fault: Fault) -> None:
         trial.fail_back()
     else:
         time.sleep(QUIET)
-        if watcher.judge():
-            raise Failure("a server has left h1")
-        trial.await_home()
-        if sorted(trial.source.processes("registrar")) != sorted(guests):
-            raise Failure("a server has been started again")
+        check_that_they_stay()
+        trial.heal()
     trial.rack.copy_routinely()
+    if fate is not Fate.MOVES:
+        check_that_they_stay()
     fault.frames = watcher.frames - frames
 
 
@@ -315,17 +379,22 @@ def play_and_report(trial: Trial, fault: Fault, logs: Path) -> None:
         fault.failure, fault.was_twice = str(failure), isinstance(failure, Twice)
         trial.rack.keep_logs(logs / f"fault-{fault.number}")
     good = "stayed" if fault.back_after is None else f"answered elsewhere after {fault.back_after:.1f} s"
+    versions = f", upgraded: {' and '.join(fault.upgraded)}" if fault.upgraded else ""
     said = f"FAILED: {fault.failure}; logs in {logs}/fault-{fault.number}" if fault.failure else good
-    print(f"{fault.number:3} {fault.kind} ({fault.network}, h{fault.leader + 1} led): {said}{trial.note and '; '}{trial.note}", flush=True)
+    print(f"{fault.number:3} {fault.kind} ({fault.network}, h{fault.leader + 1} led{versions}): {said}{trial.note and '; '}{trial.note}", flush=True)
 
 
 def play_all(options: argparse.Namespace, faults: list[Fault]) -> list[Fault]:
     """Plays faults one after the other, in a new rack after each failure."""
     waiting, network = list(faults), faults[0].network
     while waiting:
-        with Rack(options.palisade, options.dir) as rack:
+        with Rack(options.older or options.palisade, options.dir) as rack:
             rack.start(fakes_clocks=any(map(Fault.needs_clocks, waiting)), has_network=False)
-            trial = Trial(rack, network)
+            for name in faults[0].upgraded:
+                rack.named(name).upgrade(options.palisade.resolve())
+                rack.leader()
+            # The gateway fences nothing before all hosts are upgraded.
+            trial = Trial(rack, network, has_gateway_fence=network == "switch" and not options.older)
             while waiting:
                 fault = waiting.pop(0)
                 play_and_report(trial, fault, options.dir / "test-failover" / network)
@@ -370,6 +439,9 @@ def draw(options: argparse.Namespace) -> list[list[Fault]]:
         if own := [fault for fault in faults if fault.network == network and re.search(options.only, fault.kind)]:
             size = -(-len(own) // options.jobs)
             racks += [own[start:start + size] for start in range(0, len(own), size)]
+    for place, own in enumerate(racks if options.older else [], options.seed):
+        for fault in own:
+            fault.upgraded = UPGRADED[place % len(UPGRADED)]
     return racks
 
 
@@ -390,6 +462,7 @@ def summarize(faults: list[Fault]) -> None:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--palisade", type=Path, required=True)
+    parser.add_argument("--older", type=Path, metavar="PROGRAM", help="that of the last release, which one or two hosts of each rack keep")
     parser.add_argument("--network", choices=NETWORKS, help="only this network's share of the faults")
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--seed", type=int, default=1)

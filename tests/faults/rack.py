@@ -17,6 +17,7 @@ import hashlib
 import json
 import os
 import re
+import select
 import shutil
 import signal
 import socket
@@ -25,7 +26,7 @@ import sys
 import tempfile
 import time
 import tomllib
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -43,8 +44,10 @@ Found = TypeVar("Found")
 # Seconds for what must happen anyway. Only a defect uses them up.
 PATIENCE = 180
 ATTEMPTS = 5
-# The addresses of the hosts, and of no server.
-HOSTS = "10.77.0.0/28"
+# The default of `vps.lease_seconds`.
+LEASE = 15
+# The addresses of the hosts on both switches, and of no server.
+HOSTS = "{ 10.76.0.0/28, 10.77.0.0/28 }"
 GATEWAY = "10.77.0.254"
 GATEWAY_MAC = "02:77:00:00:00:fe"
 FIRST_SERVER = 20
@@ -52,7 +55,9 @@ ADD_NETWORK = f"network add LAN 10.77.0.0/24 --bridge br0 --gateway {GATEWAY} --
 HOOKS = ("input", "forward", "output")
 FAKETIME = Path("/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")
 # The commands that take servers off the default copies or the default failover. A job to a site does not.
-LEAVES_DEFAULTS = re.compile(r"--(copy-every|failover)[ =](?!default)|^replication (pause|(add|set) (?!.*--to-site))")
+LEAVES_DEFAULTS = re.compile(r"--(copy-every|failover)[ =](?!default)|--fence[ =]majority|^replication (pause|(add|set) (?!.*--to-site))")
+# Thaws when its input ends, and so also if the test is killed.
+FREEZE = 'fsfreeze --freeze "$0" && echo frozen; read -r _; fsfreeze --unfreeze "$0"'
 
 
 class Failure(Exception):
@@ -114,7 +119,7 @@ def answering(addresses: Iterable[str], seconds: float = 0.2) -> set[str]:
 
 
 class Host:
-    """A machine. Nothing restarts its two services, `serve` and `engines`, but a test."""
+    """A machine. Nothing restarts its two services, `serve` and `engines`, but a test. `engines` starts the `fence-agent`."""
 
     # The device that has its address.
     device = "br0"
@@ -221,6 +226,11 @@ class Host:
         """The processes of `palisade SUBCOMMAND`, as the real machine numbers them."""
         return [process for process in family(self.init) if command_of(process)[1:2] == [subcommand]]
 
+    def service(self, name: str) -> list[int]:
+        """The processes of `serve`, `engines` or the `fence-agent`, which has the subcommand of `engines`."""
+        is_agent = name == "fence-agent"
+        return [own for own in self.processes("engines" if is_agent else name) if ("--fence-agent" in command_of(own)) == is_agent]
+
     def first_process(self, server: str) -> int:
         """That of a container on this host, as the real machine numbers it."""
         wanted = self.inside(server, "readlink", "/proc/self/ns/net").strip()
@@ -248,22 +258,31 @@ class Host:
         return False
 
     def signal(self, service: str, number: signal.Signals) -> None:
-        processes = self.processes(service)
+        processes = self.service(service)
         if not processes:
             raise Failure(f"`{service}` has ended by itself on {self.name}")
         for process in processes:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(process, number)
         if number in (signal.SIGKILL, signal.SIGTERM):
-            wait(f"`{service}` ends on {self.name}", lambda: not self.processes(service), pause=0.02)
+            wait(f"`{service}` ends on {self.name}", lambda: set(processes).isdisjoint(self.service(service)), pause=0.02)
 
     def repair(self) -> None:
         """Thaws the services that are frozen, and starts those that do not run."""
+        for agent in self.service("fence-agent"):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(agent, signal.SIGCONT)
         for service in ("engines", "serve"):
-            if self.processes(service):
+            if self.service(service):
                 self.signal(service, signal.SIGCONT)
             else:
                 self.start(service)
+
+    def upgrade(self, program: Path) -> None:
+        for service in ("serve", "engines"):
+            self.signal(service, signal.SIGTERM)
+        self.program = program
+        self.repair()
 
     def fake_clock(self) -> None:
         """From their next start the services follow `set_clock`. Monotonic clocks stay true."""
@@ -301,6 +320,10 @@ class Host:
             own["to"]["name"] for host in self.read("/readiness")["hosts"] for own in host["servers"]
             if (own["name"], own["fate"]) == (server, "fails_over")), None), pause=0.5)
 
+    def await_fence(self, server: str, fence: str) -> None:
+        """A server gets the fence `gateway` some seconds after its first copy has begun."""
+        wait(f"{server} has the fence `{fence}`", lambda: self.read(f"/vps/{server}?usage=false").get("fence") == fence, pause=0.5)
+
     def begin_round(self) -> str:
         """Begins a run of the default copies now, to save a wait of five minutes. Returns its path in the API."""
         runs = "/schedules/default_copies/runs"
@@ -320,6 +343,44 @@ class Host:
             if done["run"]["completed"] and not done["tasks"]:
                 return
         raise Failure(f"none of {ATTEMPTS} rounds had only routine copies; the last: {done}")
+
+
+class SplitHost(Host):
+    """Has a link to the switch `cluster` beside its uplink, and a disk of its own for its data directory."""
+
+    def __init__(self, program: Path, folder: Path, number: int) -> None:
+        super().__init__(program, folder, number)
+        self.address, self.port = f"10.76.0.{number}", f"{self.name}-cluster"
+
+    def boot(self) -> None:
+        super().boot()
+        run(*f"ip link add {self.port} up master cluster type veth peer name eth1 address 02:76:00:00:00:0{self.number} netns {self.init}".split())
+        self.run("ip", "-batch", "-", given=f"link set eth1 up\naddress add {self.address}/24 dev eth1")
+        disk, data = self.folder / "disk", super().data()
+        if is_new := not disk.exists():
+            run("mkfs.ext4", "-q", disk, "4G")
+        data.mkdir(exist_ok=True)
+        self.run("mount", "--options", "loop", disk, data)
+        if is_new:
+            (self.data() / "lost+found").rmdir()
+            self.data().chmod(0o700)
+
+    def power_off(self) -> None:
+        if self.machine:
+            subprocess.run(["ip", "link", "delete", self.port], stderr=subprocess.DEVNULL, check=False)
+        super().power_off()
+
+    def data(self) -> Path:
+        """As this process reaches it: only the host has the mount."""
+        return Path(f"/proc/{self.init}/root{super().data()}")
+
+    @contextlib.contextmanager
+    def hung_disk(self) -> Iterator[None]:
+        command = ["nsenter", f"--target={self.init}", "--mount", "sh", "-c", FREEZE, super().data()]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as freezer:
+            if not select.select([freezer.stdout], [], [], 60)[0]:
+                raise SetupError(f"cannot freeze the disk of {self.name}")
+            yield
 
 
 class Rack(contextlib.ExitStack):
@@ -342,6 +403,8 @@ class Rack(contextlib.ExitStack):
         for line in re.findall(r".*=.*", settings):
             demand_reason(line)
         self.add_switch()
+        if issubclass(kind, SplitHost):
+            run("ip", "link", "add", "cluster", "up", "type", "bridge")
         hosts = [kind(self.program, self.folder / "hosts", number) for number in (1, 2, 3)]
         members = [f"--host={host.name}={host.address}:7100" for host in hosts]
         run(self.program, "cluster", "init", "--out", self.folder / "hosts", "--device", kind.device, *members)
@@ -465,11 +528,15 @@ class Rack(contextlib.ExitStack):
         run("nft", "; ".join(f"add rule bridge rack {chain} {match} drop" for chain in HOOKS for match in matches))
 
     def cut_from_cluster(self, host: Host) -> None:
-        """The host reaches no other host. Its servers still reach everything."""
-        self.drop(f"ip saddr {host.address} ip daddr {HOSTS}", f"ip saddr {HOSTS} ip daddr {host.address}")
+        """The host reaches no other host, at none of its addresses. Its servers still reach everything."""
+        own = f"{{ 10.76.0.{host.number}, 10.77.0.{host.number} }}"
+        self.drop(f"ip saddr {own} ip daddr {HOSTS}", f"ip saddr {HOSTS} ip daddr {own}")
+
+    def mend_links(self) -> None:
+        run("nft", "flush table bridge rack")
 
     def heal(self) -> None:
-        run("nft", "flush table bridge rack")
+        self.mend_links()
         for host in self.hosts:
             if host.machine:
                 run("ip", "link", "set", host.name, "up")

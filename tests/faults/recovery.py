@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Follows each chapter of docs/disaster-recovery.md, with servers, jobs and a repository, until the phones ring.
 
-    tests/faults/recovery.py --palisade target/release/palisade
+    tests/faults/recovery.py --palisade target/release/palisade [--only chapters|two-hosts]
 
 Needs root. One cluster goes through all disasters in turn. A chapter without a function here fails
-the test. Exits with 1 if the product fails, and with 2 if the test cannot run.
+the test. Then each of two hosts dies in turn, and `host run-alone` takes over on the other.
+Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
 
 import argparse
@@ -15,11 +16,12 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 
 from rack import (
+    LEASE,
     TESTS,
     Failure,
     Host,
@@ -31,6 +33,7 @@ from rack import (
     wait,
 )
 from telephony import Customer, Exchange, voicemails_in
+from watcher import Watcher
 
 # `rack` has put tests/protection first on the path.
 # isort: split
@@ -79,20 +82,29 @@ class Company:
             (host["name"], host["status"]) == (dead.name, "inactive") for host in asked.read("/cluster")["hosts"]), pause=1)
 
     def no_majority(self) -> None:
-        self.lose_majority(unplugged=[self.acme, self.bolt])
+        for customer in self.exchange.customers:
+            self.h1.await_fence(customer.server, "gateway")
+        self.lose_majority(unplugged=[])
+        self.h1.once_ready("network set LAN --fence majority  # The chapter also speaks of servers with a lease.")
         self.h1.once_ready("server set bolt-pbx --copy-every off  # Three chapters also speak of servers without a copy.")
         wait("bolt-pbx has no copy", lambda: all(own["kind"] != "replica" for own in self.h1.read("/vps/bolt-pbx/points")["items"]))
         self.h1.standby_of("acme-pbx")
+        self.h1.await_fence("acme-pbx", "majority")
         self.ring()
         self.lose_majority(unplugged=[self.acme])
+        self.h1.once_ready("network set LAN --fence gateway")
 
     def lose_majority(self, unplugged: list[Customer]) -> None:
         self.h2.power_off()
         self.h3.power_off()
-        wait("the replicated servers are unplugged", lambda: not answering((own.address for own in unplugged), 2), pause=1)
+        time.sleep(LEASE + 2)
+        wait("the servers with a lease are unplugged", lambda: not answering((own.address for own in unplugged), 2), pause=1)
         for customer in self.exchange.customers:
             if customer not in unplugged:
                 self.ring(customer)
+        if unplugged:
+            self.h1.palisade("host run-alone --yes")
+            self.ring(*unplugged)
         self.h2.power_on()
         self.h3.power_on()
         self.serves(self.h1, self.acme, self.bolt)
@@ -227,9 +239,61 @@ CHAPTERS: dict[str, Callable[[Company], None]] = {
 }
 
 
+def chapters(rack: Rack, guest: Path) -> Iterator[str]:
+    """Names each part of the story before it plays it."""
+    company = Company(rack, guest)
+    for chapter, follow in CHAPTERS.items():
+        yield chapter
+        follow(company)
+
+
+def two_hosts(rack: Rack, guest: Path) -> Iterator[str]:
+    """Only the first host votes. The one that dies runs the server."""
+    rack.add_switch()
+    first = rack.add_host(pool="6G")
+    second, exchange = rack.join_host(first, pool="6G"), Exchange(rack)
+    exchange.customers.append(acme := Customer(rack, "acme", first, guest))
+    exchange.ring(acme)
+    watcher = rack.enter_context(Watcher(rack.hosts, first.servers()))
+    for dead, survivor in ((first, second), (second, first)):
+        yield f"Of two hosts, {dead.name} dies and returns"
+        rack.copy_routinely()
+        first.await_fence(acme.server, "gateway")
+        copied = voicemails_in(first, acme.server)
+        exchange.ring(acme)
+        before_death = voicemails_in(first, acme.server)
+        dead.power_off()
+        survivor.palisade("host run-alone --all --yes")
+        acme.voicemails.clear()
+        exchange.ring(acme)
+        dead.power_on()
+        [alert] = wait("an alert names the data left behind", lambda: [
+            own for own in first.read("/alerts")["items"] if own["kind"] == "left-behind"], pause=1)
+        rack.settle()
+        exchange.ring(acme)
+        watcher.judge()
+        if (owner := first.read(f"/vps/{acme.server}?usage=false")["host"]["name"]) != survivor.name:
+            raise Failure(f"{acme.server} is on {owner} again")
+        if lost := (copied | acme.voicemails) - voicemails_in(first, acme.server):
+            raise Failure(f"{acme.server} lacks the voicemails {sorted(lost)}")
+        restore = alert["remedy"].split("`")[1].removeprefix("palisade ")
+        first.once_ready(restore)
+        former = restore.partition("--as ")[2].split()[0]
+        if differing := before_death ^ voicemails_in(first, former):
+            raise Failure(f"the data left behind is not that of {dead.name} at its death: see the voicemails {sorted(differing)}")
+        first.palisade(f"vps stop {former} --grace 0")
+        first.once_ready(f"vps delete {former} --yes")
+        wait("that alert ends", lambda: all(own["kind"] != "left-behind" for own in first.read("/alerts")["items"]), pause=1)
+        watcher.judge()
+
+
+STORIES = {"chapters": chapters, "two-hosts": two_hosts}
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--palisade", type=Path, required=True)
+    parser.add_argument("--only", choices=STORIES)
     parser.add_argument("--guest", type=Path, default=LAYOUT, help="the OCI layout of the reference guest")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of a failure")
     options = parser.parse_args()
@@ -237,17 +301,18 @@ def main() -> int:
         print(f"{PAGE.name} and this test differ in the chapters {sorted(differing)}", file=sys.stderr)
         return 1
     exit_on_signals()
-    began, chapter = time.monotonic(), "the set-up"
-    with Rack(options.palisade, options.dir) as rack:
-        try:
-            company = Company(rack, options.guest)
-            for chapter, follow in CHAPTERS.items():
-                follow(company)
-                print(f"{time.monotonic() - began:5.0f} s  {chapter}: the phones ring", flush=True)
-        except (Failure, SetupError) as error:
-            rack.keep_logs(options.dir / "test-recovery")
-            print(f"{chapter} FAILED: {error}; logs in {options.dir / 'test-recovery'}", file=sys.stderr)
-            return 1 if isinstance(error, Failure) else 2
+    began = time.monotonic()
+    for story in [options.only] if options.only else STORIES:
+        part = "The set-up"
+        with Rack(options.palisade, options.dir) as rack:
+            try:
+                for part in STORIES[story](rack, options.guest):
+                    print(f"{time.monotonic() - began:5.0f} s  {part}", flush=True)
+            except (Failure, SetupError) as error:
+                rack.keep_logs(options.dir / "test-recovery")
+                print(f"{part} FAILED: {error}; logs in {options.dir / 'test-recovery'}", file=sys.stderr)
+                return 1 if isinstance(error, Failure) else 2
+    print(f"{time.monotonic() - began:5.0f} s  passed: the phones rang after each")
     return 0
 
 

@@ -3,6 +3,7 @@
 A server's MAC address moves with it, so a request through the switch would reach one host only.
 The watcher therefore writes its ARP requests directly onto every link, and reads each link before
 the switch can drop a frame. Any frame with a server's MAC or IP address as its source counts.
+Those of the hosts' fence agents have neither.
 
 Where hosts route, it also sends a ping through each host, reads the frames inside the tunnels, and
 reads from each host's kernel which addresses it would announce.
@@ -15,6 +16,7 @@ import socket
 import struct
 import threading
 import time
+from collections import Counter
 from dataclasses import dataclass
 from typing import Self
 
@@ -106,6 +108,8 @@ class Watcher:
         self.names |= {bytes.fromhex(server["mac"].replace(":", "")): server["name"] for server in servers}
         self.turns: dict[str, list[Turn]] = {server["name"]: [] for server in servers}
         self.frames = 0
+        # How often each server was asked on the switch, and has answered.
+        self.rounds, self.answers = 0, Counter[str]()
         self.lock, self.is_over = threading.Lock(), threading.Event()
         self.thread = threading.Thread(target=self.watch)
         # One socket for all links, so that their frames are in one queue.
@@ -140,6 +144,7 @@ class Watcher:
                 with contextlib.suppress(OSError):
                     self.wire.sendto(frame, (link, int.from_bytes(frame[12:14])))
             with self.lock, contextlib.suppress(BlockingIOError):
+                self.rounds += 1
                 while True:
                     frame, [(_, _, stamp)], _, (link, *_) = self.wire.recvmsg(HEAD_BYTES, 64)
                     seconds, nanos = struct.unpack("ll", stamp)
@@ -158,7 +163,13 @@ class Watcher:
         if not name or link not in self.links:
             return
         self.frames += 1
+        self.answers[name] += frame[:6] == OWN_MAC
         add_sighting(self.turns[name], link, at)
+
+    def unanswered(self) -> Counter[str]:
+        """The requests to each server on the switch that have no answer so far. A slow machine adds none for long."""
+        with self.lock:
+            return Counter({name: self.rounds - self.answers[name] for name in self.turns})
 
     def speakers(self, within: float = 1) -> dict[str, str]:
         """For each server that has just spoken, its link."""
