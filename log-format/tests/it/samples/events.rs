@@ -47,6 +47,7 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
         (String::new(), excluded.into()),
         (String::new(), LevelRaised { level: Level::new(1) }.into()),
         (String::new(), LogRanAhead { clock: at(5) }.into()),
+        ("-witness".to_owned(), witness().into()),
     ];
     events.extend(access());
     events.extend(accounts::events());
@@ -349,7 +350,6 @@ fn hosts() -> Vec<(&'static str, HostEvent)> {
     let others = [
         ("", enrolled(None, HostRole::VoterCapable, None)),
         ("-joined", enrolled(Some(SocketAddr::new(v4(1), 5091)), HostRole::SensorOnly, Some(token()))),
-        ("-witness", enrolled(Some(SocketAddr::new(v4(1), 5091)), HostRole::Witness, Some(token()))),
         ("-joined6", enrolled(Some(SocketAddr::new(v6(1), 5091)), HostRole::VoterCapable, Some(token()))),
         ("", HostEvent::Active(HostActive { host })),
         ("", HostEvent::Inactive(HostInactive { host, last_heard: at(15) })),
@@ -367,6 +367,12 @@ fn hosts() -> Vec<(&'static str, HostEvent)> {
         ("", HostEvent::SpoolDropped(SpoolDropped { host, from, to, count: 69_994 })),
     ];
     others.into_iter().chain(tests).collect()
+}
+
+fn witness() -> HostEnrolled {
+    let (host, name, addresses) = (HostId::new(3), Text::new(b"north"), vec![v4(1), v6(1)]);
+    let (peer, token) = (Some(SocketAddr::new(v4(1), 5091)), Some(token()));
+    HostEnrolled { host, name, addresses, peer, role: HostRole::Witness, token }
 }
 
 fn token() -> JoinTokenId {
