@@ -217,7 +217,8 @@ class Hoster(Rack):
         self.host.palisade("network add LAN6 fd77::/64 --bridge br0 --gateway fd77::fe")
 
     def ports(self) -> set[str]:
-        return {link["ifname"] for link in json.loads(self.host.run("ip", "-json", "link", "show", "master", "br0"))}
+        links = json.loads(self.host.run("ip", "-json", "link", "show", "master", "br0"))
+        return {link["ifname"] for link in links if not link["ifname"].startswith("probe")}
 
     def server(self, kind: str, customer: str = "") -> Server:
         """The customer's server, which is made when it is first needed."""

@@ -90,6 +90,8 @@ class Trial:
         for name in SERVERS:
             rack.create(name, "--template registrar --memory 128M --grace 5", on=NETWORKS[network])
         self.watcher = rack.enter_context(Watcher(rack.hosts, self.source.servers(), network))
+        # The watcher's requests that had no answer before the present fault.
+        self.unanswered = self.watcher.unanswered()
 
     def prepare(self, leader: int) -> None:
         self.leader, self.note = self.rack.hosts[leader], ""
@@ -146,6 +148,8 @@ class Trial:
         host.power_off()
         if self.source.machine:
             self.source.run("tc", "qdisc", "delete", "dev", "eth0", "root")
+            # That queue has also dropped answers to the watcher.
+            self.unanswered = self.watcher.unanswered()
 
     def enters_routine_copy(self) -> bool:
         self.source.inside(SERVERS[0], "dd", "if=/dev/urandom", "of=/ballast", "bs=1M", f"count={BALLAST}", "conv=fsync")
@@ -333,7 +337,7 @@ def play(trial: Trial, fault: Fault) -> None:
     trial.prepare(fault.leader)
     time.sleep(fault.delay)
     guests, frames, began = trial.source.processes("registrar"), watcher.frames, time.monotonic()
-    unanswered = watcher.unanswered()
+    trial.unanswered = watcher.unanswered()
     if len(guests) != len(SERVERS):
         raise SetupError(f"h1 has {len(guests)} registrars")
 
@@ -345,9 +349,9 @@ def play(trial: Trial, fault: Fault) -> None:
             raise Failure("a server has been started again")
         if fate is Fate.STAYS and trial.network == "switch":
             try:
-                wait("the last answers arrive", lambda: watcher.unanswered() <= unanswered, 10, pause=0.05)
+                wait("the last answers arrive", lambda: watcher.unanswered() <= trial.unanswered, 10, pause=0.05)
             except Failure:
-                raise Failure(f"requests of the watcher had no answer: {dict(watcher.unanswered() - unanswered)}") from None
+                raise Failure(f"requests of the watcher had no answer: {dict(watcher.unanswered() - trial.unanswered)}") from None
 
     for step in kind.steps:
         step(trial)

@@ -237,6 +237,7 @@ impl Engine {
     }
 
     /// The part of a request that stays when it is cut off.
+    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each request")]
     pub(super) fn begin(&mut self, ceph: &mut Ceph, order: &EngineRequest) -> Result<(), Problem> {
         match order {
             EngineRequest::MakeVolume { fence, pool, setup, .. } => {

@@ -425,7 +425,7 @@ fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(scene: &mut Sce
             scene.expect_to_stay(80)?;
         }
     }
-    Ok(())
+    expect(scene.plain.state().jobs().all(|job| !job.is_failover()), "no failover has begun")
 }
 
 fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(scene: &mut Scene) -> Checked {

@@ -39,6 +39,13 @@ pub(super) struct Coverage {
     pub(super) left_out: Vec<String>,
 }
 
+/// Whether this is a fence agent's port, which no attack passes. It must displace no guest's.
+fn is_probe(link: &Link) -> bool {
+    link.name
+        .strip_prefix("probe")
+        .is_some_and(|rest| rest.len() == 8 && u32::from_str_radix(rest, 16).is_ok())
+}
+
 impl Coverage {
     /// Of more devices than a chain takes those go first that the layout names, or that lead out of
     /// the machine.
@@ -52,7 +59,7 @@ impl Coverage {
         let chosen: Vec<&Link> = links.iter().filter(is_chosen).collect();
         let ports = |bridge: &Link| {
             let number = Some(bridge.number).filter(|_| bridge.kind == Kind::Bridge);
-            links.iter().filter(move |link| link.master.is_some() && link.master == number)
+            links.iter().filter(move |link| link.master.is_some() && link.master == number && !is_probe(link))
         };
         let is_inner = |link: &Link| {
             chosen

@@ -1,8 +1,6 @@
 //! `palisade host run-alone`: starts this host's servers while the cluster cannot decide. It asks
 //! only the engine service, so it also works while `palisade serve` does not.
 
-#![expect(clippy::disallowed_methods, reason = "a shell: asks the person at the terminal")]
-
 use std::io::IsTerminal;
 use std::path::PathBuf;
 

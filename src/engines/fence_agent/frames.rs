@@ -28,7 +28,6 @@ const KINDS: [Notice; 5] = [Notice::Beacon, Notice::Ask, Notice::Here, Notice::C
 /// The most servers in one notice, which then has 798 bytes.
 const MAX_ENTRIES: usize = 24;
 const ENTRY_BYTES: usize = 32;
-const NOTICE_BYTES: usize = 14 + 16 + MAX_ENTRIES * ENTRY_BYTES;
 const SHORTEST_FRAME: usize = 60;
 /// Ethernet, IPv4, the lengths of their addresses, and the first byte of the operation.
 const ARP_START: [u8; 7] = [0, 1, 8, 0, 6, 4, 0];
@@ -74,9 +73,9 @@ impl Wire<'_> {
         (VpsId::new([0; 16]), Epoch::new(network_number(&self.network.name)))
     }
 
-    fn ethernet(&self, to: [u8; 6], kind: [u8; 2], payload: &[&[u8]], length: usize) -> Vec<u8> {
+    fn ethernet(&self, to: [u8; 6], kind: [u8; 2], payload: &[&[u8]]) -> Vec<u8> {
         let mut frame = [&[&to[..], &self.mac.0, &kind], payload].concat().concat();
-        frame.resize(frame.len().max(length), 0);
+        frame.resize(frame.len().max(SHORTEST_FRAME), 0);
         frame
     }
 
@@ -86,22 +85,20 @@ impl Wire<'_> {
             // A probe without a sender's address, as in RFC 5227, changes nobody's cache.
             Frame::WhoHas(IpAddr::V4(address), to) => {
                 let payload = [&ARP_START[..], &[1], &self.mac.0, &[0; 10], &address.octets()];
-                vec![self.ethernet(to.map_or(BROADCAST, |to| to.0), ARP_TYPE, &payload, SHORTEST_FRAME)]
+                vec![self.ethernet(to.map_or(BROADCAST, |to| to.0), ARP_TYPE, &payload)]
             }
             Frame::WhoHas(IpAddr::V6(address), to) => Vec::from_iter(self.solicitation(*address, *to)),
             Frame::Loop => LOOP_PORTS.into_iter().filter_map(|port| self.loop_packet(port)).collect(),
-            // It is as long as the longest claim, so that it tests the way for that.
             Frame::Notice(Notice::Beacon, host, _) => {
-                vec![self.notice((Notice::Beacon, *host), &[self.beacon()], NOTICE_BYTES)]
+                vec![self.notice((Notice::Beacon, *host), &[self.beacon()])]
             }
-            Frame::Notice(kind, host, servers) => servers
-                .chunks(MAX_ENTRIES)
-                .map(|some| self.notice((*kind, *host), some, SHORTEST_FRAME))
-                .collect(),
+            Frame::Notice(kind, host, servers) => {
+                servers.chunks(MAX_ENTRIES).map(|some| self.notice((*kind, *host), some)).collect()
+            }
         }
     }
 
-    fn notice(&self, (kind, host): (Notice, HostId), servers: &[(VpsId, Epoch)], length: usize) -> Vec<u8> {
+    fn notice(&self, (kind, host): (Notice, HostId), servers: &[(VpsId, Epoch)]) -> Vec<u8> {
         let (kind, host) = (kind as u8, host.get());
         let entry = |(vps, epoch): &(VpsId, Epoch)| {
             let signature = self.signature((kind, host), &vps.get(), epoch.get());
@@ -109,7 +106,7 @@ impl Wire<'_> {
         };
         let entries = Vec::from_iter(servers.iter().flat_map(entry));
         let payload = [&MAGIC[..], &[kind, servers.len() as u8, 0, 0], &host.to_le_bytes(), &entries];
-        self.ethernet(BROADCAST, NOTICE_TYPE, &payload, length)
+        self.ethernet(BROADCAST, NOTICE_TYPE, &payload)
     }
 
     fn solicitation(&self, address: Ipv6Addr, to: Option<Mac>) -> Option<Vec<u8>> {
@@ -187,6 +184,8 @@ mod tests {
     use proptest::test_runner::{Config, RngSeed};
 
     use super::*;
+
+    const NOTICE_BYTES: usize = 14 + 16 + MAX_ENTRIES * ENTRY_BYTES;
 
     fn network(name: &str) -> ProbedNetwork {
         let (gateway, guest) = ([192, 0, 2, 1].into(), "192.0.2.9/24".parse().unwrap());

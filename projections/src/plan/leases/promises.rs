@@ -24,7 +24,7 @@ fn takes_promises(compute: &Compute, vps: &Vps) -> bool {
     compute.knows_fencing() && !compute.is_shared(&vps.place) && compute.fence_of(vps.id).is_none()
 }
 
-/// Whom to ask for these servers.
+/// The hosts to ask for these servers.
 pub(super) fn questions(compute: &Compute, renewed: &[(VpsId, u32)]) -> Promised {
     let mut asked = Promised::new();
     let servers = renewed.iter().filter_map(|(id, _)| compute.vps(*id));

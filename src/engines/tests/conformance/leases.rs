@@ -346,15 +346,11 @@ fn watch(host: &Host, claim: Option<u64>) -> Findings {
     let (gateway, guest) = ("10.9.0.254".parse().unwrap(), "10.9.0.1/24".parse().unwrap());
     let network = ProbedNetwork { name, bridge: "br9".to_owned(), vlan: None, gateway, guest, peers: vec![] };
     let (key, watched) = (FenceKey([7; 16]), Vec::from_iter(claim));
-    match host.ok(EngineRequest::Watch(Orders {
-        host: HostId::new(1),
-        key,
-        networks: vec![network],
-        watched,
-    })) {
-        EngineResponse::Findings(findings) => findings,
-        other => panic!("{other:?}"),
-    }
+    let orders = Orders { host: HostId::new(1), key, networks: vec![network], watched };
+    let EngineResponse::Findings(findings) = host.ok(EngineRequest::Watch(orders)) else {
+        panic!("another answer")
+    };
+    findings
 }
 
 /// Broadcasts a claim for server 1 as one would who lacks the key.

@@ -20,10 +20,13 @@ const HEARD_WITHIN: Duration = Duration::from_secs(5);
 /// The most entries in one request.
 const MAX_CHANGED: usize = 256;
 
+/// The revision of a state, and the list that was made from it.
+type List = (u64, BTreeMap<VpsId, Startable>);
+
 pub(crate) struct AloneTask {
     engines: Arc<EngineHost>,
-    /// The revision of the state whose list the engine service has, and that list.
-    sent: Option<(u64, BTreeMap<VpsId, Startable>)>,
+    /// What the engine service has.
+    sent: Option<List>,
     borrowed: Vec<Startable>,
 }
 
@@ -44,7 +47,7 @@ impl AloneTask {
     }
 
     /// The request that brings the list up to date, and what the service has afterwards.
-    fn request(&self) -> Option<(AloneRequest, Option<(u64, BTreeMap<VpsId, Startable>)>)> {
+    fn request(&self) -> Option<(AloneRequest, Option<List>)> {
         let (this, heard) = (self.engines.local_host_id(), self.engines.hosts_heard_within(HEARD_WITHIN).0);
         let compute = &self.engines.host.views().compute;
         compute.host(this)?;

@@ -100,6 +100,16 @@ impl Compute {
         }
     }
 
+    /// A new cluster may get networks before its level is raised. One that 0.2.0 has founded has
+    /// had that version's level in between.
+    pub(super) fn fence_first_networks(&mut self, has_had_level_16: bool) {
+        if self.has(Feature::GatewayFencing) && self.is_new == Some(true) && !has_had_level_16 {
+            for name in self.networks.keys() {
+                self.fencing.network(name).fence = NetworkFence::Gateway;
+            }
+        }
+    }
+
     pub(super) fn apply_fence_stage(
         &mut self,
         FenceStageSet { servers, stage }: &FenceStageSet,

@@ -53,6 +53,7 @@ impl Compute {
             self.revision += 1;
             let had_terms = self.has(Feature::CustomerTerms);
             self.level = self.level.max(raised.level);
+            self.fence_first_networks(had_terms);
             if !had_terms && self.has(Feature::CustomerTerms) {
                 Vec::from_iter(self.servers.keys().copied())
                     .into_iter()

@@ -137,7 +137,7 @@ impl World {
             let detail = format!("{name} fails over to h{}, which no phone reaches", to.host);
             self.find_unless(Check::FailoverToNowhere, &excuses, detail);
         }
-        let has_run = self.judge.plain.stays.get(&(from, id)).is_some();
+        let has_run = self.judge.plain.stays.contains_key(&(from, id));
         let is_back = self
             .source
             .is(from, |own| own.in_majority_since.is_some_and(|since| since + REOPENS_WITHIN <= self.now));
