@@ -27,12 +27,12 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use self::state::State;
+use crate::folder;
 use crate::network::deadline::{Classifier, KernelIds};
 use crate::network::probe::{self, Interfaces, Probes};
 use crate::problem::IoContext;
 use crate::process::since_boot;
 use crate::records::{self, held};
-use crate::service::folder;
 use crate::user::User;
 use crate::wire::{MAX_LINE, ShortPath};
 

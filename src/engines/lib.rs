@@ -13,6 +13,7 @@ mod context;
 mod engine;
 mod fence_agent;
 mod files;
+mod folder;
 pub mod fuzzing;
 mod guest;
 mod images;

@@ -23,7 +23,6 @@ mod files;
 mod filters;
 mod fitness;
 mod floods;
-pub(crate) mod folder;
 mod gauges;
 mod health;
 mod hooks;
@@ -93,6 +92,7 @@ use self::shutdown::Shutdown;
 use self::usage::Meters;
 use self::vitals::PoolChecks;
 use crate::engine::{Guest, InstanceDir, VpsEngine};
+use crate::folder;
 use crate::lxc::Lxc;
 use crate::network::dhcp;
 use crate::network::nat::Nat;
@@ -222,22 +222,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     service.clean_up_leftovers()?;
     service.take_first_vitals();
     let listener = folder::listen(&directory, user)?;
-    spawn_background(&service, Service::sweep)?;
-    spawn_background(&service, Service::watch_runs)?;
-    spawn_background(&service, Service::watch_pool_faults)?;
-    spawn_background(&service, Service::watch_limits)?;
-    spawn_background(&service, Service::watch_gauges)?;
-    spawn_background(&service, Service::keep_undoing)?;
-    spawn_background(&service, Service::watch_output)?;
-    spawn_background(&service, |service| service.watch_pools(false))?;
-    spawn_background(&service, |service| service.watch_pools(true))?;
-    spawn_background(&service, Service::watch_images)?;
-    spawn_background(&service, Service::watch_networks)?;
-    spawn_background(&service, Service::watch_routing)?;
-    spawn_background(&service, Service::watch_claims)?;
-    spawn_background(&service, Service::keep_fence_agent)?;
-    spawn_background(&service, Service::start_without_host)?;
-    spawn_background(&service, |service| service.filters.watch())?;
+    start_threads(&service)?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
     while lifetime == Lifetime::Endless || !service.is_idle() {
         pulse.beat();
@@ -245,6 +230,25 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     }
     tracing::info!("the engine service is idle, and ends");
     fs::remove_file(crate::wire::socket(&directory)).doing("remove the socket")
+}
+
+fn start_threads(service: &Arc<Service>) -> Result<(), Problem> {
+    spawn_background(service, Service::sweep)?;
+    spawn_background(service, Service::watch_runs)?;
+    spawn_background(service, Service::watch_pool_faults)?;
+    spawn_background(service, Service::watch_limits)?;
+    spawn_background(service, Service::watch_gauges)?;
+    spawn_background(service, Service::keep_undoing)?;
+    spawn_background(service, Service::watch_output)?;
+    spawn_background(service, |service| service.watch_pools(false))?;
+    spawn_background(service, |service| service.watch_pools(true))?;
+    spawn_background(service, Service::watch_images)?;
+    spawn_background(service, Service::watch_networks)?;
+    spawn_background(service, Service::watch_routing)?;
+    spawn_background(service, Service::watch_claims)?;
+    spawn_background(service, Service::keep_fence_agent)?;
+    spawn_background(service, Service::start_without_host)?;
+    spawn_background(service, |service| service.filters.watch())
 }
 
 /// Ends the service of this folder, and stops all its servers gracefully and at the same time.

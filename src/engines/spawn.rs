@@ -13,10 +13,10 @@ use engine_protocol::EngineRequest;
 use log_format::event::{Problem, ProblemCode};
 
 use crate::client::Client;
+use crate::folder;
 use crate::problem::IoContext;
 use crate::process::wait_for;
 use crate::records;
-use crate::service::folder;
 use crate::user::User;
 use crate::wire::{self, Request, ShortPath};
 

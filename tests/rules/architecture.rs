@@ -56,7 +56,7 @@ const ALLOWED: &[(&str, &str)] = &[
 const WRAPPED: &[(&str, &str)] = &[
     ("warp", "api"),
     ("maxminddb", "sensors"),
-    ("pcap", "sensors"),
+    ("pcap", "sensors engines"),
     ("raft", "consensus"),
     ("bincode", "log-format"),
     ("sled", "host"),

@@ -147,7 +147,7 @@ fn the_threat_table_names_files_and_tests_that_exist() {
     let source: String =
         paths.iter().map(|path| fs::read_to_string(path).expect("read a source file")).collect();
     let page = fs::read_to_string(root.join("docs/internals/threats.md")).expect("read the page");
-    assert_eq!(page.lines().filter(|line| line.starts_with("| T")).count(), 47);
+    assert_eq!(page.lines().filter(|line| line.starts_with("| T")).count(), 48);
     for name in page.split('`').skip(1).step_by(2) {
         assert!(root.join(name).exists() || source.contains(&format!("fn {name}(")), "{name}");
     }

@@ -17,7 +17,7 @@ use crate::decide::{Compute, FencingReport, Job, Report, Vps};
 
 /// After so long without a ping, a standby asks for the servers of a host. That harms nobody.
 pub const SUSPECT_AFTER: Duration = Duration::from_millis(1_200);
-/// After so long without a ping, the leader takes a host for dead whose servers do not answer either.
+/// After so long without a ping, the leader takes a host for dead if its servers are silent too.
 pub const VANISHED_AFTER: Duration = Duration::from_secs(3);
 /// How long a source that is heard may stop its server in order, before a takeover claims it.
 const ORDERLY_STOP: Duration = Duration::from_secs(8);

@@ -105,7 +105,7 @@ impl Pair {
                     }
                     self.source.hear(("lan", &frame), &self.held(), now, &mut own);
                 }
-                _ => {}
+                Act::Send(..) | Act::Renew(..) | Act::Confirm(..) => {}
             }
         }
         own.into_iter().for_each(|act| self.act(vec![act], link, now));

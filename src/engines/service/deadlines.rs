@@ -33,7 +33,7 @@ use crate::records::{self, held};
 /// The file in a server's folder that makes `port-up` call [`set_port_deadline`]. Its lines are
 /// this program, the service's folder and the server's id.
 const HOOK_FILE: &str = "lease";
-/// The file in the service's folder with the boot's id, and the numbers of the service's classifier.
+/// The file in the service's folder with the boot's id, and the numbers of its classifier.
 const CLASSIFIER_FILE: &str = "classifier.json";
 /// The most ports with a deadline: many times those of a full host.
 const MAX_PORTS: u32 = 16_384;

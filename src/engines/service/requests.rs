@@ -70,9 +70,7 @@ impl Service {
             EngineRequest::Measure { vps, pool, point } => {
                 self.full_stream_bytes(vps, &pool, point, context).map(EngineResponse::Bytes)
             }
-            EngineRequest::MeasureVolume(vps) => {
-                self.measure_volume(vps, context).map(|size| EngineResponse::Bytes(size.for_quota))
-            }
+            EngineRequest::MeasureVolume(vps) => self.bytes_for_quota(vps, context),
             EngineRequest::Check(needs) => self.check(&needs, context).map(done),
             EngineRequest::Probe(vps, card) => Ok(tried(self.probe(vps, card.as_ref()))),
             EngineRequest::MakePool { name, kind, site } => {
@@ -112,6 +110,10 @@ impl Service {
             EngineRequest::Shared(request) => self.execute_shared_request(request, context),
             EngineRequest::DropVolume(fence, pool) => self.drop_volume(fence, &pool, context).map(done),
         }
+    }
+
+    fn bytes_for_quota(&self, vps: VpsId, context: &CallContext) -> Result<EngineResponse, Problem> {
+        self.measure_volume(vps, context).map(|size| EngineResponse::Bytes(size.for_quota))
     }
 
     pub(super) fn survey(&self) -> HostCapabilities {

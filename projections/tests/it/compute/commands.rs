@@ -26,7 +26,7 @@ fn reports() -> Vec<Report> {
         Report::Survey(Some(survey()), 20),
         Report::Condition { vps: VPS, turn: 3, condition: Condition::Running(Some(mac(9))) },
         Report::Step { job: JOB, step: Step::Send, failures: 1, result: Ok(sent(FAST)) },
-        Report::Cleared { leftover, is_kept: true },
+        Report::Cleared { leftover: leftover.clone(), is_kept: true },
         Report::Due,
         Report::Bridges(vec![(network("lan", "10.1.0.0/24", SYSTEM), BridgeState::Own)]),
         Report::Lost { vps: VPS, pool: text("main"), points: vec![POINT] },
@@ -81,11 +81,7 @@ fn reports() -> Vec<Report> {
             .map(|result| (VPS, RunId::new([4; 16]), result))
             .into(),
         ),
-        Report::SpentRemoved(vec![Leftover {
-            place: main_pool(TWO),
-            vps: VPS,
-            remains: LeftoverKind::Snapshot(POINT),
-        }]),
+        Report::SpentRemoved(vec![leftover]),
         Report::LastCopies,
         Report::Hook(engine_protocol::HookResult { address: routing::PUBLIC, turn: 7, problem: None }),
         Report::Fencing(FencingReport::Key(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] })),

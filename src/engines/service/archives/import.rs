@@ -14,12 +14,13 @@ use log_format::ids::PointId;
 use super::leftovers::Leftover;
 use crate::context::CallContext;
 use crate::engine::VolumeSource;
+use crate::folder;
 use crate::images::archive::Incoming;
 use crate::problem::{IoContext, failed, invalid, quoted};
 use crate::records::held;
 use crate::service::locks::LockKind;
 use crate::service::session::{CUT_CHECK_INTERVAL, Session};
-use crate::service::{Service, engine, folder};
+use crate::service::{Service, engine};
 
 /// How long a task waits for its session to open.
 const OPENING_TIMEOUT: Duration = Duration::from_secs(60);

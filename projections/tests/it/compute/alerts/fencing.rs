@@ -72,7 +72,8 @@ fn fates(scene: &Scene, alert: &Alert) -> Vec<Fate> {
 
 #[test]
 fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_failing_over() {
-    let failures: [(AlertKind, fn(&mut Scene)); 4] = [
+    type Failure = (AlertKind, fn(&mut Scene));
+    let failures: [Failure; 4] = [
         (AlertKind::HostInactive, |scene| scene.cluster.lose(ONE)),
         (AlertKind::HostInactive, |scene| {
             scene.cluster.promise(ONE, Some(Absence::Stopped(10)));

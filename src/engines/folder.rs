@@ -16,13 +16,13 @@ use crate::user::User;
 use crate::{records, wire};
 
 /// The subfolder that holds one folder for each defined server.
-pub(super) const SERVERS: &str = "servers";
+pub(crate) const SERVERS: &str = "servers";
 /// The subfolder that holds one file for each server, with the highest epoch seen for it.
-pub(super) const FENCES: &str = "fences";
+pub(crate) const FENCES: &str = "fences";
 /// The subfolder that caches templates that take long to build.
-pub(super) const CACHE: &str = "cache";
+pub(crate) const CACHE: &str = "cache";
 /// The subfolder into which root puts the hooks of networks.
-pub(super) const HOOKS: &str = "hooks";
+pub(crate) const HOOKS: &str = "hooks";
 /// How long an old service may ignore `SIGTERM` before it gets `SIGKILL`.
 const SIGTERM_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a new service waits for the old one to end, which may be waiting for a busy disk.
@@ -70,7 +70,7 @@ fn check_ancestor(above: &Path, user: User) -> Result<(), Problem> {
 
 /// Ends the service that holds the folder's lock, and takes the lock. It is held for as long as the
 /// returned file is open.
-pub(super) fn take_over(directory: &Path) -> Result<File, Problem> {
+pub(crate) fn take_over(directory: &Path) -> Result<File, Problem> {
     take_lock(&directory.join("service.lock"), SIGTERM_TIMEOUT)
 }
 
@@ -92,7 +92,7 @@ pub(crate) fn take_lock(path: &Path, patience: Duration) -> Result<File, Problem
 }
 
 /// Creates the service's socket, to which only root and `user` can connect.
-pub(super) fn listen(directory: &Path, user: User) -> Result<UnixListener, Problem> {
+pub(crate) fn listen(directory: &Path, user: User) -> Result<UnixListener, Problem> {
     let steps = || {
         let (path, draft) = (wire::socket(directory), directory.join("new.sock"));
         records::remove(&draft)?;
