@@ -339,7 +339,7 @@ class Host:
             wait("the round ends", lambda path=path: self.read(path)["run"]["state"] != "running")
             done = self.read(path)
             if done["run"]["failed"]:
-                raise Failure(f"a default copy has failed: {[task['error'] for task in done['tasks']]}")
+                raise Failure(f"a default copy has failed: {[task['problem'] for task in done['tasks']]}")
             if done["run"]["completed"] and not done["tasks"]:
                 return
         raise Failure(f"none of {ATTEMPTS} rounds had only routine copies; the last: {done}")

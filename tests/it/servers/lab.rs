@@ -294,10 +294,16 @@ impl Lab {
         devices.split_once(" eth0:").unwrap().1.split_whitespace().next().unwrap().parse().unwrap()
     }
 
-    /// The number of containers that are attached to a host's bridge.
+    /// The number of containers that are attached to a host's bridge, beside its uplink and probes.
     pub(super) fn containers(&self, place: Place) -> usize {
         let list = || output_of(Command::new("/usr/sbin/ip").args(["-o", "link", "show", "master", "br0"]));
-        thread_in(&self.cluster.network, place, list).join().unwrap().lines().count() - 1
+        thread_in(&self.cluster.network, place, list)
+            .join()
+            .unwrap()
+            .lines()
+            .filter(|line| !line.contains(": probe"))
+            .count()
+            - 1
     }
 
     /// The process of a host's engine service, and where it has mounted its pool of btrfs.

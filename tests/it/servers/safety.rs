@@ -36,7 +36,10 @@ fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
     assert!(!ip(&lab, Host2, "-o link").contains("br1"));
     add_bridge(Host2);
     wait_until("it is plugged in again", || lab.vps("pbx1")["state"] == "running");
-    assert_eq!(ip(&lab, Host2, "-o link show master br1").lines().count(), 1);
+    assert_eq!(
+        ip(&lab, Host2, "-o link show master br1").lines().filter(|line| !line.contains(": probe")).count(),
+        1
+    );
     assert!(lab.vps("pbx1")["last_stop"].is_null(), "it ran all the time");
 
     ip(&lab, Host1, "route add 10.89.0.0/16 dev br0");

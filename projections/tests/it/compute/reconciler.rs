@@ -52,10 +52,13 @@ impl Process {
         self.reconciler.observed(self.at(cluster), Some(&[]), &mut self.effects);
     }
 
-    /// Answers the request for a majority, if there is one.
+    /// Answers the request for a majority, if there is one. No standby promises anything.
     fn confirm(&mut self, cluster: &Cluster, has_majority: bool) {
         for () in self.take(|effect| (*effect == Effect::Confirm).then_some(())) {
             self.reconciler.leases.confirmed(self.at(cluster), has_majority, &mut self.effects);
+        }
+        for () in self.take(|effect| matches!(effect, Effect::AskStandbys(..)).then_some(())) {
+            self.reconciler.leases.promised(self.at(cluster), &Default::default(), &mut self.effects);
         }
     }
 
