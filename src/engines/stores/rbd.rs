@@ -81,7 +81,10 @@ impl SharedPool {
         admit: impl FnOnce(&str) -> Result<(), Problem>,
     ) -> Result<String, Problem> {
         let trial = folder.with_extension("trial");
-        let proved = Ceph::set_up(&trial, access, key);
+        let proved = Ceph::set_up(&trial, access, key).and_then(|ceph| {
+            let refused = |problem| ceph.refusal(key, "an image of ", problem);
+            device::try_image(&ceph).map_err(refused).map(|()| ceph.clone())
+        });
         let mut ceph = files::remove(&trial).and(proved)?;
         admit(&ceph.location())?;
         match Ceph::open(folder) {
@@ -167,7 +170,7 @@ impl SharedPool {
     /// host has claimed it.
     pub fn store(&self, vps: VpsId) -> Result<Arc<dyn VolumeStore>, Problem> {
         // Each call into a stalled file system would cost a thread until Ceph is back.
-        if held(&self.health).fault.is_some() {
+        if held(&self.health).is_refusing {
             return Err(Problem::new(
                 ProblemCode::TargetUnreachable,
                 "Ceph takes no writes; see `palisade alerts`",

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use data_encoding::HEXLOWER;
+use data_encoding::{BASE64, HEXLOWER};
 use engine_protocol::{Password, check_ceph_pool};
 use log_format::event::{CephPool, Problem, ProblemCode};
 use serde::de::DeserializeOwned;
@@ -18,6 +18,8 @@ use crate::{files, program, records};
 pub(super) const SETTINGS_FILE: &str = "ceph.json";
 const CONFIG_FILE: &str = "ceph.conf";
 const KEYRING_FILE: &str = "keyring";
+/// The first byte of a key of the type aes256k.
+const NEW_KEY_TYPE: u8 = 2;
 /// Ten years. Ceph's own hour would let a host that was frozen for longer write again.
 pub(super) const FENCE_SECONDS: &str = "315360000";
 /// With its defaults, Ceph needs about 25 s to go on without a dead disk.
@@ -50,15 +52,25 @@ impl Ceph {
         let host = HEXLOWER.encode(&files::random()?);
         let mut ceph = Self { folder: folder.to_owned(), access: access.clone(), fsid: String::new(), host };
         ceph.save(key)?;
-        let refused = |problem| {
-            let CephPool { monitors, pool, user } = access;
-            invalid(format!(
-                "client.{user} cannot use the pool {pool} at {monitors}; check name, key and network: {problem}"
-            ))
-        };
-        ceph.rados(&["setomapval", "palisade-probe-0", "written", "1"]).map_err(refused)?;
-        ceph.fsid = ceph.call("ceph", &["fsid"]).map_err(refused)?.trim().to_owned();
+        // Elsewhere Ceph's own log is silenced, since it would bury the programs' errors.
+        let written = ceph.rados(&["setomapval", "palisade-probe-0", "written", "1", "--err-to-stderr=true"]);
+        let fsid = written.and_then(|_| ceph.call("ceph", &["fsid"]));
+        ceph.fsid = fsid.map_err(|problem| ceph.refusal(key, "", problem))?.trim().to_owned();
         Ok(ceph)
+    }
+
+    /// Says why a first use of the pool, or of this part of it, has failed.
+    pub(super) fn refusal(&self, key: &Password, part: &str, problem: Problem) -> Problem {
+        let CephPool { monitors, pool, user } = &self.access;
+        let kind = BASE64.decode(key.0.as_bytes()).ok().and_then(|bytes| bytes.first().copied());
+        let advice = match kind {
+            Some(NEW_KEY_TYPE) => {
+                "its key has the type aes256k, which clients before 19.2.6 and kernels before 7.0 do not know; \
+                 give it a key of the type aes"
+            }
+            _ => "check name, key and network",
+        };
+        invalid(format!("client.{user} cannot use {part}the pool {pool} at {monitors}; {advice}: {problem}"))
     }
 
     pub(super) fn save(&self, key: &Password) -> Result<(), Problem> {

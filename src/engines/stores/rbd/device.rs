@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex};
 use std::time::Duration;
 
 use log_format::event::{MissingPrerequisite, Problem};
@@ -15,9 +15,11 @@ use crate::files;
 use crate::problem::IoContext;
 use crate::process::{Process, wait_for};
 use crate::program::{self, command, first_missing_program};
+use crate::records::held;
 
 const DAEMON: &str = "qemu-storage-daemon";
 const KERNEL_DEVICES: &str = "/sys/bus/rbd/devices";
+const TRIAL_BYTES: u64 = 4 << 20;
 /// How long the daemon gets to give the image's lock back.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// With `notreelog`, the sync of one file keeps what any file has written to the image. MariaDB now
@@ -40,6 +42,26 @@ pub(in crate::stores) fn lack() -> Option<MissingPrerequisite> {
     let for_fuse = || first_missing_program(&[(DAEMON, "qemu-system-common qemu-utils qemu-block-extra")]);
     first_missing_program(&[("rbd", "ceph-common"), ("mkfs.btrfs", "btrfs-progs")])
         .or_else(|| for_fuse().filter(|_| !*HAS_KERNEL_RBD))
+}
+
+/// Maps a small image as for a server, and reads it. The kernel's client may fail where Ceph's
+/// programs work.
+pub(super) fn try_image(ceph: &Ceph) -> Result<(), Problem> {
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _alone = held(&ONE_AT_A_TIME);
+    let device =
+        Device { ceph, image: format!("palisade-trial-{}", ceph.host), folder: ceph.folder.join("trial") };
+    let remove = || {
+        device.unmap(QUIT_TIMEOUT)?;
+        ceph.remove(&device.image).and_then(|()| files::remove(&device.folder))
+    };
+    // A service that was killed may have left one.
+    remove().and_then(|()| files::make_folder(&device.folder))?;
+    let read = ceph.create(&device.image, TRIAL_BYTES).and_then(|()| device.map()).and_then(|source| {
+        File::open(source).and_then(|file| file.read_exact_at(&mut [0; 512], 0)).doing("read an image")
+    });
+    let removed = remove();
+    read.and(removed)
 }
 
 pub(super) struct Device<'a> {

@@ -7,7 +7,7 @@ use engine_protocol::PoolFault;
 use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 use serde_json::Value;
 
-use super::{SharedPool, claims};
+use super::{SharedPool, claims, device};
 use crate::records::held;
 use crate::stores::Capacity;
 
@@ -28,11 +28,12 @@ const NO_CLIENT: &str = "127.0.0.1:1/1";
 
 #[derive(Default)]
 pub(super) struct Health {
-    pub(super) fault: Option<PoolFault>,
+    /// Whether Ceph has not taken this host's last probe.
+    pub(super) is_refusing: bool,
     room: Option<(Instant, Option<Capacity>)>,
     probe: u8,
-    /// The busy devices, each with its count of completed writes, and since when that stands.
-    waiting: BTreeMap<String, (String, Instant)>,
+    /// The busy devices, each with its count of completed requests, and since when that stands.
+    waiting: BTreeMap<String, (u64, Instant)>,
 }
 
 impl SharedPool {
@@ -47,14 +48,16 @@ impl SharedPool {
         self.ceph.call_within(STALL, "rados", &["setomapval", &object, "written", "1"]).map(drop)
     }
 
-    /// Looks for a fault. It touches no file system in an image.
+    /// Looks for a fault. It touches no file system in an image. One device that seems stuck raises
+    /// the alert, and forbids nothing.
     pub(crate) fn check(&self) -> Option<PoolFault> {
-        let fault = (self.has_stuck_device() || self.probe().is_err())
+        let is_refusing = self.probe().is_err();
+        let fault = (self.has_stuck_device() || is_refusing)
             .then(|| if self.is_full() { PoolFault::CephFull } else { PoolFault::CephStalled });
         let is_room_due = {
             let mut health = held(&self.health);
-            (health.fault, health.probe) =
-                (fault, (health.probe + u8::from(fault.is_none())) % PROBE_OBJECTS);
+            (health.is_refusing, health.probe) =
+                (is_refusing, (health.probe + u8::from(!is_refusing)) % PROBE_OBJECTS);
             health.room.is_none_or(|(at, _)| ROOM_INTERVAL < at.elapsed())
         };
         if is_room_due && fault != Some(PoolFault::CephStalled) {
@@ -70,10 +73,10 @@ impl SharedPool {
         let waiting = BTreeMap::from_iter(self.open_servers().into_iter().filter_map(|vps| {
             let name = self.device(vps).mounted()?.device.strip_prefix("/dev/")?.to_owned();
             let counts = std::fs::read_to_string(format!("/sys/block/{name}/stat")).ok()?;
-            let (written, in_flight) = (counts.split_whitespace().nth(4)?, counts.split_whitespace().nth(8)?);
+            let (completed, is_busy) = requests_in(&counts)?;
             let since =
-                before.get(&name).filter(|own| own.0 == written).map_or_else(Instant::now, |own| own.1);
-            (in_flight != "0").then(|| (name, (written.to_owned(), since)))
+                before.get(&name).filter(|own| own.0 == completed).map_or_else(Instant::now, |own| own.1);
+            is_busy.then_some((name, (completed, since)))
         }));
         let is_stuck = waiting.values().any(|(_, since)| STALL < since.elapsed());
         held(&self.health).waiting = waiting;
@@ -126,6 +129,12 @@ impl SharedPool {
             r#"mon 'profile rbd, allow command "osd blocklist", allow command "config get"' osd 'profile rbd pool={pool}'"#
         );
         let set_caps = format!("ceph auth caps client.{user} {caps}");
+        if let Err(problem) = device::try_image(&self.ceph) {
+            add(
+                &format!("this host cannot use an image, so no server would start: {problem}"),
+                "journalctl --dmesg",
+            );
+        }
         if ask(&["osd", "blocklist", "add", NO_CLIENT, "1"])?.is_none() {
             add("the key cannot fence, so no server would fail over", &set_caps);
         } else if ask(&["osd", "blocklist", "rm", NO_CLIENT])?.is_none() {
@@ -155,5 +164,23 @@ impl SharedPool {
             add("Ceph acknowledges a write that is on one disk only", &remedy);
         }
         Ok(found)
+    }
+}
+
+/// Reads the file `stat` of a block device: its completed reads, writes, discards and flushes, and
+/// whether any request is in flight.
+fn requests_in(stat: &str) -> Option<(u64, bool)> {
+    let figure = |place| stat.split_whitespace().nth(place)?.parse::<u64>().ok();
+    Some(([0, 4, 11, 15].into_iter().filter_map(figure).sum(), 0 < figure(8)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_device_that_only_reads_makes_progress() {
+        let after = |reads| requests_in(&format!("{reads} 0 800 9 5 0 40 2 1 11 11 0 0 0 0 3 1"));
+        assert_eq!([after(100), after(101)], [Some((108, true)), Some((109, true))]);
     }
 }
