@@ -3,8 +3,8 @@
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Alert, AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, JobKind, MailEvent, Privilege,
-    Selection, Subject, Topic,
+    Alert, AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, JobKind, MailEvent, PoolChange,
+    Privilege, Selection, Subject, Topic,
 };
 use log_format::ids::{JobId, VpsId};
 use log_format::time::Timestamp;
@@ -168,7 +168,12 @@ impl Viewer<'_> {
             E::JobStarted(started) => {
                 started.subject.iter().all(subject)
                     && !matches!(&started.work, JobKind::AddImage { offer, .. } if !offered(offer))
-                    && !matches!(started.work, JobKind::AdoptPool(_) | JobKind::Tidy(_))
+                    && !matches!(
+                        started.work,
+                        JobKind::AdoptPool(_)
+                            | JobKind::Tidy(_)
+                            | JobKind::ChangePool(PoolChange::Replace { .. })
+                    )
             }
             E::JobEnded(ended) => ended.subject.iter().all(subject),
             E::JobPlanned(event) => job(event.job),

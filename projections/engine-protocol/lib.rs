@@ -53,8 +53,8 @@ pub use self::sentences::{FailureSentence, FallbackSentence, LackSentence, Recog
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::shared::{Attachment, Inheritance, SharedRequest, image_pool};
 pub use self::vitals::{
-    Ask, Connection, Ending, EndingCause, Fill, Gauges, Pause, PoolFault, PoolVitals, Question, Reply,
-    ServerVitals, SnapshotTrouble, Vitals,
+    Ask, Connection, DamagedFile, Ending, EndingCause, Fill, Gauges, MISSING_DISK, POOL_LABEL, Pause,
+    PoolFault, PoolFlaw, PoolVitals, Question, Reply, ServerVitals, SnapshotTrouble, Vitals,
 };
 pub use self::wake::{DeadConnection, HiddenResets};
 
@@ -297,7 +297,7 @@ pub enum EngineRequest {
         /// Where the pool keeps its data: the default folder, a loop file, or an existing place.
         site: PoolSite,
     },
-    /// Grows or removes the pool with this name, and answers with the new
+    /// Grows, repairs or removes the pool with this name, and answers with the new
     /// [`EngineResponse::Survey`]. A pool that holds a volume or a snapshot is not removed.
     ChangePool(String, PoolChange),
     /// Asks for the host's memory, pools and MAC addresses, with those of these gateways. Answered

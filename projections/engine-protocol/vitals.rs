@@ -147,6 +147,49 @@ pub struct PoolVitals {
     /// Whether one of its disks is missing or has had errors; `None` if that is not known.
     #[serde(default)]
     pub has_failing_disk: Option<bool>,
+    /// What is wrong with its disks. They are known if the member above is. 0.2.0 names none.
+    #[serde(default)]
+    pub flaws: Vec<PoolFlaw>,
+}
+
+impl PoolVitals {
+    /// Without `flaws`, nothing is known of the disks.
+    pub fn new(pool: String, fault: Option<PoolFault>, flaws: Option<Vec<PoolFlaw>>) -> Self {
+        let is_disk = |flaw: &PoolFlaw| matches!(flaw, PoolFlaw::FailingDisk(_));
+        let has_failing_disk = flaws.as_ref().map(|all| all.iter().any(is_disk));
+        Self { pool, fault, has_failing_disk, flaws: flaws.unwrap_or_default() }
+    }
+}
+
+/// The word by which a person names a disk that is missing.
+pub const MISSING_DISK: &str = "missing";
+/// The label of a btrfs that `palisade setup` has made.
+pub const POOL_LABEL: &str = "palisade";
+
+/// Why a pool that works may lose data, or stop.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PoolFlaw {
+    /// This disk has errors; `None`: a disk is missing.
+    FailingDisk(Option<String>),
+    /// A part of a mirror has one good copy only.
+    Unmirrored,
+    /// Metadata runs out of room, although the pool has free space.
+    LacksMetadata,
+    /// The last scrub has met blocks without a good copy, which these files use.
+    Damaged(Vec<DamagedFile>),
+    /// The scrub that was due has failed, for this reason.
+    Unscrubbed(String),
+}
+
+/// A file that cannot be read.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DamagedFile {
+    /// The virtual server that it belongs to.
+    pub vps: VpsId,
+    /// Its path there, which the guest has chosen.
+    pub path: String,
+    /// Whether it is in the server's newest snapshot here, and not in its volume.
+    pub is_copy: bool,
 }
 
 /// Why a pool cannot be used.

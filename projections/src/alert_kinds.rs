@@ -57,6 +57,7 @@ kinds! {
     ServerStranded = "server-stranded", Critical, Some(0), "Server Without a Host";
     PoolGone = "pool-gone", Critical, Some(2), "Pool Gone";
     PoolReadOnly = "pool-read-only", Critical, Some(2), "Pool Read-Only";
+    PoolDamaged = "pool-damaged", Critical, Some(0), "Data in a Pool Damaged";
     CephDown = "ceph-down", Critical, Some(2), "Ceph Takes No Writes";
     HostDiskFull = "host-disk-full", Critical, Some(2), "Disk of a Host Full";
     ServerOffNetwork = "server-off-network", Critical, Some(10), "Server Off the Network";
@@ -86,6 +87,9 @@ kinds! {
     AudioOffice = "audio-office", Warning, Some(0), "Bad Sound From an Office";
     PhonesNotBack = "phones-not-back", Warning, Some(0), "Phones Not Back";
     PoolDiskFailing = "pool-disk-failing", Warning, Some(0), "Disk of a Pool Failing";
+    PoolUnmirrored = "pool-unmirrored", Warning, Some(0), "Data on One Disk Only";
+    PoolMetadataFull = "pool-metadata-full", Warning, Some(0), "Pool Lacks Room for Metadata";
+    PoolUnscrubbed = "pool-unscrubbed", Warning, Some(0), "Scrub of a Pool Failed";
     PoolNearlyFull = "pool-nearly-full", Warning, Some(0), "Pool Nearly Full";
     HostDiskNearlyFull = "host-disk-nearly-full", Warning, Some(30), "Disk of a Host Nearly Full";
     ServerDiskNearlyFull = "server-disk-nearly-full", Warning, Some(30), "Disk of a Server Nearly Full";

@@ -12,6 +12,7 @@ mod certificates;
 mod cluster;
 mod copies;
 mod direct;
+mod disks;
 mod failover;
 mod faults;
 mod fencing;

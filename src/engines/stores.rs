@@ -11,6 +11,7 @@
 mod btrfs;
 mod contents;
 mod copy;
+mod disks;
 mod inbox;
 mod locks;
 pub(crate) mod manifests;
@@ -38,9 +39,9 @@ pub(crate) use btrfs::{has_subvolumes, is_on_btrfs};
 pub use contents::Content;
 pub(crate) use copy::copy_snapshot;
 pub use inbox::Inbox;
-pub use pools::Pools;
 pub(crate) use pools::folder_flaw;
 pub(crate) use pools::shared::parts_of;
+pub use pools::{Chore, Pools};
 pub use qcow2::extents::Extent;
 pub(crate) use qcow2::stream::copy as copy_with_holes;
 pub(crate) use qcow2::{bitmap_name, data_bytes, extents, flatten, layers};

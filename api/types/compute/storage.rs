@@ -122,6 +122,28 @@ pub struct PostPool {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
+pub struct PostPoolScrub {
+    /// The pool's host, by name or id. Defaults to the host that handles the request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostPoolReplace {
+    /// The pool's host, by name or id. Defaults to the host that handles the request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// The disk that goes, such as `/dev/sdb`, or `missing`.
+    pub old_disk: String,
+    /// An empty disk that is at least as large, such as `/dev/sdc`.
+    pub new_disk: String,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
 pub struct PatchPool {
     /// The pool's host, by name or id. Defaults to the host that handles the request.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -198,6 +198,8 @@ words! {
         Import = "import",
         AdoptPool = "adopt_pool",
         TidyRepository = "tidy_repository",
+        ScrubPool = "scrub_pool",
+        ReplaceDisk = "replace_disk",
         SiteFailback = "site_failback",
     }
 }

@@ -129,12 +129,21 @@ pub enum JobKind {
 }
 
 /// What happens to a pool that exists.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PoolChange {
     /// The pool's loop file grows to this size, in bytes.
     Grow(u64),
     /// The pool, which holds nothing, is removed.
     Remove,
+    /// All that the pool holds is read, and repaired from good copies.
+    Scrub,
+    /// One of the pool's disks is replaced.
+    Replace {
+        /// The disk that goes, or `missing`.
+        old: String,
+        /// The path of an empty disk.
+        new: String,
+    },
 }
 
 impl JobKind {
@@ -161,6 +170,8 @@ impl JobKind {
             Self::Tidy(_) => "tidy_repository",
             Self::ChangePool(PoolChange::Grow(_)) => "grow_pool",
             Self::ChangePool(PoolChange::Remove) => "remove_pool",
+            Self::ChangePool(PoolChange::Scrub) => "scrub_pool",
+            Self::ChangePool(PoolChange::Replace { .. }) => "replace_disk",
         }
     }
 
@@ -218,6 +229,10 @@ impl JobStarted {
         }
         if let JobKind::ChangePool(PoolChange::Grow(bytes)) = work {
             out.word("bytes", bytes);
+        }
+        if let JobKind::ChangePool(PoolChange::Replace { old, new }) = work {
+            out.string("old", old);
+            out.string("new", new);
         }
         if let JobKind::Stop { grace_seconds } = work {
             out.word("grace_seconds", grace_seconds);

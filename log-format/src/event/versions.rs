@@ -4,8 +4,8 @@
 use super::spec_v1::SchemaOne;
 use super::{
     Abuse, AttackEvent, ComputeEvent, DenylistEvent, Destination, Event, GuestAccess, HostEvent, HostRole,
-    JobKind, Kind, LeftoverKind, MailEvent, MembershipEvent, NoteKind, Output, PoolSite, SnapshotPurpose,
-    Source, Step, StoreKind, Topic, VpsSpec,
+    JobKind, Kind, LeftoverKind, MailEvent, MembershipEvent, NoteKind, Output, PoolChange, PoolSite,
+    SnapshotPurpose, Source, Step, StoreKind, Topic, VpsSpec,
 };
 use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
@@ -301,7 +301,8 @@ impl JobKind {
             | Self::Snapshot { .. }
             | Self::Rollback { .. }
             | Self::Restart => Some(Level::new(8)),
-            Self::ChangePool(_) => Some(Level::new(9)),
+            Self::ChangePool(PoolChange::Grow(_) | PoolChange::Remove) => Some(Level::new(9)),
+            Self::ChangePool(PoolChange::Scrub | PoolChange::Replace { .. }) => Some(Level::new(17)),
             Self::Stop { .. } => Some(Level::new(11)),
             Self::Import | Self::AdoptPool(_) | Self::Tidy(_) => Some(Level::new(12)),
         }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::phones::{self, PhoneFacts, System};
 use super::tracker::AT_LIMIT_PERCENT;
-use super::{About, AlertKind, Findings, audio, keeper, with_servers};
+use super::{About, AlertKind, Findings, audio, disks, keeper, with_servers};
 use crate::cluster_view::ClusterView;
 use crate::decide::{Compute, Vps, VpsState};
 use crate::read::Hosting;
@@ -142,13 +142,10 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
     let (this, mut findings) = (cluster.this, Findings::default());
     findings.found.extend(failing_tasks(cluster, &facts.tasks));
     audio::of_uplink(&About::host(this, &shown.host_name(this)), &facts.uplink_audio, &mut findings);
-    for PoolVitals { pool, fault, has_failing_disk } in facts.pools.iter().flatten() {
-        let place = PoolRef { host: this, pool: pool.clone() };
-        findings.found.extend(fault.map(|fault| of_pool(shown, &place, fault)));
-        findings.found.extend((*has_failing_disk == Some(true)).then(|| of_disk(shown, &place)));
-        if has_failing_disk.is_none() {
-            findings.undecided.insert(About::pool(this, pool).id(AlertKind::PoolDiskFailing));
-        }
+    for vitals in facts.pools.iter().flatten() {
+        let place = PoolRef { host: this, pool: vitals.pool.clone() };
+        findings.found.extend(vitals.fault.map(|fault| of_pool(shown, &place, fault)));
+        disks::find(shown, &place, vitals, &mut findings);
     }
     for server in &facts.servers {
         let Some(vps) = shown.compute.vps(server.id) else { continue };
@@ -233,12 +230,6 @@ fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
     let text = format!("{}: the pool {} {trouble}", shown.host_name(place.host), place.pool);
     let servers = shown.compute.servers().filter(|vps| vps.is_on && vps.place == *place);
     with_servers(About::pool(place.host, &place.pool).alert(kind, &text, remedy), servers)
-}
-
-fn of_disk(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef) -> Alert {
-    let text = format!("{}: a disk of the pool {pool} is missing or has errors", shown.host_name(*host));
-    let remedy = "`btrfs device stats` or `zpool status` there names it; replace it before another one fails";
-    About::pool(*host, pool).alert(AlertKind::PoolDiskFailing, &text, remedy)
 }
 
 fn of_server(

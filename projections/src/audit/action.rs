@@ -288,6 +288,8 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
             JobKind::MakePool { .. } => "pool.add",
             JobKind::ChangePool(PoolChange::Grow(_)) => "pool.grow",
             JobKind::ChangePool(PoolChange::Remove) => "pool.remove",
+            JobKind::ChangePool(PoolChange::Scrub) => "pool.scrub",
+            JobKind::ChangePool(PoolChange::Replace { .. }) => "pool.replace-disk",
             JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } => "vps.add",
             JobKind::Delete => "vps.delete",
             JobKind::Copy { .. } => "vps.copy",

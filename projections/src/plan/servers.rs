@@ -413,7 +413,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             EngineRequest::MakePool { name: job.at.pool.clone(), kind: *kind, site: site.clone() }
         }
         (Step::ChangePool, JobKind::ChangePool(change)) => {
-            EngineRequest::ChangePool(job.at.pool.clone(), *change)
+            EngineRequest::ChangePool(job.at.pool.clone(), change.clone())
         }
         (Step::Snapshot, JobKind::Copy { .. }) => {
             let probe =

@@ -609,6 +609,15 @@ fn describe_job_start(
             format!("grow the pool {name} on {} to {}", host(at.host), bytes_in_words(*bytes))
         }
         JobKind::ChangePool(PoolChange::Remove) => format!("remove the pool {name} on {}", host(at.host)),
+        JobKind::ChangePool(PoolChange::Scrub) => format!("scrub the pool {name} on {}", host(at.host)),
+        JobKind::ChangePool(PoolChange::Replace { old, new }) => {
+            format!(
+                "replace the disk {} of the pool {name} on {} with {}",
+                named(old),
+                host(at.host),
+                named(new)
+            )
+        }
         JobKind::Create { .. } => format!("create {name}"),
         JobKind::Clone { .. } => format!("make the clone {name}"),
         JobKind::Restore { .. } => format!("restore {name}"),

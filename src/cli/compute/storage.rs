@@ -9,7 +9,8 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use api_types::cluster::HostName;
 use api_types::compute::{
-    HostStorage, PatchPool, Pool, PoolKind, PostPool, Template, TemplateList, VpsTaskStarted,
+    HostStorage, PatchPool, Pool, PoolKind, PostPool, PostPoolReplace, PostPoolScrub, Template, TemplateList,
+    VpsTaskStarted,
 };
 use clap::{Args, Subcommand};
 use config::Config;
@@ -34,6 +35,8 @@ use crate::{Failure, Format, Host, block_on, output};
 const ENGINE_UNIT_AND_DIRECTORY: (&str, &str) = ("palisade-engines.service", "/var/lib/palisade-engines");
 /// How many times, and at what interval, a newly started engine service is polled.
 const STARTUP_POLL_COUNT_AND_INTERVAL: (u32, Duration) = (150, Duration::from_millis(200));
+/// For the commands that take a moment, and have no `--no-wait`.
+const WAIT: Wait = Wait { no_wait: false };
 
 /// A storage pool together with its host: one row of `palisade storage list`.
 #[derive(Serialize, Deserialize)]
@@ -100,6 +103,29 @@ pub enum Command {
         #[arg(long, value_name = "SIZE", value_parser = parse_size)]
         to: u64,
     },
+    /// Read all of a pool and repair it from good copies, while its servers run
+    ///
+    /// It also mirrors what lies on one disk only, and makes room for metadata. A pool that Palisade
+    /// has made gets this each month by itself.
+    Scrub {
+        #[command(flatten)]
+        pool: PoolArguments,
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Replace a disk of a pool with an empty one, while its servers run
+    Replace {
+        #[command(flatten)]
+        pool: PoolArguments,
+        /// The disk that goes, such as /dev/sdb, or `missing`
+        #[arg(value_name = "OLD-DISK")]
+        old: String,
+        /// An empty disk that is at least as large, such as /dev/sdc
+        #[arg(value_name = "NEW-DISK")]
+        new: String,
+        #[command(flatten)]
+        wait: Wait,
+    },
     /// Remove a pool that holds no server, snapshot, backup or image
     Remove(PoolArguments),
 }
@@ -155,12 +181,22 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Grow { pool: PoolArguments { pool, on, host }, to } => {
             let form = PatchPool { host: on.clone(), loop_bytes: *to };
             let started = send(host, "PATCH", &resource_path("storage/pools", pool), &form)?;
-            wait_and_print(host, &started, &format!("grew the pool {pool} to {}", bytes_in_words(*to)))
+            wait_and_print(&WAIT, host, &started, &format!("grew the pool {pool} to {}", bytes_in_words(*to)))
+        }
+        Command::Scrub { pool: PoolArguments { pool, on, host }, wait } => {
+            let path = resource_path("storage/pools", pool) + "/scrub";
+            let started = send(host, "POST", &path, &PostPoolScrub { host: on.clone() })?;
+            wait_and_print(wait, host, &started, &format!("scrubbed the pool {pool}"))
+        }
+        Command::Replace { pool: PoolArguments { pool, on, host }, old, new, wait } => {
+            let form = PostPoolReplace { host: on.clone(), old_disk: old.clone(), new_disk: new.clone() };
+            let started = send(host, "POST", &(resource_path("storage/pools", pool) + "/replace"), &form)?;
+            wait_and_print(wait, host, &started, &format!("put {new} into the pool {pool}"))
         }
         Command::Remove(PoolArguments { pool, on, host }) => {
             let query = on.as_ref().map(|name| format!("?host={}", escaped(name))).unwrap_or_default();
             let started = send_empty(host, "DELETE", &(resource_path("storage/pools", pool) + &query))?;
-            wait_and_print(host, &started, &format!("removed the pool {pool}"))
+            wait_and_print(&WAIT, host, &started, &format!("removed the pool {pool}"))
         }
         Command::List(List { format, host }) => {
             let hosts: Vec<HostWithPools> = get_items(host, "/storage")?;
@@ -199,8 +235,8 @@ fn list_templates(List { format, host }: &List) -> Result<(), Failure> {
 }
 
 /// Waits for a task on a pool, and prints what it has `done` on which host.
-fn wait_and_print(host: &Host, started: &VpsTaskStarted, done: &str) -> Result<(), Failure> {
-    let task = Wait { no_wait: false }.wait_for_task(host, started)?;
+fn wait_and_print(wait: &Wait, host: &Host, started: &VpsTaskStarted, done: &str) -> Result<(), Failure> {
+    let task = wait.wait_for_task(host, started)?;
     task.iter().for_each(|task| println!("{done} on {}", plain(&task.host.name)));
     Ok(())
 }
@@ -233,9 +269,7 @@ fn init(Init { loop_bytes, path, kind, name, ceph, on, host }: &Init) -> Result<
         host: on.clone(),
         ..ceph.form()?
     };
-    let Some(task) =
-        Wait { no_wait: false }.wait_for_task(host, &send(host, "POST", "/storage/pools", &form)?)?
-    else {
+    let Some(task) = WAIT.wait_for_task(host, &send(host, "POST", "/storage/pools", &form)?)? else {
         return Ok(());
     };
     println!("made the pool {} on {}", plain(&task.pool), plain(&task.host.name));

@@ -43,7 +43,18 @@ impl Service {
                 if self.pools.get(name).is_ok() {
                     self.evict_cached_images(name, 0);
                 }
+                self.pools.end_chore();
                 self.pools.remove(name)
+            }
+            PoolChange::Scrub => {
+                let ended = self.pools.scrub(name, context);
+                self.check_disks_soon(name);
+                ended
+            }
+            PoolChange::Replace { old, new } => {
+                let ended = self.pools.replace_disk(name, (&old, &new), context);
+                self.check_disks_soon(name);
+                ended
             }
         }
     }

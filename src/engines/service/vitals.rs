@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{Pause, PoolFault, PoolVitals, SnapshotTrouble, Vitals};
+use engine_protocol::{Pause, PoolFault, PoolFlaw, PoolVitals, SnapshotTrouble, Vitals};
 use log_format::event::{ProblemCode, StoreKind};
 use log_format::ids::VpsId;
 
@@ -35,7 +35,7 @@ pub(super) struct PoolChecks(Mutex<BTreeMap<String, PoolCheck>>);
 struct PoolCheck {
     fault: Option<PoolFault>,
     next: Option<Instant>,
-    has_failing_disk: Option<bool>,
+    flaws: Option<Vec<PoolFlaw>>,
     next_for_disks: Option<Instant>,
     is_running: bool,
 }
@@ -50,10 +50,9 @@ impl Service {
                 .or((own.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(Pause::Other));
         }
         let checks = held(&self.pool_checks.0);
-        let vitals = |(pool, _)| PoolVitals {
-            fault: checks.get(&pool).and_then(|check| check.fault),
-            has_failing_disk: checks.get(&pool).and_then(|check| check.has_failing_disk),
-            pool,
+        let vitals = |(pool, _)| {
+            let check = checks.get(&pool);
+            PoolVitals::new(pool, check.and_then(|own| own.fault), check.and_then(|own| own.flaws.clone()))
         };
         Vitals { servers, pools: pools.into_iter().map(vitals).collect() }
     }
@@ -134,16 +133,32 @@ impl Service {
         }
     }
 
+    /// Has the disks of a pool checked at once, after work on them.
+    pub(super) fn check_disks_soon(&self, pool: &str) {
+        if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
+            (check.next, check.next_for_disks) = (None, None);
+        }
+    }
+
     fn check_pool(&self, pool: &str, with_disks: bool) {
         let found = self.pools.fault(pool);
         if found == Ok(None) {
             self.resume_machines(pool);
         }
-        let disks = (with_disks && found == Ok(None)).then(|| self.pools.has_failing_disk(pool));
+        if with_disks && found == Ok(Some(PoolFault::Gone)) {
+            self.pools.mount_degraded(pool);
+        }
+        let disks = (with_disks && found == Ok(None)).then(|| self.pools.examine(pool).unzip());
+        let chore = disks.as_ref().and_then(|(_, chore)| chore.flatten());
         if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
-            check.has_failing_disk = disks.unwrap_or(check.has_failing_disk);
+            check.flaws = disks.map_or(check.flaws.take(), |(flaws, _)| flaws);
             // A check that has failed says nothing new.
             (check.fault, check.is_running) = (found.unwrap_or(check.fault), false);
+        }
+        if let Some(chore) = chore.filter(|_| self.shutdown.allow_start().is_ok())
+            && self.pools.do_chore(pool, chore)
+        {
+            self.check_disks_soon(pool);
         }
     }
 

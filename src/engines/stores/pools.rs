@@ -1,6 +1,8 @@
 //! The pools of this host. They are listed in `pools.json`, and each has a folder in `pools`.
 
 mod adoption;
+mod care;
+mod damage;
 mod faults;
 mod growth;
 mod removal;
@@ -16,6 +18,8 @@ use log_format::event::{MissingPrerequisite, Pool, PoolSite, Problem, ProblemCod
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
+use self::care::Care;
+pub use self::care::Chore;
 use self::site::Site;
 pub(crate) use self::site::folder_flaw;
 use super::{SharedPool, VolumeStore, manifests, rbd, zfs};
@@ -52,6 +56,7 @@ pub struct Pools {
     shared: Mutex<BTreeMap<String, Arc<SharedPool>>>,
     /// Held while a pool is made, opened, grown or removed.
     changing: Mutex<()>,
+    care: Care,
 }
 
 impl Pools {
@@ -66,12 +71,14 @@ impl Pools {
                 .map_err(failed("read pools.json"))?,
         };
         let pools = Self {
+            care: Care::open(&folder),
             folder,
             records: Mutex::new(records),
             opened: Mutex::default(),
             shared: Mutex::default(),
             changing: Mutex::default(),
         };
+        pools.kinds().iter().for_each(|(name, _)| pools.mount_degraded(name));
         pools.finish_removals();
         pools.sweep();
         Ok(pools)

@@ -28,11 +28,11 @@ use log_format::ids::{PointId, VpsId};
 use log_format::time::Timestamp;
 
 pub(super) use self::adoption::{import, move_mount_points};
-pub(super) use self::call::call;
 use self::call::zfs;
+pub(super) use self::call::{call, call_on};
 pub(super) use self::contents::names_below;
 use self::family::{PROPERTIES, ROLE, Role, ServerDatasets, ZfsSnapshot, dropped_label};
-pub(super) use self::pool::{add_file, destroy, fault, is_degraded, lack, make, remedy, tune_zpool};
+pub(super) use self::pool::{add_file, destroy, fault, lack, make, remedy, tune_zpool};
 use super::locks::Locks;
 use super::tree::{bad_stream, no_snapshot, no_volume, volume_exists_error};
 use super::{

@@ -6,7 +6,7 @@ use api_types::compute::{
     VpsName, VpsStop, VpsTask, VpsTaskStarted, WaitCode,
 };
 use engine_protocol::{ECHO_NUMBER, FallbackSentence, SipAccount};
-use log_format::event::{self, JobKind, JobOutcome, Limiter, Output, Rate, Step};
+use log_format::event::{self, JobKind, JobOutcome, Limiter, Output, PoolChange, Rate, Step};
 use projections::decide::{Job, SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 use projections::read::actor_name;
 
@@ -183,6 +183,7 @@ fn can_cancel(job: &Job) -> bool {
         && job.step() != Some(Step::CheckArrival)
         && !job.is_replacing_volume()
         && (job.awaits_idle()
+            || job.work == JobKind::ChangePool(PoolChange::Scrub)
             || !matches!(
                 job.work,
                 JobKind::Delete

@@ -113,6 +113,8 @@ pub(super) const REQUESTS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<compute::PostVpsRollback>,
     SchemaGenerator::subschema_for::<compute::PostPool>,
     SchemaGenerator::subschema_for::<compute::PatchPool>,
+    SchemaGenerator::subschema_for::<compute::PostPoolScrub>,
+    SchemaGenerator::subschema_for::<compute::PostPoolReplace>,
     SchemaGenerator::subschema_for::<compute::PostVpsMove>,
     SchemaGenerator::subschema_for::<compute::PostVpsTakeover>,
     SchemaGenerator::subschema_for::<compute::PostVpsTarget>,

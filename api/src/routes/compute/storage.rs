@@ -1,7 +1,7 @@
-//! Routes that list the hosts' capabilities, pools and server templates, and make, grow and
-//! remove a pool.
+//! Routes that list the hosts' capabilities, pools and server templates, and make, grow,
+//! repair and remove a pool.
 
-use api_types::compute::{PatchPool, PostPool};
+use api_types::compute::{PatchPool, PostPool, PostPoolReplace, PostPoolScrub};
 use engine_protocol::read_ceph_files;
 use futures_util::future::join_all;
 use log_format::event::{PoolChange, PoolRef, PoolSite, Privilege, StoreKind};
@@ -25,6 +25,9 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/storage/pools", |call| Box::pin(make_pool(call))).may(Privilege::StorageEdit),
     Route::patch("/storage/pools/{name}", |call| Box::pin(grow_pool(call))).may(Privilege::StorageEdit),
     Route::delete("/storage/pools/{name}", |call| Box::pin(remove_pool(call))).may(Privilege::StorageEdit),
+    Route::post("/storage/pools/{name}/scrub", |call| Box::pin(scrub_pool(call))).may(Privilege::StorageEdit),
+    Route::post("/storage/pools/{name}/replace", |call| Box::pin(replace_disk(call)))
+        .may(Privilege::StorageEdit),
     Route::get("/templates", |call| Box::pin(list_templates(call))).may(Privilege::VpsRead),
 ];
 
@@ -95,6 +98,16 @@ async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
 async fn grow_pool(mut call: Call) -> Result<Response, ApiError> {
     let PatchPool { host, loop_bytes } = call.json().await?;
     change_pool(call, host, PoolChange::Grow(loop_bytes)).await
+}
+
+async fn scrub_pool(mut call: Call) -> Result<Response, ApiError> {
+    let PostPoolScrub { host } = call.json().await?;
+    change_pool(call, host, PoolChange::Scrub).await
+}
+
+async fn replace_disk(mut call: Call) -> Result<Response, ApiError> {
+    let PostPoolReplace { host, old_disk, new_disk } = call.json().await?;
+    change_pool(call, host, PoolChange::Replace { old: old_disk, new: new_disk }).await
 }
 
 #[derive(Deserialize)]

@@ -38,6 +38,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         batches(),
         certificates(),
         fencing(),
+        pool_care(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -807,6 +808,18 @@ fn fencing() -> Vec<Event> {
             .map(|answer| ServersAsked { host, servers: vec![VPS], answer }.into()),
     ]
     .concat()
+}
+
+fn pool_care() -> Vec<Event> {
+    let replace = PoolChange::Replace { old: "missing".to_owned(), new: "/dev/sdc".to_owned() };
+    let started = |change| JobStarted {
+        job: JOB,
+        subject: None,
+        at: place(1),
+        work: JobKind::ChangePool(change),
+        by: Actor::System,
+    };
+    vec![started(PoolChange::Scrub).into(), started(replace).into()]
 }
 
 fn repository_checks() -> [Event; 6] {

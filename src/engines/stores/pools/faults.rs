@@ -1,5 +1,4 @@
-//! Finds out whether a pool is still there, takes writes and has all its disks. It writes nothing
-//! to the pool.
+//! Finds out whether a pool is still there, and takes writes. It writes nothing to the pool.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -11,32 +10,13 @@ use log_format::event::{PoolSite, Problem, StoreKind};
 use rustix::fs::{StatVfsMountFlags, major, minor, statvfs};
 
 use super::{LOOP_FILE, Pools};
-use crate::context::CallContext;
 use crate::problem::missing;
-use crate::program::{command, run};
-use crate::stores::{btrfs, zfs};
+use crate::stores::zfs;
 
 impl Pools {
     /// The name and the kind of every pool. It waits for no disk.
     pub(crate) fn kinds(&self) -> Vec<(String, StoreKind)> {
         self.finished_records().into_iter().map(|record| (record.name, record.kind)).collect()
-    }
-
-    /// Whether btrfs or ZFS misses a disk below a pool, or has found it faulty; `None` if that
-    /// cannot be told. A pool in a file or in Ceph has no disk of its own.
-    pub fn has_failing_disk(&self, name: &str) -> Option<bool> {
-        let record = self.finished_records().into_iter().find(|record| record.name == name)?;
-        let site = self.site(&record);
-        match (&record.site, record.kind) {
-            (PoolSite::Loop(_) | PoolSite::Ceph(_), _) => Some(false),
-            (_, StoreKind::Zfs) => zfs::is_degraded(&site.dataset()).ok(),
-            _ if btrfs::is_on_btrfs(&site.home()) => {
-                let counters =
-                    run(command("btrfs").args(["device", "stats"]).arg(site.home()), &CallContext::default());
-                Some(counters.ok()?.lines().any(shows_failing_disk))
-            }
-            _ => None,
-        }
     }
 
     /// What is wrong with a pool. It fails if that cannot be told, and may wait for the disk.
@@ -62,12 +42,6 @@ impl Pools {
         // A pool that is being removed has no fault.
         Ok(fault.or(unopened).filter(|_| self.finished_records().contains(&record)))
     }
-}
-
-/// Reads a line such as `[/dev/sdb].write_io_errs 15`. A missing disk has no path. Wrong checksums
-/// do not count, since a guest can cause them with direct writes.
-fn shows_failing_disk(line: &str) -> bool {
-    line.split_once("_io_errs").is_some_and(|(disk, count)| !disk.starts_with("[/") || count.trim() != "0")
 }
 
 fn fault_of_folder(home: &Path, kind: StoreKind) -> Option<PoolFault> {

@@ -42,7 +42,11 @@ pub(in crate::stores) fn call(
 }
 
 /// Runs any program that uses this dataset.
-pub(super) fn call_on(dataset: &str, program: &str, arguments: &[&str]) -> Result<String, Problem> {
+pub(in crate::stores) fn call_on(
+    dataset: &str,
+    program: &str,
+    arguments: &[&str],
+) -> Result<String, Problem> {
     call_within(CALL_TIMEOUT, zpool_of(dataset), program, arguments, &CallContext::default())
 }
 

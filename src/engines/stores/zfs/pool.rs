@@ -83,11 +83,6 @@ pub(in crate::stores) fn fault(root: &str) -> Result<Option<PoolFault>, Problem>
     }
 }
 
-/// Whether the zpool of this dataset lacks a disk.
-pub(in crate::stores) fn is_degraded(root: &str) -> Result<bool, Problem> {
-    Ok(call_on(root, "zpool", &["list", "-H", "-o", "health", zpool_of(root)])?.trim() != "ONLINE")
-}
-
 /// The command that an administrator should run when a pool below this dataset does not open.
 pub(in crate::stores) fn remedy(dataset: &str) -> String {
     let zpool = zpool_of(dataset);

@@ -44,6 +44,7 @@ macro_rules! for_every_store_and_ceph {
 
 mod adoption;
 mod btrfs;
+mod disks;
 mod faults;
 mod host;
 mod machine;

@@ -16,18 +16,6 @@ fn existing(place: &str) -> PoolSite {
 }
 
 #[test]
-fn a_mirror_of_zfs_that_lacks_a_disk_is_noticed() {
-    isolated_with_zfs(async {
-        sh("cd /mnt; truncate -s 128M a b; zpool create -m none tank mirror /mnt/a /mnt/b");
-        let pools = Pools::open(Path::new("/mnt/service")).unwrap();
-        pools.make(POOL, StoreKind::Zfs, &existing("tank"), &CallContext::default()).unwrap();
-        assert_eq!(pools.has_failing_disk(POOL), Some(false));
-        sh("zpool offline tank /mnt/b");
-        assert_eq!(pools.has_failing_disk(POOL), Some(true));
-    });
-}
-
-#[test]
 fn a_pool_is_refused_where_it_could_do_harm() {
     isolated_with_zfs(async {
         sh("cd /mnt; mkdir -p good full/a open theirs/a /run/empty; chmod 777 open; chown 1000 theirs; ln -s good link

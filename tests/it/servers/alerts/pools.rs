@@ -64,10 +64,10 @@ fn a_failed_disk_of_a_mirror_is_told_of_until_it_is_replaced() {
         second.trim()
     ));
     assert!(site.tells_of(&failing)["text"].as_str().unwrap().contains("a disk of the pool mirror"));
-    in_service(
-        "cd /mnt; c=$(losetup -f --show c); btrfs replace start -B -r 2 $c mirror; losetup -d $c
-         btrfs device stats --reset mirror",
-    );
+    let third = in_service("losetup -f --show /mnt/c");
+    site.run(&format!("storage replace mirror {} {}", second.trim(), third.trim()));
+    in_service(&format!("losetup -d {third}"));
+    site.run("storage scrub mirror");
     site.ends(&failing);
     // The kernel remembers the devices of a mirror, and could take another test's disk for one.
     in_service(

@@ -32,6 +32,7 @@
   let adding = $state(false);
   let adopting = $state(false);
   let growing = $state.raw<Pool | null>(null);
+  let repairing = $state.raw<Pool | null>(null);
   $effect(() => (adding ? void poolForm.load() : undefined));
   $effect(() => (adopting ? void adoptForm.load() : undefined));
 
@@ -57,6 +58,8 @@
 
   const growForm = new Later(() => import('./GrowForm.svelte'));
   $effect(() => (growing !== null ? void growForm.load() : undefined));
+  const disksForm = new Later(() => import('./DisksForm.svelte'));
+  $effect(() => (repairing !== null ? void disksForm.load() : undefined));
 </script>
 
 <Section
@@ -123,6 +126,13 @@
                   >
                     {say.grow}
                   </Act>{/if}
+                {#if pool.kind !== 'rbd' && !(isInFile(pool) && pool.kind === 'qcow2')}<Act
+                    kind="small"
+                    label={named(say.disks, pool)}
+                    onclick={() => (repairing = pool)}
+                  >
+                    {say.disks}
+                  </Act>{/if}
                 <Act kind="small" label={named(shared.remove, pool)} onclick={() => remove(pool)}>
                   {shared.remove}
                 </Act>
@@ -160,6 +170,12 @@
     pool={growing}
     host={row.host}
     onclose={() => (growing = null)}
+  />{/if}
+{#if repairing !== null && disksForm.Component !== null}<disksForm.Component
+    pool={repairing}
+    host={row.host}
+    hasDisks={!isInFile(repairing)}
+    onclose={() => (repairing = null)}
   />{/if}
 
 <style>

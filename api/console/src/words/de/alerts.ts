@@ -254,6 +254,22 @@ export const alerts: Words['alerts'] = {
       (pools) => `Eine Platte des Pools ${pools} fehlt oder hat Fehler.`,
       'Tauschen Sie sie aus, bevor eine weitere ausfällt.',
     ],
+    'pool-unmirrored': [
+      (pools) => `Ein Teil des Pools ${pools} liegt nur auf einer Platte.`,
+      'Warten Sie, bis er wieder gespiegelt ist. Prüfen Sie einen Pool, den Sie selbst angelegt haben.',
+    ],
+    'pool-metadata-full': [
+      (pools) => `Dem Pool ${pools} geht der Platz für Metadaten aus.`,
+      'Prüfen Sie ihn; das packt seine Daten auch dichter.',
+    ],
+    'pool-unscrubbed': [
+      (pools) => `Die Prüfung des Pools ${pools} ist fehlgeschlagen.`,
+      'Prüfen Sie ihn von Hand.',
+    ],
+    'pool-damaged': [
+      (pools) => `Der Pool ${pools} hat Dateien, die nicht lesbar sind.`,
+      'Holen Sie sie aus einer Sicherung oder Kopie zurück, und prüfen Sie den Pool.',
+    ],
     'pool-read-only': [
       (pools) => `Der Pool ${pools} ist nur lesbar.`,
       'Seine Server können nicht schreiben. Prüfen Sie die Platte darunter, und ob sie voll ist.',

@@ -157,6 +157,8 @@ export const audit: Words['audit'] = {
     'pool.add': 'Pool anlegen',
     'pool.grow': 'Pool vergrößern',
     'pool.remove': 'Pool entfernen',
+    'pool.scrub': 'Pool prüfen',
+    'pool.replace-disk': 'Platte tauschen',
     'pool.adopt': 'Pool aufnehmen',
     'capacity.set-overbooking': 'Überbuchung geändert',
     'readiness.set-defaults': 'Vorgaben geändert',

@@ -86,6 +86,8 @@ export const compute: Words['compute'] = {
     make_pool: 'Neuer Pool',
     grow_pool: 'Vergrößerung des Pools',
     remove_pool: 'Entfernung des Pools',
+    scrub_pool: 'Prüfung des Pools',
+    replace_disk: 'Plattentausch im Pool',
     create: 'Neuer Server',
     clone: 'Klon',
     restore: 'Wiederherstellung',

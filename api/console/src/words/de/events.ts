@@ -99,6 +99,8 @@ const WORKS: Record<string, string> = {
   make_pool: 'Pool anlegen',
   grow_pool: 'Pool vergrößern',
   remove_pool: 'Pool entfernen',
+  scrub_pool: 'Pool prüfen',
+  replace_disk: 'Platte tauschen',
   adopt_pool: 'Pool aufnehmen',
   create: 'Anlegen',
   clone: 'Klonen',

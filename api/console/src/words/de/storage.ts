@@ -71,6 +71,17 @@ export const storage: Words['storage'] = {
   newSize: 'Neue Größe',
   newSizeHint: 'Etwa 16G.',
   notLarger: (text, size) => `„${text}“ ist nicht mehr als die ${size}, die der Pool fasst.`,
+  disks: 'Platten',
+  scrub: 'Prüfen',
+  replace: 'Tauschen',
+  diskWork: 'Was zu tun ist',
+  scrubChoice: 'Alles lesen und aus guten Kopien reparieren',
+  replaceChoice: 'Eine Platte gegen eine leere tauschen',
+  disksMore: 'Die Server laufen weiter. Die Liste der Aufgaben zeigt den Fortschritt.',
+  oldDisk: 'Bisherige Platte',
+  oldDiskHint: 'Wie der Alarm sie nennt, etwa /dev/sdb, oder „missing“.',
+  newDisk: 'Neue Platte',
+  newDiskHint: 'Eine leere, die mindestens so groß ist, etwa /dev/sdc.',
   removePoolMore:
     'Der Host entfernt einen Pool nur, wenn darin kein Server, kein Snapshot, keine Sicherung und kein Image liegt.',
 

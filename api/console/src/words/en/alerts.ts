@@ -231,6 +231,19 @@ const kinds = {
     (pools) => `A disk of the pool ${pools} is missing or has errors.`,
     'Replace it before another one fails.',
   ],
+  'pool-unmirrored': [
+    (pools) => `A part of the pool ${pools} is on one disk only.`,
+    'Wait until it is mirrored again. Scrub a pool that you have made yourself.',
+  ],
+  'pool-metadata-full': [
+    (pools) => `The pool ${pools} runs out of room for metadata.`,
+    'Scrub it, which also packs its data more tightly.',
+  ],
+  'pool-unscrubbed': [(pools) => `The scrub of the pool ${pools} has failed.`, 'Scrub it by hand.'],
+  'pool-damaged': [
+    (pools) => `The pool ${pools} has files that cannot be read.`,
+    'Get them back from a backup or a copy, and scrub the pool.',
+  ],
   'pool-read-only': [
     (pools) => `The pool ${pools} is read-only.`,
     'Its servers cannot write. Check the disk beneath it, and whether that is full.',

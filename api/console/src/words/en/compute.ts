@@ -85,6 +85,8 @@ export const compute = {
     make_pool: 'Add pool',
     grow_pool: 'Grow pool',
     remove_pool: 'Remove pool',
+    scrub_pool: 'Scrub pool',
+    replace_disk: 'Replace disk',
     create: 'Create',
     clone: 'Clone',
     restore: 'Restore',

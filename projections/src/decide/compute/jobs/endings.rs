@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use log_format::event::{
     Dataset, Destination, Event, JobEnded, JobKind, JobOutcome, Leftover, LeftoverKind, Output, Point,
-    PointKept, PointMeasured, PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, Step, VpsChanged,
-    VpsMoved, VpsPowerSet, VpsRemoved,
+    PointKept, PointMeasured, PoolChange, PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, Step,
+    VpsChanged, VpsMoved, VpsPowerSet, VpsRemoved,
 };
 use log_format::ids::{Epoch, JobId, PointId};
 
@@ -40,7 +40,9 @@ impl Rules<'_> {
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. } => Privilege::VpsEdit,
             JobKind::Restart | JobKind::Stop { .. } if job.deadline.is_some() => Privilege::VpsOperate,
-            JobKind::AddImage { .. } | JobKind::Tidy(_) => Privilege::StorageEdit,
+            JobKind::AddImage { .. } | JobKind::Tidy(_) | JobKind::ChangePool(PoolChange::Scrub) => {
+                Privilege::StorageEdit
+            }
             JobKind::MakePool { .. }
             | JobKind::AdoptPool(_)
             | JobKind::ChangePool(_)

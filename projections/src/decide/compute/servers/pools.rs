@@ -1,4 +1,4 @@
-//! The rules that make, grow and remove pools.
+//! The rules that make, grow, repair and remove pools.
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{HostCapabilities, JobKind, PoolChange, PoolRef, PoolSite, Privilege, StoreKind};
@@ -11,6 +11,8 @@ use crate::decide::compute::values::{check_name, check_path};
 
 /// The most pools that one host can have.
 const MAX_POOLS: usize = 32;
+/// The longest name of a disk, in bytes.
+const MAX_DISK_BYTES: usize = 200;
 /// The smallest and the largest size of a loop file, in bytes. btrfs needs the minimum, and the
 /// maximum is beyond what file systems can hold.
 const LOOP_FILE_BYTES: std::ops::RangeInclusive<u64> = 256 << 20..=1 << 50;
@@ -97,13 +99,45 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn change_pool(&self, place: PoolRef, change: PoolChange) -> Decided {
         self.rights.need(Privilege::StorageEdit)?;
         self.need_pool(&place)?;
-        match (change, self.compute.use_of_pool(&place)) {
-            (PoolChange::Grow(bytes), _) => check_pool_size("to", bytes)?,
+        match (&change, self.compute.use_of_pool(&place)) {
+            (PoolChange::Grow(bytes), _) => check_pool_size("to", *bytes)?,
+            (PoolChange::Scrub, _) => self.need_disks_at_rest(&place)?,
+            (PoolChange::Replace { old, new }, _) => {
+                check_disks(old, new).and_then(|()| self.need_disks_at_rest(&place))?;
+            }
             (PoolChange::Remove, Some(what)) => return Err(Refused::InUse(place.pool, what)),
             (PoolChange::Remove, None) => {}
         }
         self.start(None, place, JobKind::ChangePool(change))
     }
+
+    fn need_disks_at_rest(&self, place: &PoolRef) -> Result<(), Refused> {
+        let is_on_disks = |job: &&Job| {
+            matches!(job.work, JobKind::ChangePool(PoolChange::Scrub | PoolChange::Replace { .. }))
+                && job.at.host == place.host
+        };
+        self.compute.open_jobs().find(is_on_disks).map_or(Ok(()), |job| {
+            let detail =
+                format!("the task {} works on that host's disks; wait for it, or cancel a scrub", job.id);
+            Err(Refused::Conflict("still_in_use", detail))
+        })
+    }
+}
+
+/// The names become arguments of the file system's tools.
+fn check_disks(old: &str, new: &str) -> Result<(), Refused> {
+    let is_plain = |name: &str| {
+        let has_plain_bytes =
+            name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/-_.:+".contains(&byte));
+        has_plain_bytes && (1..=MAX_DISK_BYTES).contains(&name.len()) && !name.starts_with('-')
+    };
+    if !is_plain(old) {
+        return Err(Refused::invalid("old_disk", old, "is no disk; name one such as /dev/sdb, or missing"));
+    }
+    if !is_plain(new) || !new.starts_with("/dev/") {
+        return Err(Refused::invalid("new_disk", new, "is no disk; name an empty one, such as /dev/sdc"));
+    }
+    Ok(())
 }
 
 fn check_pool_size(field: &'static str, bytes: u64) -> Result<(), Refused> {

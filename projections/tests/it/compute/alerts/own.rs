@@ -1,6 +1,6 @@
 //! The rows about what only one host can see: its pools, its tasks, its servers and their phones.
 
-use engine_protocol::{Connection, PoolFault};
+use engine_protocol::{Connection, DamagedFile, PoolFault, PoolFlaw, PoolVitals};
 use log_format::event::PhonesBack;
 use log_format::outcomes::{CarrierFailure, CarrierFault, OfficesGone, Outcome};
 use projections::alerts::{FailingTask, ServerCondition};
@@ -26,6 +26,11 @@ pub(super) const ROWS: &[Row] = &[
         |scene| scene.facts.pools.as_mut().unwrap()[0].has_failing_disk = Some(true),
         |scene| scene.facts.pools.as_mut().unwrap()[0].has_failing_disk = Some(false),
     ),
+    (AlertKind::PoolDiskFailing, |scene| see_flaw(scene, PoolFlaw::FailingDisk(None)), repair),
+    (AlertKind::PoolUnmirrored, |scene| see_flaw(scene, PoolFlaw::Unmirrored), repair),
+    (AlertKind::PoolMetadataFull, |scene| see_flaw(scene, PoolFlaw::LacksMetadata), repair),
+    (AlertKind::PoolUnscrubbed, |scene| see_flaw(scene, PoolFlaw::Unscrubbed("no room".to_owned())), repair),
+    (AlertKind::PoolDamaged, see_damage, repair),
     (
         AlertKind::TaskFailing,
         |scene| scene.facts.tasks.push(FailingTask { name: "chapters", problem: "no room".to_owned() }),
@@ -84,6 +89,19 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::PhonesBlocked, |scene| scene.server().phones.passage = Outcome::Fails(()), serve),
     (AlertKind::AlertsRationed, use_up_a_ration, |scene| scene.cluster.world.pass(3_600)),
 ];
+
+fn see_flaw(scene: &mut Scene, flaw: PoolFlaw) {
+    scene.facts.pools = Some(vec![PoolVitals::new("main".to_owned(), None, Some(vec![flaw]))]);
+}
+
+fn see_damage(scene: &mut Scene) {
+    let file = DamagedFile { vps: scene.cluster.pbx, path: "/var/spool/a\nb.wav".to_owned(), is_copy: false };
+    see_flaw(scene, PoolFlaw::Damaged(vec![file]));
+}
+
+fn repair(scene: &mut Scene) {
+    scene.facts.pools = Some(vec![PoolVitals::new("main".to_owned(), None, Some(Vec::new()))]);
+}
 
 const OFFICE_GONE: Outcome<OfficesGone> = Outcome::Fails(OfficesGone { offices: 1, phones: 12 });
 

@@ -52,8 +52,7 @@ impl Scene {
         for host in &mut view.hosts {
             (host.status, host.unknown_since) = (Some(healthy(cluster.world.now)), None);
         }
-        let pools =
-            Some(vec![PoolVitals { pool: "main".to_owned(), fault: None, has_failing_disk: Some(false) }]);
+        let pools = Some(vec![PoolVitals::new("main".to_owned(), None, Some(Vec::new()))]);
         let facts = OwnFacts { pools, servers: vec![serving(cluster.pbx)], ..OwnFacts::default() };
         let [leaders, own] = [None, Some(ONE)].map(|reporter| Tracker::new(reporter, SET_UP_PATIENCE));
         let mut scene = Self { sees_gaps: false, cluster, view, facts, leaders, own };

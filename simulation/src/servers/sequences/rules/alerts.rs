@@ -77,11 +77,7 @@ impl World {
         } else {
             PoolFault::ReadOnly
         };
-        let pool = PoolVitals {
-            pool: vps.place.pool.clone(),
-            fault: is_broken.then_some(fault),
-            has_failing_disk: Some(false),
-        };
+        let pool = PoolVitals::new(vps.place.pool.clone(), is_broken.then_some(fault), Some(Vec::new()));
         let facts = OwnFacts { pools: self.source.follows(host).then(|| vec![pool]), ..OwnFacts::default() };
         [open(views, &cluster, &[], now), own_findings(Hosting::new(views, now), &cluster, &facts).found]
             .concat()

@@ -1,0 +1,65 @@
+<!-- A scrub of a pool, or the replacement of one of its disks. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { HostStorage, Pool, Started } from '../compute/dto';
+  import { began } from '../compute/writes';
+
+  const {
+    pool,
+    host,
+    hasDisks,
+    onclose,
+  }: { pool: Pool; host: HostStorage['host']; hasDisks: boolean; onclose: () => void } = $props();
+
+  const say = words.storage;
+  const sending = new Sending();
+  const wish = $state({ work: 'scrub' as 'scrub' | 'replace', old: 'missing', fresh: '' });
+
+  async function send(): Promise<void> {
+    const isScrub = wish.work === 'scrub';
+    const disks = isScrub ? {} : { old_disk: wish.old.trim(), new_disk: wish.fresh.trim() };
+    const started = await sending.run(() =>
+      api.write<Started>('POST', `/storage/pools/${pool.name}/${wish.work}`, { host: host.id, ...disks }),
+    );
+    if (started === null) return;
+    began(pool.name, isScrub ? 'scrub_pool' : 'replace_disk', started);
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={say.poolOn(words.compute.named(say.disks, pool.name), host.name)}
+  submit={say[wish.work]}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Select label={say.diskWork} hint={say.disksMore} bind:value={wish.work}>
+    <option value="scrub">{say.scrubChoice}</option>
+    {#if hasDisks}<option value="replace">{say.replaceChoice}</option>{/if}
+  </Select>
+  {#if wish.work === 'replace'}
+    <Field
+      name="old_disk"
+      autocapitalize="off"
+      label={say.oldDisk}
+      hint={say.oldDiskHint}
+      {sending}
+      bind:value={wish.old}
+    />
+    <Field
+      name="new_disk"
+      autocapitalize="off"
+      label={say.newDisk}
+      hint={say.newDiskHint}
+      {sending}
+      bind:value={wish.fresh}
+    />
+  {/if}
+</DialogForm>

@@ -1,0 +1,86 @@
+//! The troubles of the disks below a pool that still works.
+
+use engine_protocol::{DamagedFile, MISSING_DISK, PoolFlaw, PoolVitals};
+use log_format::event::{Alert, PoolRef};
+
+use super::{About, AlertKind, Findings, with_error, with_servers};
+use crate::read::Hosting;
+
+const KINDS: [AlertKind; 5] = [
+    AlertKind::PoolDiskFailing,
+    AlertKind::PoolUnmirrored,
+    AlertKind::PoolMetadataFull,
+    AlertKind::PoolDamaged,
+    AlertKind::PoolUnscrubbed,
+];
+
+pub(super) fn find(shown: Hosting<'_>, place: &PoolRef, vitals: &PoolVitals, findings: &mut Findings) {
+    findings.found.extend(vitals.flaws.iter().map(|flaw| of_flaw(shown, place, flaw)));
+    let about = About::pool(place.host, &place.pool);
+    match vitals.has_failing_disk {
+        None => findings.undecided.extend(KINDS.map(|kind| about.id(kind))),
+        // An engine service of 0.2.0 says no more than that.
+        Some(true) if vitals.flaws.is_empty() => {
+            let (host, pool) = (shown.host_name(place.host), &place.pool);
+            let text = format!("{host}: a disk of the pool {pool} is missing or has errors");
+            let remedy = "`systemctl restart palisade-engines` there lets this alert name it";
+            findings.found.push(about.alert(AlertKind::PoolDiskFailing, &text, remedy));
+        }
+        Some(_) => {}
+    }
+}
+
+fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw) -> Alert {
+    let (about, host) = (About::pool(*host, pool), shown.host_name(*host));
+    let alert = |kind, text: String, remedy: String| about.alert(kind, &format!("{host}: {text}"), &remedy);
+    let scrub = format!("`palisade storage scrub {pool} --host {host}`");
+    let replace = |disk: &str| format!("run `palisade storage replace {pool} {disk} NEW-DISK --host {host}`");
+    match flaw {
+        PoolFlaw::FailingDisk(None) => alert(
+            AlertKind::PoolDiskFailing,
+            format!("a disk of the pool {pool} is missing"),
+            format!("before another one fails, put an empty disk in and {}", replace(MISSING_DISK)),
+        ),
+        PoolFlaw::FailingDisk(Some(disk)) => alert(
+            AlertKind::PoolDiskFailing,
+            format!("a disk of the pool {pool} has errors: {disk}"),
+            format!("{}; if a cable was to blame, {scrub} ends this once it finds no error", replace(disk)),
+        ),
+        PoolFlaw::Unmirrored => alert(
+            AlertKind::PoolUnmirrored,
+            format!("what was written while the pool {pool} lacked a disk is on one disk only"),
+            format!("a pool of `palisade setup` is being mirrored again; for another one, run {scrub}"),
+        ),
+        PoolFlaw::LacksMetadata => alert(
+            AlertKind::PoolMetadataFull,
+            format!("the pool {pool} runs out of room for metadata, and then takes no new files"),
+            format!("run {scrub}, which also packs its data more tightly"),
+        ),
+        PoolFlaw::Unscrubbed(error) => with_error(
+            alert(
+                AlertKind::PoolUnscrubbed,
+                format!("the scrub of the pool {pool} has failed"),
+                format!("run {scrub}"),
+            ),
+            error,
+        ),
+        PoolFlaw::Damaged(files) => {
+            let named = |DamagedFile { vps, path, is_copy }: &DamagedFile| {
+                let owner =
+                    shown.compute.vps(*vps).map_or("an image or a removed server", |own| &own.profile.name);
+                format!("{path:?} of {}{owner}", if *is_copy { "a copy of " } else { "" })
+            };
+            let list =
+                Some(Vec::from_iter(files.iter().map(named)).join(", ")).filter(|list| !list.is_empty());
+            let list = list.unwrap_or_else(|| "a part of an older snapshot, or of its metadata".to_owned());
+            let remedy = format!(
+                "get the files back from a backup or another host's copy, remove the snapshots that have them, and run {scrub}"
+            );
+            let found = alert(AlertKind::PoolDamaged, format!("the pool {pool} cannot read {list}"), remedy);
+            with_servers(
+                found,
+                shown.compute.servers().filter(|vps| files.iter().any(|own| own.vps == vps.id)),
+            )
+        }
+    }
+}

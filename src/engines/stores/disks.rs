@@ -1,0 +1,147 @@
+//! The disks below a pool, as btrfs or ZFS sees them, and the work of their tools on them.
+
+mod btrfs;
+mod layout;
+mod zfs;
+
+use std::fs::File;
+use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
+use std::path::Path;
+
+use engine_protocol::MISSING_DISK;
+use log_format::event::Problem;
+use rustix::fs::OFlags;
+use serde::{Deserialize, Serialize};
+
+pub(super) use self::btrfs::BtrfsDisks;
+pub(super) use self::zfs::ZfsDisks;
+use crate::context::CallContext;
+use crate::problem::{IoContext, invalid, quoted};
+use crate::program::{command, run};
+
+/// One disk of a file system.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Disk {
+    /// What the tools take for it: a number of btrfs, or a name in the zpool.
+    pub(super) id: String,
+    /// Its path or name; `None`: it is missing.
+    pub(super) name: Option<String>,
+    /// How many errors speak against it.
+    pub(super) errors: u64,
+}
+
+/// What the file system says of its disks.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Condition {
+    pub(super) disks: Vec<Disk>,
+    /// Whether a mirror has parts that lie on one disk only.
+    pub(super) is_unmirrored: bool,
+    /// Whether metadata runs out of room that half-empty chunks of data hold.
+    pub(super) lacks_metadata: bool,
+}
+
+/// What a scrub has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Scrubbed {
+    Clean,
+    /// It has rewritten each bad block from a good copy.
+    Repaired,
+    /// A block has no good copy.
+    Damaged,
+}
+
+/// What it takes to mount a mirror of `palisade setup` without one of its disks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Mirror {
+    uuid: String,
+    mount_point: String,
+    disks: usize,
+    /// A disk with an older commit has missed writes.
+    generation: u64,
+}
+
+/// The tools of one kind of file system. Each call can be repeated.
+pub(super) trait Disks {
+    fn condition(&self) -> Result<Condition, Problem>;
+
+    /// `None`: what is mounted here is not a whole mirror of `palisade setup`.
+    fn mirror(&self, _condition: &Condition) -> Result<Option<Mirror>, Problem> {
+        Ok(None)
+    }
+
+    /// Reads every block, and repairs what has a good copy.
+    fn scrub(&self, is_gentle: bool, context: &CallContext) -> Result<Scrubbed, Problem>;
+
+    /// Mirrors what lies on one disk, and makes room for metadata.
+    fn balance(&self, _context: &CallContext) -> Result<(), Problem> {
+        Ok(())
+    }
+
+    /// Copies what belongs on `old` to `new`. This goes on in the kernel if the call is cancelled.
+    fn replace(&self, old: &Disk, new: &str, context: &CallContext) -> Result<(), Problem>;
+
+    /// Waits for the end of a replacement that an earlier call has begun.
+    fn await_replacement(&self, context: &CallContext) -> Result<(), Problem>;
+
+    fn reset_errors(&self) -> Result<(), Problem>;
+}
+
+impl Disk {
+    /// Whether a person means this disk by this word.
+    pub(super) fn is(&self, word: &str) -> bool {
+        let real = |name: &str| Path::new("/dev").join(name).canonicalize().ok();
+        let is_same = |name: &str| name == word || real(name).is_some_and(|own| Some(own) == real(word));
+        self.name.as_deref().map_or(word == MISSING_DISK, is_same)
+    }
+}
+
+impl Mirror {
+    pub(super) const fn has(&self, disks: usize) -> bool {
+        self.disks == disks
+    }
+}
+
+impl Condition {
+    pub(super) fn has_missing_disk(&self) -> bool {
+        self.disks.iter().any(|disk| disk.name.is_none())
+    }
+
+    pub(super) fn errors(&self) -> u64 {
+        self.disks.iter().fold(0, |sum, disk| sum.saturating_add(disk.errors))
+    }
+
+    /// The disk that should be replaced first.
+    pub(super) fn worst(&self) -> Option<&Disk> {
+        let failing = self.disks.iter().filter(|disk| disk.name.is_none() || 0 < disk.errors);
+        failing.max_by_key(|disk| (disk.name.is_none(), disk.errors))
+    }
+}
+
+/// Fails unless this is a block device that nothing uses and that has no signature.
+pub(super) fn check_blank(path: &str) -> Result<(), Problem> {
+    let name = quoted(path);
+    if !Path::new(path).metadata().is_ok_and(|found| found.file_type().is_block_device()) {
+        return Err(invalid(format!("{name} is not a disk, such as /dev/sdc; `lsblk` lists them")));
+    }
+    // The kernel refuses this while the disk or a part of it is mounted, swap, or in an array.
+    match File::options().read(true).custom_flags(OFlags::EXCL.bits().cast_signed()).open(path) {
+        Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
+            return Err(invalid(format!("{name} is in use; `lsblk` shows by what")));
+        }
+        opened => drop(opened.doing(format_args!("open {name}"))?),
+    }
+    let mut list = command("wipefs");
+    list.args(["--no-act", "--noheadings", "--output", "TYPE", path]);
+    match run(&mut list, &CallContext::default())?.split_whitespace().next() {
+        Some(kind) => Err(invalid(format!("{name} holds data ({kind}); name an empty disk"))),
+        None => Ok(()),
+    }
+}
+
+/// Reports the share in a text such as `12.5% done` as a part of so many bytes.
+fn report_share(status: &str, bytes: u64, context: &CallContext) {
+    let figure = status.split_once("% done").and_then(|(before, _)| before.split_whitespace().next_back());
+    if let Some(percent) = figure.and_then(|figure| figure.parse::<f64>().ok()) {
+        context.report((bytes as f64 * percent / 100.0) as u64, Some(bytes));
+    }
+}

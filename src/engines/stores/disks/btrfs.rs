@@ -1,0 +1,206 @@
+//! Drives `btrfs` for the disks of one file system.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use engine_protocol::POOL_LABEL;
+use log_format::event::Problem;
+
+use super::layout::Layout;
+use super::{Condition, Disk, Disks, Mirror, Scrubbed, report_share};
+use crate::context::CallContext;
+use crate::files;
+use crate::problem::{IoContext, failed};
+use crate::program::{command, run, run_watched};
+
+/// How often a long piece of work is asked for its progress.
+const STATUS_INTERVAL: Duration = Duration::from_secs(1);
+/// What a gentle scrub reads from each disk in a second: a terabyte takes six hours.
+const GENTLE_BYTES: u64 = 50 << 20;
+/// The chunks of data that a balance packs, in turn: those that are used up to so many percent.
+const BALANCE_STEPS: [u8; 5] = [0, 10, 30, 50, 75];
+
+pub(in crate::stores) struct BtrfsDisks {
+    folder: PathBuf,
+    /// Whether `palisade setup` has made the file system.
+    pub(in crate::stores) is_of_setup: bool,
+}
+
+fn ask(program: &str, words: &[&str], subject: &Path) -> Result<String, Problem> {
+    run(command(program).args(words).arg(subject), &CallContext::default())
+}
+
+/// The figure after a label at the start of a line.
+fn figure(text: &str, label: &str) -> Option<u64> {
+    let values = text.lines().filter_map(|line| line.trim().strip_prefix(label));
+    values.filter_map(|value| value.trim().parse().ok()).next()
+}
+
+/// The number of a disk in its file system, and that of the last commit that it has.
+fn superblock(disk: &str) -> Option<(u64, u64)> {
+    let text = ask("btrfs", &["inspect-internal", "dump-super"], Path::new(disk)).ok()?;
+    figure(&text, "dev_item.devid").zip(figure(&text, "generation"))
+}
+
+impl BtrfsDisks {
+    pub(in crate::stores) fn of(folder: PathBuf) -> Result<Self, Problem> {
+        let is_of_setup = ask("btrfs", &["filesystem", "label"], &folder)?.trim() == POOL_LABEL;
+        Ok(Self { folder, is_of_setup })
+    }
+
+    fn ask(&self, words: &[&str]) -> Result<String, Problem> {
+        ask("btrfs", words, &self.folder)
+    }
+
+    fn layout(&self) -> Result<Layout, Problem> {
+        let (usage, stats) = (self.ask(&["device", "usage", "--raw"])?, self.ask(&["device", "stats"])?);
+        Ok(Layout::parse([&usage, &stats, &self.ask(&["filesystem", "df", "--raw"])?], self.is_of_setup))
+    }
+
+    fn mounted(&self, column: &str) -> Result<String, Problem> {
+        let table = ask("findmnt", &["--noheadings", "--output", column, "--target"], &self.folder)?;
+        Ok(table.lines().next_back().unwrap_or_default().trim().to_owned())
+    }
+
+    /// Zero lifts the limit. Linux has it since 5.14; before that, only the idle class of I/O helps.
+    fn limit_speed(&self, bytes: u64) {
+        let disks = Path::new("/sys/fs/btrfs").join(self.mounted("UUID").unwrap_or_default()).join("devinfo");
+        for number in files::names(&disks).unwrap_or_default() {
+            let _may_be_unknown = fs::write(disks.join(number).join("scrub_speed_max"), bytes.to_string());
+        }
+    }
+
+    /// Runs `btrfs`, which no signal ends while the kernel works for it, and calls `watch` each second.
+    fn work(&self, words: &[&str], watch: impl Fn()) -> Result<String, Problem> {
+        let mut next = Instant::now() + STATUS_INTERVAL;
+        run_watched(command("btrfs").args(words).arg(&self.folder), &CallContext::default(), || {
+            if next <= Instant::now() {
+                watch();
+                next = Instant::now() + STATUS_INTERVAL;
+            }
+        })
+    }
+
+    /// Whether a replacement is at work, of which it then reports the progress.
+    fn is_replacing(&self, bytes: u64, context: &CallContext) -> Result<bool, Problem> {
+        let status = self.ask(&["replace", "status", "-1"])?;
+        report_share(&status, bytes, context);
+        Ok(status.contains("% done"))
+    }
+}
+
+impl Disks for BtrfsDisks {
+    fn condition(&self) -> Result<Condition, Problem> {
+        self.layout().map(|layout| layout.condition())
+    }
+
+    fn mirror(&self, condition: &Condition) -> Result<Option<Mirror>, Problem> {
+        if !self.is_of_setup || condition.disks.len() < 2 || self.mounted("FSROOT")? != "/" {
+            return Ok(None);
+        }
+        let commits = condition.disks.iter().filter_map(|disk| Some(superblock(disk.name.as_deref()?)?.1));
+        Ok(Some(Mirror {
+            uuid: self.mounted("UUID")?,
+            mount_point: self.mounted("TARGET")?,
+            // During a replacement, the new disk has the number 0.
+            disks: condition.disks.iter().filter(|disk| disk.id != "0").count(),
+            generation: commits.max().unwrap_or(0),
+        }))
+    }
+
+    fn scrub(&self, is_gentle: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
+        // A scrub reads what is committed, and outlives a service that was killed.
+        File::open(&self.folder).and_then(|own| Ok(rustix::fs::syncfs(own)?)).doing("sync the pool")?;
+        let _mostly_none_runs = self.ask(&["scrub", "cancel"]);
+        let (layout, status) = (self.layout()?, || self.ask(&["scrub", "status", "-R"]));
+        let copies = layout.condition().disks.len().min(2) as u64;
+        self.limit_speed(if is_gentle { GENTLE_BYTES } else { 0 });
+        let ended = self.work(&["scrub", "start", "-B", "-f", "-R", "-c", "3"], || {
+            if context.check().is_err() {
+                let _may_have_ended = self.ask(&["scrub", "cancel"]);
+            } else if let Some(done) = status().ok().and_then(|text| figure(&text, "data_bytes_scrubbed:")) {
+                context.report((done / copies.max(1)).min(layout.used_bytes()), Some(layout.used_bytes()));
+            }
+        });
+        self.limit_speed(0);
+        context.check()?;
+        match ended {
+            Err(problem) if problem.detail.contains("uncorrectable errors") => Ok(Scrubbed::Damaged),
+            Err(problem) => Err(problem),
+            Ok(said) if !said.contains("finished") => {
+                Err(failed("the scrub was cancelled by another program"))
+            }
+            Ok(said) if Some(0) < figure(&said, "corrected_errors:") => Ok(Scrubbed::Repaired),
+            Ok(_) => Ok(Scrubbed::Clean),
+        }
+    }
+
+    fn balance(&self, context: &CallContext) -> Result<(), Problem> {
+        let start = |options: &[String]| {
+            run(command("btrfs").args(["balance", "start"]).args(options).arg(&self.folder), context)
+                .map(drop)
+        };
+        for percent in BALANCE_STEPS {
+            if !self.layout()?.lacks_metadata() {
+                break;
+            }
+            // A few chunks make room for much metadata. Without any room a step fails, and a later one may not.
+            if let Err(problem) = start(&[format!("-dusage={percent},limit=4")]) {
+                context.check()?;
+                tracing::warn!(folder = %self.folder.display(), "cannot balance a pool: {problem}");
+            }
+        }
+        let options = self.layout()?.conversions();
+        if options.is_empty() { Ok(()) } else { start(&options) }
+    }
+
+    fn replace(&self, old: &Disk, new: &str, context: &CallContext) -> Result<(), Problem> {
+        let bytes = self.layout()?.used_bytes();
+        let _mostly_none_runs = self.ask(&["scrub", "cancel"]);
+        self.limit_speed(0);
+        // With `-r` the old disk is read only for what has no other good copy.
+        self.work(&["replace", "start", "-B", "-r", &old.id, new], || {
+            drop(self.is_replacing(bytes, context))
+        })?;
+        ask("btrfs", &["device", "stats", "--reset"], Path::new(new))?;
+        self.ask(&["filesystem", "resize", &format!("{}:max", old.id)]).map(drop)
+    }
+
+    fn await_replacement(&self, context: &CallContext) -> Result<(), Problem> {
+        let bytes = self.layout()?.used_bytes();
+        while self.is_replacing(bytes, context)? {
+            context.check()?;
+            std::thread::sleep(STATUS_INTERVAL);
+        }
+        Ok(())
+    }
+
+    fn reset_errors(&self) -> Result<(), Problem> {
+        self.ask(&["device", "stats", "--reset"]).map(drop)
+    }
+}
+
+impl Mirror {
+    /// Mounts the file system if it lacks exactly one disk, and returns whether it has. With all
+    /// disks that is the work of systemd, or somebody has unmounted it on purpose.
+    pub(in crate::stores) fn mount_degraded(&self) -> Result<bool, Problem> {
+        let (place, token) = (Path::new(&self.mount_point), format!("UUID={}", self.uuid));
+        if files::is_mounted(place) {
+            return Ok(false);
+        }
+        let words = ["--cache-file", "/dev/null", "--output", "device", "--match-token"];
+        let found = ask("blkid", &words, Path::new(&token)).unwrap_or_default();
+        let found = Vec::from_iter(found.lines().filter_map(|disk| Some((disk, superblock(disk)?))));
+        // A disk that has missed writes would turn every server back in time.
+        let current = Vec::from_iter(found.iter().filter(|(_, (_, commit))| self.generation <= *commit));
+        let numbers = BTreeSet::from_iter(current.iter().map(|(_, (number, _))| number));
+        let Some((first, _)) = current.first().filter(|_| numbers.len() + 1 == self.disks) else {
+            return Ok(false);
+        };
+        let devices = String::from_iter(current.iter().map(|(disk, _)| format!(",device={disk}")));
+        ask("mount", &["-t", "btrfs", "-o", &format!("degraded,noatime{devices}"), first], place)
+            .map(|_| true)
+    }
+}

@@ -1,0 +1,180 @@
+//! Judges a btrfs by what `btrfs device usage`, `device stats` and `filesystem df` print.
+
+use super::{Condition, Disk};
+
+/// The profiles that outlive a disk.
+const REDUNDANT: [&str; 6] = ["raid1", "raid1c3", "raid1c4", "raid10", "raid5", "raid6"];
+/// A chunk of data has a tenth of the file system, and at most this size.
+const MAX_CHUNK_BYTES: u64 = 1 << 30;
+/// Above this share of its chunks, metadata is about to need another one.
+const METADATA_PERCENT: u64 = 70;
+
+/// The chunks of one kind and profile.
+struct Group {
+    kind: String,
+    profile: String,
+    total_bytes: u64,
+    used_bytes: u64,
+}
+
+struct Device {
+    disk: Disk,
+    bytes: u64,
+    unallocated_bytes: u64,
+}
+
+pub(super) struct Layout {
+    devices: Vec<Device>,
+    groups: Vec<Group>,
+    /// Whether it was made to have everything on two disks.
+    is_mirror: bool,
+}
+
+impl Layout {
+    /// All sizes are in bytes. A file system of `palisade setup` with two disks is a mirror.
+    pub(super) fn parse([usage, stats, df]: [&str; 3], is_of_setup: bool) -> Self {
+        let mut devices = Vec::from_iter(usage.split("\n\n").filter_map(device));
+        let count = |name: &Option<String>, ending: &str| -> u64 {
+            let start = format!("[{}].", name.as_deref().unwrap_or_default());
+            let rows = stats.lines().filter_map(|line| line.strip_prefix(&start)?.split_once(' '));
+            rows.filter(|row| row.0.ends_with(ending))
+                .filter_map(|row| row.1.trim().parse::<u64>().ok())
+                .sum()
+        };
+        let wrong = Vec::from_iter(devices.iter().map(|own| count(&own.disk.name, "corruption_errs")));
+        for (place, Device { disk, .. }) in devices.iter_mut().enumerate() {
+            // A guest can cause wrong checksums with direct writes, but then in each copy.
+            let others = wrong.iter().enumerate().filter(|own| own.0 != place).map(|own| *own.1).max();
+            let own = wrong.get(place).filter(|own| others.is_some_and(|most| most < **own / 2));
+            disk.errors =
+                count(&disk.name, "_io_errs") + count(&disk.name, "generation_errs") + own.unwrap_or(&0);
+        }
+        let is_mirror = is_of_setup && 1 < devices.len();
+        Self { devices, groups: df.lines().filter_map(group).collect(), is_mirror }
+    }
+
+    pub(super) fn condition(&self) -> Condition {
+        Condition {
+            disks: self.devices.iter().map(|device| device.disk.clone()).collect(),
+            is_unmirrored: !self.conversions().is_empty(),
+            lacks_metadata: self.lacks_metadata(),
+        }
+    }
+
+    /// The options of `btrfs balance` that mirror what lies on one disk.
+    pub(super) fn conversions(&self) -> Vec<String> {
+        let option = |(letter, kinds): (char, &[&'static str])| {
+            let profiles = || self.of(kinds).map(|own| own.profile.as_str());
+            let wanted =
+                profiles().find(|own| REDUNDANT.contains(own)).or(self.is_mirror.then_some("raid1"))?;
+            profiles().any(|own| !REDUNDANT.contains(&own)).then(|| format!("-{letter}convert={wanted},soft"))
+        };
+        [('d', &["Data"][..]), ('m', &["Metadata", "System"])].into_iter().filter_map(option).collect()
+    }
+
+    /// A pool that is simply full does not count, since a balance would gain nothing there.
+    pub(super) fn lacks_metadata(&self) -> bool {
+        let chunk = (self.devices.iter().map(|own| own.bytes).sum::<u64>() / 10).min(MAX_CHUNK_BYTES);
+        let mut free = Vec::from_iter(self.devices.iter().map(|own| own.unallocated_bytes));
+        free.sort_unstable_by(|one, other| other.cmp(one));
+        let is_mirrored = self.of(&["Metadata"]).any(|own| REDUNDANT.contains(&own.profile.as_str()));
+        let room = free.get(usize::from(is_mirrored)).copied().unwrap_or(0);
+        let sum = |kind, figure: fn(&Group) -> u64| self.of(&[kind]).map(figure).sum::<u64>();
+        let slack = sum("Data", |own| own.total_bytes.saturating_sub(own.used_bytes));
+        let taken = sum("Metadata", |own| own.used_bytes) + sum("GlobalReserve", |own| own.total_bytes);
+        let is_tight = sum("Metadata", |own| own.total_bytes) / 100 * METADATA_PERCENT < taken;
+        is_tight && room < chunk && 2 * chunk <= slack
+    }
+
+    /// The bytes that one disk of a mirror holds.
+    pub(super) fn used_bytes(&self) -> u64 {
+        self.groups.iter().map(|own| own.used_bytes).sum()
+    }
+
+    fn of(&self, kinds: &[&str]) -> impl Iterator<Item = &Group> {
+        self.groups.iter().filter(|own| kinds.contains(&own.kind.as_str()))
+    }
+}
+
+/// Reads a paragraph that begins like `/dev/sdb, ID: 1`. A missing disk has no path, or no size.
+fn device(paragraph: &str) -> Option<Device> {
+    let (name, id) = paragraph.trim_start().lines().next()?.rsplit_once(", ID: ")?;
+    let figure =
+        |label| paragraph.lines().find_map(|line| line.trim().strip_prefix(label)?.trim().parse().ok());
+    let bytes = figure("Device size:").unwrap_or(0);
+    let name = (name.starts_with('/') && !name.ends_with("MISSING") && 0 < bytes).then(|| name.to_owned());
+    let disk = Disk { id: id.trim().to_owned(), name, errors: 0 };
+    Some(Device { disk, bytes, unallocated_bytes: figure("Unallocated:").unwrap_or(0) })
+}
+
+/// Reads a line such as `Data, RAID1: total=1024, used=512`.
+fn group(line: &str) -> Option<Group> {
+    let (kind, rest) = line.split_once(", ")?;
+    let (profile, rest) = rest.split_once(": total=")?;
+    let (total, used) = rest.split_once(", used=")?;
+    Some(Group {
+        kind: kind.to_owned(),
+        profile: profile.to_ascii_lowercase(),
+        total_bytes: total.parse().ok()?,
+        used_bytes: used.split(',').next()?.trim().parse().ok()?,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GIB: u64 = 1 << 30;
+    const MIRRORED: &str = "Data, RAID1: total=9, used=1\nMetadata, RAID1: total=900, used=1\n";
+
+    fn usage(disks: &[(&str, u64)]) -> String {
+        let paragraph = |(id, (name, free)): (usize, &(&str, u64))| {
+            format!("{name}, ID: {id}\n   Device size:  {}\n   Unallocated:  {free}\n\n", 100 * GIB)
+        };
+        disks.iter().enumerate().map(paragraph).collect()
+    }
+
+    #[test]
+    fn only_wrong_checksums_that_one_disk_has_alone_speak_against_it() {
+        let two = usage(&[("/dev/sdb", GIB), ("/dev/sdc", GIB)]);
+        let worst = |usage: &str, [first, second]: [u32; 2]| {
+            let stats =
+                format!("[/dev/sdb].corruption_errs  {first}\n[/dev/sdc].corruption_errs  {second}\n");
+            Layout::parse([usage, &stats, MIRRORED], false).condition().worst().map(|disk| disk.id.clone())
+        };
+        assert_eq!(worst(&two, [3, 4_883]).as_deref(), Some("1"));
+        assert_eq!([worst(&two, [40, 41]), worst(&two, [1, 0])], [None, None]);
+        assert_eq!(worst(&usage(&[("/dev/sdb", GIB)]), [900, 0]), None);
+        for name in ["missing", "<missing disk>", "/dev/sdc MISSING"] {
+            assert_eq!(worst(&usage(&[("/dev/sdb", GIB), (name, 0)]), [900, 0]).as_deref(), Some("1"));
+        }
+    }
+
+    #[test]
+    fn data_on_one_disk_is_a_flaw_only_where_a_mirror_was_meant() {
+        let two = usage(&[("/dev/sdb", GIB), ("/dev/sdc", GIB)]);
+        let conversions = |df: &str, is_of_setup| Layout::parse([&two, "", df], is_of_setup).conversions();
+        let by_choice = "Data, single: total=9, used=1\nMetadata, RAID1: total=9, used=1\n";
+        assert_eq!([conversions(MIRRORED, true), conversions(by_choice, false)], [[""; 0]; 2]);
+        assert_eq!(conversions(by_choice, true), ["-dconvert=raid1,soft"]);
+        let degraded =
+            format!("{MIRRORED}System, single: total=9, used=0\nGlobalReserve, single: total=1, used=0");
+        assert_eq!(conversions(&degraded, false), ["-mconvert=raid1,soft"]);
+    }
+
+    #[test]
+    fn metadata_lacks_room_only_if_it_cannot_grow_and_a_balance_would_help() {
+        let lacks = |free: [u64; 2], data_used: u64, metadata_used: u64| {
+            let df = format!(
+                "Data, RAID1: total={}, used={data_used}\nMetadata, RAID1: total=1000, used={metadata_used}",
+                90 * GIB
+            );
+            Layout::parse([&usage(&[("/dev/sdb", free[0]), ("/dev/sdc", free[1])]), "", &df], true)
+                .lacks_metadata()
+        };
+        assert!(lacks([0, 9 * GIB], 30 * GIB, 900));
+        assert!(
+            !lacks([GIB, GIB], 30 * GIB, 900) && !lacks([0, 0], 89 * GIB, 900) && !lacks([0, 0], GIB, 500)
+        );
+    }
+}

@@ -1,0 +1,373 @@
+//! Keeps two good copies of everything in a pool. A pool that Palisade has made is looked after by
+//! itself; another one is judged alike, and changed only on request. See docs/disks.md.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::time::{Duration, Instant, SystemTime};
+
+use engine_protocol::{DamagedFile, MISSING_DISK, PoolFlaw};
+use log_format::event::{PoolSite, Problem, StoreKind};
+use serde::{Deserialize, Serialize};
+
+use super::{Pools, Record, damage};
+use crate::context::CallContext;
+use crate::problem::{failed, invalid, missing, quoted};
+use crate::records::{self, held};
+use crate::stores::btrfs::is_on_btrfs;
+use crate::stores::disks::{self, BtrfsDisks, Condition, Disk, Disks, Mirror, Scrubbed, ZfsDisks};
+use crate::stores::locks::Locks;
+
+const FILE: &str = "pool-care.json";
+const SCRUB_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
+/// New errors of a disk bring a scrub, but none sooner than this after the last one.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(86_400);
+/// The pause after work that has failed, or has not helped.
+const RETRY_DELAY: Duration = Duration::from_secs(3_600);
+
+/// What is remembered of one pool.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+struct History {
+    location: String,
+    /// When it was first seen, and when a scrub last ended.
+    since: Option<SystemTime>,
+    scrubbed_at: Option<SystemTime>,
+    /// The count of its disks' errors at that time.
+    errors: u64,
+    /// Whether a disk has been missing since then. If that is back, it lacks the writes in between.
+    has_lacked_disk: bool,
+    damage: Option<Vec<DamagedFile>>,
+    /// Why the last scrub of the service's own has failed.
+    failure: Option<String>,
+    mirror: Option<Mirror>,
+    #[serde(skip)]
+    paused_until: Option<Instant>,
+}
+
+/// Work that a pool needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Chore {
+    /// Mirror what lies on one disk, and make room for metadata.
+    Balance,
+    /// Read everything, gently, and repair it.
+    Scrub,
+}
+
+pub(super) struct Care {
+    path: PathBuf,
+    /// By the pool's name. It is as on disk.
+    histories: Mutex<BTreeMap<String, History>>,
+    /// A host works on one pool at a time.
+    work: Locks<()>,
+    /// The last chore, which gives way to a request.
+    chore: Mutex<Option<(Chore, CallContext)>>,
+}
+
+impl Care {
+    pub(super) fn open(folder: &Path) -> Self {
+        let path = folder.join(FILE);
+        let read = records::read(&path).inspect_err(|problem| tracing::warn!("{problem}"));
+        let histories = Mutex::new(read.ok().flatten().unwrap_or_default());
+        Self { path, histories, work: Locks::new(), chore: Mutex::default() }
+    }
+}
+
+impl History {
+    /// A clock that was set back makes the work due.
+    fn chore(&self, condition: &Condition, now: SystemTime) -> Option<Chore> {
+        let is_older = |at: Option<SystemTime>, age| {
+            at.is_none_or(|at| {
+                now.duration_since(at).map_or_else(|ahead| age <= ahead.duration(), |own| age <= own)
+            })
+        };
+        let needs_repair = self.errors < condition.errors() && is_older(self.scrubbed_at, REPAIR_INTERVAL);
+        let is_due = is_older(self.scrubbed_at.or(self.since), SCRUB_INTERVAL);
+        let by_urgency = [
+            (condition.lacks_metadata, Chore::Balance),
+            (self.has_lacked_disk, Chore::Scrub),
+            (condition.is_unmirrored, Chore::Balance),
+            (needs_repair || is_due, Chore::Scrub),
+        ];
+        by_urgency.into_iter().find(|own| own.0 && !condition.has_missing_disk()).map(|own| own.1)
+    }
+}
+
+/// A pool with the tools of its file system.
+struct Subject {
+    record: Record,
+    disks: Box<dyn Disks>,
+    /// Whether Palisade has made the file system.
+    is_ours: bool,
+}
+
+impl Pools {
+    fn record_of(&self, name: &str) -> Result<Record, Problem> {
+        let found = self.finished_records().into_iter().find(|record| record.name == name);
+        found.ok_or_else(|| missing(format!("this host has no pool {}", quoted(name))))
+    }
+
+    /// `None`: the pool is neither on btrfs nor on ZFS.
+    fn subject(&self, name: &str) -> Result<Option<Subject>, Problem> {
+        let record = self.record_of(name)?;
+        let (site, is_in_file) = (self.site(&record), matches!(record.site, PoolSite::Loop(_)));
+        let (disks, is_of_setup): (Box<dyn Disks>, bool) = match record.kind {
+            StoreKind::Zfs => {
+                let room = self.get(name)?.capacity()?;
+                let used_bytes = room.total_bytes.saturating_sub(room.free_bytes);
+                (Box::new(ZfsDisks::of(&site.dataset(), used_bytes)), false)
+            }
+            StoreKind::Btrfs | StoreKind::Qcow2 if is_on_btrfs(&site.home()) => {
+                let disks = BtrfsDisks::of(site.home())?;
+                let is_of_setup = disks.is_of_setup;
+                (Box::new(disks), is_of_setup)
+            }
+            StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => return Ok(None),
+        };
+        Ok(Some(Subject { record, disks, is_ours: is_in_file || is_of_setup }))
+    }
+
+    fn subject_of_request(&self, name: &str) -> Result<Subject, Problem> {
+        if !self.is_shared(name) {
+            self.get(name)?;
+        }
+        let refusal =
+            || invalid(format!("the pool {name} is neither on btrfs nor on ZFS; use the tools of its disks"));
+        self.subject(name)?.ok_or_else(refusal)
+    }
+
+    /// Changes what is remembered of a pool, and returns it. A full disk keeps no repair from going on.
+    fn remember(&self, record: &Record, change: impl FnOnce(&mut History)) -> History {
+        let (location, known) = (self.site(record).location(), self.finished_records());
+        let mut all = held(&self.care.histories);
+        let before = all.get(&record.name).filter(|own| own.location == location).cloned();
+        let new = || History { location, since: Some(SystemTime::now()), ..History::default() };
+        let mut history = before.clone().unwrap_or_else(new);
+        change(&mut history);
+        if before.as_ref() != Some(&history) {
+            all.retain(|name, _| known.iter().any(|own| own.name == *name));
+            all.insert(record.name.clone(), history.clone());
+            if let Err(problem) = records::write(&self.care.path, &*all) {
+                tracing::warn!("{problem}");
+            }
+        }
+        history
+    }
+
+    fn look_at(&self, Subject { record, disks, .. }: &Subject) -> Result<(Condition, History), Problem> {
+        let (condition, known) = (disks.condition()?, self.remember(record, |_| {}));
+        // While a disk misses writes, the others' last commit is noted again and again.
+        let is_current = known.mirror.as_ref().is_some_and(|own| own.has(condition.disks.len()));
+        let mirror = if is_current && condition.worst().is_none() {
+            known.mirror
+        } else {
+            disks.mirror(&condition)?
+        };
+        let history = self.remember(record, |history| {
+            history.mirror = mirror;
+            history.has_lacked_disk |= condition.has_missing_disk() && record.kind != StoreKind::Zfs;
+            history.errors = history.errors.min(condition.errors());
+        });
+        Ok((condition, history))
+    }
+
+    /// What is wrong with the disks of a pool, and the work that is due; `None` if that cannot be told.
+    pub fn examine(&self, name: &str) -> Option<(Vec<PoolFlaw>, Option<Chore>)> {
+        let Some(subject) = self.subject(name).ok()? else {
+            let has_none =
+                matches!(self.record_of(name).ok()?.site, PoolSite::Loop(_)) || self.is_shared(name);
+            return has_none.then(Default::default);
+        };
+        let (condition, history) = self.look_at(&subject).ok()?;
+        let is_paused = history.paused_until.is_some_and(|until| Instant::now() < until);
+        let chore = history.chore(&condition, SystemTime::now()).filter(|_| subject.is_ours && !is_paused);
+        // A file is no disk that could be replaced.
+        let worst = condition.worst().filter(|_| !matches!(subject.record.site, PoolSite::Loop(_)));
+        let is_unmirrored =
+            (condition.is_unmirrored || history.has_lacked_disk) && !condition.has_missing_disk();
+        let flaws = [
+            worst.map(|disk| PoolFlaw::FailingDisk(disk.name.clone())),
+            is_unmirrored.then_some(PoolFlaw::Unmirrored),
+            (condition.lacks_metadata && chore.is_none()).then_some(PoolFlaw::LacksMetadata),
+            history.damage.map(PoolFlaw::Damaged),
+            history.failure.map(PoolFlaw::Unscrubbed),
+        ];
+        Some((flaws.into_iter().flatten().collect(), chore))
+    }
+
+    /// Does what [`Self::examine`] has found due, unless other work is under way. Returns whether
+    /// it has tried.
+    pub fn do_chore(&self, name: &str, chore: Chore) -> bool {
+        let Some(_work) = self.care.work.try_acquire(()) else {
+            // A scrub takes hours, for which metadata cannot wait.
+            if let (Chore::Balance, Some((Chore::Scrub, scrub))) = (chore, &*held(&self.care.chore)) {
+                scrub.cancel();
+            }
+            return false;
+        };
+        let (Ok(Some(subject)), context) = (self.subject(name), CallContext::default()) else { return false };
+        *held(&self.care.chore) = Some((chore, context.clone()));
+        tracing::info!(pool = name, ?chore, "looks after a pool");
+        let done = subject.disks.await_replacement(&context).and_then(|()| match chore {
+            Chore::Balance => subject.disks.balance(&context),
+            Chore::Scrub => self.scrub_subject(&subject, true, &context).map(drop),
+        });
+        let failure = done.err().filter(|_| context.check().is_ok());
+        failure.iter().for_each(|problem| tracing::warn!(pool = name, ?chore, "{problem}"));
+        let is_still_due = |(condition, history): (Condition, History)| {
+            history.chore(&condition, SystemTime::now()) == Some(chore)
+        };
+        let must_pause = self.look_at(&subject).map_or(true, is_still_due);
+        self.remember(&subject.record, |history| {
+            history.paused_until = must_pause.then(|| Instant::now() + RETRY_DELAY);
+            if let Some(problem) = failure.filter(|_| chore == Chore::Scrub) {
+                history.failure = Some(problem.detail);
+            }
+        });
+        true
+    }
+
+    /// Ends the chore that is under way, which would keep its pool from being unmounted.
+    pub(crate) fn end_chore(&self) {
+        held(&self.care.chore).iter().for_each(|(_, context)| context.cancel());
+    }
+
+    fn scrub_subject(
+        &self,
+        subject: &Subject,
+        is_gentle: bool,
+        context: &CallContext,
+    ) -> Result<Scrubbed, Problem> {
+        let Subject { record, disks, .. } = subject;
+        let (has_lacked_disk, found) =
+            (self.look_at(subject)?.1.has_lacked_disk, disks.scrub(is_gentle, context)?);
+        let search = || damage::find(self.get(&record.name)?.as_ref(), context);
+        let damage = (found == Scrubbed::Damaged).then(search).transpose()?;
+        // A disk that has been away has old blocks, which say nothing against it. Other errors stay
+        // counted until a person has asked for a scrub that finds none.
+        if (has_lacked_disk && found < Scrubbed::Damaged) || (!is_gentle && found == Scrubbed::Clean) {
+            disks.reset_errors()?;
+        }
+        let (errors, scrubbed_at) = (disks.condition()?.errors(), Some(SystemTime::now()));
+        self.remember(record, |history| {
+            *history = History {
+                scrubbed_at,
+                errors,
+                has_lacked_disk: false,
+                damage,
+                failure: None,
+                ..history.clone()
+            };
+        });
+        Ok(found)
+    }
+
+    /// Scrubs and balances a pool. It fails unless all is whole afterwards.
+    pub fn scrub(&self, name: &str, context: &CallContext) -> Result<(), Problem> {
+        let subject = self.subject_of_request(name)?;
+        self.end_chore();
+        let _work = self.care.work.wait((), context)?;
+        subject.disks.await_replacement(context)?;
+        if subject.disks.condition()?.has_missing_disk() {
+            let advice = format!("run `palisade storage replace {name} {MISSING_DISK} NEW-DISK`");
+            return Err(invalid(format!("a disk of the pool {name} is missing; {advice}")));
+        }
+        if self.scrub_subject(&subject, false, context)? == Scrubbed::Damaged {
+            return Err(failed(format!(
+                "the pool {name} has damage without a good copy; the alert names the files"
+            )));
+        }
+        self.balance(&subject, context)
+    }
+
+    fn balance(&self, Subject { record, disks, .. }: &Subject, context: &CallContext) -> Result<(), Problem> {
+        disks.balance(context)?;
+        if disks.condition()?.lacks_metadata {
+            let advice = "remove a snapshot or move a server, and try again";
+            return Err(failed(format!("the pool {} still lacks room for metadata; {advice}", record.name)));
+        }
+        Ok(())
+    }
+
+    /// Replaces a disk of a pool with an empty one, and mirrors what lies on one disk.
+    pub fn replace_disk(
+        &self,
+        name: &str,
+        (old, new): (&str, &str),
+        context: &CallContext,
+    ) -> Result<(), Problem> {
+        let subject = self.subject_of_request(name)?;
+        if let PoolSite::Loop(_) = subject.record.site {
+            return Err(invalid(format!("the pool {name} is in a file, and has no disk of its own")));
+        }
+        self.end_chore();
+        let _work = self.care.work.wait((), context)?;
+        subject.disks.await_replacement(context)?;
+        let all = subject.disks.condition()?.disks;
+        match (all.iter().find(|disk| disk.is(old)), all.iter().any(|disk| disk.is(new))) {
+            (Some(disk), false) => {
+                disks::check_blank(new).and_then(|()| subject.disks.replace(disk, new, context))?
+            }
+            // An earlier call has done it.
+            (None, true) => {}
+            (Some(_), true) => return Err(invalid(format!("{} is in the pool {name} already", quoted(new)))),
+            (None, false) => {
+                let names =
+                    Vec::from_iter(all.iter().map(|disk| disk.name.as_deref().unwrap_or(MISSING_DISK)));
+                let choice = names.join(" or ");
+                return Err(invalid(format!("the pool {name} has no disk {}; name {choice}", quoted(old))));
+            }
+        }
+        let condition = subject.disks.condition()?;
+        let count = |disks: &[Disk]| disks.iter().filter(|disk| disk.is(old)).count();
+        if count(&all).max(1) <= count(&condition.disks) {
+            return Err(failed(format!("the pool {name} still has the old disk; `dmesg` says why")));
+        }
+        let mirror = subject.disks.mirror(&condition)?;
+        self.remember(&subject.record, |history| {
+            history.mirror = mirror;
+            history.has_lacked_disk &= old != MISSING_DISK;
+        });
+        if condition.has_missing_disk() { Ok(()) } else { self.balance(&subject, context) }
+    }
+
+    /// Mounts the mirror below a pool that is not there, if it lacks one disk.
+    pub(crate) fn mount_degraded(&self, name: &str) {
+        let Ok(record) = self.record_of(name) else { return };
+        let location = self.site(&record).location();
+        let known = held(&self.care.histories).get(name).filter(|own| own.location == location).cloned();
+        match known.and_then(|own| own.mirror).map(|mirror| mirror.mount_degraded()) {
+            Some(Ok(true)) => tracing::warn!(pool = name, "has mounted a mirror without one of its disks"),
+            Some(Err(problem)) => {
+                tracing::warn!(pool = name, "cannot mount a mirror that lacks a disk: {problem}")
+            }
+            Some(Ok(false)) | None => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_scrub_is_due_monthly_and_at_most_daily_for_new_errors_but_never_without_a_disk() {
+        let (day, began) = (REPAIR_INTERVAL, SystemTime::UNIX_EPOCH + 12 * SCRUB_INTERVAL);
+        let history =
+            History { since: Some(began), scrubbed_at: Some(began), errors: 2, ..History::default() };
+        let chore = |name: Option<&str>, errors, now| {
+            let disks = vec![Disk { id: "1".to_owned(), name: name.map(str::to_owned), errors }];
+            history.chore(&Condition { disks, ..Condition::default() }, now)
+        };
+        let disk = Some("/dev/sdb");
+        let spared = [
+            chore(disk, 2, began + 29 * day),
+            chore(disk, 3, began + day / 2),
+            chore(None, 3, began + 40 * day),
+        ];
+        assert_eq!(spared, [None; 3]);
+        let due =
+            [chore(disk, 2, began + 30 * day), chore(disk, 3, began + day), chore(disk, 2, began - 31 * day)];
+        assert_eq!(due, [Some(Chore::Scrub); 3]);
+    }
+}

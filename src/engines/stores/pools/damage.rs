@@ -1,0 +1,122 @@
+//! Finds the files that a scrub could not repair, by reading them. The kernel logs only a few.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::Path;
+
+use engine_protocol::DamagedFile;
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+use rustix::fs::{Advice, Dir, Mode, OFlags, SeekFrom};
+use rustix::io::Errno;
+
+use crate::context::CallContext;
+use crate::problem::IoContext;
+use crate::records::reopen_regular_file;
+use crate::stores::VolumeStore;
+
+/// The most files that are named of one server, and of one pool.
+const MAX_FILES: (usize, usize) = (5, 50);
+/// Deeper folders are not searched.
+const MAX_DEPTH: usize = 64;
+/// The most characters of a path that are kept, from its end.
+const MAX_PATH_CHARACTERS: usize = 200;
+const PIECE_BYTES: usize = 1 << 20;
+
+/// It reads each server's volume, or else its newest snapshot.
+pub(super) fn find(store: &dyn VolumeStore, context: &CallContext) -> Result<Vec<DamagedFile>, Problem> {
+    let mut all = Vec::new();
+    for vps in store.servers()? {
+        match of_server(store, vps, context) {
+            Ok(found) => all.extend(found),
+            // The server may have left meanwhile.
+            Err(problem) => {
+                context.check().map(|()| tracing::warn!(%vps, "cannot search for damage: {problem}"))?
+            }
+        }
+    }
+    all.truncate(MAX_FILES.1);
+    Ok(all)
+}
+
+fn of_server(
+    store: &dyn VolumeStore,
+    vps: VpsId,
+    context: &CallContext,
+) -> Result<Vec<DamagedFile>, Problem> {
+    let paths = std::cell::RefCell::new(Vec::new());
+    let search = |folder: &Path| {
+        let top = File::open(folder).doing(format_args!("open {}", folder.display()))?;
+        let mut search = Search { piece: vec![0; PIECE_BYTES], found: Vec::new(), context };
+        search.folder(&top.into(), "", 0).map(|()| *paths.borrow_mut() = search.found)
+    };
+    let volume = store.volume(vps)?;
+    match &volume {
+        Some(folder) => search(folder)?,
+        None => {
+            let newest = store
+                .snapshots(vps)?
+                .into_iter()
+                .map(|own| own.point)
+                .max_by_key(|point| store.made_at(vps, *point).ok());
+            newest.map_or(Ok(()), |point| store.read_snapshot(vps, point, &search))?;
+        }
+    }
+    let named = |path: String| {
+        let path = path.strip_prefix("/rootfs").unwrap_or(&path);
+        let skipped = path.chars().count().saturating_sub(MAX_PATH_CHARACTERS);
+        DamagedFile { vps, path: path.chars().skip(skipped).collect(), is_copy: volume.is_none() }
+    };
+    Ok(paths.into_inner().into_iter().map(named).collect())
+}
+
+struct Search<'a> {
+    piece: Vec<u8>,
+    found: Vec<String>,
+    context: &'a CallContext,
+}
+
+impl Search<'_> {
+    /// A guest changes these folders meanwhile, so it follows no link and opens no device.
+    fn folder(&mut self, folder: &OwnedFd, path: &str, depth: usize) -> Result<(), Problem> {
+        for entry in Dir::read_from(folder).into_iter().flatten().map_while(Result::ok) {
+            self.context.check()?;
+            let name = entry.file_name();
+            if MAX_FILES.0 <= self.found.len() || matches!(name.to_bytes(), b"." | b"..") {
+                continue;
+            }
+            let open = |flags| {
+                rustix::fs::openat(folder, name, flags | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())
+            };
+            let path = format!("{path}/{}", name.to_string_lossy());
+            let read = match open(OFlags::DIRECTORY) {
+                Ok(inner) if depth < MAX_DEPTH => self.folder(&inner, &path, depth + 1).map(Ok)?,
+                Ok(_) => Ok(()),
+                Err(_) => open(OFlags::PATH).map_err(io::Error::from).and_then(|found| self.file(&found)),
+            };
+            if read.is_err_and(|error| error.raw_os_error() == Some(Errno::IO.raw_os_error())) {
+                self.found.push(path);
+            }
+        }
+        Ok(())
+    }
+
+    /// Holes are skipped, since a guest can make a file of any length.
+    fn file(&mut self, found: &OwnedFd) -> io::Result<()> {
+        let (file, mut at) = (reopen_regular_file(found)?, 0);
+        // The page cache may still have what the disk has lost.
+        let _only_advice = rustix::fs::fadvise(&file, 0, None, Advice::DontNeed);
+        while self.context.check().is_ok() {
+            at = match rustix::fs::seek(&file, SeekFrom::Data(at)) {
+                Err(Errno::NXIO) => break,
+                found => found.unwrap_or(at),
+            };
+            match rustix::io::pread(&file, self.piece.as_mut_slice(), at)? {
+                0 => break,
+                count => at += count as u64,
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,191 @@
+//! Disks go, come back, rot and are replaced.
+
+use std::path::Path;
+
+use engine_protocol::{DamagedFile, PoolFlaw};
+use engines::stores::{CallContext, Chore, Pools};
+use log_format::event::{PoolSite, StoreKind};
+
+use crate::host::{POOL, VPS};
+use crate::machine::{isolated, isolated_with_zfs, sh};
+
+const SERVICE: &str = "/mnt/service";
+
+/// A loop device, which outlives the test's namespaces unless it is dropped.
+struct Disk(String);
+
+impl Disk {
+    fn new(name: &str) -> Self {
+        sh(&format!("truncate -s 1G /mnt/{name}"));
+        Self::of(name)
+    }
+
+    fn of(name: &str) -> Self {
+        Self(sh(&format!("losetup --find --show /mnt/{name}")).trim().to_owned())
+    }
+}
+
+impl Drop for Disk {
+    fn drop(&mut self) {
+        sh(&format!("btrfs device scan --forget {0} 2>/dev/null; losetup --detach {0}", self.0));
+    }
+}
+
+fn make(kind: StoreKind, place: &str) -> Pools {
+    let pools = Pools::open(Path::new(SERVICE)).unwrap();
+    pools.make(POOL, kind, &PoolSite::Existing(place.to_owned()), &CallContext::default()).unwrap();
+    assert_eq!(pools.examine(POOL), Some((vec![], None)));
+    pools
+}
+
+/// A mirror with this label, and a pool with one volume.
+fn mirror(label: &str) -> (Pools, [Disk; 2]) {
+    let [first, second] = ["a", "b"].map(Disk::new);
+    sh(&format!(
+        "mkdir /mnt/srv; mkfs.btrfs -q -L {label} -d raid1 -m raid1 {0} {1}; mount -o device={1} {0} /mnt/srv
+         mkdir /mnt/srv/pool",
+        first.0, second.0
+    ));
+    let pools = make(StoreKind::Btrfs, "/mnt/srv/pool");
+    let store = pools.get(POOL).unwrap();
+    store.draft(VPS, None, &CallContext::default()).unwrap();
+    store.finish(VPS).unwrap();
+    (pools, [first, second])
+}
+
+fn file(name: &str) -> String {
+    format!("/mnt/srv/pool/palisade/volumes/{VPS}/{name}")
+}
+
+/// Writes a file whose blocks [`rot`] can find.
+fn write(name: &str) -> String {
+    sh(&format!("yes {name:-<15} | head -c 2M >{0}; sync -f {0}; md5sum <{0}", file(name)))
+}
+
+/// Overwrites each block of that file on one disk.
+fn rot(disk: &str, name: &str) {
+    let script = "import os, sys
+disk, at = os.open(sys.argv[1], os.O_RDWR), 0
+try:
+    while at := os.lseek(disk, at + 4096, os.SEEK_DATA):
+        if os.pread(disk, 15, at) == sys.argv[2].encode(): os.pwrite(disk, bytes(4096), at)
+except OSError: pass";
+    sh(&format!("python3 -c '{script}' /mnt/{disk} {name:-<15}"));
+}
+
+/// Unmounts the mirror and takes these disks out, as a power cut would.
+fn power_off(pools: Pools, lost: impl IntoIterator<Item = Disk>) {
+    drop(pools);
+    sh("umount /mnt/srv");
+    lost.into_iter().for_each(drop);
+}
+
+fn boot() -> Pools {
+    Pools::open(Path::new(SERVICE)).unwrap()
+}
+
+fn flaws(pools: &Pools) -> Vec<PoolFlaw> {
+    pools.examine(POOL).unwrap().0
+}
+
+fn do_chores(pools: &Pools) {
+    while let Some(chore) = pools.examine(POOL).unwrap().1 {
+        assert!(pools.do_chore(POOL, chore));
+    }
+}
+
+#[test]
+fn a_mirror_serves_with_one_disk_and_after_a_replacement_outlives_the_other() {
+    isolated(async {
+        let (pools, [first, second]) = mirror("palisade");
+        power_off(pools, [second]);
+        let (pools, context) = (boot(), CallContext::default());
+        let sum = write("voicemail");
+        assert_eq!(pools.examine(POOL), Some((vec![PoolFlaw::FailingDisk(None)], None)));
+        assert!(pools.scrub(POOL, &context).unwrap_err().detail.contains("storage replace main missing"));
+
+        let (new, used) = (Disk::new("c"), Disk::new("d"));
+        sh(&format!("mkswap {}", used.0));
+        for (old, new, words) in [
+            ("missing", used.0.as_str(), "holds data (swap)"),
+            ("missing", &first.0, "already"),
+            ("missing", "/dev/null", "is not a disk"),
+            ("/dev/sdx", &new.0, " or missing"),
+        ] {
+            let refusal = pools.replace_disk(POOL, (old, new), &context).unwrap_err();
+            assert!(refusal.detail.contains(words), "{refusal}");
+        }
+        for _ in 0..2 {
+            pools.replace_disk(POOL, ("missing", &new.0), &context).unwrap();
+        }
+        assert_eq!(pools.examine(POOL), Some((vec![], None)));
+        power_off(pools, [first]);
+        let pools = boot();
+        assert_eq!(sh(&format!("md5sum <{}", file("voicemail"))), sum);
+        power_off(pools, [new]);
+    });
+}
+
+#[test]
+fn a_disk_that_has_missed_writes_never_serves_alone_and_is_brought_up_to_date() {
+    isolated(async {
+        let (pools, [first, second]) = mirror("palisade");
+        power_off(pools, [second]);
+        let pools = boot();
+        let sum = write("voicemail");
+        assert_eq!(flaws(&pools), [PoolFlaw::FailingDisk(None)]);
+        power_off(pools, [first]);
+        let second = Disk::of("b");
+        assert!(boot().get(POOL).is_err());
+
+        let first = Disk::of("a");
+        sh(&format!("mount -o device={} {} /mnt/srv", second.0, first.0));
+        let pools = boot();
+        assert!(flaws(&pools).contains(&PoolFlaw::Unmirrored));
+        do_chores(&pools);
+        assert_eq!(flaws(&pools), []);
+        power_off(pools, [first]);
+        let pools = boot();
+        assert_eq!(sh(&format!("md5sum <{}", file("voicemail"))), sum);
+        power_off(pools, [second]);
+    });
+}
+
+#[test]
+fn a_scrub_blames_the_disk_that_rots_and_names_the_file_that_no_disk_has() {
+    isolated(async {
+        let (pools, disks) = mirror("administrator");
+        let context = CallContext::default();
+        write("greeting");
+        rot("b", "greeting");
+        pools.scrub(POOL, &context).unwrap();
+        let blamed = vec![PoolFlaw::FailingDisk(Some(disks[1].0.clone()))];
+        assert_eq!(pools.examine(POOL), Some((blamed, None::<Chore>)));
+        pools.scrub(POOL, &context).unwrap();
+        assert_eq!(flaws(&pools), []);
+
+        write("voicemail");
+        sh(&format!("cd {}; mkfifo pipe; ln -s /dev/zero link; truncate -s 1P holes", file("")));
+        ["a", "b"].into_iter().for_each(|disk| rot(disk, "voicemail"));
+        assert!(pools.scrub(POOL, &context).unwrap_err().detail.contains("without a good copy"));
+        let damaged = DamagedFile { vps: VPS, path: "/voicemail".to_owned(), is_copy: false };
+        assert_eq!(flaws(&boot()), [PoolFlaw::Damaged(vec![damaged])]);
+        sh(&format!("rm {}", file("voicemail")));
+        pools.scrub(POOL, &context).unwrap();
+        assert_eq!(flaws(&pools), []);
+        power_off(pools, disks);
+    });
+}
+
+#[test]
+fn a_mirror_of_zfs_that_lacks_a_disk_is_noticed_and_gets_another() {
+    isolated_with_zfs(async {
+        sh("cd /mnt; truncate -s 128M a b; zpool create -m none tank mirror /mnt/a /mnt/b");
+        let (pools, new, context) = (make(StoreKind::Zfs, "tank"), Disk::new("c"), CallContext::default());
+        sh("zpool offline tank /mnt/b");
+        assert_eq!(flaws(&pools), [PoolFlaw::FailingDisk(None)]);
+        pools.replace_disk(POOL, ("missing", &new.0), &context).unwrap();
+        pools.scrub(POOL, &context).unwrap();
+        assert_eq!(flaws(&pools), []);
+    });
+}
