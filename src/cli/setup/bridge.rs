@@ -159,6 +159,12 @@ impl Plan {
     }
 }
 
+/// The kernel's lists of the tables that nftables does not show, each with the program that does.
+const LEGACY_FIREWALLS: [(&str, &str); 2] = [
+    ("/proc/net/ip_tables_names", "iptables-legacy-save"),
+    ("/proc/net/ip6_tables_names", "ip6tables-legacy-save"),
+];
+
 fn change(port: &Link, network: &Network) -> anyhow::Result<Change> {
     let name = &port.ifname;
     ensure!(network.link(BRIDGE).is_none(), "{BRIDGE} exists already, without '{name}'");
@@ -167,6 +173,12 @@ fn change(port: &Link, network: &Network) -> anyhow::Result<Change> {
     if let Some(table) = links::table_that_names(&machine::run("nft", &["--terse", "list", "ruleset"])?, name)
     {
         bail!("the firewall's {table} names '{name}', and would not apply to {BRIDGE}");
+    }
+    for (tables, program) in LEGACY_FIREWALLS {
+        let is_used = machine::read(Path::new(tables)).is_ok_and(|names| !names.trim().is_empty());
+        if is_used && links::legacy_rule_names(&machine::run(program, &[])?, name) {
+            bail!("a rule that `{program}` lists names '{name}', and would not apply to {BRIDGE}");
+        }
     }
     match (ifupdown::change(port)?, networkd::change(port)?) {
         (Some(change), None) | (None, Some(change)) => Ok(change),

@@ -5,7 +5,7 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use engine_protocol::bytes_in_words;
+use engine_protocol::{POOL_LABEL, bytes_in_words};
 use rustix::fs::{OFlags, major, minor};
 
 use super::machine;
@@ -43,7 +43,7 @@ impl Disk {
 
     /// Whether it is a whole, fixed, local disk that nothing uses.
     pub(super) fn is_proposed(&self) -> bool {
-        LOCAL.iter().any(|start| self.path.starts_with(start))
+        self.is_local()
             && self.fact("partition").is_empty()
             && self.fact("removable") != "1"
             && self.check_unused().is_ok()
@@ -51,14 +51,17 @@ impl Disk {
 
     pub(super) fn check_unused(&self) -> anyhow::Result<()> {
         let path = &self.path;
-        // The kernel refuses this while the disk or a part of it is mounted, swap, or in an array.
-        match File::options().read(true).custom_flags(OFlags::EXCL.bits().cast_signed()).open(path) {
+        match self.open_alone() {
             Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
                 bail!("'{path}' is in use; `lsblk {path}` shows by what")
             }
             opened => drop(opened.with_context(|| format!("open '{path}'"))?),
         }
         let found = machine::run("wipefs", &["--no-act", "--noheadings", "--output", "TYPE", path])?;
+        ensure!(
+            !self.has_pool(),
+            "'{path}' holds a pool of Palisade; name all its disks and no other, to mount it"
+        );
         if let Some(kind) = found.split_whitespace().next() {
             bail!("'{path}' holds data ({kind}); if you need none of it, run `wipefs --all {path}` first");
         }
@@ -68,11 +71,34 @@ impl Disk {
         Ok(())
     }
 
-    /// Whether it is a part of the file system with this UUID.
-    pub(super) fn holds(&self, uuid: &str) -> bool {
-        let found =
-            machine::run("blkid", &["--probe", "--match-tag", "UUID", "--output", "value", &self.path]);
-        found.is_ok_and(|found| found.trim() == uuid)
+    /// The UUID of the file system of which it is a part.
+    pub(super) fn uuid(&self) -> Option<String> {
+        self.tag("UUID")
+    }
+
+    /// Whether `setup` has made its file system, on this machine or another.
+    pub(super) fn has_pool(&self) -> bool {
+        self.tag("LABEL").is_some_and(|own| own == POOL_LABEL)
+            && self.tag("TYPE").is_some_and(|own| own == "btrfs")
+    }
+
+    /// Whether it is a local disk, or a part of one, with a pool that is not mounted.
+    pub(super) fn has_idle_pool(&self) -> bool {
+        self.is_local() && self.open_alone().is_ok() && self.has_pool()
+    }
+
+    fn is_local(&self) -> bool {
+        LOCAL.iter().any(|start| self.path.starts_with(start))
+    }
+
+    /// The kernel refuses this while the disk or a part of it is mounted, swap, or in an array.
+    fn open_alone(&self) -> std::io::Result<File> {
+        File::options().read(true).custom_flags(OFlags::EXCL.bits().cast_signed()).open(&self.path)
+    }
+
+    fn tag(&self, name: &str) -> Option<String> {
+        let found = machine::run("blkid", &["--probe", "--match-tag", name, "--output", "value", &self.path]);
+        found.ok().map(|found| found.trim().to_owned()).filter(|found| !found.is_empty())
     }
 
     pub(super) fn description(&self) -> String {

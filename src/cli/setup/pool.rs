@@ -1,7 +1,8 @@
 //! Makes btrfs on unused disks, has systemd mount it, and puts the host's pool there.
 //!
 //! The unit is written first, with the UUID that the file system is to get. By that a later run
-//! knows the disks as its own, and does not erase them again.
+//! knows the disks as its own, and does not erase them again. After a reinstallation the unit is
+//! gone, and their label tells.
 
 use std::fs;
 use std::path::Path;
@@ -9,6 +10,7 @@ use std::path::Path;
 use actuators::system;
 use anyhow::{Context, ensure};
 use api_types::compute::{HostStorage, Pool, PostPool, VpsTaskStarted};
+use engine_protocol::POOL_LABEL;
 
 use super::arguments::{Given, wanted};
 use super::dialogue::Dialogue;
@@ -30,7 +32,7 @@ const WHAT: &str = "What=/dev/disk/by-uuid/";
 pub(super) enum Disks {
     None,
     ToErase(Vec<Disk>),
-    /// An earlier run has made the file system.
+    /// An earlier run has made the file system, perhaps on a system that is gone.
     Ours(Vec<Disk>),
 }
 
@@ -69,16 +71,24 @@ fn read(answer: &str, ours: &[Disk]) -> anyhow::Result<Disks> {
         return Ok(Disks::Ours(disks));
     }
     ensure!(ours.is_empty(), "{MOUNT} is on {} already, not on '{answer}'", paths(ours).join(" and "));
-    disks.iter().try_for_each(Disk::check_unused)?;
+    let has_pool = disks.iter().all(Disk::has_pool) && common_uuid(&disks).is_some();
+    disks.iter().filter(|_| !has_pool).try_for_each(Disk::check_unused)?;
     machine::need("mkfs.btrfs", "palisade-host")?;
-    let is_foreign = own_uuid().is_none() && machine::succeeds("systemctl", &["cat", UNIT]);
-    let is_mounted = machine::succeeds("mountpoint", &[MOUNT]);
-    let is_free = !is_foreign && !is_mounted && machine::entries(Path::new(MOUNT)).is_empty();
     ensure!(
-        is_free,
-        "{MOUNT} is in use; mount the disk yourself, and run `palisade storage init --path FOLDER`"
+        is_mount_point_free(),
+        "{MOUNT} is in use; mount the disk yourself, and run `palisade storage {} --path FOLDER`",
+        if has_pool { "adopt" } else { "init" }
     );
-    Ok(Disks::ToErase(disks))
+    Ok(if has_pool { Disks::Ours(disks) } else { Disks::ToErase(disks) })
+}
+
+fn is_mount_point_free() -> bool {
+    let is_foreign = own_uuid().is_none() && machine::succeeds("systemctl", &["cat", UNIT]);
+    !is_foreign && !machine::succeeds("mountpoint", &[MOUNT]) && machine::entries(Path::new(MOUNT)).is_empty()
+}
+
+fn common_uuid(disks: &[Disk]) -> Option<String> {
+    disks.first()?.uuid().filter(|first| disks.iter().all(|disk| disk.uuid().as_ref() == Some(first)))
 }
 
 /// Gives a host its first pool. `chosen` is `None` if the question is still open.
@@ -113,7 +123,12 @@ pub(super) fn make(
     mount(&disks)?;
     if !machine::entries(Path::new(POOL)).is_empty() {
         let advice = format!("`palisade storage adopt --path {POOL}` takes it in, with its servers");
-        return Err(Failure::Refused(format!("the disks hold the pool of an earlier host; {advice}")));
+        let found = format!("the disks hold the pool of an earlier host, and are mounted now; {advice}");
+        if wanted(&given.erase_disks).is_some() {
+            return Err(Failure::Refused(found));
+        }
+        println!("{found}");
+        return Ok(());
     }
     ensure_engine_service_runs(&host.load()?)?;
     // A host that has only just started may still be down in the log, and then gets no task.
@@ -144,7 +159,7 @@ fn format(disks: &[Disk]) -> anyhow::Result<()> {
     disks.iter().try_for_each(Disk::check_unused)?;
     let uuid = uuid(system::random()?);
     machine::write(&Path::new(machine::UNITS).join(UNIT), &unit(&uuid))?;
-    let mut words = vec!["--quiet", "--label", "palisade", "--uuid", &uuid];
+    let mut words = vec!["--quiet", "--label", POOL_LABEL, "--uuid", &uuid];
     if 1 < disks.len() {
         words.extend(["--data", "raid1", "--metadata", "raid1"]);
     }
@@ -152,7 +167,10 @@ fn format(disks: &[Disk]) -> anyhow::Result<()> {
 }
 
 fn mount(disks: &[Disk]) -> anyhow::Result<()> {
-    let paths = paths(disks);
+    let (paths, uuid) = (paths(disks), common_uuid(disks).context("the disks hold no file system")?);
+    if own_uuid().as_ref() != Some(&uuid) {
+        machine::write(&Path::new(machine::UNITS).join(UNIT), &unit(&uuid))?;
+    }
     machine::run("btrfs", &[&["device", "scan"], paths.as_slice()].concat())?;
     // udev may have seen half a mirror, and then tells systemd that the disk is not ready.
     if Path::new("/run/udev/control").exists() {
@@ -161,13 +179,20 @@ fn mount(disks: &[Disk]) -> anyhow::Result<()> {
     machine::run("systemctl", &["enable", UNIT])?;
     if !machine::succeeds("mountpoint", &[MOUNT]) {
         fs::create_dir_all(MOUNT).with_context(|| format!("make {MOUNT}"))?;
-        machine::run("mount", &["-t", "btrfs", "-o", "noatime", paths.first().context("no disk")?, MOUNT])?;
+        let first = paths.first().context("no disk")?;
+        let mount = |options| machine::run("mount", &["-t", "btrfs", "-o", options, first, MOUNT]);
+        // A mirror that lacks a disk serves all the same, and an alert tells of it.
+        mount("noatime").or_else(|error| mount("noatime,degraded").map_err(|_| error))?;
     }
     fs::create_dir_all(POOL).with_context(|| format!("make {POOL}"))
 }
 
 fn ours() -> Vec<Disk> {
-    own_uuid().map(|uuid| Disk::all().filter(|disk| disk.holds(&uuid)).collect()).unwrap_or_default()
+    if let Some(uuid) = own_uuid() {
+        return Disk::all().filter(|disk| disk.uuid().as_ref() == Some(&uuid)).collect();
+    }
+    let idle = Vec::from_iter(Disk::all().filter(Disk::has_idle_pool));
+    if common_uuid(&idle).is_some() && is_mount_point_free() { idle } else { Vec::new() }
 }
 
 fn own_uuid() -> Option<String> {

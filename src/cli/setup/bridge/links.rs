@@ -169,11 +169,31 @@ pub(super) fn table_that_names<'a>(ruleset: &'a str, device: &str) -> Option<&'a
     })
 }
 
+/// Whether a rule of iptables names the device, also as `eth+`.
+pub(super) fn legacy_rule_names(rules: &str, device: &str) -> bool {
+    let is_device =
+        |name: &str| name.strip_suffix('+').map_or(name == device, |start| device.starts_with(start));
+    let words =
+        Vec::from_iter(rules.lines().filter(|line| line.starts_with("-A ")).flat_map(str::split_whitespace));
+    words.windows(2).any(|pair| matches!(pair, ["-i" | "-o", name] if is_device(name)))
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_rule_of_iptables_names_a_device_whole_or_by_its_start() {
+        let names = |rule| {
+            legacy_rule_names(&format!("# -i eth0\n:INPUT DROP [0:0]\n-A INPUT {rule} -j ACCEPT"), "eth0")
+        };
+        assert_eq!(
+            ["-i eth0 -p tcp", "! -o eth+", "-i eth01", "-i lo"].map(names),
+            [true, true, false, false]
+        );
+    }
 
     #[test]
     fn a_bridge_must_get_each_address_and_route() {

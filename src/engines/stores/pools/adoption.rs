@@ -1,7 +1,7 @@
 //! Takes a pool that another engine service has made. Its data stays where it is, and as it is.
 
 use std::fs::{self, File};
-use std::os::unix::fs::{FileExt, symlink};
+use std::os::unix::fs::{FileExt, FileTypeExt, symlink};
 use std::path::{Path, PathBuf};
 
 use engine_protocol::FailureSentence;
@@ -172,6 +172,13 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
             site: PoolSite::Existing(dataset.to_owned()),
             file: None,
         });
+    }
+    if fs::metadata(text).is_ok_and(|found| found.file_type().is_block_device()) {
+        return Err(invalid(format!(
+            "{} is a disk; run `palisade setup`, which mounts the disks of an earlier host for good, or mount it \
+             yourself and name the pool's folder, such as /srv/palisade/pool",
+            quoted(text)
+        )));
     }
     if let Some(file) = [text.into(), Path::new(text).join(LOOP_FILE)].into_iter().find(|path| path.is_file())
     {
