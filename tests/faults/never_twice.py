@@ -366,7 +366,7 @@ def play(trial: Trial, fault: Fault) -> None:
         time.sleep(QUIET)
         check_that_they_stay()
         trial.heal()
-        wait("the log has all hosts as active", lambda: all(own["status"] == "active" for own in trial.source.read("/cluster")["hosts"]))
+        wait("the log has all hosts as active", lambda: all(own["active"] for own in trial.leader.read("/storage")["items"]))
     trial.rack.copy_routinely()
     if fate is not Fate.MOVES:
         check_that_they_stay()
