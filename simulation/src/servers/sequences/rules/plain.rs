@@ -108,6 +108,8 @@ impl World {
             let engine = self.source.site.engines.get(host);
             is_own && self.is_well(*host) && engine.is_some_and(|own| !own.is_plugged_in(*id, self.now))
         };
+        // The first claim that passes ends the lease, and the host then listens as after any fault.
+        let was_split = self.judge.plain.split_at.is_some_and(|at| self.now < at + REOPENS_WITHIN);
         for (host, id) in Vec::from_iter(self.judge.plain.stays.keys().filter(is_off).copied()) {
             let state = self.source.state();
             let is_asked_for =
@@ -115,7 +117,7 @@ impl World {
             let excuses = [
                 (state.open_jobs().any(is_asked_for), Excuse::TaskOpen),
                 (!self.must_be_fenced(host, id), Excuse::MajorityLease),
-                (self.is_split(), Excuse::SplitSwitch),
+                (was_split, Excuse::SplitSwitch),
             ];
             let detail = format!(
                 "{} is unplugged on h{host}, where phones could reach it",
