@@ -258,7 +258,6 @@ def two_hosts(rack: Rack, guest: Path) -> Iterator[str]:
     for dead, survivor in ((first, second), (second, first)):
         yield f"Of two hosts, {dead.name} dies and returns"
         rack.copy_routinely()
-        first.await_fence(acme.server, "gateway")
         copied = voicemails_in(first, acme.server)
         exchange.ring(acme)
         before_death = voicemails_in(first, acme.server)

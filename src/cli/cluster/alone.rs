@@ -1,18 +1,24 @@
 //! `palisade host run-alone`: starts this host's servers while the cluster cannot decide. It asks
 //! only the engine service, so it also works while `palisade serve` does not.
 
+#![expect(clippy::disallowed_methods, reason = "a shell: waits for a dead host to fall silent")]
+
 use std::io::IsTerminal;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::Args;
 use engine_protocol::{AloneRequest, AloneResult, EngineRequest, EngineResponse, Tenure};
 use engines::Client;
+use log_format::event::ProblemCode;
 use serde::Serialize;
 
 use crate::host::USUAL_CONFIG;
 use crate::{Failure, output};
 
+/// A host that has only just died still counts as answering, for less than this time.
+const PATIENCE_SECONDS: u32 = 10;
 const RISK: &str = "If another host runs one of these servers, it is then on the network twice, until the hosts \
     hear each other again. The data of one of the two is left behind.";
 
@@ -53,7 +59,14 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
             Err(problem) => Err(anyhow!("{}", problem.detail)),
         }
     };
-    let planned = ask(true)?;
+    let mut planned = ask(true)?;
+    for _ in 0..PATIENCE_SECONDS {
+        if planned.iter().all(|own| own.problem.as_ref().is_none_or(|why| why.code != ProblemCode::Fenced)) {
+            break;
+        }
+        std::thread::sleep(Duration::from_secs(1));
+        planned = ask(true)?;
+    }
     let names = Vec::from_iter(planned.iter().filter(|own| own.problem.is_none()).map(in_words));
     if !names.is_empty() {
         eprintln!("This starts {}, or plugs them in, without a majority. {RISK}", names.join(", "));
