@@ -140,6 +140,10 @@ impl Viewer<'_> {
             E::VpsObserved(event) => subject(&event.subject),
             E::VpsMoved(event) => subject(&event.subject),
             E::VpsRemoved(event) => subject(&event.subject),
+            E::VpsKept(event) => subject(&event.subject),
+            E::VpsUndeleted(event) => subject(&event.subject),
+            E::VpsPurged(event) => subject(&event.subject),
+            E::PartitionKept(_) | E::PartitionUndeleted(_) | E::PartitionPurged(_) => false,
             E::VpsEntered(event) => subject(&event.subject),
             E::CallRecordsSet(set) => set.partition.as_ref().is_none_or(partition),
             E::PartitionDescribed(new) => partition(&new.partition),
@@ -224,6 +228,7 @@ impl Viewer<'_> {
             E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) | E::RepositoryExamined(_) => false,
             // These name no server, network or partition.
             E::HostSurveyed(_)
+            | E::HostReplaced(_)
             | E::CapacityMeasured(_)
             | E::PoolJudged(_)
             | E::OverbookingSet(_)

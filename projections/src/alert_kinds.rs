@@ -56,6 +56,7 @@ kinds! {
     FailoverHeld = "failover-held", Critical, Some(0), "Failover Needs a Person";
     ServerStranded = "server-stranded", Critical, Some(0), "Server Without a Host";
     PoolGone = "pool-gone", Critical, Some(2), "Pool Gone";
+    PoolAwaited = "pool-awaited", Critical, Some(60), "Reinstalled Host Lacks Its Pool";
     PoolReadOnly = "pool-read-only", Critical, Some(2), "Pool Read-Only";
     PoolDamaged = "pool-damaged", Critical, Some(0), "Data in a Pool Damaged";
     CephDown = "ceph-down", Critical, Some(2), "Ceph Takes No Writes";
@@ -139,6 +140,8 @@ kinds! {
     NoDefaults = "no-defaults", Notice, SET_UP, "No Defaults for Safety";
     FenceUnchosen = "fence-unchosen", Notice, SET_UP, "Network Not Fenced by Its Gateway";
     CallsOff = "calls-off", Notice, SET_UP, "Calls Not Recorded";
+    DeletedErased = "deleted-erased", Notice, Some(0), "Deleted Servers Erased Early";
+    DeletedKept = "deleted-kept", Notice, SET_UP, "Removed Servers Are Kept";
     SafetyOff = "safety-off", Notice, SET_UP, "Servers Without Failover";
     BackupsLacking = "backups-lacking", Notice, SET_UP, "Backups Lacking";
     Misplaced = "misplaced", Notice, SET_UP, "Servers on the Wrong Hosts";
@@ -179,7 +182,8 @@ impl AlertKind {
 
     /// Whether a person can end it, since it rests on what is remembered.
     pub fn is_dismissible(self) -> bool {
-        self.part().is_some() || matches!(self, Self::TollFraud | Self::CephOrphans)
+        self.part().is_some()
+            || matches!(self, Self::TollFraud | Self::CephOrphans | Self::DeletedErased | Self::DeletedKept)
     }
 
     /// The place of an alert in a list: by severity, and then in the order of the table.

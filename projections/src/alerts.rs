@@ -23,6 +23,7 @@ mod own;
 mod phones;
 mod readiness;
 mod remotes;
+mod returns;
 mod routes;
 mod servers;
 mod tracker;

@@ -115,6 +115,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
             | HostEvent::Removed(_)
             | HostEvent::KeyAnnounced(_)
             | HostEvent::VersionsReported(_)
+            | HostEvent::Renumbered(_)
             | HostEvent::Switched(_)
             | HostEvent::ModeSet(_),
         ) => None,

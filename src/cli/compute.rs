@@ -1,7 +1,7 @@
 //! The commands for virtual servers, and their shared helpers for requests and formatting.
 
 mod addresses;
-mod adoption;
+pub(crate) mod adoption;
 mod archives;
 pub mod backup;
 pub mod balance;
@@ -12,6 +12,7 @@ mod copy;
 pub mod customer_list;
 pub mod customers;
 pub(crate) mod datasets;
+pub mod deleted;
 pub mod drain;
 mod exec;
 mod failover;

@@ -3,10 +3,10 @@
 use clap::{Args, Subcommand};
 
 use super::client::named;
-use super::compute::customer_list;
 use super::compute::customers::{self, Description};
 use super::compute::own_protection::{Countries, Partition};
 use super::compute::quotas::{self, Quotas};
+use super::compute::{customer_list, deleted};
 use super::{Failure, Format, Host};
 
 #[derive(Subcommand)]
@@ -65,6 +65,17 @@ pub enum Command {
         /// Delete all that it has without a question
         #[arg(long)]
         yes: bool,
+        /// Erase its data and its backups at once, or those of a customer that is removed already
+        #[arg(long)]
+        purge: bool,
+    },
+    /// Bring a removed customer back. `palisade customer list --deleted` shows those that can
+    Undelete {
+        #[command(flatten)]
+        partition: Named,
+        /// The name that it gets [default: the one that it had]
+        #[arg(long = "as", value_name = "NEW", value_parser = named)]
+        new: Option<String>,
     },
 }
 
@@ -95,7 +106,12 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             customers::suspend(host, name, reason.as_deref())?
         }
         Command::Resume(Named { name, host }) => customers::resume(host, name)?,
-        Command::Remove { partition: Named { name, host }, yes } => customers::remove(host, name, *yes)?,
+        Command::Remove { partition: Named { name, host }, yes, purge } => {
+            customers::remove(host, name, (*yes, *purge))?
+        }
+        Command::Undelete { partition: Named { name, host }, new } => {
+            deleted::undelete_customer(host, name, new.as_ref())?
+        }
     }
     Ok(())
 }

@@ -114,7 +114,7 @@ def measure(hosts, folder, image, rounds):
     time.sleep(BOOT)
 
     def delete():
-        hosts.palisade("vps delete further")
+        hosts.palisade("vps delete further --purge")
         hosts.settle()
 
     def execute(_):

@@ -2,6 +2,7 @@
 
 mod batch;
 mod customer;
+mod deleted;
 mod failover;
 mod filter;
 mod health;

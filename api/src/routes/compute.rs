@@ -9,6 +9,7 @@ pub(super) mod batches;
 pub(super) mod calls;
 pub(super) mod certificates;
 pub(super) mod customers;
+pub(super) mod deleted;
 mod each_server;
 mod entering;
 pub(super) mod exec;

@@ -75,7 +75,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 71] = [
+const RESOURCES: [&[Route]; 72] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -128,6 +128,7 @@ const RESOURCES: [&[Route]; 71] = [
     compute::repositories::ROUTES,
     compute::archives::ROUTES,
     compute::adoption::ROUTES,
+    compute::deleted::ROUTES,
     compute::sites::ROUTES,
     compute::sites::servers::ROUTES,
     hosts::ROUTES,

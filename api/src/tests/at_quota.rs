@@ -59,7 +59,8 @@ const OTHER_RESOURCES: [&str; 31] = [
 ];
 
 /// The first parts of the paths at which no customer changes anything.
-const OF_PROVIDER: [&str; 13] = [
+const OF_PROVIDER: [&str; 14] = [
+    "removed-partitions",
     "storage",
     "datasets",
     "schedules",
@@ -93,12 +94,15 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         "POST /vps/{vps}/addresses" => (Refused, json!({ "network": "LAN" })),
         "POST /vps/{vps}/snapshots" => (Refused, json!({ "label": "more" })),
         "POST /vps/{vps}/rollback" => (Refused, json!({ "to": "one" })),
+        // Nothing is deleted yet. `customers.rs` has the refusal.
+        "POST /deleted-vps/{vps}/undelete" => (Free, none),
         "POST /vps-batches" => (Free, json!({ "action": "restart", "vps": ["bank1"] })),
         "POST /vps/{vps}/start"
         | "POST /vps/{vps}/stop"
         | "POST /vps/{vps}/restart"
         | "POST /vps/{vps}/eject"
         | "DELETE /vps/{vps}"
+        | "DELETE /deleted-vps/{vps}"
         | "DELETE /vps/{vps}/snapshots/{label}"
         | "DELETE /vps/{vps}/addresses/{address}"
         | "PUT /vps/{vps}/addresses/{address}"

@@ -101,7 +101,7 @@ async fn a_suspension_shuts_out_users_and_tokens_and_resuming_starts_what_ran() 
 }
 
 #[tokio::test]
-async fn a_removal_takes_what_it_has_named_and_nothing_else() {
+async fn a_removal_takes_what_it_has_named_and_can_be_undone_unless_it_purges() {
     let host = start().await;
     let local = host.local();
     host.user("bo@bank.net", "partition-admin", &["bank"]).await;
@@ -119,8 +119,43 @@ async fn a_removal_takes_what_it_has_named_and_nothing_else() {
     // Each report of a host moves the removal on by one step.
     (0..12).for_each(|_| work(&host));
     assert_eq!(local.get("/api/v1/partitions/bank").await.status, 404);
+    assert_eq!(read(&host, "removed-partitions").await["items"][0]["servers"], json!(["bank1"]));
+
+    local.post("/api/v1/removed-partitions/bank/undelete", &json!({})).await.ok();
+    (0..12).for_each(|_| work(&host));
+    assert_eq!(read(&host, "partitions/bank").await["contents"], contents);
+
+    local.delete("/api/v1/partitions/bank?contents=true&purge=true").await.ok();
+    (0..12).for_each(|_| work(&host));
+    for list in ["deleted-vps", "removed-partitions"] {
+        assert_eq!(read(&host, list).await["total"], 0, "{list}");
+    }
     for list in ["vps", "backups", "networks", "users"] {
         let left = read(&host, list).await;
         assert!(left["total"] == 1 && !left.to_string().contains("bank"), "{list}: {left}");
     }
+}
+
+#[tokio::test]
+async fn a_customer_sees_and_brings_back_only_his_own_deleted_servers() {
+    let host = start().await;
+    let own = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
+    let other = host.user("al@shop.net", "partition-admin", &["shop"]).await;
+    let started = own.delete("/api/v1/vps/bank1").await;
+    work(&host);
+    let kept = own.get("/api/v1/deleted-vps").await.ok()["items"][0].take();
+    assert_eq!(own.get(started.header("location")).await.ok()["kept_until"], kept["until"]);
+    assert_eq!(other.get("/api/v1/deleted-vps").await.ok()["total"], 0);
+    assert_eq!(other.post("/api/v1/deleted-vps/bank1/undelete", &json!({})).await.status, 404);
+    assert_eq!(other.delete("/api/v1/deleted-vps/bank1").await.status, 404);
+
+    let set_quota = async |servers: u32| {
+        host.local().patch("/api/v1/partitions/bank", &json!({ "servers": servers })).await.ok();
+    };
+    set_quota(0).await;
+    assert_eq!(own.post("/api/v1/deleted-vps/bank1/undelete", &json!({})).await.code(), "quota_exceeded");
+    set_quota(1).await;
+    own.post("/api/v1/deleted-vps/bank1/undelete", &json!({ "name": "back" })).await.ok();
+    work(&host);
+    assert_eq!(own.get("/api/v1/vps/back").await.ok()["id"], kept["id"]);
 }

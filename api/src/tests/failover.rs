@@ -226,6 +226,7 @@ async fn a_task_that_waits_for_calls_shows_them_and_whether_its_deadline_came_fi
     let site = Site::start().await;
     let counted = site.post("vps/busy/stop", json!({ "when_idle": true, "deadline_seconds": 60 })).await;
     let unknown = site.post("vps/slow/restart", json!({ "when_idle": true })).await;
+    site.end_step("slow", Ok(Output::Done));
     let [idle, other] = [site.task(&counted).await["idle"].take(), site.task(&unknown).await["idle"].take()];
     assert_eq!([&idle["calls"], &other["calls"]], [&json!(2), &Value::Null]);
     assert!(text(&idle["deadline"]).contains("T00:01:00") && text(&other["deadline"]).contains("T00:30:00"));

@@ -47,6 +47,8 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "audit" => (by_method("APU", "A"), !is_read),
         "vps" | "points" if enters_a_server(route) => ("AP", false),
         "vps-imports" => ("AP", false),
+        "deleted-vps" => (by_method(VIEW, "AP"), false),
+        "removed-partitions" => ("A", true),
         "vps" if route.path.contains("/forwards") => ("A", true),
         "storage" if route.path.contains("/holdings") => ("A", true),
         "sites" if route.path.ends_with("/drill") => ("AP", false),
@@ -130,6 +132,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         role == 'A' && via != Via::Session && route.method == Method::DELETE && path == "/me/tokens";
     // These reach the servers of all partitions, and each token here has only one.
     let is_about_all = path.contains("/holdings")
+        || path.starts_with("/removed-partitions/")
         || (route.method == Method::PUT && path == "/acme")
         || path == "/usage/time-zone"
         || (route.method == Method::PUT && path == "/readiness/defaults")
@@ -158,6 +161,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
                 ]
                 .contains(&path))
             || path.starts_with("/certificates/")
+            || path.starts_with("/removed-partitions/")
             || is_of_protection(route)
             || of_servers.iter().any(|name| path.contains(name))
             || (path.contains("{site}") && route.method != Method::PUT)

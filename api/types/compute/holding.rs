@@ -32,6 +32,9 @@ pub struct Holding {
     pub known: bool,
     /// Whether the pool has the server's volume, and not only snapshots of it.
     pub has_volume: bool,
+    /// Whether that is an old volume of a server that lives on another host.
+    #[serde(skip_serializing_if = "is_false")]
+    pub has_old_volume: bool,
     /// The number of its snapshots and backups that the cluster does not list.
     pub new_copies: usize,
     pub engine: EngineKind,
@@ -61,6 +64,9 @@ pub struct HoldingAdopted {
     pub name: String,
     /// Whether the volume has become a server.
     pub server: bool,
+    /// Whether the volume has become data left behind.
+    #[serde(skip_serializing_if = "is_false")]
+    pub left_behind: bool,
     /// The number of copies that have become labelled snapshots of the server.
     pub snapshots: usize,
     /// The number of copies that have become backups.
@@ -78,12 +84,13 @@ pub struct HoldingAdopted {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PostAdoption {
-    /// The pool's folder, loop file or ZFS dataset.
+    /// The pool's folder, loop file or ZFS dataset. For a shared pool that the host has: its pool in Ceph.
     pub path: String,
     /// The host that has the pool. Defaults to the host that handles the request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// The name that the pool gets. Defaults to `adopted`, with a number if that is taken.
+    /// The name that the pool gets. Defaults to the one that it had before the host's reinstallation,
+    /// or else to `adopted`, with a number if that is taken.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
 }

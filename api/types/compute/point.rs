@@ -129,6 +129,7 @@ words! {
         Snapshot = "snapshot",
         SentToSite = "sent_to_site",
         FromSite = "from_site",
+        Deleted = "deleted",
     }
 }
 

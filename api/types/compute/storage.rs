@@ -24,6 +24,9 @@ pub struct HostStorage {
     pub engines: Vec<Ability>,
     pub stores: Vec<Ability>,
     pub pools: Vec<Pool>,
+    /// The names of the pools that it had before its reinstallation, and has yet to adopt.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub awaited_pools: Vec<String>,
     pub servers: usize,
 }
 

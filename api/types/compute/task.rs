@@ -89,6 +89,9 @@ pub struct VpsTask {
     /// Whether a deletion has ended without its host. The server may still run there, and the host
     /// keeps its data as left behind when it is back.
     pub leaves_volume: bool,
+    /// For a deletion that can be undone: until when.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept_until: Option<Time>,
 }
 
 /// Why a task makes no progress.

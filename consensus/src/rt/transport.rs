@@ -344,9 +344,10 @@ impl Shared {
 
     /// Where a member may be reached, its configured address first.
     fn addresses_of(&self, host: HostId) -> Vec<SocketAddr> {
-        let peers = self.peers.borrow();
+        let (peers, paths) = (self.peers.borrow(), &self.services.paths);
         let configured = peers.get(&host).map(|peer| peer.address);
-        configured.into_iter().chain(self.services.paths.usable(host, &peers)).collect()
+        let guesses = configured.into_iter().flat_map(|known| paths.guesses(host, known));
+        configured.into_iter().chain(paths.usable(host, &peers)).chain(guesses).collect()
     }
 
     /// Forgets the further addresses of removed hosts.

@@ -18,6 +18,7 @@ impl HostEvent {
             Self::Removed(event) => event.host,
             Self::KeyAnnounced(event) => event.host,
             Self::VersionsReported(event) => event.host,
+            Self::Renumbered(event) => event.host,
             Self::SpoolDropped(event) => event.host,
             Self::Switched(event) => event.host,
             Self::ModeSet(event) => event.host,
@@ -162,6 +163,57 @@ impl HostVersionsReported {
         out.word("host", host);
         out.text("version", version);
         out.text("kernel", kernel);
+    }
+}
+
+/// An address of a host, and the one that has taken its place.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AddressChange {
+    /// The address until now.
+    pub old: IpAddr,
+    /// The address from now on.
+    pub new: IpAddr,
+}
+
+/// A host has reported other addresses.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostRenumbered {
+    /// The host.
+    pub host: HostId,
+    /// Its own addresses, which are never blocked.
+    pub addresses: Vec<IpAddr>,
+    /// The address for its peers; `None`: as in each host's start-up configuration.
+    pub peer: Option<SocketAddr>,
+    /// The addresses whose forwards go to another one.
+    pub changed: Vec<AddressChange>,
+}
+
+impl HostRenumbered {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { host, addresses, peer, changed } = self;
+        out.word("host", host);
+        out.list("addresses", addresses.iter());
+        if let Some(peer) = peer {
+            out.word("peer", peer);
+        }
+        out.list("changed", changed.iter().map(|AddressChange { old, new }| format!("{old}>{new}")));
+    }
+}
+
+/// A reinstalled machine gets the servers, copies and duties of the host that it was. The same entry
+/// removes that host.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostReplaced {
+    /// Its id until now.
+    pub former: HostId,
+    /// Its id from now on.
+    pub host: HostId,
+}
+
+impl HostReplaced {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("former", self.former);
+        out.word("host", self.host);
     }
 }
 

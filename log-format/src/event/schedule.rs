@@ -23,6 +23,8 @@ pub enum SnapshotPurpose {
     SentToSite(String),
     /// The snapshot is a recovery point of the source with this name, which is another cluster.
     FromSite(String),
+    /// The snapshot has the newest data of a deleted server, until that is undeleted or purged.
+    Deleted,
 }
 
 impl SnapshotPurpose {
@@ -36,6 +38,7 @@ impl SnapshotPurpose {
             Self::Labelled(_) => "snapshot",
             Self::SentToSite(_) => "sent_to_site",
             Self::FromSite(_) => "from_site",
+            Self::Deleted => "deleted",
         }
     }
 }

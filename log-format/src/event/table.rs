@@ -219,6 +219,8 @@ events! {
         0x0409 ModeSet(HostModeSet), schema 1, Audit, level 1;
         /// A host runs another version of Palisade, or another kernel.
         0x040a VersionsReported(HostVersionsReported), schema 1, Control, level 15;
+        /// A host has other addresses.
+        0x040b Renumbered(HostRenumbered), schema 1, Audit, level 17;
     }
     /// Join tokens, certificate authorities, and forced repairs of the cluster.
     Membership(MembershipEvent) {
@@ -579,5 +581,19 @@ events! {
         0x0c6a ServersAsked(ServersAsked), schema 1, Control, level 17;
         /// A host that was alone has run a server from its recovery point.
         0x0c6b VpsRanAlone(VpsRanAlone), schema 1, Audit, level 17;
+        /// The deletion of a server can be undone for some days.
+        0x0c6c VpsKept(VpsKept), schema 1, Control, level 17;
+        /// A deleted server comes back.
+        0x0c6d VpsUndeleted(VpsUndeleted), schema 1, Audit, level 17;
+        /// The deletion of a server cannot be undone any more.
+        0x0c6e VpsPurged(VpsPurged), schema 1, Audit, level 17;
+        /// The removal of a partition can be undone for some days.
+        0x0c6f PartitionKept(PartitionKept), schema 1, Control, level 17;
+        /// A removed partition comes back.
+        0x0c70 PartitionUndeleted(PartitionUndeleted), schema 1, Audit, level 17;
+        /// The removal of a partition cannot be undone any more.
+        0x0c71 PartitionPurged(PartitionPurged), schema 1, Audit, level 17;
+        /// A reinstalled machine has taken the place of the host that it was.
+        0x0c72 HostReplaced(HostReplaced), schema 1, Audit, level 17;
     }
 }

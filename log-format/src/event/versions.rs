@@ -62,6 +62,9 @@ pub enum Feature {
     /// Hosts probe the guests' networks, gateways renew leases, and a failover gives way to a source
     /// that is back.
     GatewayFencing,
+    /// A deletion can be undone, a reinstalled machine takes its former place, and the log follows the
+    /// hosts' addresses.
+    Returns,
 }
 
 impl Feature {
@@ -83,7 +86,7 @@ impl Feature {
             | Self::PhonesBack
             | Self::MovesToPools
             | Self::Defaults => 16,
-            Self::GatewayFencing => 17,
+            Self::GatewayFencing | Self::Returns => 17,
         };
         Level::new(first) <= level
     }
@@ -276,6 +279,7 @@ impl SnapshotPurpose {
             Self::Replica(_) | Self::Backup(_) | Self::Base(_) | Self::Diverged => None,
             Self::Labelled(_) => Some(Level::new(8)),
             Self::SentToSite(_) | Self::FromSite(_) => Some(Level::new(12)),
+            Self::Deleted => Some(Level::new(17)),
         }
     }
 }

@@ -40,6 +40,7 @@ fn findings_about(
     faults::find(shown, &mut findings);
     fencing::find(shown, &mut findings);
     fraud::find(shown, &mut findings);
+    super::returns::find(shown, &mut findings);
     routes::find(shown, &mut findings);
     certificates::find(shown, &mut findings);
     if only.is_none() {

@@ -7,8 +7,8 @@ use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     AccessEvent, AccountEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded, AuthorityRetired,
     ChapterEvent, ChapterSealed, EndpointNamed, EndpointUnnamed, Event, FeedEvent, GeoDatabaseChosen,
-    HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched,
-    HostVersionsReported, JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, MailEvent,
+    HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRenumbered, HostRole,
+    HostSwitched, HostVersionsReported, JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, MailEvent,
     PartitionRemoved, ProtectionTested, SealWitnessed, SessionsEnded, SettingChange, SettingsChanged,
     SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, StandingRemoved, Text,
 };
@@ -17,7 +17,7 @@ use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
 use super::access::sessions;
-use super::cluster::{authorities, chapters, hosts, join_tokens};
+use super::cluster::{addresses, authorities, chapters, hosts, join_tokens};
 use super::protection::{denylist, endpoints, feeds, lists, release, settings, standing};
 use super::{Caller, ComputeCommand, Model, Refused, Rejection, Times};
 use crate::alert_kinds::AlertKind;
@@ -230,6 +230,8 @@ pub enum CommandBody {
     AnnounceKey(HostKeyAnnounced),
     /// Report the versions that a host runs. Only for the host itself.
     ReportVersions(HostVersionsReported),
+    /// Report a host's addresses. Only for the host itself; the rule fills in what has changed.
+    ReportAddresses(HostRenumbered),
     /// Report an operator's order at the host's own console. Only for the host itself.
     SwitchHost(HostSwitched),
     /// Exclude a host from protection, or include it again.
@@ -338,6 +340,7 @@ impl CommandBody {
             Self::RemoveStanding(removed) => removed.clone().into(),
             Self::AnnounceKey(announced) => Event::Host(HostEvent::KeyAnnounced(announced.clone())),
             Self::ReportVersions(reported) => reported.clone().into(),
+            Self::ReportAddresses(reported) => reported.clone().into(),
             Self::SwitchHost(switched) => Event::Host(HostEvent::Switched(switched.clone())),
             Self::SetHostMode(order) => Event::Host(HostEvent::ModeSet(order.clone())),
             Self::RecordTest(tested) => Event::Host(HostEvent::ProtectionTested(tested.clone())),
@@ -389,6 +392,7 @@ impl CommandBody {
             Event::Settings(SettingsEvent::StandingRemoved(removed)) => Self::RemoveStanding(removed),
             Event::Host(HostEvent::KeyAnnounced(announced)) => Self::AnnounceKey(announced),
             Event::Host(HostEvent::VersionsReported(reported)) => Self::ReportVersions(reported),
+            Event::Host(HostEvent::Renumbered(reported)) => Self::ReportAddresses(reported),
             Event::Host(HostEvent::Switched(switched)) => Self::SwitchHost(switched),
             Event::Host(HostEvent::ModeSet(order)) => Self::SetHostMode(order),
             Event::Host(HostEvent::ProtectionTested(tested)) => Self::RecordTest(tested),
@@ -445,6 +449,7 @@ impl CommandBody {
             | Self::RemoveStanding(_)
             | Self::ExpireBlocks
             | Self::EnrolHost { .. }
+            | Self::ReportAddresses(_)
             | Self::JoinHost { .. }
             | Self::RevokeJoinToken { .. }
             | Self::License(_)
@@ -554,6 +559,7 @@ impl Command {
             CommandBody::ReportVersions(reported) => {
                 hosts::is_member_itself(model, &self.origin, reported.host).map(|()| vec![reported.into()])
             }
+            CommandBody::ReportAddresses(reported) => addresses::report(model, &self.origin, reported, at),
             CommandBody::DropSpool(dropped) => hosts::drop_spool(model, &self.origin, dropped),
             CommandBody::CutChapter { last } => chapters::cut(model, last),
             CommandBody::SealChapter(sealed) => chapters::seal(model, sealed),
@@ -569,16 +575,7 @@ impl Command {
             CommandBody::RecordSignIn(began) => sessions::begin(model, &self.origin, began),
             CommandBody::RecordFailedSignIns(failed) => sessions::fail(model, &self.origin, failed),
             CommandBody::EndSessions(ended) => sessions::end(model, self.origin.host, ended),
-            CommandBody::Account(wanted) => {
-                let events = model.accounts.decide(&model.sessions, &self.by, *wanted.clone(), now.clock)?;
-                if let AccountEvent::PartitionRemoved(PartitionRemoved { partition }) = *wanted
-                    && let Some(what) = model.compute.use_of(&partition)
-                {
-                    return Err(Refused::InUse(partition, what).into());
-                }
-                super::compute::check_account_quotas(model, &events)?;
-                Ok(events)
-            }
+            CommandBody::Account(wanted) => self.change_accounts(model, *wanted, now),
             CommandBody::Mail(wanted) => super::mail::decide(model, self, *wanted, now),
             CommandBody::Compute(asked) => super::compute::decide(model, self, *asked, now),
             CommandBody::RaiseLevel(raised) => Ok(vec![raised.into()]),
@@ -603,6 +600,22 @@ impl Command {
             })
             .collect();
         Envelope { command: self.id, origin: self.origin, accepted_at, events }
+    }
+
+    fn change_accounts(
+        &self,
+        model: &Model,
+        wanted: AccountEvent,
+        now: Times,
+    ) -> Result<Vec<Event>, Rejection> {
+        let mut events = model.accounts.decide(&model.sessions, &self.by, wanted.clone(), now.clock)?;
+        if let AccountEvent::PartitionRemoved(PartitionRemoved { partition }) = wanted {
+            if let Some(what) = model.compute.use_of(&partition) {
+                return Err(Refused::InUse(partition, what).into());
+            }
+            events.splice(..0, super::compute::keep_partition(model, &partition, now.clock));
+        }
+        super::compute::check_account_quotas(model, &events).map(|()| events).map_err(Rejection::from)
     }
 }
 

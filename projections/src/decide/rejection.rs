@@ -260,7 +260,9 @@ pub enum Rejection {
     #[error(transparent)]
     Access(#[from] Refused),
     /// Another host has this name.
-    #[error("name: {name} is the name of host {host}; choose another")]
+    #[error(
+        "name: {name} is the name of host {host}; choose another, or if this is that host reinstalled, join at its address"
+    )]
     NameTaken {
         /// The name.
         name: String,

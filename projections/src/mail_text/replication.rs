@@ -148,6 +148,7 @@ const fn purpose_words_and_page(keeper: &SnapshotPurpose) -> (&'static str, &'st
         SnapshotPurpose::Replica(_)
         | SnapshotPurpose::Base(_)
         | SnapshotPurpose::Diverged
+        | SnapshotPurpose::Deleted
         | SnapshotPurpose::SentToSite(_)
         | SnapshotPurpose::FromSite(_) => ("Recovery Point", "recovery point", "/replication"),
     }

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use engine_protocol::{Fence, Startable, Tenure};
-use log_format::event::{JobKind, Step};
+use engine_protocol::{Fence, RunConfig, Startable, Tenure};
+use log_format::event::{BackupExclusion, JobKind, OwnRules, Step, VpsSpec};
 use log_format::ids::HostId;
 
 use super::servers::run_config;
-use crate::decide::{Compute, FencingReport, Job, Report, Vps};
+use crate::decide::{Compute, DEFAULT_GRACE, FencingReport, Job, Report, SYSTEM, Vps};
 
 /// The servers that should run, and whose data a host has. One that is being made, moved, rolled
 /// back or deleted is left out: only the log knows which of its volumes counts.
@@ -24,6 +24,8 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
             let is_copied = compute.is_leased(vps) || at_sites.contains(&vps.id);
             #[cfg(bug = "nothing_boots_alone")]
             let is_copied = is_copied || log_format::planted::is_on("nothing_boots_alone");
+            #[cfg(bug = "copied_server_boots_alone")]
+            let is_copied = is_copied && !log_format::planted::is_on("copied_server_boots_alone");
             (&vps.place.pool, if is_copied { Tenure::Copied } else { Tenure::Sole })
         } else {
             let point = compute.replicas(vps).rfind(|point| point.place.host == host)?;
@@ -42,6 +44,27 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
 /// the log knows of that volume.
 pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Report> {
     let (Tenure::Standby(holder, _), vps) = (started.tenure, started.fence.vps) else { return None };
-    let ran = FencingReport::RanAlone { vps, pool: started.definition.pool.clone(), holder };
+    let pool = started.definition.pool.clone();
+    let ran = match compute.vps(vps) {
+        Some(_) => FencingReport::RanAlone { vps, pool, holder },
+        None => FencingReport::RanDeleted(vps, pool, Box::new(settings_of(&started.definition))),
+    };
     (!compute.knows_volume_at(vps, host)).then_some(Report::Fencing(ran))
+}
+
+/// Enough to look at a server's data, without its network.
+fn settings_of(definition: &RunConfig) -> VpsSpec {
+    VpsSpec {
+        name: definition.name.clone(),
+        partition: SYSTEM.to_owned(),
+        engine: definition.engine,
+        origin: "run-alone".to_owned(),
+        memory_bytes: definition.memory_bytes,
+        may_emulate: definition.may_emulate,
+        grace_seconds: DEFAULT_GRACE,
+        nics: Vec::new(),
+        exclusion: BackupExclusion::Never,
+        rules: OwnRules::default(),
+        options: definition.options.clone(),
+    }
 }

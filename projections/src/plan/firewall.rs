@@ -346,7 +346,7 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
             Event::Denylist(event) => change.note_denylist(event, model, now),
             Event::Settings(SettingsEvent::Changed(_)) => change.terms = Some(Terms::of(model, host)),
             Event::Settings(_) => {} // Each host has a new GeoIP database when its file is here.
-            Event::Host(HostEvent::Enrolled(_) | HostEvent::Removed(_)) => {
+            Event::Host(HostEvent::Enrolled(_) | HostEvent::Removed(_) | HostEvent::Renumbered(_)) => {
                 change.never_block = Some(never_block(model));
             }
             Event::Host(HostEvent::ModeSet(order)) if order.host == host => {

@@ -182,7 +182,8 @@ pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Runnin
     let own = compute.servers_by_priority(host).into_iter();
     let powers = own
         .filter_map(|vps| plan_power_action(compute, vps, running?.iter().find(|found| found.vps == vps.id)));
-    let own = compute.leftovers().filter(|(leftover, _)| leftover.place.host == host);
+    let own =
+        compute.leftovers().filter(|(own, _)| own.place.host == host && !compute.awaits_pool(&own.place));
     let routines = compute
         .routines()
         .filter(|(vps, routine)| routine.from.host == host && !shared::is_volume_in_doubt(compute, *vps));
@@ -309,7 +310,7 @@ fn returning_transfer(compute: &Compute, job: &Job) -> Option<TransferRequest> {
 
 fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAction> {
     let step = job.step().filter(|_| compute.host_with_blocking_leftover(job).is_none())?;
-    if step != Step::Snapshot && compute.awaits_repository(job) {
+    if (step != Step::Snapshot && compute.awaits_repository(job)) || compute.awaits_empty_pool(job) {
         return None;
     }
     let name = ActionKey::Step(job.id, step, job.failures);
@@ -384,13 +385,21 @@ fn shared_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             return Some(Action::Both(stop, shared::detach(own()?, &job.at)));
         }
         // A deletion that loses its host after this step leaves only a wipe, which attaches nothing.
-        (Step::Stop, JobKind::Delete) if compute.is_shared(&job.at) && shared::is_unconfirmed(vps()?) => {
+        (Step::Stop, JobKind::Delete)
+            if compute.is_shared(&job.at)
+                && shared::is_unconfirmed(vps()?)
+                && compute.pool_broken_since(&job.at).is_none() =>
+        {
             let stop = EngineRequest::Stop(own()?, grace_in(compute, job, vps()?));
             return Some(Action::Both(shared::attach_again(vps()?), stop));
         }
         // A machine that is switched off during its live move gets no start that would attach it.
         (Step::Start, _) if job.is_live() && job.keeps_volume() && !vps()?.is_on => {
             shared::attach_again(vps()?)
+        }
+        // This works in a full Ceph too, which takes no claim and no write.
+        (Step::Wipe, _) if compute.is_shared(&job.at) && compute.empties_image(job) => {
+            return Some(Action::Both(shared::discard(own()?, &job.at), EngineRequest::Wipe(own()?)));
         }
         (Step::Wipe, _) if compute.is_shared(&job.at) => {
             return Some(Action::Both(shared::attach_again(vps()?), EngineRequest::Wipe(own()?)));
@@ -429,7 +438,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             return transfer_request(compute, job).map(Action::Transfer);
         }
         (Step::CheckTarget | Step::RecheckTarget, _) => {
-            EngineRequest::Check(target_requirements(compute, job, vps()?)?)
+            EngineRequest::Check(target_requirements(compute, job, vps()?))
         }
         (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(own()?, grace_in(compute, job, vps()?)),
         // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
@@ -489,15 +498,15 @@ pub fn live_move(compute: &Compute, job: &Job) -> Option<LiveMove> {
     Some(LiveMove { from: job.at.host, fence, definition: run_config(compute, &vps.profile, &to.pool) })
 }
 
-/// What the target of a move or a takeover must have. A takeover goes on with too little memory,
+/// What the host must have on which a job starts its server. A takeover goes on with too little memory,
 /// since the alternative may be no server at all.
-fn target_requirements(compute: &Compute, job: &Job, vps: &Vps) -> Option<Needs> {
-    Some(Needs {
+fn target_requirements(compute: &Compute, job: &Job, vps: &Vps) -> Needs {
+    Needs {
         vps: vps.id,
-        definition: run_config(compute, &vps.profile, &job.work.target()?.pool),
+        definition: run_config(compute, &vps.profile, &job.work.target().unwrap_or(&job.at).pool),
         point: job.source_point().or(job.output_of(Step::SecondSend).map(|_| job.second_point())),
         is_memory_checked: vps.is_on && matches!(job.work, JobKind::Move { .. }),
-    })
+    }
 }
 
 fn start_request(compute: &Compute, vps: &Vps) -> EngineRequest {

@@ -41,6 +41,11 @@ pub(super) fn detach(fence: Fence, place: &PoolRef) -> EngineRequest {
     EngineRequest::Shared(SharedRequest::Detach(fence, place.pool.clone()))
 }
 
+pub(super) fn discard(fence: Fence, place: &PoolRef) -> EngineRequest {
+    let pool = place.pool.clone();
+    EngineRequest::Shared(SharedRequest::Inherit(Inheritance { fence, pool, engine: None, keep_as: None }))
+}
+
 /// `None`: the host has yet to give up its own earlier connection to that image.
 pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Option<EngineRequest> {
     let Leftover { place, vps, remains } = image;

@@ -9,7 +9,9 @@ use engine_protocol::fencing::{
     Watched,
 };
 use ipnet::IpNet;
-use log_format::event::{FenceStageSet, GuestPath, JobKind, LeftoverKind, Output, Step, VpsNetwork};
+use log_format::event::{
+    Condition, FenceStageSet, GuestPath, JobKind, LeftoverKind, Mac, Output, Step, VpsNetwork,
+};
 use log_format::ids::{Epoch, HostId, JobId};
 
 use super::servers::takeover_wait;
@@ -187,6 +189,8 @@ fn order_for(compute: &Compute, vps: &Vps, (holder, epoch): (HostId, Epoch), dut
     let (network, address) =
         compute.fence_of(vps.id).map(|own| (&own.network, own.address)).or_else(first)?;
     let is_probed = compute.fence_of(vps.id).is_some() || compute.is_probed(compute.network(network)?);
-    let mac = vps.profile.nics.first()?.mac;
+    // A server keeps the card that it runs with until its host hears of a change, or of its removal.
+    let running = if let Condition::Running(mac) = vps.condition.0 { mac } else { None };
+    let mac = running.or(vps.profile.nics.first().map(|card| card.mac)).unwrap_or(Mac([0; 6]));
     is_probed.then(|| Watched { vps: vps.id, holder, epoch, network: network.clone(), address, mac, duty })
 }

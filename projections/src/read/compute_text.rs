@@ -3,14 +3,23 @@
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     Absence, BridgeState, CertificateChange, ComputeEvent, Condition, FaultObserved, GuestAccess, HostFault,
-    ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, PoolChange, Resource, RunClaimed, Site, SiteRole,
-    SnapshotPurpose, Stop, Subject, VpsChanged, VpsEntered, Whereabouts,
+    ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, PoolChange, PurgeCause, Resource, RunClaimed,
+    Site, SiteRole, SnapshotPurpose, Stop, Subject, VpsChanged, VpsEntered, Whereabouts,
 };
 use log_format::ids::{HostId, JobId};
 
 use super::account_text::named;
 use super::event_text::{counted, did};
 use crate::decide::{amount_in_words, link_mbps};
+use crate::moment::moment;
+
+const fn why(cause: PurgeCause) -> &'static str {
+    match cause {
+        PurgeCause::Expired => "since its time is over",
+        PurgeCause::Asked => "on request",
+        PurgeCause::Room => "since room is short",
+    }
+}
 
 /// Describes the event in one sentence. `host` returns the display name of a host.
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
@@ -103,6 +112,48 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 "The host {} has run {} alone, from a recovery point.",
                 host(ran.host),
                 named(&ran.subject.name)
+            )
+        }
+        ComputeEvent::VpsKept(kept) => {
+            format!(
+                "The deletion of {} can be undone until {}.",
+                named(&kept.subject.name),
+                moment(kept.until)
+            )
+        }
+        ComputeEvent::VpsUndeleted(back) => {
+            format!("The deleted server {} comes back.", named(&back.subject.name))
+        }
+        ComputeEvent::VpsPurged(purged) => {
+            format!(
+                "The data of the deleted server {} is erased, {}.",
+                named(&purged.subject.name),
+                why(purged.cause)
+            )
+        }
+        ComputeEvent::PartitionKept(kept) => {
+            format!(
+                "The removal of the customer {} can be undone until {}.",
+                named(&kept.partition),
+                moment(kept.until)
+            )
+        }
+        ComputeEvent::PartitionUndeleted(back) => {
+            let does = if back.is_complete { "is back" } else { "comes back" };
+            format!("The removed customer {} {does}.", named(&back.partition))
+        }
+        ComputeEvent::PartitionPurged(purged) => {
+            format!(
+                "The data of the removed customer {} is erased, {}.",
+                named(&purged.former),
+                why(purged.cause)
+            )
+        }
+        ComputeEvent::HostReplaced(replaced) => {
+            format!(
+                "The reinstalled host {} has taken the place of number {}.",
+                host(replaced.host),
+                replaced.former
             )
         }
         ComputeEvent::ForwardSet(set) => {

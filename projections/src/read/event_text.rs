@@ -98,6 +98,11 @@ impl HostsView {
             HostEvent::Removed(HostRemoved { host, by }) => {
                 did(by, &format!("removed {} from the cluster", self.name(*host)))
             }
+            HostEvent::Renumbered(renumbered) => {
+                let addresses =
+                    Vec::from_iter(renumbered.addresses.iter().map(ToString::to_string)).join(", ");
+                capital(&format!("{} has these addresses now: {addresses}.", self.name(renumbered.host)))
+            }
             HostEvent::VersionsReported(reported) => capital(&format!(
                 "{} runs Palisade {} on Linux {}.",
                 self.name(reported.host),

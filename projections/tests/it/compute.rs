@@ -28,6 +28,7 @@ mod quotas;
 mod readiness;
 mod reconciler;
 mod repositories;
+mod returns;
 mod routing;
 mod second_steps;
 mod servers;

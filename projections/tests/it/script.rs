@@ -320,6 +320,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
         Event::Host(
             HostEvent::KeyAnnounced(_)
             | HostEvent::VersionsReported(_)
+            | HostEvent::Renumbered(_)
             | HostEvent::SpoolDropped(_)
             | HostEvent::Switched(_)
             | HostEvent::ModeSet(_)

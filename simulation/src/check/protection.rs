@@ -36,6 +36,9 @@ impl Protection {
                     self.own.insert(host.host, host.addresses.iter().copied().collect());
                 }
                 Event::Host(HostEvent::Removed(removed)) => drop(self.own.remove(&removed.host)),
+                Event::Host(HostEvent::Renumbered(host)) => {
+                    self.own.insert(host.host, host.addresses.iter().copied().collect());
+                }
                 Event::Host(_) | Event::Attack(_) | Event::Settings(_) => {}
                 Event::Membership(_)
                 | Event::Chapter(_)

@@ -82,6 +82,8 @@ pub(super) struct Engine {
     /// The archives that have arrived, each with its pool and its contents.
     pub(super) archives: BTreeMap<VpsId, (String, u64)>,
     pub(super) has_machines: bool,
+    /// Whether it is a new system that has yet to adopt the pools on its disk.
+    pub(super) is_unmounted: bool,
     /// The machines that a live move of this epoch has paused for good.
     handed_over: BTreeMap<VpsId, Epoch>,
     /// The machines that a live move of this epoch has brought.
@@ -219,12 +221,23 @@ impl Engine {
             stores: vec![(kind, None)],
             virtualization: Virtualization::CpuFlagMissing,
             templates: vec![Template { name: TEMPLATE.to_owned(), engine, about: String::new(), lack: None }],
-            pools: self.pools.iter().map(pool).chain(self.has_machines.then_some(disks)).collect(),
+            pools: self
+                .pools
+                .iter()
+                .map(pool)
+                .chain(self.has_machines.then_some(disks))
+                .filter(|_| !self.is_unmounted)
+                .collect(),
         })
     }
 
     pub(super) fn admit(&mut self, fence: Fence) -> Result<(), Problem> {
         self.pass_fence(fence, false)
+    }
+
+    /// Snapshots outlive their volume, so a stream passes in the epoch of a wipe.
+    pub(super) fn admit_stream(&mut self, fence: Fence) -> Result<(), Problem> {
+        if self.fences.get(&fence.vps) == Some(&(fence.epoch, true)) { Ok(()) } else { self.admit(fence) }
     }
 
     fn pass_fence(&mut self, Fence { vps, epoch }: Fence, is_wipe: bool) -> Result<(), Problem> {
@@ -368,6 +381,7 @@ impl Engine {
                 } else if pool == SHARED {
                     ceph.answer(self.host)?;
                 }
+                self.check_vacant(ceph, needs.vps, pool)?;
             }
             EngineRequest::Shared(request) => {
                 let answer = self.finish_shared(ceph, request)?;
@@ -421,6 +435,7 @@ impl Engine {
                 return Ok(EngineResponse::Tried { answers_sip: true });
             }
             EngineRequest::Stop(fence, grace_seconds) => {
+                self.record_found_volume(*fence);
                 let stop = Stop { is_graceful: true, grace_seconds: *grace_seconds, took_millis: 1 };
                 return Ok(EngineResponse::Stopped(self.guests.remove(&fence.vps).map(|_| stop)));
             }

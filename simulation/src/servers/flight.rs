@@ -251,7 +251,7 @@ impl Site {
             .get(&key(&sent.from_pool))
             .ok_or_else(missing)?;
         let (target, key) = (self.engines.get_mut(&sent.to_host).ok_or_else(missing)?, key(&sent.to_pool));
-        target.admit(sent.fence)?;
+        target.admit_stream(sent.fence)?;
         let target = target.store(&mut self.ceph, &sent.to_pool, sent.fence.vps)?;
         if sent.is_return && !flight.has_begun {
             target.dropped.remove(&key);

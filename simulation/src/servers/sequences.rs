@@ -19,6 +19,7 @@ mod link;
 mod messages;
 mod networks;
 mod rescue;
+mod returns;
 mod rules;
 mod safety;
 mod servers;
@@ -51,7 +52,7 @@ pub enum Check {
     StrayData,
     /// Two servers use one IP or MAC address, or have a certificate for one name.
     AddressTwice,
-    /// A site gives a server another address than its own, although that was free.
+    /// A site gives a server another address than its own, or forwards lie at no address of their host.
     AddressChanged,
     /// Two servers use one trunk's account.
     TrunkTwice,
@@ -89,6 +90,8 @@ pub enum Check {
     OffUntold,
     /// A host's death has other effects than `readiness` has said.
     ForecastWrong,
+    /// A failover that `readiness` has promised fails, although its target is well.
+    PromiseBroken,
     /// A server is off the network, although its host, its pool and its path to the phones are well.
     WorseThanPlain,
     /// Such a server fails over, and loses its last writes.
@@ -112,7 +115,7 @@ impl Check {
             Self::StartedByItself | Self::StartedBesideSite | Self::SiteStartsOff | Self::RunsOn => 5,
             Self::StaysOff | Self::DeadEnd | Self::NoFailover | Self::MovedByCeph => 6,
             Self::OffUntold => 7,
-            Self::ForecastWrong => 8,
+            Self::ForecastWrong | Self::PromiseBroken => 8,
             Self::WorseThanPlain | Self::NeedlessFailover | Self::FailoverToNowhere => 9,
         }
     }

@@ -24,10 +24,10 @@ const MAX_TRIES: usize = 3;
 
 #[derive(Args)]
 pub struct Adopt {
-    /// The pool's folder or loop file, or for zfs its dataset
+    /// The pool's folder or loop file, for zfs its dataset, or for a shared pool its pool in Ceph
     #[arg(long, value_name = "PATH", value_parser = named)]
     path: String,
-    /// The name that the pool gets [default: adopted]
+    /// The name that the pool gets [default: adopted, or on a reinstalled host the one that it had]
     #[arg(long)]
     name: Option<String>,
     /// The host that has the pool. Its engine service must run [default: the host that receives
@@ -77,7 +77,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     let path = format!("{}/holdings", resource_path("storage/pools", &pool.pool));
     let listed = get_items(host, &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])))?;
     let mut new = chosen(listed, &arguments.vps)?;
-    new.retain(|held| is_new_server(held) || 0 < held.new_copies);
+    new.retain(|held| is_new_server(held) || held.has_old_volume || 0 < held.new_copies);
     if new.is_empty() {
         println!("it holds no server and no backup that the cluster lacks");
     }
@@ -118,6 +118,23 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     let last = failures.pop();
     failures.iter().for_each(Failure::print);
     last.map_or(Ok(()), Err)
+}
+
+/// Gives a reinstalled host its pool back. A volume that the cluster does not know stays off.
+pub(crate) fn adopt_again(host: &Host, path: &str) -> Result<(), Failure> {
+    run(&Adopt {
+        path: path.to_owned(),
+        name: None,
+        on: None,
+        vps: Vec::new(),
+        new_name: None,
+        memory: None,
+        network: None,
+        isolated: false,
+        keep_settings: false,
+        no_start: true,
+        host: host.clone(),
+    })
 }
 
 fn adopt_pool(Adopt { path, name, on, host, .. }: &Adopt) -> Result<PoolAdoption, Failure> {
@@ -228,6 +245,7 @@ fn format_adopted(adopted: &HoldingAdopted, held: &Holding) -> String {
     let dataset = plain(adopted.dataset.as_deref().unwrap_or_default());
     let parts = [
         adopted.server.then(|| "the server".to_owned()),
+        adopted.left_behind.then(|| "its old volume as data left behind".to_owned()),
         (0 < adopted.snapshots).then(|| counted(adopted.snapshots as u64, "snapshot", "snapshots")),
         (0 < adopted.backups)
             .then(|| format!("{} in {dataset}", counted(adopted.backups as u64, "backup", "backups"))),

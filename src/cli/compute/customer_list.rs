@@ -58,11 +58,19 @@ pub struct Arguments {
     /// Turn the order round
     #[arg(long)]
     reverse: bool,
+    /// List the removed customers that can come back
+    #[arg(long, alias = "removed", conflicts_with_all = ["search", "state", "only", "sort", "reverse"])]
+    deleted: bool,
     #[command(flatten)]
     list: List,
 }
 
-pub fn run(Arguments { search, state, only, sort, reverse, list }: &Arguments) -> Result<(), Failure> {
+pub fn run(
+    Arguments { search, state, only, sort, reverse, deleted, list }: &Arguments,
+) -> Result<(), Failure> {
+    if *deleted {
+        return super::deleted::list_customers(list);
+    }
     let filter =
         more_parameters(&[("q", search.as_deref()), ("state", state.as_deref()), ("only", only.as_deref())]);
     let query = filter + &sort_order(sort.as_deref(), *reverse);

@@ -11,7 +11,8 @@ use clap::Args;
 
 use super::quotas::Quotas;
 use super::{
-    health, parse_size, print_name_value_rows, resource_path, shown, submit, tasks, text_or_empty, vps,
+    deleted, health, parse_size, print_name_value_rows, resource_path, shown, submit, tasks, text_or_empty,
+    vps,
 };
 use crate::ask::{Received, get, send, send_empty};
 use crate::client::named;
@@ -19,7 +20,7 @@ use crate::print::{counted, plain};
 use crate::{Failure, Format, Host, output};
 
 /// How long a command waits for the servers of a customer: the longest grace period, and some.
-const WAIT_SECONDS: u32 = 660;
+pub(super) const WAIT_SECONDS: u32 = 660;
 
 /// The arguments of `customer add`.
 #[derive(Args)]
@@ -186,35 +187,38 @@ fn need_settled(changed: &PartitionChanged, wanted: &str) -> Result<(), Failure>
 }
 
 /// An empty customer goes at once. Without a terminal and without `is_sure`, another is refused.
-pub fn remove(host: &Host, name: &str, is_sure: bool) -> Result<(), Failure> {
+pub fn remove(host: &Host, name: &str, (is_sure, is_purged): (bool, bool)) -> Result<(), Failure> {
     let path = resource_path("partitions", name);
-    let shown = get::<PartitionQuotas>(host, &path).ok();
+    let shown = match get::<PartitionQuotas>(host, &path) {
+        Err(refusal @ Failure::Refused(_)) if is_purged => {
+            return deleted::purge_customer(host, name, is_sure, refusal);
+        }
+        shown if is_purged => Some(shown?),
+        shown => shown.ok(),
+    };
     let lines =
         shown.as_ref().and_then(|shown| shown.contents.as_ref()).map(contents_in_words).unwrap_or_default();
     let stored = shown.map_or(name.to_owned(), |shown| shown.name);
     let is_contents = !lines.is_empty() && stored != projections::decide::SYSTEM;
+    let is_agreed = is_sure || std::io::stdin().is_terminal();
     if is_contents {
-        eprintln!("With {stored} all this goes, for good:");
+        eprintln!("With {stored} all this goes{}:", if is_purged { ", for good" } else { "" });
         lines.iter().for_each(|line| eprintln!("  {line}"));
     }
-    if !is_contents || !(is_sure || std::io::stdin().is_terminal()) {
-        if is_contents {
-            eprintln!("To remove it without a question, add --yes.");
-        }
+    if is_contents && !is_agreed {
+        eprintln!("To remove it without a question, add --yes.");
+    }
+    let is_plain = if is_contents { !is_agreed } else { !is_purged };
+    if is_plain {
         send_empty::<Written>(host, "DELETE", &path)?;
         println!("removed customer {name}");
         return Ok(());
     }
-    if !is_sure {
-        eprint!("Its usage stays. Type its name to go on: ");
-        let mut typed = String::new();
-        std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
-        if typed.trim() != stored {
-            return Err(Failure::Refused("nothing was changed".to_owned()));
-        }
-    }
+    let (rest, option) =
+        if is_purged { ("", "&purge=true") } else { (" You can undo this for seven days.", "") };
+    deleted::confirm(&format!("Its usage stays.{rest}"), &stored, is_sure)?;
     let changed: PartitionChanged =
-        send_empty(host, "DELETE", &format!("{path}?contents=true&wait={WAIT_SECONDS}"))?;
+        send_empty(host, "DELETE", &format!("{path}?contents=true{option}&wait={WAIT_SECONDS}"))?;
     if changed.state != PartitionState::Removed {
         return Err(anyhow::anyhow!(
             "{stored} is still being removed; `palisade customer show {stored}` lists what is left"
@@ -222,6 +226,9 @@ pub fn remove(host: &Host, name: &str, is_sure: bool) -> Result<(), Failure> {
         .into());
     }
     println!("removed customer {stored}");
+    if !is_purged {
+        eprintln!("`palisade customer undelete {stored}` brings it back for seven days");
+    }
     Ok(())
 }
 

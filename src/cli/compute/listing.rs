@@ -37,13 +37,19 @@ pub struct Arguments {
     /// Turn the order round
     #[arg(long)]
     reverse: bool,
+    /// List the deleted servers that can come back
+    #[arg(long, conflicts_with_all = ["partition", "on", "search", "state", "only", "sort", "reverse"])]
+    deleted: bool,
     #[command(flatten)]
     list: List,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let Arguments { partition, on, search, state, only, sort, reverse, list: List { format, host } } =
-        arguments;
+    let Arguments { partition, on, search, state, only, sort, reverse, deleted, list } = arguments;
+    if *deleted {
+        return super::deleted::list_servers(list);
+    }
+    let List { format, host } = list;
     let filter = more_parameters(&[
         ("partition", partition.as_deref()),
         ("host", on.as_deref()),

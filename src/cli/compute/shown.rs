@@ -68,6 +68,7 @@ pub(super) const POINT_TABLE: Table<Point, 9> = Table {
             }
             PointKind::FromSite => format!("recovery point from {}", text_or_empty(point.keeper.as_ref())),
             PointKind::Base => "base of the next copy".to_owned(),
+            PointKind::Deleted => "its state at its deletion".to_owned(),
             PointKind::Diverged | PointKind::Other(_) => "data left behind on a former host".to_owned(),
         };
         let kept = if point.outdated { format!("{kept} (outdated)") } else { kept };

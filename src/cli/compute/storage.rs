@@ -92,6 +92,8 @@ pub enum Command {
     /// `palisade storage adopt --path /mnt/old/pool` starts the servers with the settings that lie
     /// beside their data. For a pool of an earlier version it asks for them. It can be repeated, and
     /// then adopts what was left out. The other cluster must not use the pool any more.
+    ///
+    /// For a shared pool, run `palisade storage init --kind rbd` first, and give the same --path here.
     Adopt(Adopt),
     /// List the pools of all hosts, and what each host lacks to run virtual servers
     List(List),

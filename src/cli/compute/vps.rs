@@ -1,7 +1,6 @@
 //! `palisade server`: creates, shows, changes, starts, stops, clones and deletes virtual servers.
 
 use std::collections::BTreeMap;
-use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use api_types::compute::{
@@ -19,11 +18,11 @@ use super::service::{self, Checks};
 use super::several::Servers;
 use super::tasks::Wait;
 use super::{
-    NameArguments, addresses, archives, calls, copy, exec, figures, forwards, image, listing, logs,
+    NameArguments, addresses, archives, calls, copy, deleted, exec, figures, forwards, image, listing, logs,
     parse_size, parting, power, resource_path, shown, snapshots, submit, submit_empty, switch, word,
 };
 use crate::address::seconds;
-use crate::ask::{Received, get, send, send_empty};
+use crate::ask::{Received, get, send};
 use crate::client::named;
 use crate::print::plain;
 use crate::{Failure, Format, output, secret};
@@ -162,11 +161,22 @@ pub enum Command {
     },
     /// Copy a virtual server on its host, and start the copy with new addresses
     Clone(CloneVps),
-    /// Stop a virtual server, and delete it with its data and recovery points. Its backups stay
+    /// Stop a virtual server and delete it. Its backups stay, and for seven days its data
     Remove {
         /// Do not ask for confirmation. The question is only asked on a terminal
         #[arg(long)]
         yes: bool,
+        /// Erase its data at once, or that of a server that is deleted already
+        #[arg(long)]
+        purge: bool,
+        #[command(flatten)]
+        target: VpsWaitArguments,
+    },
+    /// Bring a deleted server back. `palisade server list --deleted` shows those that can
+    Undelete {
+        /// The name that it gets [default: the one that it had]
+        #[arg(long = "as", value_name = "NEW", value_parser = named)]
+        new: Option<String>,
         #[command(flatten)]
         target: VpsWaitArguments,
     },
@@ -449,7 +459,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::History(arguments) => figures::history(arguments),
         Command::Cp(arguments) => copy::run(arguments),
         Command::Snapshots(command) => snapshots::run(command),
-        Command::Remove { yes, target } => delete(target, *yes),
+        Command::Remove { yes, purge, target } => deleted::delete_server(target, (*yes, *purge)),
+        Command::Undelete { new, target } => deleted::undelete_server(target, new.as_ref()),
         Command::Archives(command) => archives::run(command),
         Command::Switch(command) => switch::run(command),
     }
@@ -672,32 +683,5 @@ fn change_settings(
         later += "; `palisade host balance` shows the moves that this needs";
     }
     println!("changed {name}{later}");
-    Ok(())
-}
-
-fn delete(
-    VpsWaitArguments { vps: NameArguments { name, host }, wait }: &VpsWaitArguments,
-    is_sure: bool,
-) -> Result<(), Failure> {
-    if !is_sure && std::io::stdin().is_terminal() {
-        let vps = get::<Vps>(host, &format!("{}?usage=false", resource_path("vps", name)))?;
-        let known = plain(&vps.name);
-        eprint!(
-            "This deletes {known} with all its data, snapshots and recovery points. Type its name to go on: "
-        );
-        let mut typed = String::new();
-        std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
-        if typed.trim() != known {
-            return Err(Failure::Refused(format!("that is not {known}, so nothing was deleted")));
-        }
-    }
-    if let Some(task) = wait.wait_for_task(host, &send_empty(host, "DELETE", &resource_path("vps", name))?)? {
-        println!("deleted {name}");
-        if task.leaves_volume {
-            println!(
-                "its host does not answer: switch that machine off, since {name} may still run there. When it is back, it keeps the data as left behind"
-            );
-        }
-    }
     Ok(())
 }

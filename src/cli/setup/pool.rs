@@ -16,6 +16,7 @@ use super::arguments::{Given, wanted};
 use super::dialogue::Dialogue;
 use super::disks::Disk;
 use super::{Outcome, answers, machine};
+use crate::compute::adoption::adopt_again;
 use crate::compute::get_items;
 use crate::compute::storage::ensure_engine_service_runs;
 use crate::compute::tasks::wait_until_task_ends;
@@ -121,7 +122,14 @@ pub(super) fn make(
         }
     };
     mount(&disks)?;
-    if !machine::entries(Path::new(POOL)).is_empty() {
+    let has_data = !machine::entries(Path::new(POOL)).is_empty();
+    if has_data && !storage(host)?.awaited_pools.is_empty() {
+        wait_until_heard(host)?;
+        adopt_again(host, POOL)?;
+        outcome.changed("took the place of the host that this machine was, with its pool and its servers");
+        return wait_until_listed(host);
+    }
+    if has_data {
         let advice = format!("`palisade storage adopt --path {POOL}` takes it in, with its servers");
         let found = format!("the disks hold the pool of an earlier host, and are mounted now; {advice}");
         if wanted(&given.erase_disks).is_some() {
@@ -130,15 +138,22 @@ pub(super) fn make(
         println!("{found}");
         return Ok(());
     }
-    ensure_engine_service_runs(&host.load()?)?;
-    // A host that has only just started may still be down in the log, and then gets no task.
-    let unheard = "the cluster does not hear this host, or it is sensor-only";
-    let is_up = || -> Result<(), Failure> { Ok(storage(host)?.active.then_some(()).context(unheard)?) };
-    machine::retry(machine::PATIENCE, is_up)?;
+    wait_until_heard(host)?;
     let form = PostPool { path: Some(POOL.to_owned()), ..PostPool::default() };
     let started: VpsTaskStarted = ask::send(host, "POST", "/storage/pools", &form)?;
     started.task.iter().try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
     outcome.changed(format!("made the pool in {POOL}"));
+    wait_until_listed(host)
+}
+
+/// A host that has only just started may still be down in the log, and then gets no task.
+fn wait_until_heard(host: &Host) -> Result<(), Failure> {
+    ensure_engine_service_runs(&host.load()?)?;
+    let unheard = "the cluster does not hear this host, or it is sensor-only";
+    machine::retry(machine::PATIENCE, || Ok(storage(host)?.active.then_some(()).context(unheard)?))
+}
+
+fn wait_until_listed(host: &Host) -> Result<(), Failure> {
     let unlisted = "the cluster does not list the pool; see `palisade storage list`";
     machine::retry(machine::PATIENCE, || Ok(of(host)?.map(drop).context(unlisted)?))
 }
@@ -171,6 +186,10 @@ fn mount(disks: &[Disk]) -> anyhow::Result<()> {
     if own_uuid().as_ref() != Some(&uuid) {
         machine::write(&Path::new(machine::UNITS).join(UNIT), &unit(&uuid))?;
     }
+    // Half of a mirror that is mounted alone would leave the other half behind.
+    let others =
+        Vec::from_iter(Disk::all().filter(|own| !disks.contains(own) && own.uuid().as_ref() == Some(&uuid)));
+    let paths = [paths, self::paths(&others)].concat();
     machine::run("btrfs", &[&["device", "scan"], paths.as_slice()].concat())?;
     // udev may have seen half a mirror, and then tells systemd that the disk is not ready.
     if Path::new("/run/udev/control").exists() {

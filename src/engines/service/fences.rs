@@ -111,6 +111,15 @@ impl Fences {
         self.change(fence, note).map(drop)
     }
 
+    /// Records a volume of an unknown epoch, which no job must take for one that it has made.
+    pub(super) fn record_found(&self, fence: Fence, pool: String) -> Result<(), Problem> {
+        let note = |record: &mut Record| {
+            record.volume.get_or_insert((pool, Epoch::default()));
+            Ok(())
+        };
+        self.change(fence, note).map(drop)
+    }
+
     /// Refuses late requests of a move within this host. `None`: its second volume is gone already.
     pub(super) fn admit_drop(&self, fence: Fence) -> Result<Option<Record>, Problem> {
         let record = self.change(self.after(fence)?, |_| Ok(()))?;

@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::Arc;
 
 use engine_protocol::bytes_in_words;
-use engine_protocol::{Needs, RunConfig};
+use engine_protocol::{Needs, RunConfig, VOLUME_IN_THE_WAY};
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
@@ -43,7 +43,10 @@ impl Service {
         if *is_memory_checked && guest(&self.places.of(*vps)).is_none() {
             check_memory(definition.memory_bytes)?;
         }
-        point.map_or(Ok(()), |point| self.check_point((*vps, point), &definition.pool, free, context))
+        point.map_or(Ok(()), |point| self.check_point((*vps, point), &definition.pool, free, context))?;
+        // This comes last, so that it tells the cluster that all else is well.
+        let is_in_the_way = |pool: &String| *pool == definition.pool || self.fences.pool_of(*vps).is_none();
+        self.local_pool_with(*vps).filter(is_in_the_way).map_or(Ok(()), |_| Err(invalid(VOLUME_IN_THE_WAY)))
     }
 
     /// The store of a server's pool. Fails if the server's engine cannot run it on this host.

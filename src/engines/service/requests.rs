@@ -301,6 +301,9 @@ impl Service {
             .transpose()?;
         let _lock = self.lock(fence, LockKind::Power, &CallContext::default())?;
         migration::take_back(&place, fence)?;
+        if guest(&place).is_none() {
+            self.record_found_volume(fence)?;
+        }
         self.stop_locked(&place, grace).map(|stop| EngineResponse::Stopped(stop.or(hastened)))
     }
 
@@ -308,7 +311,8 @@ impl Service {
     pub(super) fn stop_locked(&self, place: &InstanceDir, grace: Duration) -> Result<Option<Stop>, Problem> {
         self.runs.expect_end(place.vps);
         runs::remove_record(place);
-        let stop = guest(place).map(|guest| guest.stop(grace)).transpose()?;
+        let stop = guest(place).map(|guest| self.minding_full_ceph(place, grace, || guest.stop(grace)));
+        let stop = stop.transpose()?;
         self.runs.forget(place);
         clean_up(place);
         self.places.update_dhcp(place);

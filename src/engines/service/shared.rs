@@ -14,12 +14,16 @@ use log_format::ids::{PointId, VpsId};
 use super::locks::LockKind;
 use super::{Service, guest};
 use crate::context::CallContext;
+use crate::engine::InstanceDir;
+use crate::process::wait_for;
 use crate::records::held;
 use crate::stores::{EndGuest, SharedPool, manifests, parts_of};
 use crate::volume::UEFI_VARIABLES;
 use crate::{files, records};
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
+/// How long a killed server gets to end, before its writes to a full Ceph are given up.
+const ENDS_WITHIN: Duration = Duration::from_secs(5);
 /// Beyond so many, the waiting manifests are dropped. The host repeats those that it still has.
 const MAX_WAITING_MANIFESTS: usize = 16_384;
 
@@ -88,6 +92,24 @@ impl Service {
             disk_bytes,
             is_new: false,
             is_drill: false,
+        })
+    }
+
+    /// Calls `stop`, and frees the processes that it has killed if they wait for a full Ceph.
+    pub(super) fn minding_full_ceph<T>(
+        &self,
+        place: &InstanceDir,
+        grace: Duration,
+        stop: impl FnOnce() -> T,
+    ) -> T {
+        let vps = place.vps;
+        std::thread::scope(|scope| {
+            for (_, pool) in self.pools.all_shared().into_iter().filter(|(_, pool)| pool.is_mounted(vps)) {
+                scope.spawn(move || {
+                    wait_for(grace + ENDS_WITHIN, || guest(place).is_none()) || pool.drop_if_full(vps)
+                });
+            }
+            stop()
         })
     }
 

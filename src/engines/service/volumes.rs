@@ -38,6 +38,18 @@ impl Service {
         Ok(None)
     }
 
+    /// The local pool that has a volume of a server, whichever system has made it.
+    pub(super) fn local_pool_with(&self, vps: VpsId) -> Option<String> {
+        let has_it = |(_, store): &(String, Arc<dyn VolumeStore>)| matches!(store.volume(vps), Ok(Some(_)));
+        self.pools.usable().into_iter().find(has_it).map(|(pool, _)| pool)
+    }
+
+    /// Records a volume that came with an adopted pool, once the cluster has named it as this host's.
+    pub(super) fn record_found_volume(&self, fence: Fence) -> Result<(), Problem> {
+        let found = self.fences.pool_of(fence.vps).is_none().then(|| self.local_pool_with(fence.vps));
+        found.flatten().map_or(Ok(()), |pool| self.fences.record_found(fence, pool))
+    }
+
     pub(super) fn wipe(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
         let vps = fence.vps;
         self.vacate(fence, context, |record| {

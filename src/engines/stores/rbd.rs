@@ -1,6 +1,7 @@
 //! A shared pool: each server has an image in Ceph, which holds a pool of `btrfs` or `qcow2` for
 //! that server alone. See docs/internals/ceph.md.
 
+mod adoption;
 mod ceph;
 mod claims;
 mod device;
@@ -13,7 +14,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use engine_protocol::{Attachment, Fence, Inheritance, Password};
-use log_format::event::{CephPool, EngineKind, Problem, ProblemCode};
+use log_format::event::{CephPool, EngineKind, Problem};
 use log_format::ids::{Epoch, VpsId};
 use serde::{Deserialize, Serialize};
 
@@ -170,11 +171,8 @@ impl SharedPool {
     /// host has claimed it.
     pub fn store(&self, vps: VpsId) -> Result<Arc<dyn VolumeStore>, Problem> {
         // Each call into a stalled file system would cost a thread until Ceph is back.
-        if held(&self.health).is_refusing {
-            return Err(Problem::new(
-                ProblemCode::TargetUnreachable,
-                "Ceph takes no writes; see `palisade alerts`",
-            ));
+        if let Some(code) = held(&self.health).refusal {
+            return Err(Problem::new(code, "Ceph takes no writes; see `palisade alerts`"));
         }
         let open = held(&self.stores).get(&vps).cloned();
         open.map_or_else(|| self.lock(vps).and_then(|_lock| self.connect(vps)), Ok)
@@ -220,12 +218,30 @@ impl SharedPool {
     /// Takes an image from a removed host. `None`: it had nothing to keep, and is gone.
     pub fn inherit(&self, wanted: &Inheritance) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
         let (vps, _lock) = (wanted.fence.vps, self.lock(wanted.fence.vps)?);
+        if wanted.engine.is_none() && self.is_full() {
+            return self.discard(wanted.fence).map(|()| None);
+        }
         let epoch = self.claims(vps).inherit(wanted.fence.epoch)?;
         let kept = wanted.engine.zip(self.ceph.size(&self.device(vps).image)?);
         let (engine, bytes) = kept.unwrap_or((EngineKind::Lxc, 0));
         let stage = if kept.is_some() { Stage::Left } else { Stage::Removed };
         self.save(vps, Record { epoch, opened_in: epoch, engine, bytes, is_drill: false, stage })?;
         self.finish_removal(vps).and_then(|()| kept.map(|_| self.connect(vps)).transpose())
+    }
+
+    /// Removes a server's images without a write, which a full Ceph would hold back for ever.
+    fn discard(&self, Fence { vps, epoch }: Fence) -> Result<(), Problem> {
+        let claims = self.claims(vps);
+        claims.newest_up_to(&claims.read()?, epoch).and_then(|_| self.disconnect(vps, Duration::ZERO))?;
+        for image in [disk::name_of(vps), self.device(vps).image] {
+            // A client that was killed counts as a user of the image until it is fenced.
+            let lockers = self.ceph.locks(&image)?.into_iter().map(|lock| lock.address);
+            for client in self.ceph.watchers(&image)?.into_iter().chain(lockers) {
+                self.ceph.call("ceph", &["osd", "blocklist", "add", &client, ceph::FENCE_SECONDS])?;
+            }
+            self.ceph.remove_with(&image, &["--rbd_blocklist_on_break_lock=false"])?;
+        }
+        claims.remove().and_then(|()| files::remove(&self.folder(vps)))
     }
 
     /// The caller holds the lock.
@@ -291,6 +307,11 @@ impl SharedPool {
     pub(crate) fn drop_if_dead(&self, vps: VpsId, end: EndGuest<'_>) -> Result<(), Problem> {
         let dead = self.locks.try_acquire(vps).filter(|_| self.device(vps).is_dead());
         dead.map_or(Ok(()), |_lock| end().and_then(|()| self.disconnect(vps, Duration::ZERO)))
+    }
+
+    /// Gives up what a full Ceph has not taken, as a power cut would. Returns whether it has.
+    pub(crate) fn drop_if_full(&self, vps: VpsId) -> bool {
+        self.is_full() && self.lock(vps).and_then(|_lock| self.disconnect(vps, Duration::ZERO)).is_ok()
     }
 
     pub(crate) fn flush(&self, vps: VpsId) -> Result<(), Problem> {

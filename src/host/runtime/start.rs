@@ -86,6 +86,7 @@ use super::sensing::{relay, sensor};
 use super::state::SharedState;
 use super::storage::log_search::LogSearch;
 use super::storage::{chapters, checkpoints, disk_space, history, spool};
+use super::tasks::addresses::AddressReporter;
 use super::tasks::alerts::AlertTask;
 use super::tasks::country_blocks::CountryBlocks;
 use super::tasks::feed_downloads::FeedDownloadTask;
@@ -451,6 +452,7 @@ impl Startup<'_> {
             ca_key: KeyFile(self.config.cluster.ca_key.clone()),
             trust: self.host.state.trust.subscribe(),
             next: self.host.clocks.now().monotonic + LOOK_AT_ONCE,
+            address: None,
         };
         // The log may name other authorities than the files; browsers and peers must see the right
         // ones.
@@ -534,6 +536,9 @@ impl Startup<'_> {
             signed_in: server.session_sources(),
         });
         self.start_task(VersionReporter { host: host(), kernel: kernel_release() });
+        if let Some(own) = self.config.cluster.hosts.get(&self.config.host) {
+            self.start_task(AddressReporter::new(host(), own.clone()));
+        }
         self.start_task(SupportNotes { host: host() });
         self.start_task(SignInTask { host: host(), reporter: server.sign_in_reporter() });
         self.start_task(AlertTask {

@@ -1,5 +1,6 @@
 //! Background work: each file is one job that follows the log or a timer.
 
+pub(crate) mod addresses;
 pub(crate) mod alerts;
 pub(crate) mod country_blocks;
 pub(crate) mod feed_downloads;

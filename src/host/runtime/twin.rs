@@ -44,7 +44,7 @@ pub(crate) fn halted(reason: HaltReason, data: &Path) -> anyhow::Error {
     let HaltReason::Twin { sign, .. } = reason else { return reason.into() };
     match sign {
         TwinSign::KnownAt(_) => anyhow!(
-            "{reason}. {FOR_A_COPY}. If the host has moved, give the other hosts its new address first, or delete {}",
+            "{reason}. {FOR_A_COPY}. If it is the host itself, at a new address, delete {} and start it again",
             data.join(HOME).display()
         ),
         TwinSign::ConnectedFrom(_) => {

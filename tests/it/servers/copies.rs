@@ -90,7 +90,7 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
 }
 
 fn only_the_data_left_behind_outlasts_the_deletion(lab: &Lab) {
-    lab.run("vps delete pbx1");
+    lab.run("vps delete pbx1 --purge");
     lab.settle();
     assert_eq!([Host1, Host2].map(|place| lab.subvolumes(place).len()), [1, 0]);
     let alert = lab.rows("alerts").into_iter().find(|alert| alert["kind"] == "left-behind").unwrap();

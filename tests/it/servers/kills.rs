@@ -178,7 +178,7 @@ fn tasks(lab: &Lab) -> Vec<Value> {
 /// Makes what a job needs, and returns its command.
 fn prepare(lab: &Lab, job: &str, owner: Place, other: Place) -> String {
     if servers(lab).iter().any(|vps| vps["name"] == "new") {
-        lab.run("vps delete new");
+        lab.run("vps delete new --purge");
     }
     if job.contains("delete") {
         lab.run(&format!("vps create new --host {owner}"));

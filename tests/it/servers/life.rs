@@ -63,10 +63,21 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
             assert_eq!(lab.rows(&format!("vps delete {name}"))[0]["state"], "completed");
         }
         assert_eq!((lab.rows("vps list").len(), lab.containers(place)), (0, 0));
+        a_deleted_server_comes_back_or_is_erased(&lab, address);
     }
     lab.settle();
     assert_eq!(lab.subvolumes(Host1).len(), 0);
     lab.run("network remove LAN");
+}
+
+fn a_deleted_server_comes_back_or_is_erased(lab: &Lab, address: &str) {
+    assert_eq!(lab.rows("server list --deleted").len(), 2);
+    lab.run("server undelete main --as back");
+    lab.register_at(address);
+    for name in ["back", "copy"] {
+        lab.run(&format!("server remove {name} --purge"));
+    }
+    lab.refused("server undelete copy", 2, "deleted server");
 }
 
 fn a_result_has_the_task_and_the_server(lab: &Lab, result: &Value, address: &str) {

@@ -8,14 +8,15 @@ use api_types::compute::{
     PartitionCountries, PartitionListEntry,
 };
 use ipnet::IpNet;
-use log_format::event::GeoProtection;
+use log_format::event::{GeoProtection, SnapshotPurpose};
 use projections::decide::{Contents, PartitionEntry};
 use projections::read::{self, Cause};
 
 pub(super) fn partition_contents(contents: &Contents<'_>) -> PartitionContents {
     let Contents { servers, copies, jobs, networks, users, roles, tokens } = contents;
-    let copies =
-        copies.iter().filter(|point| !matches!(point.keeper, log_format::event::SnapshotPurpose::Base(_)));
+    let copies = copies
+        .iter()
+        .filter(|point| !matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::Deleted));
     PartitionContents {
         servers: servers.iter().map(|vps| vps.profile.name.clone()).collect(),
         copies: copies.count(),

@@ -38,6 +38,12 @@ impl ComputeView<'_> {
             engines: engines.map(|(kind, lack)| ability(kind.name(), lack)).collect(),
             stores: stores.map(|(kind, lack)| ability(kind.name(), lack)).collect(),
             pools: pools.collect(),
+            awaited_pools: self
+                .compute
+                .awaited_pools(host)
+                .iter()
+                .map(|pool| escape_for_display(&pool.name))
+                .collect(),
             servers: self.compute.servers().filter(|vps| vps.place.host == host).count(),
         }
     }

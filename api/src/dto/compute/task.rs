@@ -64,6 +64,7 @@ impl<'a> ComputeView<'a> {
             can_cancel: can_cancel(job),
             automatic: job.is_failover(),
             leaves_volume: leaves_volume(job),
+            kept_until: self.kept_until(job),
             vps: self.task_server(job),
             image: job.image_name().map(str::to_owned),
             label: job.label().map(str::to_owned),

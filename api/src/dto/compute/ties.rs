@@ -24,7 +24,7 @@ impl ComputeView<'_> {
                 _ if self.compute.is_unseen(point) => TieKind::LeftBehind,
                 SnapshotPurpose::Diverged => TieKind::LeftBehind,
                 SnapshotPurpose::Backup(_) => TieKind::Backups,
-                SnapshotPurpose::Labelled(_) => TieKind::Snapshots,
+                SnapshotPurpose::Labelled(_) | SnapshotPurpose::Deleted => TieKind::Snapshots,
                 SnapshotPurpose::Replica(_)
                 | SnapshotPurpose::FromSite(_)
                 | SnapshotPurpose::Base(_)

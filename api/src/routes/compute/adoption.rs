@@ -3,10 +3,10 @@
 use api_types::compute::{
     self as dto, HoldingAdopted, HoldingNetwork, PoolAdoption, PostAdoption, PostHolding,
 };
-use engine_protocol::{HeldCopy, Holding, Manifest, ManifestAddress};
+use engine_protocol::{HeldCopy, Holding, Manifest, ManifestAddress, image_pool};
 use http::StatusCode;
 use log_format::event::{
-    BackupExclusion, LeftoverKind, OwnRules, PoolRef, Privilege, SnapshotPurpose, VpsSpec,
+    BackupExclusion, LeftoverKind, OwnRules, Pool, PoolRef, Privilege, SnapshotPurpose, StoreKind, VpsSpec,
 };
 use log_format::ids::{ClusterId, PointId, VpsId};
 use projections::decide::{
@@ -47,27 +47,37 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     let host = named_or_local_host(&app, host.as_deref())?;
     app.ports.engines.refresh(host).await;
     call.catch_up_with_log().await;
-    let (mut answer, pools) = {
+    let (mut answer, pools, awaited) = {
         let views = app.ports.reads.views();
         let shown = ComputeView::new(&views, views.last_accepted_at()).host(host);
         let pools = views.compute.host(host).map(|known| known.survey.pools.clone()).unwrap_or_default();
-        (PoolAdoption { log_index: views.applied().get(), host: shown, ..PoolAdoption::default() }, pools)
+        let answer =
+            PoolAdoption { log_index: views.applied().get(), host: shown, ..PoolAdoption::default() };
+        (answer, pools, views.compute.awaited_pools(host).to_vec())
     };
-    if let Some(pool) =
-        pools.iter().find(|pool| pool.location.trim_end_matches('/') == path.trim_end_matches('/'))
-    {
+    if let Some(pool) = pools.iter().find(|pool| is_at(pool, &path)) {
         return respond::json(StatusCode::ACCEPTED, &PoolAdoption { pool: pool.name.clone(), ..answer });
     }
     let mut usual =
         std::iter::once(ADOPTED.to_owned()).chain((2..=pools.len() + 1).map(|n| format!("{ADOPTED}-{n}")));
     let free = usual.find(|name| pools.iter().all(|pool| pool.name != *name));
-    answer.pool = name.or(free).unwrap_or_default();
+    // A reinstalled host gets its servers back only in a pool of the old name.
+    let only = awaited.first().filter(|_| awaited.len() == 1);
+    let former = awaited.iter().find(|pool| is_at(pool, &path)).or(only).map(|pool| pool.name.clone());
+    answer.pool = name.or(former).or(free).unwrap_or_default();
     let command = RemoteCommand::AdoptPool(PoolRef { host, pool: answer.pool.clone() }, path);
     let started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
     respond::json(
         StatusCode::ACCEPTED,
         &PoolAdoption { log_index: started.log_index, task: started.task, ..answer },
     )
+}
+
+/// A shared pool is named by its pool in Ceph, as in `storage init`.
+fn is_at(pool: &Pool, path: &str) -> bool {
+    let in_ceph = pool.location.split_once('/').filter(|_| pool.kind == StoreKind::Rbd);
+    pool.location.trim_end_matches('/') == path.trim_end_matches('/')
+        || in_ceph.is_some_and(|(_, own)| own == path)
 }
 
 /// Asks the host of the pool in the path for its holdings. Those that the cluster keeps for an
@@ -80,8 +90,14 @@ async fn fetch_holdings(call: &mut Call, host: Option<&str>) -> Result<(PoolRef,
     if app.ports.reads.views().compute.pool(&place).is_none() {
         return Err(Refused::NotFound("pool", place.pool).into());
     }
-    let mut holdings = app.ports.engines.holdings(place.clone()).await.map_err(api_error)?;
+    // Each image in Ceph is mounted to be read, so only the one in the path is.
+    let is_shared = app.ports.reads.views().compute.is_shared(&place);
+    let one = VpsId::parse(call.path_value("id")).filter(|_| is_shared).map(|id| image_pool(&place.pool, id));
+    let asked = PoolRef { host: place.host, pool: one.unwrap_or_else(|| place.pool.clone()) };
+    let mut holdings = app.ports.engines.holdings(asked).await.map_err(api_error)?;
     let compute = &app.ports.reads.views().compute;
+    let is_ours = |id: VpsId| compute.vps(id).is_some() || !compute.points_of(id).is_empty();
+    holdings.retain(|held| !(is_shared && is_ours(held.vps)));
     holdings.retain(|held| {
         compute.source_server(held.vps).is_none()
             && compute.images().all(|added| added.image.id.snapshot().0 != held.vps)
@@ -134,6 +150,12 @@ impl<'a> Found<'a> {
         self.held.copies.iter().any(|copy| copy.point.is_none())
             && left.all(|left| matches!(left.remains, LeftoverKind::Snapshot(_)))
             && self.compute.open_jobs().all(|job| job.id.get() != self.held.vps.get())
+    }
+
+    /// Whether the pool has an old volume of a server that lives on another host.
+    fn has_old_volume(self) -> bool {
+        let elsewhere = self.compute.vps(self.held.vps).filter(|vps| vps.place.host != self.place.host);
+        elsewhere.is_some() && self.compute.knows_returns() && self.has_volume()
     }
 
     /// The snapshots that the cluster does not list, and is neither making nor removing.
@@ -199,6 +221,7 @@ impl<'a> Found<'a> {
             described: self.manifest().is_some() || self.spec_in_log().is_some(),
             known: self.is_known(),
             has_volume: self.has_volume(),
+            has_old_volume: self.has_old_volume(),
             new_copies: self.new_copies().count(),
             engine: spec.engine.name().into(),
             memory_bytes: spec.memory_bytes,
@@ -230,10 +253,10 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     let (app, write, typed) = (call.app.clone(), call.write()?, call.path_value("id").to_owned());
     let held = holdings.iter().find(|held| VpsId::parse(&typed) == Some(held.vps));
     let held = held.ok_or(Refused::NotFound("virtual server", typed))?;
-    let (mut spec, is_new_server, mut index) = {
+    let (mut spec, is_new_server, left_behind, mut index) = {
         let views = app.ports.reads.views();
         let found = Found { compute: &views.compute, place: &place, held };
-        (found.spec(), found.has_volume() && !found.is_known(), views.applied())
+        (found.spec(), found.has_volume() && !found.is_known(), found.has_old_volume(), views.applied())
     };
     (spec.name, spec.memory_bytes) = (name.unwrap_or(spec.name), memory_bytes.unwrap_or(spec.memory_bytes));
     let body = |command| CommandBody::compute(ComputeCommand::Remote(command));
@@ -252,6 +275,10 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
             false => RemoteCommand::AdoptServer(place.clone(), held.vps, held.epoch, Box::new(new)),
         };
         index = write.submit(&app.ports, body(command)).await?;
+    }
+    if left_behind {
+        let command = CommandBody::compute(ComputeCommand::LeaveBehind(place.clone(), held.vps));
+        index = write.submit(&app.ports, command).await?;
     }
     let given = spec.clone();
     let copies = {
@@ -272,6 +299,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
             log_index: index.get(),
             name,
             server: is_new_server,
+            left_behind,
             dropped: dropped(&given, &spec, false),
             ..listed
         },

@@ -38,12 +38,28 @@ async fn suspend(mut call: Call) -> Result<Response, ApiError> {
 struct RemovalQuery {
     #[serde(default)]
     contents: bool,
+    #[serde(default)]
+    purge: bool,
 }
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
     // This route has always ignored parameters that it does not know.
-    if call.request.query.contains("contents") && call.query::<RemovalQuery>()?.contents {
-        return change(call, PartitionCommand::Remove).await;
+    let has_options = ["contents", "purge"].iter().any(|name| call.request.query.contains(name));
+    match has_options.then(|| call.query::<RemovalQuery>()).transpose()? {
+        Some(RemovalQuery { contents: true, purge }) => {
+            return change(
+                call,
+                if purge { PartitionCommand::Purge(None) } else { PartitionCommand::Remove },
+            )
+            .await;
+        }
+        Some(RemovalQuery { purge: true, .. }) => {
+            return Err(ApiError::invalid_field(
+                "purge",
+                "it erases all that a partition has; add contents=true",
+            ));
+        }
+        Some(_) | None => {}
     }
     let removed = PartitionRemoved { partition: plain_name(call.path_value("partition")) };
     respond::written(StatusCode::OK, call.submit(CommandBody::account(removed)).await?)
@@ -51,7 +67,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
 
 async fn change(call: Call, command: PartitionCommand) -> Result<Response, ApiError> {
     let (name, app, within) = (plain_name(call.path_value("partition")), call.app.clone(), call.wait());
-    let is_removal = command == PartitionCommand::Remove;
+    let is_removal = matches!(command, PartitionCommand::Remove | PartitionCommand::Purge(_));
     let index = call.submit(CommandBody::compute(ComputeCommand::Partition(name.clone(), command))).await?;
     let is_done = |views: &ReadModels| match is_removal {
         true => !views.accounts.has_partition(&name),

@@ -23,6 +23,7 @@ use projections::decide::{
 use projections::read::ReadModels;
 use warp::reply::Response;
 
+use super::deleted;
 use super::quotas::{description_command, limits_command, parse_quotas};
 
 use super::setup::{new_accounts, seal_setup};
@@ -176,14 +177,13 @@ async fn take_back(steps: &Steps) {
     if let Some(user) = user {
         drop(steps.submit("no user", CommandBody::account(UserRemoved { user })).await);
     }
-    drop(
-        steps
-            .submit(
-                "no customer",
-                CommandBody::account(PartitionRemoved { partition: steps.partition.clone() }),
-            )
-            .await,
-    );
+    let removal = CommandBody::account(PartitionRemoved { partition: steps.partition.clone() });
+    let is_removed = steps.submit("no customer", removal).await.is_ok();
+    // He would hide an earlier customer of that name from `customer undelete`.
+    let kept = deleted::find_customer(&steps.app.ports.reads.views(), &steps.partition);
+    if let Some(kept) = kept.filter(|kept| is_removed && kept.servers.is_empty()) {
+        drop(steps.submit("nothing kept", deleted::erase(kept)).await);
+    }
 }
 
 /// Offers the server's network to the customer, adds the jobs, and mails the link.

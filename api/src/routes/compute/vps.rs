@@ -304,8 +304,8 @@ async fn eject_iso(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn delete_vps(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
-    call.submit_task(ComputeCommand::Delete(vps)).await
+    let (vps, is_purge) = (call.vps().await?, super::deleted::is_purge(&call)?);
+    call.submit_task(if is_purge { ComputeCommand::Purge(vps) } else { ComputeCommand::Delete(vps) }).await
 }
 
 async fn start_vps(mut call: Call) -> Result<Response, ApiError> {

@@ -210,6 +210,12 @@ async fn admit(
         return log(&Ended::Twin { host }, Some(host));
     }
     if host < shared.identity.host {
+        // It may have a new address, which it cannot report until it is dialled. On one machine, the
+        // source of a connection says nothing about its listener.
+        let known = shared.peers.borrow().get(&host).map(|peer| peer.address);
+        if let Some(known) = known.filter(|_| super::is_routable(source.to_canonical())) {
+            shared.services.paths.note_call(host, SocketAddr::new(source.to_canonical(), known.port()));
+        }
         return log(&Ended::WrongDirection { host }, Some(host));
     }
     let seals = Seals::of(stream.get_ref().1, (shared.identity.host, host));

@@ -3,8 +3,8 @@
 //! Each host tells its peers where else it listens. An address is only a hint: the certificate
 //! decides who is there.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -42,6 +42,17 @@ struct Others {
     further: Further,
     /// The far end of each connection that does not use the configured addresses.
     detours: BTreeMap<HostId, IpAddr>,
+    /// The addresses in the start-up configuration, which may be newer than those in the log.
+    named: BTreeMap<HostId, SocketAddr>,
+    /// Where hosts that wait to be dialled have last called from.
+    seen: BTreeMap<HostId, SocketAddr>,
+}
+
+impl Others {
+    /// Where a host may have moved to.
+    fn guesses(&self, host: HostId) -> impl Iterator<Item = SocketAddr> {
+        self.named.get(&host).copied().into_iter().chain(self.seen.get(&host).copied())
+    }
 }
 
 impl Paths {
@@ -63,6 +74,24 @@ impl Paths {
         }
     }
 
+    /// Notes the addresses in the start-up configuration.
+    pub fn set_named(&self, named: BTreeMap<HostId, SocketAddr>) {
+        self.lock().named = named;
+    }
+
+    pub(super) fn is_named(&self, host: HostId, address: SocketAddr) -> bool {
+        self.lock().named.get(&host) == Some(&address)
+    }
+
+    pub(super) fn note_call(&self, host: HostId, from: SocketAddr) {
+        self.lock().seen.insert(host, from);
+    }
+
+    /// Where a host may have moved to, from the address at which it is known.
+    pub(super) fn guesses(&self, host: HostId, known: SocketAddr) -> BTreeSet<SocketAddr> {
+        self.lock().guesses(host).filter(|address| *address != known).collect()
+    }
+
     /// What the other hosts have said.
     pub fn further(&self) -> Further {
         self.lock().further.clone()
@@ -70,9 +99,10 @@ impl Paths {
 
     /// Where another connection to `host` should go: the way of raft's connection.
     pub fn route(&self, host: HostId, configured: SocketAddr) -> SocketAddr {
-        let Others { further, detours } = &*self.lock();
-        let mut addresses = further.get(&host).into_iter().flatten().copied();
-        addresses.find(|address| detours.get(&host) == Some(&address.ip())).unwrap_or(configured)
+        let others = self.lock();
+        let mut addresses =
+            others.further.get(&host).into_iter().flatten().copied().chain(others.guesses(host));
+        addresses.find(|address| others.detours.get(&host) == Some(&address.ip())).unwrap_or(configured)
     }
 
     pub(super) fn set_detour(&self, host: HostId, far_end: Option<IpAddr>) {
@@ -84,7 +114,9 @@ impl Paths {
     }
 
     pub(super) fn keep(&self, is_kept: impl Fn(HostId) -> bool) {
-        self.lock().further.retain(|host, _| is_kept(*host));
+        let mut others = self.lock();
+        others.further.retain(|host, _| is_kept(*host));
+        others.seen.retain(|host, _| is_kept(*host));
     }
 
     /// Whether this is one of this host's further addresses.

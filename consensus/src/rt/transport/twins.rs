@@ -21,6 +21,7 @@ pub(super) async fn sign(shared: &Shared, host: HostId, shown: Instance) -> Opti
     let known = shared.peers.borrow().get(&host).map(|peer| peer.address);
     if let (Some(known), Some(moved_to)) = (known, shown.moved_to)
         && known != moved_to
+        && !shared.services.paths.is_named(host, moved_to)
     {
         return Some(TwinSign::KnownAt(known));
     }

@@ -39,6 +39,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         certificates(),
         fencing(),
         pool_care(),
+        super::returns::events(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -53,15 +54,15 @@ pub(super) fn events() -> Vec<(String, Event)> {
     events.iter().enumerate().map(|(place, event)| (case(place, event), event.clone())).collect()
 }
 
-fn place(host: u64) -> PoolRef {
+pub(super) fn place(host: u64) -> PoolRef {
     PoolRef { host: HostId::new(host), pool: "btrfs".to_owned() }
 }
 
-fn subject() -> Subject {
+pub(super) fn subject() -> Subject {
     Subject { id: VPS, name: "pbx1".to_owned(), partition: "city-bank".to_owned() }
 }
 
-fn profile(exclusion: BackupExclusion) -> VpsSpec {
+pub(super) fn profile(exclusion: BackupExclusion) -> VpsSpec {
     VpsSpec {
         name: "pbx1".to_owned(),
         partition: "city-bank".to_owned(),

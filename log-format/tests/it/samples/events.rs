@@ -8,6 +8,8 @@ mod compute;
 mod license;
 #[path = "mail.rs"]
 mod mail;
+#[path = "returns.rs"]
+mod returns;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 

@@ -132,6 +132,7 @@ fn is_own_report(body: &CommandBody) -> bool {
             | CommandBody::DropSpool(_)
             | CommandBody::AnnounceKey(_)
             | CommandBody::ReportVersions(_)
+            | CommandBody::ReportAddresses(_)
             | CommandBody::WitnessSeal(_)
             | CommandBody::SwitchHost(_)
             | CommandBody::RecordTest(_)

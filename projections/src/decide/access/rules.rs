@@ -27,6 +27,17 @@ pub(super) struct Rules<'a> {
 }
 
 impl Accounts {
+    /// The events that add a partition, for a caller whose right to that is checked.
+    pub(in crate::decide) fn new_partition(
+        &self,
+        sessions: &Sessions,
+        name: String,
+        now: Timestamp,
+    ) -> Decided {
+        Rules { accounts: self, sessions, by: &Caller::SYSTEM, rights: Rights::all(), now }
+            .create_partition(name)
+    }
+
     /// The events that follow from a wanted one, or why it is refused.
     pub fn decide(
         &self,

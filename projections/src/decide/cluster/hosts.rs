@@ -6,8 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 use ipnet::IpNet;
 use log_format::event::{
     Actor, AddressReleased, DenylistEvent, EnforcementMode, Event, HostActive, HostEnrolled, HostEvent,
-    HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched, ProtectionTested,
-    ReleaseCause, SpoolDropped, Text,
+    HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostReplaced, HostRole, HostSwitched,
+    ProtectionTested, ReleaseCause, SpoolDropped, Text,
 };
 use log_format::ids::{HostId, Incarnation, JoinTokenId, Origin};
 use log_format::time::Timestamp;
@@ -165,6 +165,11 @@ impl Hosts {
         })
     }
 
+    /// A host's own addresses, and that for its peers.
+    pub(super) fn reached_at(&self, host: HostId) -> (BTreeSet<IpAddr>, Option<SocketAddr>) {
+        self.member(host).map(|host| (host.addresses.clone(), host.peer)).unwrap_or_default()
+    }
+
     pub(crate) fn state(&self, host: HostId) -> Option<HostState> {
         self.by_id.get(&host).map(|host| host.state)
     }
@@ -230,6 +235,12 @@ impl Hosts {
             }
             HostEvent::Removed(HostRemoved { host, by: _ }) => self.set(*host, HostState::Removed),
             HostEvent::VersionsReported(_) => {}
+            HostEvent::Renumbered(renumbered) => {
+                if let Some(host) = self.by_id.get_mut(&renumbered.host) {
+                    (host.addresses, host.peer) =
+                        (renumbered.addresses.iter().copied().collect(), renumbered.peer);
+                }
+            }
             HostEvent::KeyAnnounced(HostKeyAnnounced { host, key }) => {
                 if let Some(host) = self.by_id.get_mut(host) {
                     host.key = Some(*key);
@@ -313,15 +324,17 @@ pub(in crate::decide) struct Joining {
 /// secret.
 pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Result<Vec<Event>, Rejection> {
     let Joining { token, name, addresses, peer, is_witness } = joining;
-    let role = role_of_joiner(model, model.join_tokens.usable(token, now)?.role, is_witness)?;
-    model.license.admit(model.hosts.members().count(), now.log)?;
-    let host = free_id(model)?;
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
+    let (allowed, former) =
+        (model.join_tokens.usable(token, now)?.role, former_self(model, &name, &addresses, peer));
+    let role = role_of_joiner(model, allowed, (is_witness, former))?;
+    model.license.admit(model.hosts.members().count() - usize::from(former.is_some()), now.log)?;
+    let host = free_id(model)?;
     check(model, host, addresses.len())?;
     if name.as_bytes().trim_ascii().is_empty() {
         return Err(Rejection::BlankEntry { field: "name" });
     }
-    for (host, other) in model.hosts.others(host) {
+    for (host, other) in model.hosts.others(former.unwrap_or(host)) {
         if other.name == name {
             return Err(Rejection::NameTaken { name: name.visible(), host });
         }
@@ -331,19 +344,55 @@ pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Re
     }
     // Hosts on one machine may share its loopback addresses.
     for address in addresses.iter().copied().filter(|address| special(*address).is_none()) {
-        if let Some(host) = model.hosts.owner(address) {
+        if let Some(host) = model.hosts.owner(address).filter(|owner| Some(*owner) != former) {
             return Err(Rejection::AddressTaken { address, host });
         }
     }
     let (addresses, peer, token) = (addresses.into_iter().collect(), Some(peer), Some(token));
-    Ok(take_in(model, HostEnrolled { host, name, addresses, peer, role, token }, now.log))
+    let joined = take_in(model, HostEnrolled { host, name, addresses, peer, role, token }, now.log);
+    Ok([joined, former.map(|former| replace(model, former, (host, role))).transpose()?.unwrap_or_default()]
+        .concat())
+}
+
+/// The silent host that a joiner was before its reinstallation: it has the joiner's name, and an
+/// address from which the joiner has connected.
+fn former_self(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: SocketAddr) -> Option<HostId> {
+    let is_it = |(_, host): &(HostId, &Host)| {
+        let is_own =
+            |address: &IpAddr| special(*address).is_none() || host.peer.is_none_or(|own| own == peer);
+        host.name == *name
+            && matches!(host.state, HostState::Inactive { .. })
+            && host.addresses.intersection(proven).any(is_own)
+    };
+    model
+        .hosts
+        .others(HostId::default())
+        .find(is_it)
+        .map(|(id, _)| id)
+        .filter(|_| model.compute.knows_returns())
+}
+
+/// The former id goes for ever: its vote and its keys count no more.
+fn replace(model: &Model, former: HostId, (host, role): (HostId, HostRole)) -> Result<Vec<Event>, Rejection> {
+    let other_role = model.hosts.role(former).filter(|own| *own != role);
+    let hindrance = other_role.map(|own| format!("it was {}; join as that, or remove it first", own.name()));
+    if let Some(why) = hindrance.or_else(|| model.compute.hindrance_to_replace(former)) {
+        let detail = format!("this machine cannot take the place of host {former}, since {why}");
+        return Err(crate::decide::Refused::Conflict("still_in_use", detail).into());
+    }
+    Ok(vec![HostReplaced { former, host }.into(), HostRemoved { host: former, by: Actor::System }.into()])
 }
 
 /// A cluster has one witness at most. So each majority of several voters has a host with the
 /// authority's key, to which the witness can hand the leadership.
-fn role_of_joiner(model: &Model, allowed: HostRole, is_witness: bool) -> Result<HostRole, Rejection> {
+fn role_of_joiner(
+    model: &Model,
+    allowed: HostRole,
+    (is_witness, former): (bool, Option<HostId>),
+) -> Result<HostRole, Rejection> {
     let refuse = |detail: String| Err(crate::decide::Refused::Conflict("not_a_voter", detail).into());
-    let present = model.hosts.members().find(|member| member.role == HostRole::Witness);
+    let present =
+        model.hosts.members().find(|member| member.role == HostRole::Witness && Some(member.host) != former);
     match (allowed, is_witness, present) {
         (HostRole::VoterCapable | HostRole::SensorOnly, false, _) => Ok(allowed),
         (HostRole::SensorOnly, true, _) => {
@@ -370,13 +419,17 @@ fn free_id(model: &Model) -> Result<HostId, Rejection> {
 
 /// Enrols a host and releases its addresses, which may have been blocked before.
 fn take_in(model: &Model, enrolled: HostEnrolled, now: Timestamp) -> Vec<Event> {
-    let addresses = enrolled.addresses.clone().into_iter();
-    let blocked = addresses.filter(|address| model.addresses.lists(*address, now));
+    let released = released(model, &enrolled.addresses, now);
+    [vec![Event::Host(HostEvent::Enrolled(enrolled))], released].concat()
+}
+
+pub(super) fn released(model: &Model, addresses: &[IpAddr], now: Timestamp) -> Vec<Event> {
+    let blocked = addresses.iter().copied().filter(|address| model.addresses.lists(*address, now));
     let released = blocked.map(|source| {
         let cause = ReleaseCause::Manual { by: Actor::System };
         Event::Denylist(DenylistEvent::AddressReleased(AddressReleased { source, cause }))
     });
-    std::iter::once(Event::Host(HostEvent::Enrolled(enrolled))).chain(released).collect()
+    released.collect()
 }
 
 fn check(model: &Model, host: HostId, addresses: usize) -> Result<(), Rejection> {

@@ -363,7 +363,7 @@ pub enum ComputeCommand {
     Start(VpsId),
     /// Stop a virtual server, with this grace period in seconds or else its configured one.
     Stop(VpsId, Option<u32>),
-    /// Delete a virtual server and its recovery points. Its backups are kept.
+    /// Delete a virtual server and its recovery points. Its backups stay, and for some days its data.
     Delete(VpsId),
     /// Move a virtual server to this host; `None`: back to its previous host.
     Move(VpsId, Option<HostId>),
@@ -467,6 +467,12 @@ pub enum ComputeCommand {
     Batch(BatchCommand),
     /// A command about certificates.
     Certificate(CertificateCommand),
+    /// Delete a virtual server and erase its data at once, or erase that of a deleted one.
+    Purge(VpsId),
+    /// Bring a deleted server back, perhaps under a new name.
+    Undelete(VpsId, Option<String>),
+    /// Keep as data left behind the volume in this pool of a server that lives on another host.
+    LeaveBehind(PoolRef, VpsId),
 }
 
 impl ComputeCommand {

@@ -8,7 +8,7 @@ use super::command::{
 };
 use super::rules::{Decided, Rules};
 use crate::decide::access::reach::allow;
-use crate::decide::{Command, Model, Rejection, Rights, Times};
+use crate::decide::{Command, Model, Refused, Rejection, Rights, Times};
 
 pub(in crate::decide) fn decide(
     model: &Model,
@@ -39,14 +39,17 @@ pub(in crate::decide) fn decide(
     Ok(events)
 }
 
+fn need_host(rules: &Rules<'_>) -> Result<(), Refused> {
+    allow(rules.command.by.credential.is_none(), "only a host reports that")
+}
+
 fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
-    let need_host = || allow(rules.command.by.credential.is_none(), "only a host reports that");
     match asked {
-        ComputeCommand::Report(report) => need_host().map(|()| rules.report(report)),
+        ComputeCommand::Report(report) => need_host(rules).map(|()| rules.report(report)),
         ComputeCommand::Partition(partition, asked) => rules.decide_for_partition(partition, asked),
         ComputeCommand::OfferNetwork(NetworkOffer(name, offer)) => rules.set_network_offer(&name, offer),
         ComputeCommand::Remote(asked) => dispatch_remote(rules, asked),
-        ComputeCommand::RemoteReport(own) => need_host().and_then(|()| dispatch_remote_report(rules, own)),
+        ComputeCommand::RemoteReport(own) => dispatch_remote_report(rules, own),
         ComputeCommand::MakePool { host, name, kind, site } => {
             rules.make_pool(PoolRef { host, pool: name }, kind, site)
         }
@@ -86,7 +89,10 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::ChangeAddress(vps, address, request) => rules.change_address(vps, address, request),
         ComputeCommand::Start(vps) => rules.set_power(vps, true, None),
         ComputeCommand::Stop(vps, grace) => rules.set_power(vps, false, grace),
-        ComputeCommand::Delete(vps) => rules.delete(vps),
+        ComputeCommand::Delete(vps) => rules.delete(vps, false),
+        ComputeCommand::Purge(vps) => rules.delete(vps, true),
+        ComputeCommand::Undelete(vps, name) => rules.undelete(vps, name, None),
+        ComputeCommand::LeaveBehind(place, vps) => rules.leave_behind(&place, vps),
         ComputeCommand::Move(vps, to) => rules.move_vps(vps, to),
         ComputeCommand::MoveLive(vps, to) => rules.move_live(vps, to),
         ComputeCommand::MoveToPool(vps, to, seconds) => rules.move_to_pool(vps, &to, seconds),
@@ -160,6 +166,7 @@ fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
 }
 
 fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
+    need_host(rules)?;
     match report {
         RemoteReport::Found(dataset, found) => rules.record_found_backups(&dataset, found),
         RemoteReport::Missing(dataset, missing) => rules.record_missing_backups(&dataset, &missing),

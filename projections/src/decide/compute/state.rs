@@ -10,6 +10,7 @@ pub(super) mod failover;
 pub(super) mod fencing;
 mod fold;
 pub(super) mod job;
+pub(super) mod kept;
 pub(super) mod networks;
 pub(super) mod partition_lists;
 pub(super) mod routine;
@@ -263,6 +264,8 @@ pub struct Compute {
     pub(super) leases: BTreeMap<HostId, HostLeases>,
     /// The hosts that were removed from the cluster.
     pub(super) removed: BTreeSet<HostId>,
+    /// The pools that reinstalled hosts had before, and have yet to adopt.
+    pub(super) awaited_pools: BTreeMap<HostId, Vec<Pool>>,
     /// The hosts that do not answer, each with the time at which it was last heard.
     pub(super) silent: BTreeMap<HostId, Timestamp>,
     /// The faults of hosts, each with its beginning.
@@ -289,6 +292,7 @@ pub struct Compute {
     pub(super) servers: BTreeMap<VpsId, Vps>,
     /// The deleted servers that still have snapshots.
     pub(super) deleted: BTreeMap<VpsId, Deleted>,
+    pub(super) kept: kept::Kept,
     pub(super) jobs: BTreeMap<JobId, Job>,
     /// The jobs that have not ended, in the order of their start.
     pub(super) open: Vec<JobId>,
@@ -571,7 +575,11 @@ impl Compute {
         let uses = [
             ("virtual servers", self.servers().any(|vps| vps.profile.partition == partition)),
             ("networks", self.networks().any(|network| network.partition == partition)),
-            ("backups", self.points().any(|point| point.profile.partition == partition)),
+            (
+                "backups",
+                self.points()
+                    .any(|own| own.profile.partition == partition && !self.is_kept_for_undelete(own)),
+            ),
             (
                 "sites",
                 self.sites().filter_map(|state| state.site.terms()).any(|terms| terms.partition == partition),

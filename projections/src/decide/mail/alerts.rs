@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use engine_protocol::MISSING_DISK;
 use log_format::event::{
     Addressees, Alert, AlertDismissed, AlertSilenced, AlertsEnded, AlertsRaised, Event, MessagesQueued,
     SubjectKind, Topic,
@@ -87,10 +88,17 @@ impl Alerts {
         self.dismissals.get(id).is_some_and(|at| since <= *at)
     }
 
-    /// Whether raising the alert with this id changes something: it is not open, or what kept its
-    /// beginning from being told is over.
-    pub fn is_news(&self, id: &str, now: Timestamp) -> bool {
-        self.get(id).is_none_or(|open| open.is_untold && !self.is_held_back(&open.alert, now))
+    /// Whether raising an alert changes something: it is not open, what kept its beginning from
+    /// being told is over, or its advice is another.
+    pub fn is_news(&self, alert: &Alert, now: Timestamp) -> bool {
+        // The name of a disk that has gone missing may be another disk's after the next boot.
+        let lacks_disk = |own: &Alert| {
+            AlertKind::of(own) == Some(AlertKind::PoolDiskFailing) && own.text.ends_with(MISSING_DISK)
+        };
+        self.get(&alert.id).is_none_or(|open| {
+            (open.is_untold && !self.is_held_back(&open.alert, now))
+                || lacks_disk(&open.alert) != lacks_disk(alert)
+        })
     }
 
     /// The customers whose ration of alert mails is used up.
@@ -161,7 +169,7 @@ pub(super) fn raise(model: &Model, host: HostId, mut alerts: Vec<Alert>, now: Ti
     let (known, mut ids) = (&model.mail.alerts, BTreeSet::new());
     alerts.retain(|alert| {
         let is_own = alert.reporter.is_none_or(|reporter| reporter == host) && may_report(model, host, alert);
-        is_own && known.is_news(&alert.id, now) && ids.insert(alert.id.clone())
+        is_own && known.is_news(alert, now) && ids.insert(alert.id.clone())
     });
     let of_host = known.open().filter(|open| open.alert.reporter == Some(host)).count();
     let own_room =

@@ -130,6 +130,11 @@ impl HostsView {
             HostEvent::Removed(HostRemoved { host, by: _ }) => {
                 self.set(*host, HostState::Removed, (log_index, since));
             }
+            HostEvent::Renumbered(renumbered) => {
+                if let Some(row) = self.rows.get_mut(&renumbered.host) {
+                    (row.addresses, row.peer) = (renumbered.addresses.clone(), renumbered.peer);
+                }
+            }
             HostEvent::ProtectionTested(tested) => {
                 if let Some(row) = self.rows.get_mut(&tested.host) {
                     row.note_test(since, tested);

@@ -414,6 +414,9 @@ fn commands() -> Vec<ComputeCommand> {
             ),
             move_batch(),
             ComputeCommand::Certificate(CertificateCommand::Add("a.b".to_owned(), Some(VPS))),
+            ComputeCommand::Purge(VPS),
+            ComputeCommand::Undelete(VPS, Some(text("b"))),
+            ComputeCommand::LeaveBehind(PoolRef { host: HostId::new(2), pool: text("main") }, VPS),
         ],
     ]
     .concat()

@@ -240,7 +240,7 @@ fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
         cluster.run("nightly");
         cluster.world.pass(8 * HOUR);
     }
-    cluster.complete(ComputeCommand::Delete(cluster.pbx));
+    cluster.complete(ComputeCommand::Purge(cluster.pbx));
     let times: Vec<_> =
         cluster.state().points().map(|point| point.taken_at.to_string()[8..13].to_owned()).collect();
     assert_eq!(times, ["04T16", "05T16", "06T08", "06T16"]);

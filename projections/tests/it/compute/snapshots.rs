@@ -121,7 +121,7 @@ fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterward
     assert!(drops_it(&cluster));
     assert_eq!(cluster.points(THREE), held);
 
-    cluster.complete(ComputeCommand::Delete(cluster.pbx));
+    cluster.complete(ComputeCommand::Purge(cluster.pbx));
     assert_eq!(cluster.points(ONE), [], "snapshots go with their server");
     cluster.refuse(ComputeCommand::Rollback(held[0]), "vps_deleted", "restore it as a new server");
 }

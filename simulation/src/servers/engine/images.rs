@@ -38,7 +38,11 @@ impl Engine {
         pool: &str,
         vps: VpsId,
     ) -> Result<&'a mut Store, Problem> {
-        if pool == SHARED { self.connect(ceph, vps).map(|()| &mut ceph.store) } else { Ok(&mut self.disk) }
+        match pool {
+            SHARED => self.connect(ceph, vps).map(|()| &mut ceph.store),
+            _ if self.is_unmounted => Err(problem(ProblemCode::Missing)),
+            _ => Ok(&mut self.disk),
+        }
     }
 
     pub(super) fn finish_shared(

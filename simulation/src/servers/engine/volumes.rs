@@ -1,7 +1,7 @@
 //! Makes, finds and removes a server's volumes. During a move within its host it has two. This
 //! follows the product's `service/volumes.rs` and `service/fences.rs`.
 
-use engine_protocol::{Contents, Fence};
+use engine_protocol::{Contents, Fence, VOLUME_IN_THE_WAY};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{Epoch, PointId, VpsId};
 
@@ -32,6 +32,26 @@ impl Engine {
         let record = self.records.entry(fence.vps).or_default();
         if record.volume.is_none() || record.second.as_deref() == Some(pool) {
             record.second = record.volume.replace((pool.to_owned(), fence.epoch)).map(|(pool, _)| pool);
+        }
+    }
+
+    fn local_volume(&self, vps: VpsId) -> Option<String> {
+        self.disk.volumes.keys().find(|key| key.0 == vps && !self.is_unmounted).map(|key| key.1.clone())
+    }
+
+    pub(super) fn record_found_volume(&mut self, fence: Fence) {
+        if let Some(pool) = self.local_volume(fence.vps).filter(|_| self.pool_of(fence.vps).is_none()) {
+            self.record_use(Fence { epoch: Epoch::default(), ..fence }, &pool);
+        }
+    }
+
+    pub(super) fn check_vacant(&mut self, ceph: &mut Ceph, vps: VpsId, pool: &str) -> Result<(), Problem> {
+        if pool != SHARED {
+            self.store(ceph, pool, vps)?;
+        }
+        match self.local_volume(vps).filter(|own| own == pool || self.pool_of(vps).is_none()) {
+            Some(_) => Err(Problem::new(ProblemCode::Invalid, VOLUME_IN_THE_WAY)),
+            None => Ok(()),
         }
     }
 

@@ -147,7 +147,23 @@ impl Cluster {
 
     /// Adds a new host.
     pub(super) fn join(&mut self) {
-        let (host, now) = (HostId::new(self.machines.len() as u64 + 1), self.now);
+        let host = HostId::new(self.machines.len() as u64 + 1);
+        self.add_machine(host);
+        let (name, addresses) = (Text::new(format!("h{host}").as_bytes()), vec![address_of(host)]);
+        self.lead(CommandBody::EnrolHost { host, name, addresses, peer: None });
+    }
+
+    /// A new system runs on the machine of a host that is off, and the disk of its pools stays.
+    pub(super) fn reinstall(&mut self, former: HostId, host: HostId) {
+        let disk = self.engine(former).map(|own| std::mem::take(&mut own.disk)).unwrap_or_default();
+        self.set_power(former, Power::Gone);
+        self.add_machine(host);
+        self.site.engines.entry(host).and_modify(|own| (own.disk, own.is_unmounted) = (disk, true));
+        self.count_votes();
+    }
+
+    fn add_machine(&mut self, host: HostId) {
+        let now = self.now;
         let machine = Machine {
             power: Power::On,
             is_cut: false,
@@ -166,8 +182,6 @@ impl Cluster {
         (engine.has_machines, engine.is_written_to) = (true, true);
         self.site.engines.insert(host, engine);
         self.site.shells.insert(host, Shell::default());
-        let (name, addresses) = (Text::new(format!("h{host}").as_bytes()), vec![address_of(host)]);
-        self.lead(CommandBody::EnrolHost { host, name, addresses, peer: None });
     }
 
     pub(super) fn set_power(&mut self, host: HostId, power: Power) {
@@ -389,8 +403,12 @@ impl Cluster {
 
     /// Submits a person's command. The error is the text of its refusal.
     pub(super) fn ask(&mut self, body: CommandBody) -> Result<(), String> {
+        self.ask_from(self.any_host(), body)
+    }
+
+    pub(super) fn ask_from(&mut self, host: HostId, body: CommandBody) -> Result<(), String> {
         let id = CommandId::new(self.prng.bytes());
-        let result = self.decide(self.any_host(), id, body);
+        let result = self.decide(host, id, body);
         self.count_votes();
         result
     }

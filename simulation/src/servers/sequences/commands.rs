@@ -54,6 +54,9 @@ commands! {
     "Stop": Asked::Stop(..) => DRAWN;
     "Restart": Asked::Restart(_) => DRAWN;
     "Delete": Asked::Delete(_) => DRAWN;
+    "Purge": Asked::Purge(_) => DRAWN;
+    "Undelete": Asked::Undelete(..) => DRAWN;
+    "LeaveBehind": Asked::LeaveBehind(..) => DRAWN;
     "Move": Asked::Move(..) => DRAWN;
     "MoveLive": Asked::MoveLive(..) => DRAWN;
     "MoveToPool": Asked::MoveToPool(..) => DRAWN;
@@ -105,6 +108,8 @@ commands! {
     "Suspend": Asked::Partition(_, PartitionCommand::Suspend(_)) => DRAWN;
     "Resume": Asked::Partition(_, PartitionCommand::Resume) => DRAWN;
     "RemovePartition": Asked::Partition(_, PartitionCommand::Remove) => DRAWN;
+    "PurgePartition": Asked::Partition(_, PartitionCommand::Purge(_)) => DRAWN;
+    "UndeletePartition": Asked::Partition(_, PartitionCommand::Undelete(..)) => DRAWN;
     "TakeServer": Asked::Partition(_, PartitionCommand::TakeServer(_)) => DRAWN;
     "OfferNetworkTo": Asked::Partition(_, PartitionCommand::OfferNetwork(_)) => ONLY_REFUSES;
     "SetLimits": Asked::Partition(_, PartitionCommand::SetLimits(_)) => ONLY_LIMITS;

@@ -182,6 +182,10 @@ impl World {
     pub(super) fn remove_host(&mut self, choice: &mut Choice) -> Option<()> {
         let host =
             choice.host(self, |host| self.source.state().servers().all(|vps| vps.place.host != host))?;
+        self.remove_named_host(host)
+    }
+
+    pub(super) fn remove_named_host(&mut self, host: HostId) -> Option<()> {
         // The consensus lets a removal wait while the hosts that stay would have no majority.
         let staying = Vec::from_iter(self.source.members().into_iter().filter(|own| *own != host));
         let answering = staying.iter().filter(|own| self.source.is(**own, |own| own.is_connected()));

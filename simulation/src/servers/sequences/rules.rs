@@ -7,6 +7,7 @@ mod forecasts;
 mod holders;
 mod plain;
 mod power;
+mod returns;
 mod shared;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +37,8 @@ pub(super) struct Judge {
     newest: BTreeMap<Server, Write>,
     /// The newest write of each server of the shared pool.
     in_ceph: BTreeMap<VpsId, Write>,
+    /// What each server of the source held when its deletion took a snapshot.
+    at_deletion: BTreeMap<VpsId, Write>,
     /// When each host of the source last had a fault other than that of a pool.
     troubled_at: BTreeMap<HostId, Duration>,
     /// The running servers, each with the excuse that it has for being there twice.
@@ -91,6 +94,8 @@ impl World {
                 let Event::Compute(event) = event else { continue };
                 if let ComputeEvent::JobStarted(started) = &*event {
                     self.state(side).job(started.job).cloned().inspect(|job| self.job_has_started(side, job));
+                } else if let (ComputeEvent::VpsUndeleted(back), Side::Source) = (&*event, side) {
+                    self.note_undeletion(back.subject.id);
                 } else if let ComputeEvent::JobEnded(ended) = &*event {
                     self.state(side)
                         .job(ended.job)
@@ -131,6 +136,9 @@ impl World {
         );
         self.judge.verdict.lines.push(line);
         self.note_chosen_point(job, subject.id, outcome);
+        if side == Side::Source {
+            self.check_return(job, subject.id, outcome);
+        }
         if *outcome == JobOutcome::Completed {
             self.follow_power(side, job, subject.id);
             self.follow_data((side, subject.id), job);
@@ -159,5 +167,6 @@ impl World {
         self.check_alerts();
         self.check_forecast();
         self.check_boots();
+        self.check_forwards();
     }
 }

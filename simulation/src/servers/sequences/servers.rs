@@ -419,7 +419,12 @@ impl World {
         }
     }
 
-    fn ask_about_customer(&mut self, name: &str, line: &str, command: PartitionCommand) -> Option<()> {
+    pub(super) fn ask_about_customer(
+        &mut self,
+        name: &str,
+        line: &str,
+        command: PartitionCommand,
+    ) -> Option<()> {
         self.ask(
             Side::Source,
             &format!("partition {line} {name}"),

@@ -73,6 +73,16 @@ const FENCING_KINDS: &[(&str, u64, Play)] = &[
     ("run_alone", 3, World::run_alone),
 ];
 
+/// The further kinds for the seeds that end in 100 to 299, 500 to 599, and 900 to 999.
+const RETURN_KINDS: &[(&str, u64, Play)] = &[
+    ("reinstall", 10, World::reinstall),
+    ("renumber", 4, World::renumber),
+    ("tend_disks", 2, World::tend_disks),
+    ("undelete", 10, World::undelete),
+    ("purge", 2, World::purge),
+    ("undo_removal", 3, World::undo_removal),
+];
+
 /// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
 const SET_UP: [&str; 11] = [
     "create",
@@ -124,9 +134,8 @@ impl FromStr for Step {
 }
 
 fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
-    let all =
-        KINDS.iter().chain(SHARED_KINDS).chain(FURTHER_KINDS).chain(FENCING_KINDS).chain([&LAST_SHARED_KIND]);
-    all.copied().find(|(own, ..)| *own == name)
+    let all = [KINDS, SHARED_KINDS, FURTHER_KINDS, FENCING_KINDS, RETURN_KINDS, &[LAST_SHARED_KIND]];
+    all.into_iter().flatten().copied().find(|(own, ..)| *own == name)
 }
 
 /// The sequence of a seed. Each seed leaves some kinds out, so that the others meet more often.
@@ -136,6 +145,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let all = KINDS.iter().chain(SHARED_KINDS.iter().filter(|_| is_shared));
     let all = all.chain(FURTHER_KINDS.iter().filter(|_| (600..700).contains(&(seed % 1_000))));
     let all = all.chain(FENCING_KINDS.iter().filter(|_| has_agents(seed)));
+    let all = all.chain(RETURN_KINDS.iter().filter(|_| matches!(seed % 1_000, 100..300 | 500..600 | 900..)));
     let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance(650)));
     let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
     let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
@@ -185,26 +195,29 @@ pub fn in_order(kinds: &[&'static str], seed: u64) -> Vec<Step> {
 /// For each kind of step, a sequence that plays it a few times where it has something to do.
 pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
     let fencing = FENCING_KINDS.iter().filter(|(name, ..)| *name == "set_fence");
-    KINDS.iter().chain(SHARED_KINDS).chain(FURTHER_KINDS).chain(fencing).map(|(kind, ..)| {
-        let before: &[&str] = match *kind {
-            "move_live" => &["create_machine"],
-            "move_to_pool" | "interrupt" | "stall_ceph" => &["share_pool", "create", "create"],
-            "import" => &["export"],
-            "set_fence" => &["start_agents", "connect_phones"],
-            "resume" => &["suspend", "suspend"],
-            "undrain" => &["drain"],
-            "remove_forward" => &["forward"],
-            "fail_back" => &["take_over_all", "heal"],
-            "remove_dataset" => &["remove_job", "remove_job", "remove_job"],
-            _ => &[],
-        };
-        let first = ["forward", "remove_forward", "set_hook"].contains(kind).then_some("span_network");
-        let names = first.into_iter().chain(SET_UP).chain(before.iter().copied()).chain([*kind; 8]);
-        names
-            .zip(1..)
-            .map(|(kind, seed)| Step { kind, seed, pause: Some(if kind == "heal" { 40 } else { 8 }) })
-            .collect()
-    })
+    KINDS.iter().chain(SHARED_KINDS).chain(FURTHER_KINDS).chain(RETURN_KINDS).chain(fencing).map(
+        |(kind, ..)| {
+            let before: &[&str] = match *kind {
+                "move_live" => &["create_machine"],
+                "move_to_pool" | "interrupt" | "stall_ceph" => &["share_pool", "create", "create"],
+                "import" => &["export"],
+                "set_fence" => &["start_agents", "connect_phones"],
+                "resume" => &["suspend", "suspend"],
+                "undrain" => &["drain"],
+                "reinstall" => &["set_defaults", "run_jobs", "heal"],
+                "remove_forward" => &["forward"],
+                "fail_back" => &["take_over_all", "heal"],
+                "remove_dataset" => &["remove_job", "remove_job", "remove_job"],
+                _ => &[],
+            };
+            let first = ["forward", "remove_forward", "set_hook"].contains(kind).then_some("span_network");
+            let names = first.into_iter().chain(SET_UP).chain(before.iter().copied()).chain([*kind; 8]);
+            names
+                .zip(1..)
+                .map(|(kind, seed)| Step { kind, seed, pause: Some(if kind == "heal" { 40 } else { 8 }) })
+                .collect()
+        },
+    )
 }
 
 /// The choices of one step.

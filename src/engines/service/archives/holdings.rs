@@ -12,16 +12,24 @@ use crate::files::modified_at;
 use crate::guest::HOST_NAME_FILE;
 use crate::problem::invalid;
 use crate::service::Service;
-use crate::stores::{VolumeStore, manifests};
+use crate::stores::{SharedPool, VolumeStore, manifests, parts_of};
 use crate::volume::ROOTFS;
 use crate::volume::root::Root;
 
 /// The most volumes and snapshots in one answer.
 const MAX_COPIES: usize = 65_536;
 const MAX_HOST_NAME_CHARACTERS: usize = 64;
+/// The most images in Ceph that are read at once.
+const MAX_READERS: usize = 16;
 
 impl Service {
     pub(super) fn holdings(&self, pool: &str, context: &CallContext) -> Result<Vec<Holding>, Problem> {
+        if let Some((shared, vps)) = parts_of(pool) {
+            return self.holding_in_image(&*self.pools.shared(shared)?, vps).map(Vec::from_iter);
+        }
+        if let Ok(shared) = self.pools.shared(pool) {
+            return self.holdings_in_ceph(&shared, context);
+        }
         let (store, mut holdings, mut count) = (self.pools.get(pool)?, Vec::new(), 0);
         for vps in store.servers()? {
             context.check()?;
@@ -33,6 +41,29 @@ impl Service {
             holdings.extend((!holding.copies.is_empty()).then_some(holding));
         }
         Ok(holdings)
+    }
+
+    /// An image that cannot be read, such as a half-made one, does not hide the others.
+    fn holdings_in_ceph(&self, pool: &SharedPool, context: &CallContext) -> Result<Vec<Holding>, Problem> {
+        let all = pool.foreign_servers()?;
+        let read = |vps: &VpsId| {
+            let warn = |problem: &Problem| tracing::warn!(%vps, "cannot read an image: {problem}");
+            context.check().and_then(|()| self.holding_in_image(pool, *vps)).inspect_err(warn).ok()?
+        };
+        let found = std::thread::scope(|scope| {
+            let parts = all.chunks(all.len().div_ceil(MAX_READERS).max(1));
+            let readers = parts.map(|part| scope.spawn(|| Vec::from_iter(part.iter().filter_map(read))));
+            Vec::from_iter(readers).into_iter().flat_map(|own| own.join().unwrap_or_default()).collect()
+        });
+        context.check().map(|()| found)
+    }
+
+    /// The snapshots in an image go where its server goes, so an image without a volume is left out.
+    fn holding_in_image(&self, pool: &SharedPool, vps: VpsId) -> Result<Option<Holding>, Problem> {
+        let found = pool.read_unused(vps, |store, claimed| {
+            self.holding(store, vps).map(|own| Holding { epoch: own.epoch.max(claimed.next()), ..own })
+        })?;
+        Ok(found.filter(|own| own.copies.iter().any(|copy| copy.point.is_none())))
     }
 
     fn holding(&self, store: &dyn VolumeStore, vps: VpsId) -> Result<Holding, Problem> {

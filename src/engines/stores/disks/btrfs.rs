@@ -64,9 +64,20 @@ impl BtrfsDisks {
         Ok(table.lines().next_back().unwrap_or_default().trim().to_owned())
     }
 
+    /// `findmnt` would ask only the disk that was mounted, which may be the one that has failed.
+    fn uuid(condition: &Condition) -> Result<String, Problem> {
+        let of_disk = |disk: &Disk| {
+            let text =
+                ask("btrfs", &["inspect-internal", "dump-super"], Path::new(disk.name.as_deref()?)).ok()?;
+            text.lines().find_map(|line| Some(line.strip_prefix("fsid")?.trim().to_owned()))
+        };
+        condition.disks.iter().find_map(of_disk).ok_or_else(|| failed("no disk of the pool can be read"))
+    }
+
     /// Zero lifts the limit. Linux has it since 5.14; before that, only the idle class of I/O helps.
     fn limit_speed(&self, bytes: u64) {
-        let disks = Path::new("/sys/fs/btrfs").join(self.mounted("UUID").unwrap_or_default()).join("devinfo");
+        let uuid = self.condition().and_then(|condition| Self::uuid(&condition));
+        let disks = Path::new("/sys/fs/btrfs").join(uuid.unwrap_or_default()).join("devinfo");
         for number in files::names(&disks).unwrap_or_default() {
             let _may_be_unknown = fs::write(disks.join(number).join("scrub_speed_max"), bytes.to_string());
         }
@@ -102,7 +113,7 @@ impl Disks for BtrfsDisks {
         }
         let commits = condition.disks.iter().filter_map(|disk| Some(superblock(disk.name.as_deref()?)?.1));
         Ok(Some(Mirror {
-            uuid: self.mounted("UUID")?,
+            uuid: Self::uuid(condition)?,
             mount_point: self.mounted("TARGET")?,
             // During a replacement, the new disk has the number 0.
             disks: condition.disks.iter().filter(|disk| disk.id != "0").count(),

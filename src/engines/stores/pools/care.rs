@@ -38,6 +38,8 @@ struct History {
     /// Whether a disk has been missing since then. If that is back, it lacks the writes in between.
     has_lacked_disk: bool,
     damage: Option<Vec<DamagedFile>>,
+    /// Whether a failing disk has kept the last scrub from telling if anything is damaged.
+    is_unproven: bool,
     /// Why the last scrub of the service's own has failed.
     failure: Option<String>,
     mirror: Option<Mirror>,
@@ -87,7 +89,7 @@ impl History {
             (condition.lacks_metadata, Chore::Balance),
             (self.has_lacked_disk, Chore::Scrub),
             (condition.is_unmirrored, Chore::Balance),
-            (needs_repair || is_due, Chore::Scrub),
+            (needs_repair || is_due || (self.is_unproven && condition.worst().is_none()), Chore::Scrub),
         ];
         by_urgency.into_iter().find(|own| own.0 && !condition.has_missing_disk()).map(|own| own.1)
     }
@@ -243,6 +245,9 @@ impl Pools {
             (self.look_at(subject)?.1.has_lacked_disk, disks.scrub(is_gentle, context)?);
         let search = || damage::find(self.get(&record.name)?.as_ref(), context);
         let damage = (found == Scrubbed::Damaged).then(search).transpose()?;
+        // A block on a disk that takes no writes cannot be repaired, though it has a good copy.
+        let is_unproven = damage.as_ref().is_some_and(Vec::is_empty) && disks.condition()?.worst().is_some();
+        let damage = damage.filter(|_| !is_unproven);
         // A disk that has been away has old blocks, which say nothing against it. Other errors stay
         // counted until a person has asked for a scrub that finds none.
         if (has_lacked_disk && found < Scrubbed::Damaged) || (!is_gentle && found == Scrubbed::Clean) {
@@ -255,6 +260,7 @@ impl Pools {
                 errors,
                 has_lacked_disk: false,
                 damage,
+                is_unproven,
                 failure: None,
                 ..history.clone()
             };
@@ -274,7 +280,7 @@ impl Pools {
         }
         if self.scrub_subject(&subject, false, context)? == Scrubbed::Damaged {
             return Err(failed(format!(
-                "the pool {name} has damage without a good copy; the alert names the files"
+                "the pool {name} has errors that cannot be repaired; its alert names the files, or the disk"
             )));
         }
         self.balance(&subject, context)

@@ -156,7 +156,12 @@ impl Ceph {
     }
 
     pub(super) fn remove(&self, image: &str) -> Result<(), Problem> {
-        unless_missing(self.call_within(REMOVAL_TIMEOUT, "rbd", &["rm", image, "--no-progress"])).map(drop)
+        self.remove_with(image, &[])
+    }
+
+    pub(super) fn remove_with(&self, image: &str, options: &[&str]) -> Result<(), Problem> {
+        let words = [&["rm", image, "--no-progress"], options].concat();
+        unless_missing(self.call_within(REMOVAL_TIMEOUT, "rbd", &words)).map(drop)
     }
 
     /// The addresses of the clients that have an image open for writing.

@@ -32,6 +32,19 @@ enum Entry {
 /// The entries at one moment, each after its host.
 pub(super) struct Entries(Vec<(String, Entry)>);
 
+impl Entries {
+    fn claims(&self) -> impl Iterator<Item = (&String, Epoch)> {
+        self.0.iter().filter_map(|(host, entry)| match entry {
+            Entry::Claim(epoch) => Some((host, *epoch)),
+            Entry::Client(..) | Entry::Fenced(_) => None,
+        })
+    }
+
+    pub(super) fn newest(&self) -> Epoch {
+        self.claims().map(|(_, epoch)| epoch).max().unwrap_or_default()
+    }
+}
+
 pub(super) struct Claims<'a> {
     pub(super) ceph: &'a Ceph,
     pub(super) vps: VpsId,
@@ -81,24 +94,19 @@ impl Claims<'_> {
         self.set(&self.ceph.host, &Entry::Claim(epoch)).and_then(|()| self.check(epoch))
     }
 
+    /// The epoch of the newest claim. Fails if that is above `latest`.
+    pub(super) fn newest_up_to(&self, entries: &Entries, latest: Epoch) -> Result<Epoch, Problem> {
+        let in_use =
+            || Problem::new(ProblemCode::Fenced, format!("the image of {} is in use again", self.vps));
+        Some(entries.newest()).filter(|epoch| *epoch <= latest).ok_or_else(in_use)
+    }
+
     /// Takes the place of the newest claim, and returns its epoch. Fails if that is above `latest`.
     pub(super) fn inherit(&self, latest: Epoch) -> Result<Epoch, Problem> {
-        let Entries(entries) = self.read()?;
-        let claims = || {
-            entries.iter().filter_map(|(host, entry)| match entry {
-                Entry::Claim(epoch) => Some((host, *epoch)),
-                Entry::Client(..) | Entry::Fenced(_) => None,
-            })
-        };
-        let epoch = claims().map(|(_, epoch)| epoch).max().unwrap_or_default();
-        if latest < epoch {
-            return Err(Problem::new(
-                ProblemCode::Fenced,
-                format!("the image of {} is in use again", self.vps),
-            ));
-        }
+        let entries = self.read()?;
+        let epoch = self.newest_up_to(&entries, latest)?;
         self.set(&self.ceph.host, &Entry::Claim(epoch))?;
-        for (host, earlier) in claims().filter(|(host, _)| **host != self.ceph.host) {
+        for (host, earlier) in entries.claims().filter(|(host, _)| **host != self.ceph.host) {
             self.unset(host, &Entry::Claim(earlier))?;
         }
         self.fence_others(epoch, self.check(epoch)?).map(|_| epoch)
@@ -186,7 +194,7 @@ impl Claims<'_> {
     }
 
     pub(super) fn remove(&self) -> Result<(), Problem> {
-        unless_missing(self.ceph.rados(&["rm", &self.object()])).map(drop)
+        unless_missing(self.ceph.rados(&["rm", &self.object(), "--force-full"])).map(drop)
     }
 }
 

@@ -114,12 +114,25 @@ impl Device<'_> {
     /// Opens the image with a client of its own, so that a fence hits no other server. Returns a
     /// block device or a file.
     pub(super) fn map(&self) -> Result<PathBuf, Problem> {
+        self.map_as(true)
+    }
+
+    /// Mounts the image so that nothing in it changes, and no client loses its lock.
+    pub(super) fn mount_for_reading(&self) -> Result<(), Problem> {
+        let place = self.mount_point();
+        let source = files::make_folder(&place).and_then(|()| self.map_as(false))?;
+        let options = format!("ro,rescue=nologreplay{}", if *HAS_KERNEL_RBD { "" } else { ",loop" });
+        run(command("mount").args(["-t", "btrfs", "-o", &options]).arg(source).arg(&place))
+    }
+
+    fn map_as(&self, is_written: bool) -> Result<PathBuf, Problem> {
         if *HAS_KERNEL_RBD {
             let monitors = &self.ceph.access.monitors;
             let is_old =
                 (monitors.contains("v1:") || monitors.contains(":6789")) && !monitors.contains("v2:");
             let options = format!(
-                "--options=exclusive,noshare,noudev{}",
+                "--options={},noshare,noudev{}",
+                if is_written { "exclusive" } else { "ro" },
                 if is_old { "" } else { ",ms_mode=prefer-crc" }
             );
             return Ok(self.ceph.call("rbd", &["map", &self.image, &options])?.trim().into());
@@ -128,11 +141,13 @@ impl Device<'_> {
         File::create(&file).doing("make the file for an image")?;
         let export = json!({
             "type": "fuse", "id": "export", "node-name": "disk", "mountpoint": file.to_string_lossy(),
-            "writable": true, "allow-other": "off",
+            "writable": is_written, "allow-other": "off",
         });
         let mut daemon = command(DAEMON);
         daemon.args(["--daemonize", "--pidfile"]).arg(self.folder.join("daemon.pid"));
-        daemon.args(["--blockdev", &self.ceph.block_options(&self.image, "disk").to_string()]);
+        let mut options = self.ceph.block_options(&self.image, "disk");
+        options.as_object_mut().map(|all| all.insert("read-only".to_owned(), json!(!is_written)));
+        daemon.args(["--blockdev", &options.to_string()]);
         run(daemon.args(["--export", &export.to_string()])).map(|()| file).map_err(explain_missing_driver)
     }
 

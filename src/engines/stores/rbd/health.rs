@@ -28,8 +28,8 @@ const NO_CLIENT: &str = "127.0.0.1:1/1";
 
 #[derive(Default)]
 pub(super) struct Health {
-    /// Whether Ceph has not taken this host's last probe.
-    pub(super) is_refusing: bool,
+    /// Why Ceph has not taken this host's last probe.
+    pub(super) refusal: Option<ProblemCode>,
     room: Option<(Instant, Option<Capacity>)>,
     probe: u8,
     /// The busy devices, each with its count of completed requests, and since when that stands.
@@ -56,8 +56,11 @@ impl SharedPool {
             .then(|| if self.is_full() { PoolFault::CephFull } else { PoolFault::CephStalled });
         let is_room_due = {
             let mut health = held(&self.health);
-            (health.is_refusing, health.probe) =
-                (is_refusing, (health.probe + u8::from(!is_refusing)) % PROBE_OBJECTS);
+            health.refusal = is_refusing.then_some(match fault {
+                Some(PoolFault::CephFull) => ProblemCode::NoSpace,
+                _ => ProblemCode::TargetUnreachable,
+            });
+            health.probe = (health.probe + u8::from(!is_refusing)) % PROBE_OBJECTS;
             health.room.is_none_or(|(at, _)| ROOM_INTERVAL < at.elapsed())
         };
         if is_room_due && fault != Some(PoolFault::CephStalled) {
@@ -98,7 +101,7 @@ impl SharedPool {
         self.row(&["osd", "pool", "ls", "detail"], "", "pool_name")
     }
 
-    fn is_full(&self) -> bool {
+    pub(super) fn is_full(&self) -> bool {
         let has_flag =
             |row: Value| Some(row.get("flags_names")?.as_str()?.split(',').any(|flag| flag == "full"));
         self.settings().and_then(has_flag) == Some(true)

@@ -167,7 +167,7 @@ fn a_scrub_blames_the_disk_that_rots_and_names_the_file_that_no_disk_has() {
         write("voicemail");
         sh(&format!("cd {}; mkfifo pipe; ln -s /dev/zero link; truncate -s 1P holes", file("")));
         ["a", "b"].into_iter().for_each(|disk| rot(disk, "voicemail"));
-        assert!(pools.scrub(POOL, &context).unwrap_err().detail.contains("without a good copy"));
+        assert!(pools.scrub(POOL, &context).unwrap_err().detail.contains("cannot be repaired"));
         let damaged = DamagedFile { vps: VPS, path: "/voicemail".to_owned(), is_copy: false };
         assert_eq!(flaws(&boot()), [PoolFlaw::Damaged(vec![damaged])]);
         sh(&format!("rm {}", file("voicemail")));

@@ -87,18 +87,11 @@ impl AloneTask {
         if self.borrowed.is_empty() || self.engines.host.leader().is_none() {
             return Ok(());
         }
-        let (this, mut deleted) = (self.engines.local_host_id(), Vec::new());
         let reports = {
-            let compute = &self.engines.host.views().compute;
-            deleted.extend(self.borrowed.iter().filter(|own| compute.vps(own.fence.vps).is_none()));
+            let (compute, this) = (&self.engines.host.views().compute, self.engines.local_host_id());
             Vec::from_iter(self.borrowed.iter().filter_map(|own| alone::report(compute, this, own)))
         };
         join_all(reports.into_iter().map(|report| self.engines.report(report))).await;
-        // The log has no place for the data of a deleted server, so it stays in its pool.
-        join_all(deleted.iter().map(|own| self.engines.query(EngineRequest::Stop(own.fence, 0)))).await;
-        deleted.first().map_or(Ok(()), |own| {
-            let (name, pool) = (&own.definition.name, &own.definition.pool);
-            Err(format!("{name} was deleted while it ran here alone; its volume stays in the pool {pool}"))
-        })
+        Ok(())
     }
 }

@@ -1,7 +1,8 @@
-//! Background task that renews this host's certificate, with a new key, 30 days into its 90, or
-//! once another authority signs. New connections of peers and browsers use it at once. It also
-//! keeps the file of trusted authorities as the log says.
+//! Background task that renews this host's certificate, with a new key, 30 days into its 90, once
+//! another authority signs, or for a new address. New connections of peers and browsers use it at
+//! once. It also keeps the file of trusted authorities as the log says.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -49,6 +50,8 @@ pub(crate) struct CertificateTask {
     pub(crate) trust: watch::Receiver<Trust>,
     /// When to check again, by the monotonic clock.
     pub(crate) next: Duration,
+    /// What [`Self::address_in_log`] was at the last run.
+    pub(crate) address: Option<IpAddr>,
 }
 
 impl BackgroundTask for CertificateTask {
@@ -57,7 +60,10 @@ impl BackgroundTask for CertificateTask {
     async fn run_once(&mut self) -> TaskOutcome {
         let now = self.host.clocks.now().monotonic;
         let has_other_authorities = self.trust.has_changed().unwrap_or_default();
-        if now < self.next && !has_other_authorities {
+        let address = self.address_in_log();
+        let has_moved = std::mem::replace(&mut self.address, address) != address
+            && self.host.certificate.tls().is_ok_and(|tls| self.lacks_address(&tls));
+        if now < self.next && !has_other_authorities && !has_moved {
             return TaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
         }
         self.trust.mark_unchanged();
@@ -119,7 +125,7 @@ impl CertificateTask {
         let made = valid_from(&tls.cert_pem).context("read the certificate's age")?;
         // One that is not valid yet was signed while the clock was ahead.
         let now = self.host.clocks.system();
-        let is_due = RENEW_AFTER <= now.since(made) || now < made;
+        let is_due = RENEW_AFTER <= now.since(made) || now < made || self.lacks_address(&tls);
         let newest = authority::newest(&self.host.state.trust.borrow());
         let is_of_another = newest.is_some() && self.host.state.certificates.borrow().own != newest;
         if !is_due && is_of_another && !self.does_the_leader_sign_with(newest) {
@@ -158,6 +164,17 @@ impl CertificateTask {
         }
         tracing::info!("certificate renewed");
         Ok(if is_of_another { LOOK_AT_ONCE } else { LOOK_EVERY })
+    }
+
+    /// The address of this host's start-up configuration, once the log has it as the host's own.
+    fn address_in_log(&self) -> Option<IpAddr> {
+        let own = self.host.identity.host;
+        let address = self.host.addresses.configured.get(&own)?.ip();
+        self.host.views().hosts.get(own)?.addresses.contains(&address).then_some(address)
+    }
+
+    fn lacks_address(&self, tls: &PeerTls) -> bool {
+        self.address.is_some_and(|address| !names(&tls.cert_pem, address))
     }
 
     /// Whether a trusted authority signed this host's certificate, and only its dates are wrong.
@@ -213,6 +230,15 @@ fn issued(answer: Certified) -> anyhow::Result<Option<(Vec<u8>, Vec<u8>)>> {
         Certified::Elsewhere { .. } => Ok(None),
         Certified::Refused { reason } => bail!("the leader refuses: {reason}"),
     }
+}
+
+/// Whether a certificate has this `iPAddress` among its names (RFC 5280, section 4.2.1.6).
+fn names(pem: &[u8], address: IpAddr) -> bool {
+    let name = match address {
+        IpAddr::V4(address) => [&[0x87, 4], address.octets().as_slice()].concat(),
+        IpAddr::V6(address) => [&[0x87, 16], address.octets().as_slice()].concat(),
+    };
+    CertificateDer::from_pem_slice(pem).is_ok_and(|der| der.windows(name.len()).any(|part| part == name))
 }
 
 /// The begin of a certificate's validity. Reads only as much DER as needed: it is this host's own.

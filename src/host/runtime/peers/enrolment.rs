@@ -108,7 +108,7 @@ impl EnrolmentService {
         // use.
         let authority = self.authority().await?;
         let token = JoinTokenId::new(request.token);
-        self.check_address(details.address, token)?;
+        self.check_address(&details, token)?;
         let claimed = details.own_addresses.iter().copied().chain([details.address.ip()]);
         let (addresses, unproven) = claimed.partition(|address| self.is_proven(&request, &details, *address));
         let (name, peer) = (Text::new(details.name.as_bytes()), details.address);
@@ -139,7 +139,8 @@ impl EnrolmentService {
 
     /// Refuses an address at which nobody could reach the host. That of a founder is in no entry of
     /// the log.
-    fn check_address(&self, address: SocketAddr, token: JoinTokenId) -> Result<(), Declined> {
+    fn check_address(&self, details: &JoinDetails, token: JoinTokenId) -> Result<(), Declined> {
+        let address = details.address;
         if !provision::is_reachable(address) {
             return Err(refused(&format!(
                 "address: {address} cannot be reached; give the host's own and a port"
@@ -148,8 +149,11 @@ impl EnrolmentService {
         // Who asks again has it himself.
         let own = self.row(|row| row.token == Some(token)).map(|row| row.host);
         let taken = self.members().into_iter().find(|(host, _, held)| *held == address && Some(*host) != own);
-        taken.map_or(Ok(()), |(host, name, _)| {
-            let advice = "choose another address or port";
+        // The rule decides whether a machine may take the place of the host with its name.
+        taken.filter(|(_, name, _)| *name != details.name).map_or(Ok(()), |(host, name, _)| {
+            let advice = format!(
+                "choose another address or port, or add `--name {name}` if this machine was that host"
+            );
             Err(refused(&format!("address: at {address} peers reach host {host} ({name}); {advice}")))
         })
     }

@@ -34,6 +34,7 @@ impl PathKeeper {
         // The peers say it again, so a file that cannot be read is no reason to stop.
         let saved = from_text(&DataDirectory::open(&host.data).text(FILE).unwrap_or_default());
         saved.iter().for_each(|(peer, addresses)| host.paths.learn(*peer, addresses.clone()));
+        host.paths.set_named(host.addresses.configured.clone());
         let (allowed, listen) = (cluster.further_addresses, cluster.listen);
         let keeper = Self { host, allowed, listen, saved, next: Duration::ZERO };
         keeper.host.paths.offer(keeper.own().unwrap_or_default());

@@ -123,3 +123,13 @@ fn addresses_that_are_local_or_of_several_hosts_are_not_used() {
     assert_eq!(paths.further()[&host(4)].len(), MAX_FURTHER);
     assert_eq!(paths.usable(host(4), &peers), [], "it is no member");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_host_that_has_moved_is_found_at_the_address_in_the_configuration() {
+    let authority = Authority::new();
+    let (mut one, _) = with_further(&authority, 1, (2, nowhere()));
+    let (mut two, paths) = with_further(&authority, 2, (1, nowhere()));
+    paths.set_named([(host(1), one.transport.address())].into());
+    talk(&mut one, &mut two).await;
+    assert_eq!(paths.route(host(1), nowhere()), one.transport.address());
+}

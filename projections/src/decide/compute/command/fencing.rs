@@ -1,6 +1,6 @@
 //! What hosts report about fencing by gateways.
 
-use log_format::event::{GuestPath, Sealed};
+use log_format::event::{GuestPath, Sealed, VpsSpec};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -25,4 +25,6 @@ pub enum FencingReport {
         /// Its host, as the reporting one knew it then.
         holder: HostId,
     },
+    /// The same for a server that the log has as deleted: its pool, and the settings that it runs with.
+    RanDeleted(VpsId, String, Box<VpsSpec>),
 }

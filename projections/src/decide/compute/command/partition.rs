@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::event::{AddressList, GeoProtection, ImageOffer, ServerUsage, Text, VpsOption};
 use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// A command about the partition that stands beside it.
@@ -31,7 +32,7 @@ pub enum PartitionCommand {
     Suspend(String),
     /// End its suspension, and start the servers that ran.
     Resume,
-    /// Suspend it, and then remove it with all that it has.
+    /// Suspend it, and then remove it with all that it has. Its data is kept for some days.
     Remove,
     /// Give it a server of another partition, with that server's copies.
     TakeServer(VpsId),
@@ -41,6 +42,10 @@ pub enum PartitionCommand {
     SetLimits(Vec<VpsOption>),
     /// Change its display name, its contact or its note.
     Describe(DescriptionChange),
+    /// Like `Remove`, and keep nothing. With the time of an earlier removal: erase what that keeps.
+    Purge(Option<Timestamp>),
+    /// Bring back the customer of this name who was removed at this time, perhaps under a new name.
+    Undelete(Timestamp, Option<String>),
 }
 
 /// New texts about a customer. `None` keeps one, and an empty text removes it.

@@ -123,6 +123,9 @@ pub(super) enum WireCommand {
     MoveToPool(VpsId, PoolRef, Option<u32>),
     Batch(BatchCommand),
     Certificate(CertificateCommand),
+    Purge(VpsId),
+    Undelete(VpsId, Option<String>),
+    LeaveBehind(PoolRef, VpsId),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -167,7 +170,7 @@ macro_rules! convert {
             Undrain(a, b), Remote(a), RemoteReport(a), Partition(a, b), OfferNetwork(a), MoveLive(a, b),
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
             BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
-            Certificate(a),
+            Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

@@ -167,6 +167,7 @@ impl Rules<'_> {
             SnapshotPurpose::Replica(_) => is_stand_in(point) && !self.is_used_by_open_job(point),
             SnapshotPurpose::Backup(_)
             | SnapshotPurpose::Diverged
+            | SnapshotPurpose::Deleted
             | SnapshotPurpose::Labelled(_)
             | SnapshotPurpose::SentToSite(_)
             | SnapshotPurpose::FromSite(_) => false,

@@ -26,7 +26,7 @@ impl Compute {
 
     pub(in crate::decide::compute) fn note_abandoned(&mut self, leftover: &Leftover, job: Option<JobId>) {
         let Some(point) = leftover.remains.kept_as() else { return };
-        let own = || self.vps(leftover.vps).filter(|_| self.knows_fencing()).map(|vps| vps.profile.clone());
+        let own = || self.granted_to(leftover.vps).filter(|_| self.knows_fencing()).cloned();
         let spec = job.and_then(|job| self.job(job)?.profile.clone()).or_else(own);
         self.abandoned.extend(spec.map(|spec| (point, (leftover.vps, spec))));
     }

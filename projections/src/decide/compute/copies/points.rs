@@ -75,7 +75,10 @@ impl Compute {
             SnapshotPurpose::Replica(job) => {
                 self.plan(job).is_some_and(|plan| SHORTEST_MEASURED_CYCLE <= plan.schedule.cycle_minutes)
             }
-            SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged | SnapshotPurpose::Labelled(_) => true,
+            SnapshotPurpose::Backup(_)
+            | SnapshotPurpose::Diverged
+            | SnapshotPurpose::Labelled(_)
+            | SnapshotPurpose::Deleted => true,
         };
         let own = self.points_in_pools().filter(move |point| point.place.host == host).filter(is_wanted);
         own.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
@@ -163,6 +166,7 @@ impl Compute {
         if points.is_empty() {
             self.points.remove(&vps);
             self.deleted.remove(&vps);
+            self.forget_purged_customers();
         }
     }
 }

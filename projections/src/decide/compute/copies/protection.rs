@@ -197,6 +197,13 @@ impl Rules<'_> {
         plans.flat_map(|plan| self.replace_in_schedule(plan, of, restored.id)).collect()
     }
 
+    /// Puts a server that is undeleted into the schedules that listed it.
+    pub(in crate::decide::compute) fn list_in_schedules_again(&self, id: VpsId) -> Vec<Event> {
+        let names = self.compute.deleted.get(&id).into_iter().flat_map(|gone| &gone.jobs);
+        let plans = names.filter_map(|name| self.compute.plan(name));
+        plans.flat_map(|plan| self.replace_in_schedule(plan, id, id)).collect()
+    }
+
     /// Replaces a deleted server in its schedules with the server restored from it earlier, if any.
     pub(in crate::decide::compute) fn pass_schedules_to_successor(&self, deleted: &Vps) -> Vec<Event> {
         let Some(successor) = self.compute.successor_of(deleted.id) else { return Vec::new() };

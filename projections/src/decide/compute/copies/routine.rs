@@ -94,11 +94,15 @@ impl Compute {
         let busy = BTreeSet::from_iter(
             self.open_jobs().filter_map(Job::vps).chain(self.routines.open.keys().copied()),
         );
+        // A host that has seen a later epoch refuses to remove an older volume. A task waits for that.
+        let volumes = self.leftovers.keys().filter(|own| !matches!(own.remains, LeftoverKind::Snapshot(_)));
+        let uncleared = BTreeSet::from_iter(volumes.map(|own| (own.vps, own.place.host)));
         let is_routine = |(plan, vps): &&(&ScheduleState, &Vps)| {
             let Some(base) = self.newest_replica(vps, &plan.schedule.name) else { return false };
             let is_sound = base.profile == vps.profile
                 && !self.is_outdated(base)
                 && !busy.contains(&vps.id)
+                && !uncleared.contains(&(vps.id, base.place.host))
                 && self.point(vps.id, base.id, &vps.place).is_some()
                 && self.kept_target(plan, vps) == Some(base.place.host);
             let better = is_sound

@@ -56,6 +56,7 @@ impl Compute {
             || self.plans().any(is_due)
             || self.has_queued_moves()
             || !self.removals.is_empty()
+            || self.has_chores_of_kept(now)
             || self.untidy_dataset(now).is_some()
             || !self.backups_to_prove(now).is_empty()
             || !self.routines.open.is_empty()

@@ -1,13 +1,12 @@
-//! The life of a customer: the rules that suspend, resume and remove a partition, and that give it
-//! a server of another one.
+//! The life of a customer: the rules that suspend and resume a partition, and that give it a
+//! server of another one.
 
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, ApiTokensRevoked, ComputeEvent, Event, Feature, JobKind, Leftover, LeftoverKind,
-    PartitionRemoved, PartitionResumed, PartitionSuspended, Point, Privilege, Role, RoleRemoved, Selection,
-    SessionEnd, SessionsEnded, SnapshotPurpose, UserChanged, UserRemoved, VpsChanged, VpsNetwork,
-    VpsPowerSet, VpsSpec,
+    AccountEvent, ComputeEvent, Event, Feature, JobKind, PartitionRemoved, PartitionResumed,
+    PartitionSuspended, Point, Privilege, Role, Selection, SessionEnd, SessionsEnded, SnapshotPurpose,
+    VpsChanged, VpsNetwork, VpsPowerSet, VpsSpec,
 };
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
@@ -16,15 +15,14 @@ use crate::decide::access::values::check_text;
 use crate::decide::compute::command::PartitionCommand;
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::kept::CustomerStage;
 use crate::decide::compute::state::{Compute, ScheduleState, Vps, VpsState};
-use crate::decide::{Accounts, ApiToken, Caller, Refused, SYSTEM, User};
+use crate::decide::{Accounts, ApiToken, Refused, SYSTEM, User};
 
 /// The most servers that a suspension stops; a log entry holds 1,024 events.
 const MAX_STOPPED: usize = 1_000;
 /// The most sessions that a suspension ends. Further ones open nothing while it lasts.
 const MAX_ENDED_SESSIONS: usize = 2_048;
-/// The most copies that one step of a removal gives up.
-const MAX_REMOVED_COPIES: usize = 256;
 
 /// What goes with a partition.
 #[derive(Debug, Clone)]
@@ -114,6 +112,7 @@ impl Compute {
             self.usage.add_customer(&created.partition);
             self.terms.with_share.extend(self.has(Feature::CustomerTerms).then(|| created.partition.clone()));
         } else if let AccountEvent::PartitionRemoved(PartitionRemoved { partition }) = event {
+            self.set_data_aside(partition);
             self.usage.remove_customer(partition);
             self.terms.of_partitions.remove(partition);
             self.terms.of_deleted.remove(partition);
@@ -133,8 +132,16 @@ impl Compute {
         } else if let AccountEvent::PartitionSuspended(suspended) = event {
             self.removals.extend(suspended.is_removed.then(|| suspended.partition.clone()));
             self.terms.suspended.insert(suspended.partition.clone());
+            // A customer who was suspended before has no server that is switched on.
+            let his = self.kept.customers.iter_mut().filter(|own| own.partition == suspended.partition);
+            let servers =
+                his.filter(|own| own.stage == CustomerStage::Removing).flat_map(|own| &mut own.servers);
+            servers.for_each(|(id, is_on)| *is_on = suspended.running.contains(id));
+        } else if let AccountEvent::RoleRemoved(removed) = event {
+            self.keep_role(&removed.role);
         } else if let AccountEvent::PartitionResumed(resumed) = event {
             self.removals.remove(&resumed.partition);
+            self.drop_removal(&resumed.partition);
             self.terms.suspended.remove(&resumed.partition);
         }
     }
@@ -157,7 +164,12 @@ impl Rules<'_> {
             PartitionCommand::Resume => self.resume(partition),
             PartitionCommand::SetLimits(limits) => self.set_limits(partition, limits),
             PartitionCommand::Describe(change) => self.describe(partition, change),
-            PartitionCommand::Remove => self.begin_removal(partition),
+            PartitionCommand::Remove => self.begin_removal(partition, false),
+            PartitionCommand::Purge(None) => self.begin_removal(partition, true),
+            PartitionCommand::Purge(Some(removed_at)) => self.purge_customer(&partition, removed_at),
+            PartitionCommand::Undelete(removed_at, name) => {
+                self.undelete_customer(&partition, removed_at, name)
+            }
             PartitionCommand::TakeServer(vps) => self.give_server(partition, vps),
             PartitionCommand::OfferNetwork(network) => self.offer_network_to(partition, &network),
         }
@@ -175,13 +187,13 @@ impl Rules<'_> {
         Ok(())
     }
 
-    fn need_to_manage(&self, partition: &str) -> Result<(), Refused> {
+    pub(super) fn need_to_manage(&self, partition: &str) -> Result<(), Refused> {
         self.rights.need(Privilege::PartitionEdit)?;
         self.need_customer(partition, Privilege::PartitionEdit)
     }
 
     /// Without a reason this is the first step of a removal.
-    fn suspend(&self, partition: String, reason: Option<String>) -> Decided {
+    pub(super) fn suspend(&self, partition: String, reason: Option<String>) -> Decided {
         self.need_to_manage(&partition)?;
         reason.iter().try_for_each(|reason| check_text("reason", reason))?;
         let before = self.model.accounts.suspension(&partition);
@@ -267,63 +279,6 @@ impl Rules<'_> {
         partition.filter(|partition| self.model.accounts.suspension(partition).is_some())
     }
 
-    fn begin_removal(&self, partition: String) -> Decided {
-        self.need_to_manage(&partition)?;
-        use Privilege::{ReplicationEdit, RoleEdit, StorageEdit, TokenAdmin, UserEdit, VpsEdit};
-        let needed = [VpsEdit, ReplicationEdit, StorageEdit, UserEdit, RoleEdit, TokenAdmin];
-        needed.into_iter().try_for_each(|privilege| self.rights.need(privilege))?;
-        if self
-            .compute
-            .sites()
-            .filter_map(|state| state.site.terms())
-            .any(|terms| terms.partition == partition)
-        {
-            return Err(Refused::InUse(partition, "sites"));
-        }
-        self.suspend(partition, None)
-    }
-
-    /// The next step in the removal of a partition.
-    pub(in crate::decide::compute) fn advance_removals(&self) -> Option<Vec<Event>> {
-        self.compute.removals.iter().find_map(|partition| {
-            let Contents { servers, copies, jobs, networks, users, roles, tokens } =
-                self.compute.contents(&self.model.accounts, partition, self.now.clock);
-            if !jobs.is_empty() {
-                return jobs.iter().find_map(|plan| self.remove_schedule(&plan.schedule.name).ok());
-            }
-            if !servers.is_empty() {
-                return servers.iter().find_map(|vps| self.delete(vps.id).ok());
-            }
-            if !copies.is_empty() {
-                return self.remove_copies(copies);
-            }
-            if let Some(network) = networks.first() {
-                return self.remove_network(&network.name).ok();
-            }
-            let wanted: AccountEvent = if let Some(user) = users.first() {
-                without_partition(user, partition)
-            } else if let Some(token) = tokens.first() {
-                let user = self.model.accounts.user(token.user)?.person();
-                ApiTokensRevoked { user, tokens: vec![token.id] }.into()
-            } else if let Some(role) = roles.first() {
-                RoleRemoved { role: Role::clone(role) }.into()
-            } else {
-                PartitionRemoved { partition: partition.clone() }.into()
-            };
-            self.model.accounts.decide(&self.model.sessions, &Caller::SYSTEM, wanted, self.now.clock).ok()
-        })
-    }
-
-    fn remove_copies(&self, copies: Vec<&Point>) -> Option<Vec<Event>> {
-        let unused = copies.into_iter().filter(|point| !self.is_used_by_open_job(point));
-        let leftovers = unused.take(MAX_REMOVED_COPIES).map(|point| Leftover {
-            place: point.place.clone(),
-            vps: point.vps,
-            remains: LeftoverKind::Snapshot(point.id),
-        });
-        Some(self.mark_for_removal(None, leftovers.collect())).filter(|events| !events.is_empty())
-    }
-
     pub(in crate::decide::compute) fn need_right_to_hand_over(&self, to: &str) -> Result<(), Refused> {
         if self.rights.need(Privilege::PartitionEdit).is_err() {
             return Err(Refused::Forbidden(
@@ -375,14 +330,4 @@ impl Rules<'_> {
         VpsPowerSet { subject: vps.subject(), is_on, grace_seconds: self.compute.grace_for_provider(vps) }
             .into()
     }
-}
-
-/// Removes a user who has no other partition, and else takes this one away.
-fn without_partition(user: &User, partition: &str) -> AccountEvent {
-    let mut after = Box::new(user.profile.clone());
-    after.partitions.retain(|own| own != partition);
-    if after.partitions.is_empty() {
-        return UserRemoved { user: user.person() }.into();
-    }
-    UserChanged { user: user.id, before: Box::new(user.profile.clone()), after }.into()
 }

@@ -6,6 +6,7 @@ pub(super) mod lifecycle;
 mod limits;
 pub(super) mod partition_lists;
 pub(super) mod quotas;
+pub(super) mod removal;
 mod tasks;
 mod usage;
 mod volumes;

@@ -1,10 +1,12 @@
 //! What becomes of a server that a person has started from its recovery point on a lone host.
 
 use log_format::event::{
-    ComputeEvent, Event, JobKind, Leftover, LeftoverKind, LeftoverRemoved, PoolRef, VpsMoved, VpsRanAlone,
+    ComputeEvent, Event, JobKind, Leftover, LeftoverKind, LeftoverRemoved, PoolRef, ServerRemembered,
+    VpsMoved, VpsRanAlone, VpsSpec,
 };
 use log_format::ids::{HostId, PointId, VpsId};
 
+use crate::decide::SYSTEM;
 use crate::decide::compute::leftovers::leftover_in;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
@@ -49,6 +51,23 @@ impl Rules<'_> {
             self.mark_for_removal(None, vec![leftover_in(if wins { &vps.place } else { &here }, id, left)]),
         );
         Some(events)
+    }
+
+    /// The server was deleted meanwhile, or before. What it has written here is left behind, with
+    /// the host's own account of its settings if the log has none.
+    pub(super) fn record_run_of_deleted(&self, id: VpsId, pool: String, told: VpsSpec) -> Option<Vec<Event>> {
+        let (host, compute) = (self.command.origin.host, self.compute);
+        (compute.vps(id).is_none() && !compute.knows_volume_at(id, host)).then_some(())?;
+        let here = Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
+        let mut events = Vec::new();
+        if compute.granted_to(id).is_none() {
+            events.push(
+                ServerRemembered { vps: id, profile: self.checked_foreign_spec(&told, SYSTEM).ok()? }.into(),
+            );
+        }
+        let point = PointId::new(self.unique_bytes(b"left behind"));
+        let left = leftover_in(&here, id, LeftoverKind::Diverged(compute.epoch_of_deleted(id), point));
+        Some([events, self.mark_for_removal(None, vec![left])].concat())
     }
 }
 

@@ -240,7 +240,9 @@ impl Compute {
         mut points: Vec<(&'a Point, Duration)>,
         Failure { since, booked, .. }: Failure<'_>,
     ) -> Result<&'a Point, FailoverHold> {
-        points.retain(|(point, _)| self.could_take_over(vps, (*point).into()));
+        points.retain(|(point, _)| {
+            self.could_take_over(vps, (*point).into()) && self.could_ask(vps, point.place.host)
+        });
         points.last().ok_or(FailoverHold::NoTarget)?;
         points.retain(|(point, _)| !self.would_be_cut_off(vps, point.place.host));
         points.last().ok_or(FailoverHold::AddressStays)?;
@@ -299,6 +301,7 @@ impl Compute {
         let Failure { outage, since, booked, .. } = failure;
         let mut all = Vec::from_iter(self.sharing_hosts(vps).filter(|own| self.could_take_over(vps, *own)));
         all.retain(|own| outage != Outage::Uplink || !self.is_draining(own.host));
+        all.retain(|own| self.could_ask(vps, own.host));
         all.last().ok_or(FailoverHold::NoTarget)?;
         all.retain(|own| !self.would_be_cut_off(vps, own.host));
         all.last().ok_or(FailoverHold::AddressStays)?;

@@ -2,8 +2,8 @@
 //! [`crate::plan::watch`] is the hosts' side. See docs/internals/fencing.md.
 
 use log_format::event::{
-    Event, FenceKeySet, FenceStage, FenceStageSet, NetworkFence, NetworkFenceSet, Privilege, Sealed,
-    ServersAsked, VpsNetwork,
+    Event, FenceKeySet, FenceStage, FenceStageSet, HostFault, NetworkFence, NetworkFenceSet, Privilege,
+    Sealed, ServersAsked, VpsNetwork,
 };
 use log_format::ids::{Epoch, HostId, VpsId};
 use log_format::time::Timestamp;
@@ -116,7 +116,10 @@ impl Compute {
         // A standby that phones do not reach takes nothing over, so it need not be heard.
         let standbys = self.standbys(vps).filter(|own| self.path_trouble(*own, network).is_none());
         let gap = |own| match [self.hears(host, own, name), self.hears(own, host, name)] {
-            [Some(false), _] | [_, Some(false)] => Some(FenceGap::Unheard(own)),
+            // The silence of a host that is down says nothing about the network.
+            [Some(false), _] | [_, Some(false)] if self.down_since(own).is_none() => {
+                Some(FenceGap::Unheard(own))
+            }
             [Some(true), Some(true)] => None,
             _ => Some(FenceGap::Untested),
         };
@@ -186,6 +189,12 @@ impl Compute {
         self.takeover_of(vps).map_or(vps.epoch, |job| Epoch::new(job.epoch.get().saturating_sub(1)))
     }
 
+    /// Whether a standby could find a server silent, and claim it. That needs the gateway.
+    pub(super) fn could_ask(&self, vps: &Vps, standby: HostId) -> bool {
+        let fence = self.fence_of(vps.id).filter(|_| self.needs_claims(vps));
+        fence.is_none_or(|own| self.fault_since(standby, &HostFault::Uplink(own.network.clone())).is_none())
+    }
+
     /// Whether a server's host is known not to hear the claims of a standby.
     pub(super) fn is_deaf_to(&self, vps: &Vps, standby: HostId) -> bool {
         self.fence_of(vps.id)
@@ -229,6 +238,7 @@ impl Rules<'_> {
             FencingReport::Staged(servers) => Some(self.complete_stages(&servers)),
             FencingReport::Asked(answers) => Some(self.record_answers(&answers)),
             FencingReport::RanAlone { vps, pool, holder } => self.record_run_alone(vps, pool, holder),
+            FencingReport::RanDeleted(vps, pool, profile) => self.record_run_of_deleted(vps, pool, *profile),
         }
     }
 

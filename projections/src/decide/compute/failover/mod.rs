@@ -7,5 +7,6 @@ pub(super) mod faults;
 pub(super) mod forecast;
 pub(super) mod gateway;
 mod leases;
+mod reinstalled;
 pub(super) mod removal;
 mod switch;

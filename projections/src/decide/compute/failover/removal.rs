@@ -70,6 +70,7 @@ impl Compute {
         self.capacities.forget_host(host);
         self.usage.forget_host(host);
         self.leases.remove(&host);
+        self.awaited_pools.remove(&host);
         self.silent.remove(&host);
         self.drains.remove(&host);
         self.faults.remove(&host);

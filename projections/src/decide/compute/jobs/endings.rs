@@ -118,13 +118,11 @@ impl Rules<'_> {
             JobKind::Restore { of, .. } => {
                 events.extend(name_all_endpoints(&vps.profile));
                 events.extend(self.add_restored_to_schedules(vps, *of));
+                if self.compute.is_undelete(job) {
+                    self.complete_undelete(vps, events, leftovers);
+                }
             }
-            JobKind::Delete => {
-                events.push(VpsRemoved { subject: vps.subject() }.into());
-                events.extend(self.pass_schedules_to_successor(vps));
-                events.extend(self.unname_endpoints(vps.profile.addresses().map(|own| own.address)));
-                leftovers.extend(self.left_by_deletion(job, vps));
-            }
+            JobKind::Delete => self.complete_deletion((job, vps), events, leftovers),
             JobKind::Copy { to, keeper, .. } => self.keep_copy(job, (vps, to, keeper), events, leftovers),
             JobKind::Move { to } => self.complete_move(job, (vps, to), events, leftovers),
             JobKind::Takeover { to, point, .. } => {
@@ -139,24 +137,6 @@ impl Rules<'_> {
                 leftovers.push(leftover_in(&job.at, vps.id, job.remains_without_data().unwrap_or(diverged)));
             }
         }
-    }
-
-    /// What goes with a deleted server. If its host has not answered, the deletion only frees the
-    /// name and the addresses for a restore, so the newer data on that host stays.
-    fn left_by_deletion(&self, job: &Job, vps: &Vps) -> Vec<Leftover> {
-        let stays = |point: &Point| {
-            matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::FromSite(_))
-                || self.compute.is_unseen(point)
-        };
-        let is_abandoned = job.step() == Some(Step::Stop);
-        #[cfg(bug = "dead_host_wipes")]
-        let is_abandoned = is_abandoned && !log_format::planted::is_on("dead_host_wipes");
-        let volume = job.step().map(|_| match is_abandoned {
-            true => LeftoverKind::Diverged(job.epoch, job.point()),
-            false => LeftoverKind::Volume(job.epoch),
-        });
-        let points = self.compute.points_of(vps.id).iter().filter(|point| !stays(point)).map(snapshot);
-        points.chain(volume.map(|remains| leftover_in(&job.at, vps.id, remains))).collect()
     }
 
     /// Records the points of a finished copy: at its target, and the base at its source.

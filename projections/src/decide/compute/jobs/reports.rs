@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
+use engine_protocol::VOLUME_IN_THE_WAY;
 use log_format::event::{
     Condition, Event, HostCapabilities, HostSurveyed, JobHandedOver, JobKind, JobOutcome, JobStepDone,
     JobStepFailed, Leftover, LeftoverKind, LeftoverRemoved, Output, Problem, ProblemCode, Step, VpsObserved,
 };
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{Epoch, HostId, VpsId};
 
 use crate::decide::compute::command::Report;
 use crate::decide::compute::copies::snapshots::failed_rollback;
@@ -67,6 +68,8 @@ impl Rules<'_> {
                 .or_else(|| self.begin_stages())
                 .or_else(|| self.advance_drains())
                 .or_else(|| self.advance_removals())
+                .or_else(|| self.advance_kept_customers())
+                .or_else(|| self.purge_due_server())
                 .or_else(|| self.advance_batches())
                 .or_else(|| self.advance_runs())
                 .or_else(|| self.tidy_repository())
@@ -126,6 +129,13 @@ impl Rules<'_> {
         if reporter != job.host() || self.removed_target(job).is_some() || (outwaits && result.is_err()) {
             return None;
         }
+        if let Err(problem) = &result
+            && problem.detail.contains(VOLUME_IN_THE_WAY)
+            && matches!(step, Step::CheckTarget | Step::RecheckTarget)
+            && job.failures < RETRIES
+        {
+            return self.make_way(job, step, problem.clone());
+        }
         Some(match result.and_then(|output| self.within_quota(job, output)) {
             Ok(output) => self.step_done_events(job, step, output),
             Err(Problem { code, detail }) => {
@@ -134,6 +144,9 @@ impl Rules<'_> {
                     true => vec![JobStepFailed { job: job.id, step, problem }.into()],
                     // The server's data is partly deleted, so the deletion cannot be rolled back.
                     false if step == Step::Wipe => self.end(job, JobOutcome::Completed),
+                    false if step == Step::Snapshot && job.keeps_deleted() => {
+                        self.after_failed_keeping(job, &problem)
+                    }
                     false if step == Step::CheckHardware && !is_transient(problem.code) => {
                         self.after_misfit(job, &problem)
                     }
@@ -142,6 +155,21 @@ impl Rules<'_> {
                 }
             }
         })
+    }
+
+    /// The target of a job is fit, but has an old volume of the server. That is left behind first.
+    fn make_way(&self, job: &Job, step: Step, problem: Problem) -> Option<Vec<Event>> {
+        let Some(to) = job.work.target().filter(|to| to.host != job.at.host) else {
+            return Some(self.step_done_events(job, step, Output::Done));
+        };
+        #[cfg(bug = "old_volume_fails_failover")]
+        if log_format::planted::is_on("old_volume_fails_failover") {
+            return Some(self.after_failed_step(job, problem));
+        }
+        // The target refuses the epoch of a wipe from then on, and the job needs its own.
+        let earlier = Epoch::new(job.epoch.get().saturating_sub(1));
+        let failed = JobStepFailed { job: job.id, step, problem };
+        Some([vec![failed.into()], self.set_aside(to, job.vps()?, earlier)].concat())
     }
 
     /// Cancels the copy of a server that a site has turned out to run, and a failover whose source

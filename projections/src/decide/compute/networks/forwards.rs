@@ -131,7 +131,11 @@ impl<'a> Rules<'a> {
     }
 
     /// The host whose own address this is; `None` for an address of a routed network.
-    fn host_of_outside(&self, vps: &Vps, at: IpAddr) -> Result<Option<HostId>, Refused> {
+    pub(in crate::decide::compute) fn host_of_outside(
+        &self,
+        vps: &Vps,
+        at: IpAddr,
+    ) -> Result<Option<HostId>, Refused> {
         let invalid = |advice: &str| Refused::invalid("at", &at.to_string(), advice);
         if !at.is_ipv4() || at.is_loopback() {
             return Err(invalid("is no IPv4 address that the outside reaches, such as 203.0.113.7"));
@@ -145,8 +149,8 @@ impl<'a> Rules<'a> {
         };
         let network = self.compute.network_with(at).filter(is_usable).ok_or_else(|| {
             invalid(&format!(
-                "is no host's address (own_addresses in palisade.toml), and in no routed network; \
-                 `palisade network add PUBLIC {at}/32 --routed` adds one"
+                "is no host's address, and in no routed network; add it to own_addresses in that host's \
+                 palisade.toml and restart Palisade there, or run `palisade network add PUBLIC {at}/32 --routed`"
             ))
         })?;
         let is_shared = self.compute.servers_behind(at).next().is_some();
@@ -180,7 +184,12 @@ impl<'a> Rules<'a> {
     }
 
     /// An answer must have one way out, so a server's port belongs to one forward too.
-    fn check_free_ports(&self, id: VpsId, new: Forward, at: IpAddr) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn check_free_ports(
+        &self,
+        id: VpsId,
+        new: Forward,
+        at: IpAddr,
+    ) -> Result<(), Refused> {
         for (vps, own) in self.compute.forwards().filter(|(_, own)| own.outside.address == at) {
             let collides = |old: &&Forward| {
                 old.protocol == new.protocol

@@ -76,6 +76,10 @@ impl Compute {
                 self.routes.forwards.remove(&removed.subject.id);
                 removed.subject.id
             }
+            ComputeEvent::HostReplaced(replaced) => {
+                let moved = Vec::from_iter(self.servers_at(replaced.host).map(|vps| vps.id));
+                return moved.into_iter().for_each(|id| self.follow_server(id));
+            }
             // A site may have taken the address.
             ComputeEvent::WhereaboutsSet(set) => {
                 return self.run_hooks_again(|_, holder| holder.vps == set.subject.id);
@@ -85,7 +89,7 @@ impl Compute {
         self.follow_server(id);
     }
 
-    fn run_hooks_again(&mut self, is_meant: impl Fn(IpAddr, &Holder) -> bool) {
+    pub(in crate::decide::compute) fn run_hooks_again(&mut self, is_meant: impl Fn(IpAddr, &Holder) -> bool) {
         let turn = self.revision();
         for (_, holder) in self.routes.holders.iter_mut().filter(|(address, own)| is_meant(**address, own)) {
             (holder.turn, holder.hook) = (turn, None);

@@ -223,12 +223,12 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn check_name_is_free(&self, name: &str) -> Result<(), Refused> {
         check_name("name", name)?;
-        // A deleted server keeps its name for the restore, against callers who cannot restore it.
+        // A deleted server with backups keeps its name, against callers who cannot restore it.
         let is_foreign = |id: &VpsId| {
-            self.compute
-                .points_of(*id)
-                .last()
-                .is_some_and(|point| !self.rights.reaches(&point.profile.partition))
+            let last =
+                self.compute.points_of(*id).iter().rfind(|point| !self.compute.is_kept_for_undelete(point));
+            last.is_some_and(|point| !self.rights.reaches(&point.profile.partition))
+                && self.compute.removed_owner_of(*id).is_none()
         };
         let is_kept = self.compute.deleted.iter().any(|(id, gone)| gone.name == name && is_foreign(id));
         if is_kept || self.compute.named(name).is_some() {
@@ -376,16 +376,15 @@ impl<'a> Rules<'a> {
             return self.set_power(id, true, None);
         }
         self.need_active_host(vps.place.host)?;
+        if self.compute.pool_broken_since(&vps.place).is_some() {
+            let (name, pool) = (&vps.profile.name, &vps.place.pool);
+            let detail = format!(
+                "{name} would not start again while its pool {pool} takes no writes; see `palisade alerts`"
+            );
+            return Err(Refused::Conflict("host_not_ready", detail));
+        }
         let started = self.start(Some(vps.subject()), vps.place.clone(), JobKind::Restart)?;
         Ok([self.cancel_waiting_stop(id), started].concat())
-    }
-
-    pub(in crate::decide::compute) fn delete(&self, id: VpsId) -> Decided {
-        let vps = self.vps(id, Privilege::VpsEdit)?;
-        let mut events =
-            self.end_jobs_or_refuse(vps, |job| job.run().is_some() || self.waits_for_ever(job))?;
-        events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Delete)?);
-        Ok(events)
     }
 
     /// Whether a job ends only when its silent host comes back.

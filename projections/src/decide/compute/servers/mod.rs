@@ -2,6 +2,7 @@
 
 mod capacity;
 pub(super) mod certificates;
+pub(super) mod deletion;
 mod guests;
 mod heirs;
 mod images;

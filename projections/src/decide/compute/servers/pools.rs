@@ -1,7 +1,9 @@
 //! The rules that make, grow, repair and remove pools.
 
 use engine_protocol::bytes_in_words;
-use log_format::event::{HostCapabilities, JobKind, PoolChange, PoolRef, PoolSite, Privilege, StoreKind};
+use log_format::event::{
+    HostCapabilities, JobKind, Point, PoolChange, PoolRef, PoolSite, Privilege, PurgeCause, StoreKind,
+};
 
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -11,6 +13,8 @@ use crate::decide::compute::values::{check_name, check_path};
 
 /// The most pools that one host can have.
 const MAX_POOLS: usize = 32;
+/// The most deleted servers that go with a pool, since a log entry holds 1,024 events.
+const MAX_PURGED_WITH_POOL: usize = 400;
 /// The longest name of a disk, in bytes.
 const MAX_DISK_BYTES: usize = 200;
 /// The smallest and the largest size of a loop file, in bytes. btrfs needs the minimum, and the
@@ -23,13 +27,22 @@ impl Compute {
         self.open_jobs().any(|job| job.work == JobKind::ChangePool(PoolChange::Remove) && job.at == *place)
     }
 
+    /// Whether the removal of a pool waits until the data of its deleted servers is gone.
+    pub fn awaits_empty_pool(&self, job: &Job) -> bool {
+        job.work == JobKind::ChangePool(PoolChange::Remove)
+            && self.leftovers().any(|(own, _)| own.place == job.at)
+    }
+
     /// The first kind of object that still needs a pool, such as "backups".
     fn use_of_pool(&self, place: &PoolRef) -> Option<&'static str> {
         let works_there = |job: &Job| job.at == *place || job.work.target() == Some(place);
         let uses = [
             ("virtual servers", self.servers().any(|vps| vps.place == *place)),
             ("backup datasets", self.datasets().any(|dataset| dataset.place == *place)),
-            ("snapshots or recovery points", self.points().any(|point| point.place == *place)),
+            (
+                "snapshots or recovery points",
+                self.points().any(|own| own.place == *place && !self.is_kept_for_undelete(own)),
+            ),
             ("images", self.images().any(|added| added.places.contains(place))),
             ("tasks at work", self.open_jobs().any(works_there)),
             ("data that is being removed", self.leftovers().any(|(leftover, _)| leftover.place == *place)),
@@ -99,6 +112,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn change_pool(&self, place: PoolRef, change: PoolChange) -> Decided {
         self.rights.need(Privilege::StorageEdit)?;
         self.need_pool(&place)?;
+        let mut events = Vec::new();
         match (&change, self.compute.use_of_pool(&place)) {
             (PoolChange::Grow(bytes), _) => check_pool_size("to", *bytes)?,
             (PoolChange::Scrub, _) => self.need_disks_at_rest(&place)?,
@@ -106,9 +120,24 @@ impl Rules<'_> {
                 check_disks(old, new).and_then(|()| self.need_disks_at_rest(&place))?;
             }
             (PoolChange::Remove, Some(what)) => return Err(Refused::InUse(place.pool, what)),
-            (PoolChange::Remove, None) => {}
+            (PoolChange::Remove, None) => events = self.purge_all_in(&place)?,
         }
-        self.start(None, place, JobKind::ChangePool(change))
+        Ok([events, self.start(None, place, JobKind::ChangePool(change))?].concat())
+    }
+
+    /// The deleted servers of a pool go with it.
+    fn purge_all_in(&self, place: &PoolRef) -> Decided {
+        let is_there = |point: &Point| point.place == *place && self.compute.is_kept_for_undelete(point);
+        let there = self
+            .compute
+            .kept_servers()
+            .filter(|kept| self.compute.points_of(kept.vps.id).iter().any(is_there));
+        let there = Vec::from_iter(there);
+        if MAX_PURGED_WITH_POOL < there.len() {
+            return Err(Refused::InUse(place.pool.clone(), "deleted servers"));
+        }
+        let purged = there.into_iter().map(|kept| self.purge(kept, PurgeCause::Asked));
+        Ok(purged.collect::<Result<Vec<_>, _>>()?.concat())
     }
 
     fn need_disks_at_rest(&self, place: &PoolRef) -> Result<(), Refused> {

@@ -88,6 +88,12 @@ impl Rules<'_> {
         if let Ok(taken_over) = taken_over {
             let changes = self.compute.servers().map(|vps| self.follow_site(site, vps, told, &taken_over));
             events.extend(changes.filter(|own| !own.is_empty()).take(MAX_TAKEOVERS_PER_ENTRY).flatten());
+            let deleted = taken_over.iter().filter(|id| self.compute.returns_as_itself(**id));
+            let at_site = deleted.filter_map(|id| self.compute.kept_server(*id)).map(|kept| {
+                let (site, subject) = (site.to_owned(), kept.vps.subject());
+                WhereaboutsSet { site, subject, whereabouts: Whereabouts::AtSite }.into()
+            });
+            events.extend(at_site.take(1));
         }
         Ok(events)
     }

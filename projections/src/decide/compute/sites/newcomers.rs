@@ -58,7 +58,11 @@ impl Compute {
 
 impl Rules<'_> {
     /// Validates settings that come from outside. They keep their networks' names.
-    pub(super) fn checked_foreign_spec(&self, given: &VpsSpec, partition: &str) -> Result<VpsSpec, Refused> {
+    pub(in crate::decide::compute) fn checked_foreign_spec(
+        &self,
+        given: &VpsSpec,
+        partition: &str,
+    ) -> Result<VpsSpec, Refused> {
         check_name("name", &given.name)?;
         check_path("origin", &given.origin)?;
         if VpsSpec::MAX_NICS < given.nics.len() || VpsSpec::MAX_ADDRESSES < given.addresses().count() {
@@ -203,7 +207,7 @@ impl Rules<'_> {
     }
 
     /// Refuses a caller who may not adopt, and a pool that the cluster lacks.
-    fn need_adopted_pool(&self, place: &PoolRef) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn need_adopted_pool(&self, place: &PoolRef) -> Result<(), Refused> {
         self.rights.need(Privilege::StorageEdit)?;
         self.need_all_partitions()?;
         self.need_pool(place)
@@ -256,6 +260,13 @@ impl Rules<'_> {
                     && self.compute.labelled(copy.vps, label).is_none()
                     && !labels.contains(&(copy.vps, label.clone()))
             });
+            // A snapshot in an image goes where its server goes, which a backup does not.
+            let is_in_image = self.compute.is_shared(place);
+            if is_in_image && !is_home {
+                continue;
+            }
+            let label =
+                label.or_else(|| is_in_image.then(|| format!("adopted-{:.8}", copy.point.to_string())));
             labels.extend(label.clone().map(|label| (copy.vps, label)));
             let keeper =
                 label.map_or_else(|| SnapshotPurpose::Backup(name.clone()), SnapshotPurpose::Labelled);

@@ -130,6 +130,8 @@ impl Compute {
         if self.site(&site).is_some_and(|state| state.site.terms().is_some()) {
             let was_off = self.is_off_here(id);
             self.change_source_server(id, |own| (own.returning, own.was_off) = (returning, was_off));
+        } else if self.kept_server(id).is_some() {
+            self.kept.servers.entry(id).and_modify(|kept| kept.is_of_two_clusters = true);
         } else if set.whereabouts == Whereabouts::AtSource {
             self.sites.away.remove(&id);
         } else {

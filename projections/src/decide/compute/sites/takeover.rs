@@ -314,7 +314,7 @@ impl<'a> Rules<'a> {
             let lists = self.switch_lists(name, RuleMode::Off).filter(|_| is_last);
             return Ok([
                 vec![set(vps, Whereabouts::AtSource).into()],
-                self.delete(vps.id)?,
+                self.delete(vps.id, true)?,
                 Vec::from_iter(lists),
             ]
             .concat());

@@ -96,7 +96,7 @@ impl Compute {
     }
 
     /// Call it after a change of the defaults, of a job or of the datasets.
-    pub(super) fn follow_defaults(&mut self) {
+    pub(in crate::decide::compute) fn follow_defaults(&mut self) {
         let defaults = self.defaults.clone().unwrap_or_default();
         let following = self.plans.values_mut().filter(|plan| plan.follows_defaults);
         following.for_each(|plan| plan.take_defaults(&defaults));

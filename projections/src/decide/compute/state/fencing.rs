@@ -80,7 +80,7 @@ impl Fencing {
         self.answers.retain(|_, answers| !answers.is_empty());
     }
 
-    pub(super) fn forget_server(&mut self, id: VpsId) {
+    pub(in crate::decide::compute) fn forget_server(&mut self, id: VpsId) {
         self.servers.remove(&id);
         self.answers.remove(&id);
     }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use log_format::event::{
     AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, Feature,
     HostEvent, HostSurveyed, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone,
-    LeftoverKind, LeftoversNoted, MailEvent, MembershipEvent, NetworkServicesSet, OLDEST_LEVEL, Output,
+    LeftoverKind, LeftoversNoted, MailEvent, MembershipEvent, NetworkServicesSet, OLDEST_LEVEL, Output, Pool,
     PoolRef, RunClaimed, Schedule, Selection, Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption,
     VpsPowerSet, VpsSpec,
 };
@@ -37,9 +37,16 @@ impl Compute {
             self.evolve_compute_event(event, command, at);
             self.follow_change(event);
             self.follow_holders(event);
-        } else if let Event::Host(HostEvent::Enrolled(_)) = event {
+        } else if let Event::Host(HostEvent::Enrolled(enrolled)) = event {
             // Earlier versions enrolled the first hosts before they raised the level.
             self.is_new.get_or_insert(OLDEST_LEVEL <= self.level);
+            if self.knows_returns() {
+                self.revision += 1;
+                self.follow_addresses_of(enrolled.host, &enrolled.addresses);
+            }
+        } else if let Event::Host(HostEvent::Renumbered(renumbered)) = event {
+            self.revision += 1;
+            self.apply_renumbered(renumbered);
         } else if let Event::Host(HostEvent::Removed(removed)) = event {
             self.revision += 1;
             self.forget_host(removed.host);
@@ -51,9 +58,12 @@ impl Compute {
             self.silent.remove(&active.host);
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
-            let had_terms = self.has(Feature::CustomerTerms);
+            let (had_terms, had_returns) = (self.has(Feature::CustomerTerms), self.knows_returns());
             self.level = self.level.max(raised.level);
             self.fence_first_networks(had_terms);
+            if !had_returns && self.knows_returns() && (had_terms || self.is_upgraded()) {
+                self.kept.begun_at = Some(at);
+            }
             if !had_terms && self.has(Feature::CustomerTerms) {
                 Vec::from_iter(self.servers.keys().copied())
                     .into_iter()
@@ -67,12 +77,21 @@ impl Compute {
             self.evolve_partition(event);
         } else if let Event::Mail(event) = event
             && let MailEvent::AlertDismissed(dismissed) = &**event
-            && dismissed.kind == AlertKind::CephOrphans.name()
         {
-            self.revision += 1;
-            self.forget_orphans();
+            self.apply_dismissal(AlertKind::from_name(&dismissed.kind));
         }
         self.derived = Derived::default();
+    }
+
+    fn apply_dismissal(&mut self, kind: Option<AlertKind>) {
+        if kind == Some(AlertKind::CephOrphans) {
+            self.revision += 1;
+            self.forget_orphans();
+        } else if kind == Some(AlertKind::DeletedErased) {
+            self.kept.gave_way.clear();
+        } else if kind == Some(AlertKind::DeletedKept) {
+            self.kept.begun_at = None;
+        }
     }
 
     /// Follows a change on which it depends what the defaults make of servers.
@@ -178,6 +197,13 @@ impl Compute {
             ComputeEvent::VpsRanAlone(ran) => {
                 self.change_desired_state(ran.subject.id, |vps| vps.epoch = ran.epoch);
             }
+            ComputeEvent::VpsKept(kept) => self.apply_vps_kept(kept, at),
+            ComputeEvent::VpsUndeleted(undeleted) => self.apply_vps_undeleted(undeleted),
+            ComputeEvent::VpsPurged(purged) => self.apply_vps_purged(purged, at),
+            ComputeEvent::PartitionKept(kept) => self.apply_partition_kept(kept, at),
+            ComputeEvent::PartitionUndeleted(undeleted) => self.apply_partition_undeleted(undeleted),
+            ComputeEvent::PartitionPurged(purged) => self.apply_partition_purged(purged.removed_at),
+            ComputeEvent::HostReplaced(replaced) => self.apply_host_replaced(replaced, at),
             ComputeEvent::NetworkRoutingSet(set) => self.apply_routing(set),
             ComputeEvent::AddressRouted(routed) => self.apply_address_routed(routed),
             ComputeEvent::ForwardSet(set) => {
@@ -367,6 +393,8 @@ impl Compute {
         let HostSurveyed { host, survey, lease_seconds } = surveyed.clone();
         if let Some(survey) = survey {
             self.usage.expect(host);
+            let is_missing = |awaited: &Pool| survey.pools.iter().all(|pool| pool.name != awaited.name);
+            self.awaited_pools.entry(host).and_modify(|awaited| awaited.retain(is_missing));
             let failed_at = Timestamp::ZERO;
             self.hosts.insert(host, EngineHost { survey, is_answering: true, failed_at, lease_seconds });
             self.pass_images_on();
@@ -641,6 +669,7 @@ impl Compute {
         }
         if *ending == JobOutcome::Completed {
             self.note_use_of_point(&job);
+            self.note_undeleted(&job);
         }
         if let (JobKind::Restore { of, .. }, JobOutcome::Completed) = (&job.work, ending)
             && *of != vps

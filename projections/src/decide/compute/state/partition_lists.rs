@@ -111,6 +111,11 @@ impl AllLists {
         lists
     }
 
+    /// Gives a partition that comes back its lists and countries. Its unblocks are over.
+    pub(super) fn give_back(&mut self, partition: &str, old: PartitionLists) {
+        self.change(partition, Timestamp::ZERO, |lists| (lists.entries, lists.geo) = (old.entries, old.geo));
+    }
+
     pub(super) fn apply_listed(&mut self, event: &PartitionListed, at: Timestamp) {
         let entry =
             PartitionEntry { list: event.list, since: at, until: event.until, note: event.note.clone() };

@@ -37,6 +37,11 @@ pub(super) const ROWS: &[Row] = &[
         |scene| scene.cluster = Cluster::with_an_orphan(),
         |scene| scene.cluster.share(TWO, "fsid/pbx"),
     ),
+    (AlertKind::PoolAwaited, reinstall, |scene| {
+        _ = scene.cluster.report(HostId::new(4), Report::Survey(Some(survey()), 20))
+    }),
+    (AlertKind::DeletedErased, erase_early, |scene| scene.cluster.world.pass(86_400)),
+    (AlertKind::DeletedKept, |scene| scene.sees_gaps = true, |scene| scene.cluster.world.pass(30 * 86_400)),
     (AlertKind::RepositoryFailing, fail_to_tidy, |scene| scene.cluster.complete(vault(false))),
     (AlertKind::SiteUnreachable, miss_the_site, |scene| _ = scene.cluster.hear(&[])),
     (AlertKind::SiteTookOver, hear_of_a_takeover, fail_back),
@@ -44,6 +49,17 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::SiteFull, |scene| fill_a_quota(scene, 100), |scene| set_quota(scene, 50)),
     (AlertKind::SiteNearlyFull, |scene| fill_a_quota(scene, 90), |scene| set_quota(scene, 50)),
 ];
+
+fn reinstall(scene: &mut Scene) {
+    scene.cluster.lose(ONE);
+    scene.cluster.join_as_the_first().unwrap();
+}
+
+fn erase_early(scene: &mut Scene) {
+    scene.cluster.delete_pbx();
+    scene.cluster.measure(ONE, 8, 5);
+    scene.cluster.start_due();
+}
 
 fn problem() -> Problem {
     Problem::new(ProblemCode::EngineFailed, "it broke")

@@ -99,7 +99,7 @@ impl World {
 
     /// The question before a deletion names the server's snapshots. That before the removal of a
     /// customer names all his data.
-    pub(super) fn give_up_with_server(&mut self, server: Server, is_all: bool) {
+    pub(in crate::servers::sequences) fn give_up_with_server(&mut self, server: Server, is_all: bool) {
         let (side, id) = server;
         let is_named = |point: &&Point| {
             matches!(point.keeper, SnapshotPurpose::Labelled(_)) && !is_announced(self.state(side), point)
@@ -131,6 +131,9 @@ impl World {
                 Vec::from_iter(wiping.filter_map(|job| Some(((side, job.vps()?), job.at.host))))
             {
                 let data = self.volume(server, host).filter(|_| self.is_deleted(server));
+                self.judge
+                    .at_deletion
+                    .extend(data.filter(|_| side == Side::Source).map(|data| (server.1, data)));
                 self.give_up(data.as_slice(), Some(server));
             }
         }

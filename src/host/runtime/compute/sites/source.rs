@@ -169,8 +169,8 @@ impl EngineHost {
         let problem = taken_over.as_ref().err().cloned();
         let (taken_over, is_news) = {
             let compute = &self.host.views().compute;
-            let own =
-                taken_over.map(|all| Vec::from_iter(all.into_iter().filter(|id| compute.vps(*id).is_some())));
+            let is_own = |id: &VpsId| compute.vps(*id).is_some() || compute.returns_as_itself(*id);
+            let own = taken_over.map(|all| Vec::from_iter(all.into_iter().filter(is_own)));
             let is_quiet = own == Ok(Vec::new())
                 && done.is_empty()
                 && compute.site(site).is_some_and(|state| state.problem.is_none())

@@ -1,0 +1,39 @@
+//! Deleted servers and removed customers that can come back.
+
+use api_types::Time;
+use api_types::compute::{DeletedVps, RemovedPartition};
+use projections::decide::{Job, KeptCustomer, KeptServer};
+
+use super::ComputeView;
+
+impl ComputeView<'_> {
+    pub(crate) fn deleted_vps(self, kept: &KeptServer) -> DeletedVps {
+        let (point, owner) = (self.compute.point_of_kept(kept), self.compute.removed_owner_of(kept.vps.id));
+        DeletedVps {
+            id: kept.vps.id.to_string(),
+            name: kept.vps.profile.name.clone(),
+            partition: owner.map_or(&kept.vps.profile.partition, |owner| &owner.name).clone(),
+            partition_removed: owner.is_some(),
+            host: self.host(point.map_or(&kept.vps.place, |point| &point.place).host),
+            deleted_at: kept.deleted_at.into(),
+            until: kept.until.into(),
+            data_from: point.map(|point| point.taken_at.into()),
+        }
+    }
+
+    pub(crate) fn removed_partition(self, customer: &KeptCustomer) -> RemovedPartition {
+        let servers = customer.servers.keys().filter_map(|id| self.compute.kept_server(*id));
+        RemovedPartition {
+            id: customer.removed_at.nanos().to_string(),
+            name: customer.name.clone(),
+            removed_at: customer.removed_at.into(),
+            until: customer.until.into(),
+            servers: servers.map(|kept| kept.vps.profile.name.clone()).collect(),
+        }
+    }
+
+    pub(super) fn kept_until(self, job: &Job) -> Option<Time> {
+        let kept = self.compute.kept_server(job.vps().filter(|_| job.keeps_deleted())?)?;
+        Some(kept.until.into())
+    }
+}

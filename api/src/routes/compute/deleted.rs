@@ -1,0 +1,145 @@
+//! Routes that list deleted servers and removed customers, bring them back, or erase their data.
+
+use std::cmp::Reverse;
+
+use api_types::compute::{PartitionUndeleted, PostUndelete};
+use http::StatusCode;
+use log_format::event::Privilege;
+use log_format::ids::VpsId;
+use projections::decide::{
+    CommandBody, ComputeCommand, CustomerStage, KeptCustomer, PartitionCommand, Refused, Rights, plain_name,
+};
+use projections::read::ReadModels;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::{find_by_prefix, is_settled, need_all_partitions, paginate, requested_page};
+use crate::dto::compute::ComputeView;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::read_context::ReadContext;
+use crate::routes::route::Route;
+use crate::routes::{respond, waiting};
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/deleted-vps", |call| Box::pin(list_servers(call))).may(Privilege::VpsRead),
+    Route::post("/deleted-vps/{vps}/undelete", |call| Box::pin(undelete_server(call)))
+        .may(Privilege::VpsEdit)
+        .waits(),
+    Route::delete("/deleted-vps/{vps}", |call| Box::pin(purge_server(call))).may(Privilege::VpsEdit),
+    Route::get("/removed-partitions", |call| Box::pin(list_customers(call))).may(Privilege::PartitionEdit),
+    Route::post("/removed-partitions/{partition}/undelete", |call| Box::pin(undelete_customer(call)))
+        .may(Privilege::PartitionEdit)
+        .waits(),
+    Route::delete("/removed-partitions/{partition}", |call| Box::pin(purge_customer(call)))
+        .may(Privilege::PartitionEdit),
+];
+
+/// Whether a removal is to keep nothing. These routes have always ignored unknown parameters.
+pub(super) fn is_purge(call: &Call) -> Result<bool, ApiError> {
+    #[derive(Deserialize)]
+    struct PurgeQuery {
+        #[serde(default)]
+        purge: bool,
+    }
+    Ok(call.request.query.contains("purge") && call.query::<PurgeQuery>()?.purge)
+}
+
+/// Finds the last deleted server of a name, or else one by the first digits of its id.
+fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<VpsId, ApiError> {
+    let own = || views.compute.kept_servers().filter(|kept| rights.reaches(&kept.vps.profile.partition));
+    let last = own().filter(|kept| kept.vps.profile.name == typed).max_by_key(|kept| kept.deleted_at);
+    let by_id = || find_by_prefix("deleted server", own().map(|kept| kept.vps.id), typed);
+    last.map_or_else(by_id, |kept| Ok(kept.vps.id))
+}
+
+async fn server_in_path(call: &mut Call) -> Result<VpsId, ApiError> {
+    call.catch_up_with_log().await;
+    find_server(&call.app.ports.reads.views(), call.rights()?, call.path_value("vps"))
+}
+
+async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
+    let context = ReadContext::of_provider(&mut call).await?;
+    let (page, rights, now) = (requested_page(&call)?, call.rights()?, context.now());
+    context.json(&context.view(|views| {
+        let own = views.compute.kept_servers().filter(|kept| rights.reaches(&kept.vps.profile.partition));
+        let (mut all, shown) = (Vec::from_iter(own), ComputeView::new(views, now));
+        all.sort_by_key(|kept| Reverse(kept.deleted_at));
+        Ok::<_, ApiError>(paginate(shown, all, page, |kept| shown.deleted_vps(kept)))
+    })?)
+}
+
+async fn undelete_server(mut call: Call) -> Result<Response, ApiError> {
+    let vps = server_in_path(&mut call).await?;
+    let PostUndelete { name } = call.optional_json().await?;
+    call.submit_task(ComputeCommand::Undelete(vps, name)).await
+}
+
+async fn purge_server(mut call: Call) -> Result<Response, ApiError> {
+    let vps = server_in_path(&mut call).await?;
+    call.submit_compute(StatusCode::OK, ComputeCommand::Purge(vps)).await
+}
+
+/// The last one first.
+fn removed_customers(views: &ReadModels) -> impl Iterator<Item = &KeptCustomer> {
+    views.compute.kept_customers().rev().filter(|own| own.stage == CustomerStage::Removed)
+}
+
+/// Finds the last removed customer of a name, or else one by his id.
+pub(super) fn find_customer(views: &ReadModels, typed: &str) -> Option<KeptCustomer> {
+    let name = plain_name(typed);
+    let by_id = || removed_customers(views).find(|own| own.removed_at.nanos().to_string() == typed);
+    removed_customers(views).find(|own| own.name == name).or_else(by_id).cloned()
+}
+
+async fn customer_in_path(call: &mut Call) -> Result<KeptCustomer, ApiError> {
+    need_all_partitions(call.rights()?)?;
+    call.catch_up_with_log().await;
+    let typed = call.path_value("partition");
+    let found = find_customer(&call.app.ports.reads.views(), typed);
+    Ok(found.ok_or_else(|| Refused::NotFound("removed customer", typed.to_owned()))?)
+}
+
+async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
+    let context = ReadContext::of_provider(&mut call).await?;
+    let (page, rights, now) = (requested_page(&call)?, call.rights()?, context.now());
+    context.json(&context.view(|views| {
+        let all = removed_customers(views).filter(|_| rights.reaches_all()).collect();
+        let shown = ComputeView::new(views, now);
+        Ok::<_, ApiError>(paginate(shown, all, page, |own| shown.removed_partition(own)))
+    })?)
+}
+
+async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
+    let kept = customer_in_path(&mut call).await?;
+    let PostUndelete { name } = call.optional_json().await?;
+    let name = name.map_or_else(|| kept.name.clone(), |typed| plain_name(&typed));
+    let (app, within) = (call.app.clone(), call.wait());
+    let undelete = PartitionCommand::Undelete(kept.removed_at, Some(name.clone()));
+    let index = call.submit(CommandBody::compute(ComputeCommand::Partition(kept.name, undelete))).await?;
+    let is_done = |views: &ReadModels| {
+        views.compute.kept_customers().all(|own| own.removed_at != kept.removed_at)
+            && kept.servers.keys().filter_map(|id| views.compute.vps(*id)).all(|vps| is_settled(views, vps))
+    };
+    waiting::until(&app, within, is_done).await;
+    let views = app.ports.reads.views();
+    let back = kept.servers.keys().filter_map(|id| views.compute.vps(*id));
+    let left_out = kept.servers.keys().filter_map(|id| views.compute.kept_server(*id));
+    let answer = PartitionUndeleted {
+        log_index: index.get(),
+        name,
+        complete: is_done(&views),
+        servers: back.map(|vps| vps.profile.name.clone()).collect(),
+        left_out: left_out.map(|kept| kept.vps.profile.name.clone()).collect(),
+    };
+    respond::json(StatusCode::ACCEPTED, &answer)
+}
+
+pub(super) fn erase(kept: KeptCustomer) -> CommandBody {
+    CommandBody::compute(ComputeCommand::Partition(kept.name, PartitionCommand::Purge(Some(kept.removed_at))))
+}
+
+async fn purge_customer(mut call: Call) -> Result<Response, ApiError> {
+    let kept = customer_in_path(&mut call).await?;
+    respond::written(StatusCode::OK, call.submit(erase(kept)).await?)
+}

@@ -1,0 +1,141 @@
+//! Events about deleted servers and removed customers, which are kept for some days.
+
+use serde::{Deserialize, Serialize};
+
+use super::named::named;
+use super::{Fields, Profile, Subject};
+use crate::ids::{Epoch, PointId, UserId};
+use crate::time::Timestamp;
+
+/// The deletion of a server, which ends in the same entry, can be undone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VpsKept {
+    /// The server.
+    pub subject: Subject,
+    /// The snapshot with its newest data.
+    pub point: PointId,
+    /// When that is erased at the latest.
+    pub until: Timestamp,
+}
+
+impl VpsKept {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.word("point", self.point);
+        out.word("until", self.until);
+    }
+}
+
+/// A deleted server comes back under its id.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VpsUndeleted {
+    /// The server.
+    pub subject: Subject,
+    /// Its epoch from now on.
+    pub epoch: Epoch,
+}
+
+impl VpsUndeleted {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.word("epoch", self.epoch);
+    }
+}
+
+named! {
+    /// Why kept data is erased.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum PurgeCause {
+        /// Its days are over, or its snapshot is gone.
+        Expired = "expired",
+        /// A person has asked for it.
+        Asked = "asked",
+        /// Its pool is nearly full.
+        Room = "room",
+    }
+}
+
+/// The deletion of a server cannot be undone any more.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VpsPurged {
+    /// The server.
+    pub subject: Subject,
+    /// The reason.
+    pub cause: PurgeCause,
+}
+
+impl VpsPurged {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.word("cause", self.cause.name());
+    }
+}
+
+/// A user of a partition that is removed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptUser {
+    /// The user.
+    pub user: UserId,
+    /// Role, partitions and names.
+    pub profile: Profile,
+}
+
+/// The removal of a partition, which begins in the same entry, can be undone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionKept {
+    /// The partition.
+    pub partition: String,
+    /// When its data is erased at the latest.
+    pub until: Timestamp,
+    /// At most [`Self::MAX_USERS`] of its users.
+    pub users: Vec<KeptUser>,
+}
+
+impl PartitionKept {
+    /// The most users that come back with a partition.
+    pub const MAX_USERS: usize = 512;
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("partition", &self.partition);
+        out.word("until", self.until);
+        out.word("users", self.users.len());
+    }
+}
+
+/// A removed partition begins to come back, or all that can is back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionUndeleted {
+    /// Its name from now on.
+    pub partition: String,
+    /// The time of the entry with its [`PartitionKept`].
+    pub removed_at: Timestamp,
+    /// Whether this is the end of its return.
+    pub is_complete: bool,
+}
+
+impl PartitionUndeleted {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("partition", &self.partition);
+        out.word("removed_at", self.removed_at);
+        out.word("complete", self.is_complete);
+    }
+}
+
+/// The removal of a partition cannot be undone any more, and its data is erased.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionPurged {
+    /// The name that it had, which may be another customer's by now.
+    pub former: String,
+    /// The time of the entry with its [`PartitionKept`].
+    pub removed_at: Timestamp,
+    /// The reason.
+    pub cause: PurgeCause,
+}
+
+impl PartitionPurged {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("former", &self.former);
+        out.word("removed_at", self.removed_at);
+        out.word("cause", self.cause.name());
+    }
+}

@@ -1,0 +1,31 @@
+//! The events about what comes back: servers, customers and hosts.
+
+use log_format::event::*;
+use log_format::ids::{Epoch, HostId, PointId, UserId};
+use log_format::time::Timestamp;
+
+use super::compute::{place, profile, subject};
+
+const AT: Timestamp = Timestamp::from_seconds(1_767_323_045);
+
+pub(super) fn events() -> Vec<Event> {
+    let (id, acme, host) = (PointId::new([0xe3; 16]), || "acme".to_owned(), HostId::new(4));
+    let (keeper, profile) = (SnapshotPurpose::Deleted, profile(BackupExclusion::Never));
+    let point = Point { vps: subject().id, id, place: place(2), keeper, taken_at: AT, profile };
+    let profile =
+        Profile { email: "ann@example.org".to_owned(), partitions: vec![acme()], ..Profile::default() };
+    let users = vec![KeptUser { user: UserId::new([0xe8; 16]), profile }];
+    let [old, new] = ["10.0.0.3", "10.0.0.33"].map(|address| address.parse().expect("an address"));
+    let (peer, changed) = (Some((new, 7100).into()), vec![AddressChange { old, new }]);
+    let others = [
+        PointKept { point }.into(),
+        VpsKept { subject: subject(), point: id, until: AT }.into(),
+        VpsUndeleted { subject: subject(), epoch: Epoch::new(4) }.into(),
+        PartitionKept { partition: acme(), until: AT, users }.into(),
+        PartitionUndeleted { partition: acme(), removed_at: AT, is_complete: false }.into(),
+        PartitionPurged { former: acme(), removed_at: AT, cause: PurgeCause::Asked }.into(),
+        HostReplaced { former: HostId::new(1), host }.into(),
+        HostRenumbered { host, addresses: vec![new], peer, changed }.into(),
+    ];
+    [&others[..], &PurgeCause::ALL.map(|cause| VpsPurged { subject: subject(), cause }.into())].concat()
+}

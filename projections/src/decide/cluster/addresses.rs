@@ -1,0 +1,55 @@
+//! The rule with which the log follows the addresses that a host reports.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use log_format::event::{AddressChange, Event, HostRenumbered, HostRole};
+use log_format::ids::Origin;
+use log_format::time::Timestamp;
+
+use super::hosts::{MAX_ADDRESSES_OF_HOST, is_member_itself, released};
+use crate::address::{canonical, special};
+use crate::decide::{Model, Rejection};
+
+/// A report is repeated, so one that cannot be followed yet is no error. An address of another host
+/// or of a server is left out, and a sensor-only host gets none that would exempt it from blocks.
+pub(in crate::decide) fn report(
+    model: &Model,
+    origin: &Origin,
+    HostRenumbered { host, addresses, peer, changed: _ }: HostRenumbered,
+    now: Timestamp,
+) -> Result<Vec<Event>, Rejection> {
+    is_member_itself(model, origin, host)?;
+    let (hosts, compute) = (&model.hosts, &model.compute);
+    let (had, had_peer) = hosts.reached_at(host);
+    let is_free = |address: &IpAddr| {
+        hosts.role(host) != Some(HostRole::SensorOnly)
+            && (hosts.owner(*address).is_none() || special(*address).is_some())
+            && compute.holder_of_address(*address).is_none()
+    };
+    let wanted = addresses.into_iter().map(canonical).filter(|own| had.contains(own) || is_free(own));
+    let mut addresses = BTreeSet::from_iter(wanted.take(MAX_ADDRESSES_OF_HOST));
+    let mut new = Vec::from_iter(addresses.difference(&had).copied().filter(IpAddr::is_ipv4));
+    let mut changed = Vec::new();
+    // An address with forwards stays until another one takes its place.
+    for old in Vec::from_iter(had.difference(&addresses).copied()) {
+        if compute.servers_behind(old).next().is_some() {
+            new.sort_by_key(|new| is_private(*new) == is_private(old));
+            match new.pop() {
+                Some(new) => changed.push(AddressChange { old, new }),
+                None => drop(addresses.insert(old)),
+            }
+        }
+    }
+    let peer = peer.or(had_peer);
+    if !compute.knows_returns() || (addresses == had && peer == had_peer) {
+        return Ok(Vec::new());
+    }
+    let addresses = Vec::from_iter(addresses);
+    let released = released(model, &addresses, now);
+    Ok([vec![HostRenumbered { host, addresses, peer, changed }.into()], released].concat())
+}
+
+const fn is_private(address: IpAddr) -> bool {
+    matches!(address, IpAddr::V4(address) if address.is_private())
+}

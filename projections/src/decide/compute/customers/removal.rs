@@ -1,0 +1,255 @@
+//! The rules that remove a customer step by step, and that bring him back while his data is kept.
+
+use log_format::event::{
+    AccountEvent, ApiTokensRevoked, Event, KeptUser, PartitionKept, PartitionPurged, PartitionRemoved,
+    PartitionUndeleted, Point, Privilege, Profile, PurgeCause, Role, RoleDefined, RoleRemoved, Schedule,
+    Selection, UserChanged, UserCreated, UserRemoved, VpsNetwork,
+};
+use log_format::ids::UserId;
+use log_format::time::Timestamp;
+
+use super::lifecycle::Contents;
+use crate::decide::compute::command::ScheduleDefinition;
+use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::deletion::KEPT_FOR;
+use crate::decide::compute::state::kept::{CustomerStage, KeptCustomer, KeptJob, KeptNetwork};
+use crate::decide::{Caller, Model, Refused, Rejection, User};
+
+/// The most copies that one step of a removal gives up.
+const MAX_REMOVED_COPIES: usize = 256;
+/// The most removed customers that are kept. The oldest one gives way.
+const MAX_KEPT_CUSTOMERS: usize = 1_024;
+
+/// The event that lets the removal of a partition be undone, if the log's level has it.
+pub(in crate::decide) fn keep_partition(model: &Model, partition: &str, now: Timestamp) -> Option<Event> {
+    (model.compute.knows_returns() && model.compute.removal_of(partition).is_none()).then_some(())?;
+    let own =
+        model.accounts.users().filter(|user| user.profile.partitions.iter().any(|own| own == partition));
+    let users = own.map(|user| KeptUser { user: user.id, profile: user.profile.clone() });
+    let users = users.take(PartitionKept::MAX_USERS).collect();
+    Some(PartitionKept { partition: partition.to_owned(), until: now.after(KEPT_FOR), users }.into())
+}
+
+impl<'a> Rules<'a> {
+    fn need_all_of_a_customer(&self) -> Result<(), Refused> {
+        use Privilege::{
+            PartitionEdit, ReplicationEdit, RoleEdit, StorageEdit, TokenAdmin, UserEdit, VpsEdit,
+        };
+        let needed = [PartitionEdit, VpsEdit, ReplicationEdit, StorageEdit, UserEdit, RoleEdit, TokenAdmin];
+        needed.into_iter().try_for_each(|privilege| self.rights.need(privilege))
+    }
+
+    pub(super) fn begin_removal(&self, partition: String, is_purged: bool) -> Decided {
+        self.need_to_manage(&partition)?;
+        self.need_all_of_a_customer()?;
+        let mut sources = self.compute.sites().filter_map(|state| state.site.terms());
+        if sources.any(|terms| terms.partition == partition) {
+            return Err(Refused::InUse(partition, "sites"));
+        }
+        let keeping = match (is_purged, self.compute.removal_of(&partition)) {
+            (true, kept) => kept.map(|kept| purged(kept, PurgeCause::Asked)),
+            // A removal that erases has begun, and nothing can be promised any more.
+            (false, _) if self.compute.removals.contains(&partition) => None,
+            (false, _) => keep_partition(self.model, &partition, self.now.clock),
+        };
+        Ok(keeping.into_iter().chain(self.suspend(partition, None)?).collect())
+    }
+
+    /// The next step in the removal of a partition.
+    pub(in crate::decide::compute) fn advance_removals(&self) -> Option<Vec<Event>> {
+        self.compute.removals.iter().find_map(|partition| {
+            let Contents { servers, copies, jobs, networks, users, roles, tokens } =
+                self.compute.contents(&self.model.accounts, partition, self.now.clock);
+            let is_purged = self.compute.removal_of(partition).is_none();
+            if !jobs.is_empty() {
+                return jobs.iter().find_map(|plan| self.remove_schedule(&plan.schedule.name).ok());
+            }
+            if !servers.is_empty() {
+                return servers.iter().find_map(|vps| self.delete(vps.id, is_purged).ok());
+            }
+            let mut kept =
+                self.compute.kept_servers().filter(|kept| kept.vps.profile.partition == *partition);
+            if let Some(kept) = kept.next().filter(|_| is_purged) {
+                return self.purge(kept, PurgeCause::Asked).ok();
+            }
+            if !copies.is_empty() && is_purged {
+                return self.remove_copies(copies.into_iter());
+            }
+            if let Some(network) = networks.first() {
+                return self.remove_network(&network.name).ok();
+            }
+            let wanted: AccountEvent = if let Some(user) = users.first() {
+                without_partition(user, partition)
+            } else if let Some(token) = tokens.first() {
+                let user = self.model.accounts.user(token.user)?.person();
+                ApiTokensRevoked { user, tokens: vec![token.id] }.into()
+            } else if let Some(role) = roles.first() {
+                RoleRemoved { role: Role::clone(role) }.into()
+            } else {
+                PartitionRemoved { partition: partition.clone() }.into()
+            };
+            self.change_accounts(wanted).ok()
+        })
+    }
+
+    fn change_accounts(&self, wanted: impl Into<AccountEvent>) -> Result<Vec<Event>, Rejection> {
+        self.model.accounts.decide(&self.model.sessions, &Caller::SYSTEM, wanted.into(), self.now.clock)
+    }
+
+    fn remove_copies(&self, copies: impl Iterator<Item = &'a Point>) -> Option<Vec<Event>> {
+        let unused = copies.filter(|point| !self.is_used_by_open_job(point));
+        let leftovers = unused.take(MAX_REMOVED_COPIES).map(snapshot).collect();
+        Some(self.mark_for_removal(None, leftovers)).filter(|events| !events.is_empty())
+    }
+
+    fn removed_customer(&self, name: &str, removed_at: Timestamp) -> Result<&'a KeptCustomer, Refused> {
+        self.need_all_of_a_customer()?;
+        self.need_all_partitions()?;
+        let is_meant = |own: &&KeptCustomer| {
+            own.name == name && own.removed_at == removed_at && own.stage != CustomerStage::Purging
+        };
+        let found = self.compute.kept_customers().find(is_meant);
+        let found = found.ok_or_else(|| Refused::NotFound("removed customer", name.to_owned()))?;
+        let detail = || format!("the cluster is still at work on {name}; try again in a moment");
+        (found.stage == CustomerStage::Removed)
+            .then_some(found)
+            .ok_or_else(|| Refused::Conflict("still_in_use", detail()))
+    }
+
+    pub(super) fn purge_customer(&self, name: &str, removed_at: Timestamp) -> Decided {
+        Ok(vec![purged(self.removed_customer(name, removed_at)?, PurgeCause::Asked)])
+    }
+
+    pub(super) fn undelete_customer(
+        &self,
+        name: &str,
+        removed_at: Timestamp,
+        new: Option<String>,
+    ) -> Decided {
+        let partition = new.unwrap_or_else(|| name.to_owned());
+        self.removed_customer(name, removed_at)?;
+        if self.model.accounts.has_partition(&partition) {
+            let detail = format!(
+                "there is another customer {partition} now; bring this one back with `--as NEW-NAME`"
+            );
+            return Err(Refused::Conflict("already_exists", detail));
+        }
+        let created =
+            self.model.accounts.new_partition(&self.model.sessions, partition.clone(), self.now.clock)?;
+        Ok([created, vec![PartitionUndeleted { partition, removed_at, is_complete: false }.into()]].concat())
+    }
+
+    /// The next step for a removed customer: of his return, or of the erasure of his data.
+    pub(in crate::decide::compute) fn advance_kept_customers(&self) -> Option<Vec<Event>> {
+        let is_crowded = MAX_KEPT_CUSTOMERS < self.compute.kept_customers().count();
+        self.compute.kept_customers().find_map(|customer| match customer.stage {
+            CustomerStage::Returning => Some(self.next_step_back(customer)),
+            CustomerStage::Removed if customer.until <= self.now.clock => {
+                Some(vec![purged(customer, PurgeCause::Expired)])
+            }
+            CustomerStage::Removed if is_crowded => Some(vec![purged(customer, PurgeCause::Room)]),
+            CustomerStage::Purging => {
+                let gone = customer.owned.iter().filter(|id| self.compute.vps(**id).is_none());
+                self.remove_copies(gone.flat_map(|id| self.compute.points_of(*id)))
+            }
+            CustomerStage::Removing | CustomerStage::Removed => None,
+        })
+    }
+
+    /// What is back already is refused a second time, and so is what another customer has got
+    /// meanwhile. A server that is refused stays among the deleted ones.
+    fn next_step_back(&self, customer: &KeptCustomer) -> Vec<Event> {
+        let (partition, removed_at) = (&customer.partition, customer.removed_at);
+        let network = |kept: &KeptNetwork| {
+            let KeptNetwork { network, services, mut policy, routing } = kept.clone();
+            policy.open_to.retain(|other| self.model.accounts.partition_since(other) < removed_at);
+            policy.open_to.retain(|other| self.model.accounts.has_partition(other));
+            self.add_network(
+                VpsNetwork { partition: partition.clone(), ..network },
+                services,
+                policy,
+                routing,
+            )
+            .ok()
+        };
+        let role = |role: &Role| {
+            self.model.accounts.role(&role.name).is_none().then_some(())?;
+            let role = Role { partition: partition.clone(), ..role.clone() };
+            self.change_accounts(RoleDefined { role, before: None }).ok()
+        };
+        let server = |(id, is_on): (&_, &bool)| {
+            self.compute.kept_server(*id).filter(|kept| !kept.is_of_two_clusters)?;
+            self.undelete(*id, None, Some(*is_on)).ok()
+        };
+        (customer.networks.iter().find_map(network))
+            .or_else(|| customer.servers.iter().find_map(server))
+            .or_else(|| customer.jobs.iter().find_map(|job| self.add_job_again(job, customer)))
+            .or_else(|| customer.roles.iter().find_map(role))
+            .or_else(|| customer.users.iter().find_map(|user| self.add_user_again(user, partition)))
+            .unwrap_or_else(|| {
+                vec![
+                    PartitionUndeleted { partition: partition.clone(), removed_at, is_complete: true }.into(),
+                ]
+            })
+    }
+
+    fn add_job_again(
+        &self,
+        job: &KeptJob,
+        KeptCustomer { name, partition, .. }: &KeptCustomer,
+    ) -> Option<Vec<Event>> {
+        let old = &job.schedule.name;
+        let name =
+            old.strip_prefix(name.as_str()).map_or_else(|| old.clone(), |rest| format!("{partition}{rest}"));
+        let schedule =
+            Schedule { name, selection: Selection::Partition(partition.clone()), ..job.schedule.clone() };
+        if job.follows_defaults {
+            return self.add_following_job(schedule).ok();
+        }
+        let failover = Some(job.failover).filter(|policy| *policy != Default::default());
+        self.define_schedule(ScheduleDefinition {
+            schedule,
+            is_new: true,
+            awaits_start_time: false,
+            failover,
+        })
+        .ok()
+    }
+
+    /// A user who went with the partition has lost his password and his second factor.
+    fn add_user_again(
+        &self,
+        KeptUser { user, profile }: &KeptUser,
+        partition: &String,
+    ) -> Option<Vec<Event>> {
+        let accounts = &self.model.accounts;
+        let Some(present) = accounts.user(*user) else {
+            accounts.user_by_email(&profile.email).is_none().then_some(())?;
+            (profile.partitions.len() == 1).then_some(())?;
+            let profile = Profile { partitions: vec![partition.clone()], ..profile.clone() };
+            let user = UserId::new(self.unique_bytes(b"user"));
+            return self.change_accounts(UserCreated { user, profile, password: None, link: None }).ok();
+        };
+        let (before, mut after) = (Box::new(present.profile.clone()), Box::new(present.profile.clone()));
+        (!after.partitions.is_empty() && !after.partitions.contains(partition)).then_some(())?;
+        after.partitions.push(partition.clone());
+        self.change_accounts(UserChanged { user: *user, before, after })
+            .ok()
+            .filter(|events| !events.is_empty())
+    }
+}
+
+fn purged(customer: &KeptCustomer, cause: PurgeCause) -> Event {
+    PartitionPurged { former: customer.name.clone(), removed_at: customer.removed_at, cause }.into()
+}
+
+/// Removes a user who has no other partition, and else takes this one away.
+fn without_partition(user: &User, partition: &str) -> AccountEvent {
+    let mut after = Box::new(user.profile.clone());
+    after.partitions.retain(|own| own != partition);
+    if after.partitions.is_empty() {
+        return UserRemoved { user: user.person() }.into();
+    }
+    UserChanged { user: user.id, before: Box::new(user.profile.clone()), after }.into()
+}

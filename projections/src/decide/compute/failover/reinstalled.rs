@@ -1,0 +1,158 @@
+//! A reinstalled machine takes the place of the host that it was, and old volumes make way.
+
+use std::net::IpAddr;
+
+use log_format::event::{
+    Condition, Destination, Event, HostRenumbered, HostReplaced, JobKind, Leftover, LeftoverKind, Pool,
+    PoolRef, SiteRole, SnapshotPurpose, StoreKind,
+};
+use log_format::ids::{Epoch, HostId, PointId, VpsId};
+use log_format::time::Timestamp;
+
+use crate::decide::Refused;
+use crate::decide::compute::leftovers::leftover_in;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::job::Job;
+
+impl Compute {
+    /// The pools that a reinstalled host had before, and has yet to adopt.
+    pub fn awaited_pools(&self, host: HostId) -> &[Pool] {
+        self.awaited_pools.get(&host).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether a host has no pool yet, and this one may be about to come back with its data.
+    pub fn awaits_pool(&self, place: &PoolRef) -> bool {
+        self.awaited_pools(place.host).iter().any(|pool| pool.name == place.pool)
+            && self.host(place.host).is_none_or(|known| known.survey.pools.is_empty())
+    }
+
+    /// Why another machine cannot take the place of a silent host now.
+    pub(in crate::decide) fn hindrance_to_replace(&self, host: HostId) -> Option<String> {
+        if let Some(vps) = self.servers_at(host).find(|vps| self.is_answering(vps.id)) {
+            return Some(format!("its server {} still answers on the network", vps.profile.name));
+        }
+        let is_there =
+            |job: &&Job| job.at.host == host || job.work.target().is_some_and(|to| to.host == host);
+        let job = self.open_jobs().filter(is_there).find(|job| !job.is_replacing_volume())?;
+        Some(format!("its task {:.8} has yet to end; try again in a minute", job.id.to_string()))
+    }
+
+    /// What lies in a shared pool stays with the former host, and goes on as after any removal.
+    pub(in crate::decide::compute) fn apply_host_replaced(&mut self, event: &HostReplaced, at: Timestamp) {
+        let &HostReplaced { former, host } = event;
+        let had = self.host(former).map(|known| known.survey.pools.clone()).unwrap_or_default();
+        let (shared, mut own): (Vec<_>, Vec<_>) =
+            had.into_iter().partition(|pool| pool.kind == StoreKind::Rbd);
+        own.extend(self.awaited_pools.remove(&former).unwrap_or_default());
+        self.awaited_pools.extend((!own.is_empty()).then_some((host, own)));
+        let follow = |place: &mut PoolRef| {
+            let moves = place.host == former && shared.iter().all(|pool| pool.name != place.pool);
+            place.host = if moves { host } else { place.host };
+            moves
+        };
+        let follow_id = |id: &mut HostId| *id = if *id == former { host } else { *id };
+        for vps in self.servers.values_mut() {
+            vps.former_place.iter_mut().for_each(|place| _ = follow(place));
+            if follow(&mut vps.place) {
+                (vps.generation, vps.is_reconciled) = (vps.generation + 1, false);
+                (vps.condition, vps.waived_at) = ((Condition::Stopped(None), at), None);
+                self.fencing.forget_server(vps.id);
+            }
+        }
+        for point in self.points.values_mut().flatten() {
+            follow(&mut point.place);
+            if let SnapshotPurpose::Base(target) = &mut point.keeper {
+                follow(target);
+            }
+        }
+        for job in self.jobs.values_mut().filter(|job| job.end.is_none()) {
+            follow(&mut job.at);
+            if let JobKind::Rollback { from, .. } = &mut job.work {
+                follow(from);
+            }
+        }
+        for plan in self.plans.values_mut() {
+            plan.copied_to.values_mut().for_each(follow_id);
+            if let Destination::Host(target, _) = &mut plan.schedule.destination {
+                follow_id(target);
+            }
+        }
+        // The new system wipes no volume that it has not stopped and taken a snapshot of.
+        let followed = |(mut leftover, job): (Leftover, _)| {
+            if let (true, LeftoverKind::Volume(epoch)) = (follow(&mut leftover.place), leftover.remains) {
+                let point = u128::from_be_bytes(leftover.vps.get()) ^ u128::from(at.nanos());
+                leftover.remains = LeftoverKind::Diverged(epoch, PointId::new(point.to_be_bytes()));
+            }
+            (leftover, job)
+        };
+        self.leftovers = std::mem::take(&mut self.leftovers).into_iter().map(followed).collect();
+        for added in self.images.values_mut() {
+            added.places = std::mem::take(&mut added.places)
+                .into_iter()
+                .map(|mut own| (follow(&mut own), own).1)
+                .collect();
+        }
+        self.routines.spent.retain(|own| own.place.host != former);
+        (self.datasets.values_mut().map(|dataset| &mut dataset.place))
+            .chain(self.sites.servers.values_mut().filter_map(|own| Some(&mut own.expected.as_mut()?.1)))
+            .for_each(|place| _ = follow(place));
+        (self.routes.forwards.values_mut().filter_map(|own| own.host.as_mut()))
+            .chain(self.sites.by_name.values_mut().filter_map(|state| receiver_of(&mut state.site.role)))
+            .for_each(follow_id);
+        self.follow_defaults();
+    }
+
+    /// Forwards at the address of a removed host go to the host that has that address now.
+    pub(in crate::decide::compute) fn follow_addresses_of(&mut self, host: HostId, addresses: &[IpAddr]) {
+        for own in self.routes.forwards.values_mut().filter(|own| addresses.contains(&own.outside.address)) {
+            own.host = own.host.map(|_| host);
+        }
+    }
+
+    /// A container is told its outside address, and the host confirms the change.
+    pub(in crate::decide::compute) fn apply_renumbered(&mut self, event: &HostRenumbered) {
+        for (id, own) in self.routes.forwards.iter_mut().filter(|(_, own)| own.host == Some(event.host)) {
+            let Some(change) = event.changed.iter().find(|change| change.old == own.outside.address) else {
+                continue;
+            };
+            own.outside.address = change.new;
+            if let Some(vps) = self.servers.get_mut(id).filter(|vps| vps.is_on) {
+                (vps.generation, vps.is_reconciled, vps.is_outdated) = (vps.generation + 1, false, true);
+            }
+        }
+        self.follow_addresses_of(event.host, &event.addresses);
+        // A hook may have told a router the old address.
+        if event.peer.is_some() {
+            self.run_hooks_again(|_, holder| holder.host == event.host);
+        }
+    }
+}
+
+const fn receiver_of(role: &mut SiteRole) -> Option<&mut HostId> {
+    if let SiteRole::Source(terms) = role { Some(&mut terms.host) } else { None }
+}
+
+impl Rules<'_> {
+    /// Makes data left behind of a volume whose server lives on another host.
+    pub(in crate::decide::compute) fn leave_behind(&self, place: &PoolRef, id: VpsId) -> Decided {
+        self.need_adopted_pool(place)?;
+        let vps = self.compute.vps(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+        if self.compute.knows_volume_at(id, place.host) || self.compute.is_shared(place) {
+            return Ok(Vec::new());
+        }
+        // Such a task makes way by itself.
+        self.refuse_if_busy(vps, Job::has_own_epoch)?;
+        Ok(self.set_aside(place, id, vps.epoch))
+    }
+
+    pub(in crate::decide::compute) fn set_aside(
+        &self,
+        place: &PoolRef,
+        id: VpsId,
+        epoch: Epoch,
+    ) -> Vec<Event> {
+        let left = LeftoverKind::Diverged(epoch, PointId::new(self.unique_bytes(b"left behind")));
+        self.mark_for_removal(None, vec![leftover_in(place, id, left)])
+    }
+}

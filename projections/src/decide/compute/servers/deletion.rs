@@ -1,0 +1,331 @@
+//! The rules for deleting a server, and for undoing that while its data is kept.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{
+    Event, Feature, ForwardSet, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept,
+    PoolRef, Privilege, Problem, ProblemCode, PurgeCause, SnapshotPurpose, Step, Subject, VpsAdded, VpsKept,
+    VpsPurged, VpsRemoved, VpsSpec, VpsUndeleted,
+};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+
+use super::lifecycle::MAX_SERVERS;
+use super::placement::Needs;
+use crate::decide::compute::command::{NewRestore, NicRequest};
+use crate::decide::compute::leftovers::{leftover_in, snapshot};
+use crate::decide::compute::networks::nics::OldAddresses;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::kept::{CustomerStage, KeptServer};
+use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::{Refused, SYSTEM};
+
+/// How long a deleted server or a removed customer can come back.
+pub const KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
+/// The most deleted servers that are kept of a customer, since they count for no quota.
+const MAX_KEPT_OF_CUSTOMER: usize = 64;
+/// How long a deleted server stays in a pool that is nearly full, and is not yet short of room.
+const SHORTEST_STAY: Duration = Duration::from_secs(3_600);
+/// How long a pool gets to free the room of one server, before the next one gives way.
+const ROOM_SHOWS_WITHIN: Duration = Duration::from_secs(60);
+
+impl Job {
+    /// Whether the job is a deletion that can be undone. One that cannot has the default steps.
+    pub fn keeps_deleted(&self) -> bool {
+        self.work == JobKind::Delete && self.planned.is_some()
+    }
+}
+
+impl Compute {
+    /// Whether the log's level lets a deletion be undone.
+    pub fn knows_returns(&self) -> bool {
+        self.has(Feature::Returns)
+    }
+
+    /// Whether a deletion leaves nothing in its server's pool, so that an image can go whole.
+    pub fn empties_image(&self, job: &Job) -> bool {
+        let mut points = job.vps().into_iter().flat_map(|id| self.points_of(id));
+        let is_read = |point: &Point| self.open_jobs().any(|other| other.source_point() == Some(point.id));
+        self.knows_returns()
+            && job.work == JobKind::Delete
+            && job.result_of(Step::Snapshot).is_none()
+            && !points.any(|point| point.place == job.at && (self.is_unseen(point) || is_read(point)))
+    }
+
+    /// Whether kept data may have to be erased, or a customer is on his way back.
+    pub(in crate::decide::compute) fn has_chores_of_kept(&self, now: Timestamp) -> bool {
+        let is_due = |kept: &KeptServer| {
+            kept.until <= now
+                || self.point_of_kept(kept).is_none_or(|point| self.is_nearly_full(&point.place))
+        };
+        MAX_KEPT_OF_CUSTOMER < self.kept.servers.len().max(self.kept.customers.len())
+            || self.kept.servers.values().any(is_due)
+            || self.kept_customers().any(|own| own.stage != CustomerStage::Removed || own.until <= now)
+    }
+
+    /// The removal of a volume for which a deleted server's return has to wait.
+    fn awaited_for(&self, kept: &KeptServer) -> Option<&Leftover> {
+        let host = self.point_of_kept(kept).map(|point| point.place.host);
+        self.leftovers.keys().filter(|own| own.vps == kept.vps.id).find(|own| {
+            own.remains.kept_as() == Some(kept.point)
+                || (Some(own.place.host) == host && !matches!(own.remains, LeftoverKind::Snapshot(_)))
+        })
+    }
+}
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn delete(&self, id: VpsId, is_purged: bool) -> Decided {
+        if let Some(kept) = self.compute.kept_server(id).filter(|_| is_purged) {
+            return self.kept(id).and_then(|_| self.purge(kept, PurgeCause::Asked));
+        }
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        let mut events =
+            self.end_jobs_or_refuse(vps, |job| job.run().is_some() || self.waits_for_ever(job))?;
+        events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Delete)?);
+        if !is_purged && self.compute.knows_returns() {
+            let steps = vec![Step::Stop, Step::Snapshot, Step::Wipe];
+            events.push(JobPlanned { job: self.new_job_id(), steps, cause: None }.into());
+        }
+        Ok(events)
+    }
+
+    /// A deletion goes on without its snapshot if there is no volume, or no room. After any other
+    /// failure its host keeps the volume as data left behind, once it can.
+    pub(in crate::decide::compute) fn after_failed_keeping(
+        &self,
+        job: &Job,
+        problem: &Problem,
+    ) -> Vec<Event> {
+        match matches!(problem.code, ProblemCode::Missing | ProblemCode::NoSpace) {
+            true => vec![JobPlanned { job: job.id, steps: vec![Step::Stop, Step::Wipe], cause: None }.into()],
+            false => self.end(job, JobOutcome::Completed),
+        }
+    }
+
+    /// The end of a deletion. If its host has not answered, it only frees the name and the addresses,
+    /// so the newer data on that host stays.
+    pub(in crate::decide::compute) fn complete_deletion(
+        &self,
+        (job, vps): (&Job, &Vps),
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        let is_abandoned = matches!(job.step(), Some(Step::Stop | Step::Snapshot));
+        #[cfg(bug = "dead_host_wipes")]
+        let is_abandoned = is_abandoned && !log_format::planted::is_on("dead_host_wipes");
+        let last = self.last_point_of(job, vps);
+        let has_own_data = job.keeps_deleted() && (is_abandoned || job.result_of(Step::Snapshot).is_some());
+        let stays = |point: &&Point| match point.keeper {
+            _ if last.as_ref().is_some_and(|last| (last.id, &last.place) == (point.id, &point.place)) => true,
+            SnapshotPurpose::Backup(_) | SnapshotPurpose::FromSite(_) => true,
+            SnapshotPurpose::Labelled(_) if has_own_data => true,
+            SnapshotPurpose::Replica(_)
+            | SnapshotPurpose::Base(_)
+            | SnapshotPurpose::Diverged
+            | SnapshotPurpose::Labelled(_)
+            | SnapshotPurpose::SentToSite(_)
+            | SnapshotPurpose::Deleted => self.compute.is_unseen(point),
+        };
+        leftovers.extend(self.compute.points_of(vps.id).iter().filter(|point| !stays(point)).map(snapshot));
+        leftovers.extend(job.step().map(|_| match is_abandoned {
+            true => leftover_in(&job.at, vps.id, LeftoverKind::Diverged(job.epoch, job.point())),
+            false => leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)),
+        }));
+        let newest = has_own_data.then(|| job.point()).or(last.as_ref().map(|last| last.id));
+        events.extend(last.map(|point| PointKept { point }.into()));
+        let until = self.now.clock.after(KEPT_FOR);
+        events.extend(newest.map(|point| VpsKept { subject: vps.subject(), point, until }.into()));
+        events.push(VpsRemoved { subject: vps.subject() }.into());
+        events.extend(self.pass_schedules_to_successor(vps));
+        events.extend(self.unname_endpoints(vps.profile.addresses().map(|own| own.address)));
+    }
+
+    /// The snapshot that a deletion has taken, or else the server's newest recovery point.
+    fn last_point_of(&self, job: &Job, vps: &Vps) -> Option<Point> {
+        let keeper = job.keeps_deleted().then_some(SnapshotPurpose::Deleted)?;
+        let Some(taken) = job.result_of(Step::Snapshot) else {
+            return self.compute.replicas(vps).next_back().map(|point| Point { keeper, ..point.clone() });
+        };
+        let (place, taken_at) = (job.at.clone(), self.to_clock_time(taken.at));
+        let is_there = self.model.host_is_active(place.host).is_some() || self.compute.is_shared(&place);
+        is_there.then(|| Point {
+            vps: vps.id,
+            id: job.point(),
+            place,
+            keeper,
+            taken_at,
+            profile: vps.profile.clone(),
+        })
+    }
+
+    fn kept(&self, id: VpsId) -> Result<&'a KeptServer, Refused> {
+        let kept =
+            self.compute.kept_server(id).filter(|kept| self.rights.reaches(&kept.vps.profile.partition));
+        let kept = kept.ok_or_else(|| Refused::NotFound("deleted server", id.to_string()))?;
+        self.rights.need(Privilege::VpsEdit).map(|()| kept)
+    }
+
+    /// `is_on`: whether it starts; `None`: if it was switched on.
+    pub(in crate::decide::compute) fn undelete(
+        &self,
+        id: VpsId,
+        name: Option<String>,
+        is_on: Option<bool>,
+    ) -> Decided {
+        let kept = self.kept(id)?;
+        let (point, then) = (self.point_to_return_from(kept)?, &kept.vps.profile);
+        let name = name.unwrap_or_else(|| then.name.clone());
+        if self.compute.named(&name).is_some() {
+            let detail =
+                format!("there is another server {name} now; bring this one back with `--as NEW-NAME`");
+            return Err(Refused::Conflict("already_exists", detail));
+        }
+        let card = (!then.nics.is_empty()).then(NicRequest::default);
+        // The other cluster knows the id, and would take this server for the one that it has.
+        if kept.is_of_two_clusters {
+            let (point, name) = (point.id, Some(name));
+            return self.restore(NewRestore { point, name, card, with_trunks: false, partition: None });
+        }
+        self.check_name_is_free(&name)?;
+        let old = self.compute.with_own_networks(VpsSpec { name, ..then.clone() });
+        let mut profile = match card {
+            Some(card) => self.spec_with_copied_cards(&old, &card, OldAddresses::KeptIfFree)?,
+            None => old,
+        };
+        self.compute.set_apart(&mut profile, id, false);
+        let place = self.place_for_copy_of(point, Needs::with_capacity(&profile))?;
+        self.need_room_for_server()?;
+        self.compute.add_limits_for_quotas(&mut profile);
+        self.add_customers_limits(&mut profile, &place, Some(id));
+        let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
+        let is_on = is_on.unwrap_or(kept.vps.is_on);
+        let mut events = vec![
+            VpsAdded { vps: id, profile, place: place.clone(), is_on }.into(),
+            VpsUndeleted { subject: subject.clone(), epoch: kept.vps.epoch.next() }.into(),
+        ];
+        events.extend(self.start(Some(subject), place, JobKind::Restore { of: id, point: point.id })?);
+        events.extend(self.list_in_schedules_again(id));
+        Ok(events)
+    }
+
+    fn point_to_return_from(&self, kept: &KeptServer) -> Result<&'a Point, Refused> {
+        let (name, point) = (&kept.vps.profile.name, self.compute.point_of_kept(kept));
+        if let Some(customer) = self.compute.removed_owner_of(kept.vps.id) {
+            let name = &customer.name;
+            let detail = format!(
+                "that is a server of the removed customer {name}; run `palisade customer undelete {name}`"
+            );
+            return Err(Refused::Conflict("still_in_use", detail));
+        }
+        if let Some(awaited) = self.compute.awaited_for(kept) {
+            let mut detail = format!(
+                "host {} has yet to finish the deletion of {name}; try again when it has",
+                self.host_name(awaited.place.host)
+            );
+            if let Some(older) = point.filter(|point| point.place.host != awaited.place.host) {
+                detail += &format!(
+                    ", or take older data with `palisade backup restore {:.8}`",
+                    older.id.to_string()
+                );
+            }
+            return Err(Refused::Conflict("vps_busy", detail));
+        }
+        point.ok_or_else(|| Refused::Conflict("no_recovery_point", format!("the data of {name} is gone")))
+    }
+
+    /// The end of an undelete: the server gets the forwards back that are still free.
+    pub(in crate::decide::compute) fn complete_undelete(
+        &self,
+        vps: &Vps,
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        let Some(kept) = self.compute.kept.servers.get(&vps.id) else { return };
+        let is_spent = |point: &&Point| point.keeper == SnapshotPurpose::Deleted || point.id == kept.point;
+        let spent = self.compute.points_of(vps.id).iter().filter(is_spent);
+        leftovers.extend(spent.filter(|point| !self.is_read_by_others(point)).map(snapshot));
+        let Some(own) = kept.forwards.as_ref().filter(|_| self.compute.inside_address(vps).is_some()) else {
+            return;
+        };
+        let (subject, at) = (vps.subject(), own.outside.address);
+        let Ok(host) = self.host_of_outside(vps, at) else { return };
+        let free = own.outside.forwards.iter().filter(|own| self.check_free_ports(vps.id, **own, at).is_ok());
+        let set = |forward: &_| ForwardSet {
+            subject: subject.clone(),
+            at,
+            host,
+            forward: *forward,
+            is_added: true,
+        };
+        events.extend(free.map(|forward| set(forward).into()));
+    }
+
+    fn is_read_by_others(&self, point: &Point) -> bool {
+        self.compute
+            .open_jobs()
+            .any(|job| job.source_point() == Some(point.id) && !self.compute.is_undelete(job))
+    }
+
+    pub(in crate::decide::compute) fn purge(&self, kept: &KeptServer, cause: PurgeCause) -> Decided {
+        let (id, compute) = (kept.vps.id, self.compute);
+        let (gone, rest): (Vec<_>, Vec<_>) =
+            compute.points_of(id).iter().partition(|point| compute.is_kept_for_undelete(point));
+        if gone.iter().any(|point| self.is_used_by_open_job(point)) {
+            return Err(Refused::InUse(kept.vps.profile.name.clone(), "tasks at work"));
+        }
+        // A full Ceph takes no write, not even one that removes a snapshot.
+        let is_stuck = |place: &&PoolRef| {
+            compute.is_shared(place)
+                && compute.pool_broken_since(place).is_some()
+                && compute.awaited_for(kept).is_none()
+                && rest.iter().all(|point| point.place != **place)
+        };
+        let whole = gone.iter().map(|point| &point.place).find(is_stuck);
+        let whole = whole.map(|place| leftover_in(place, id, LeftoverKind::Image(kept.vps.epoch, None)));
+        let leftovers = gone.into_iter().map(snapshot).chain(whole).collect();
+        let purged = VpsPurged { subject: kept.vps.subject(), cause };
+        Ok([vec![purged.into()], self.mark_for_removal(None, leftovers)].concat())
+    }
+
+    /// Erases the next deleted server whose time is over, or whose room is needed.
+    pub(in crate::decide::compute) fn purge_due_server(&self) -> Option<Vec<Event>> {
+        let compute = self.compute;
+        let is_over = |kept: &&KeptServer| {
+            kept.until <= self.now.clock
+                || (compute.point_of_kept(kept).is_none() && compute.awaited_for(kept).is_none())
+        };
+        let expired = compute
+            .kept
+            .servers
+            .values()
+            .filter(is_over)
+            .find_map(|kept| self.purge(kept, PurgeCause::Expired).ok());
+        expired.or_else(|| self.purge(self.next_to_give_way()?, PurgeCause::Room).ok())
+    }
+
+    /// The customer with the most deleted servers loses his oldest one first.
+    fn next_to_give_way(&self) -> Option<&'a KeptServer> {
+        let (compute, mut counts) = (self.compute, BTreeMap::<&str, usize>::new());
+        compute.kept_servers().for_each(|kept| *counts.entry(&kept.vps.profile.partition).or_default() += 1);
+        let count = |kept: &KeptServer| counts.get(kept.vps.profile.partition.as_str()).copied().unwrap_or(0);
+        let is_surplus = |kept: &KeptServer| {
+            let partition = &kept.vps.profile.partition;
+            let is_bounded = partition != SYSTEM && compute.removal_of(partition).is_none();
+            MAX_SERVERS < compute.kept.servers.len() || (is_bounded && MAX_KEPT_OF_CUSTOMER < count(kept))
+        };
+        let due = compute.kept_servers().filter(|kept| is_surplus(kept) || self.is_in_the_way(kept));
+        due.min_by_key(|kept| (std::cmp::Reverse(count(kept)), kept.deleted_at))
+    }
+
+    fn is_in_the_way(&self, kept: &KeptServer) -> bool {
+        let (compute, now) = (self.compute, self.now.log);
+        let Some(place) = compute.point_of_kept(kept).map(|point| &point.place) else { return false };
+        let is_there = |other: &PoolRef| other == place || compute.is_same_shared_pool(other, place);
+        compute.is_nearly_full(place)
+            && (compute.is_short_of_room(place) || SHORTEST_STAY <= now.since(kept.deleted_at))
+            && !compute.is_away(place.host)
+            && !compute.gave_way().any(|last| is_there(&last.place) && now.since(last.at) < ROOM_SHOWS_WITHIN)
+    }
+}

@@ -1,0 +1,367 @@
+//! The deleted servers and the removed customers that can still come back.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use log_format::event::{
+    CallRecordsSet, FailoverPolicy, JobKind, KeptUser, NetworkPolicy, NetworkServices, PartitionDescribed,
+    PartitionKept, PartitionUndeleted, Point, PoolRef, PurgeCause, Resource, Role, Schedule, Selection,
+    SnapshotPurpose, Subject, VpsKept, VpsNetwork, VpsPurged, VpsUndeleted,
+};
+use log_format::ids::{Epoch, PointId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::job::Job;
+use super::networks::Forwards;
+use super::partition_lists::PartitionLists;
+use super::terms::{Imposed, Limits};
+use super::{Compute, Vps};
+use crate::decide::SYSTEM;
+use crate::decide::compute::command::NewRouting;
+
+/// The most servers of which the state remembers that their data has given way.
+const MAX_GAVE_WAY: usize = 32;
+
+/// A deleted server whose data is kept.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct KeptServer {
+    /// The server at its deletion.
+    pub vps: Vps,
+    /// When it was deleted.
+    pub deleted_at: Timestamp,
+    /// When its data is erased at the latest.
+    pub until: Timestamp,
+    /// The snapshot with its newest data. A host that was away has yet to take it.
+    pub(in crate::decide::compute) point: PointId,
+    /// Whether a site may still run it, or it was a source's.
+    pub(in crate::decide::compute) is_of_two_clusters: bool,
+    pub(in crate::decide::compute) forwards: Option<Forwards>,
+    imposed: Option<Imposed>,
+}
+
+/// How far the removal of a customer has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CustomerStage {
+    /// His partition is being emptied.
+    Removing,
+    /// His partition is gone, and the provider has his data.
+    Removed,
+    /// He has a partition again, and gets back what he had.
+    Returning,
+    /// His data is being erased.
+    Purging,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct KeptNetwork {
+    pub(in crate::decide::compute) network: VpsNetwork,
+    pub(in crate::decide::compute) services: NetworkServices,
+    pub(in crate::decide::compute) policy: NetworkPolicy,
+    pub(in crate::decide::compute) routing: NewRouting,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct KeptJob {
+    pub(in crate::decide::compute) schedule: Schedule,
+    pub(in crate::decide::compute) failover: FailoverPolicy,
+    pub(in crate::decide::compute) follows_defaults: bool,
+}
+
+/// What comes back with a customer at once.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct Settings {
+    quotas: Option<BTreeMap<Resource, u64>>,
+    limits: Option<Limits>,
+    description: Option<PartitionDescribed>,
+    call_records: Option<CallRecordsSet>,
+    lists: PartitionLists,
+    /// The networks that were offered to him, and those that his servers could reach.
+    offered: Vec<String>,
+    open: Vec<String>,
+}
+
+/// A removed customer whose data is kept.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct KeptCustomer {
+    /// The name that he had.
+    pub name: String,
+    /// When his removal began. It tells him from others of that name.
+    pub removed_at: Timestamp,
+    /// When his data is erased at the latest.
+    pub until: Timestamp,
+    /// How far his removal has come.
+    pub stage: CustomerStage,
+    /// The servers that he had at his removal and that have yet to come back, and whether each ran.
+    pub servers: BTreeMap<VpsId, bool>,
+    /// His partition while he returns.
+    pub(in crate::decide::compute) partition: String,
+    /// All servers of which he has data, also those that he had deleted before.
+    pub(in crate::decide::compute) owned: BTreeSet<VpsId>,
+    pub(in crate::decide::compute) networks: Vec<KeptNetwork>,
+    pub(in crate::decide::compute) jobs: Vec<KeptJob>,
+    pub(in crate::decide::compute) roles: Vec<Role>,
+    pub(in crate::decide::compute) users: Vec<KeptUser>,
+    settings: Settings,
+}
+
+/// A deleted server whose data was erased early, since room was short.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct GaveWay {
+    /// The server.
+    pub subject: Subject,
+    /// Its pool.
+    pub place: PoolRef,
+    /// When its data was given up.
+    pub at: Timestamp,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct Kept {
+    pub(in crate::decide::compute) servers: BTreeMap<VpsId, KeptServer>,
+    /// The oldest first.
+    pub(in crate::decide::compute) customers: Vec<KeptCustomer>,
+    pub(in crate::decide::compute) gave_way: VecDeque<GaveWay>,
+    /// When an upgrade made the cluster keep what is deleted, until a person has taken note.
+    pub(in crate::decide::compute) begun_at: Option<Timestamp>,
+}
+
+impl Compute {
+    /// The deleted servers that can be undeleted.
+    pub fn kept_servers(&self) -> impl Iterator<Item = &KeptServer> {
+        self.kept.servers.values().filter(|own| self.vps(own.vps.id).is_none())
+    }
+
+    /// One of them.
+    pub fn kept_server(&self, id: VpsId) -> Option<&KeptServer> {
+        self.kept.servers.get(&id).filter(|_| self.vps(id).is_none())
+    }
+
+    /// Whether a deleted server would come back under its id, since no site is known to run it.
+    pub fn returns_as_itself(&self, id: VpsId) -> bool {
+        self.kept_server(id).is_some_and(|kept| !kept.is_of_two_clusters)
+    }
+
+    /// The snapshot from which a deleted server would come back.
+    pub fn point_of_kept(&self, kept: &KeptServer) -> Option<&Point> {
+        let all = || self.points_of(kept.vps.id).iter();
+        let spare = || all().rfind(|point| point.keeper == SnapshotPurpose::Deleted);
+        all().find(|point| point.id == kept.point).or_else(spare)
+    }
+
+    /// The removed customers whose data is kept, the oldest first.
+    pub fn kept_customers(&self) -> impl DoubleEndedIterator<Item = &KeptCustomer> {
+        self.kept.customers.iter()
+    }
+
+    /// The removed customer whose data that of a server is.
+    pub fn removed_owner_of(&self, id: VpsId) -> Option<&KeptCustomer> {
+        self.kept_customers().find(|own| own.stage != CustomerStage::Returning && own.owned.contains(&id))
+    }
+
+    /// The deleted servers whose data has given way lately, the oldest first.
+    pub fn gave_way(&self) -> impl DoubleEndedIterator<Item = &GaveWay> {
+        self.kept.gave_way.iter()
+    }
+
+    /// When an upgrade made the cluster keep what is deleted, unless a person has taken note of it.
+    pub const fn keeps_deleted_since(&self) -> Option<Timestamp> {
+        self.kept.begun_at
+    }
+
+    /// Whether a snapshot is there only so that a deletion can be undone.
+    pub fn is_kept_for_undelete(&self, point: &Point) -> bool {
+        point.keeper == SnapshotPurpose::Deleted
+            || (matches!(point.keeper, SnapshotPurpose::Labelled(_))
+                && !self.is_unseen(point)
+                && self.kept_server(point.vps).is_some())
+    }
+
+    pub(in crate::decide::compute) fn removal_of(&self, partition: &str) -> Option<&KeptCustomer> {
+        self.kept_customers().find(|own| own.stage == CustomerStage::Removing && own.name == partition)
+    }
+
+    pub(super) fn apply_vps_kept(&mut self, VpsKept { subject, point, until }: &VpsKept, at: Timestamp) {
+        let (id, Some(vps)) = (subject.id, self.vps(subject.id).cloned()) else { return };
+        let kept = KeptServer {
+            vps,
+            deleted_at: at,
+            until: *until,
+            point: *point,
+            is_of_two_clusters: self.taken_over_by(id).is_some() || self.source_server(id).is_some(),
+            forwards: self.forwards_of(id).cloned(),
+            imposed: self.terms.of_servers.get(&id).cloned(),
+        };
+        self.kept.servers.insert(id, kept);
+    }
+
+    pub(super) fn apply_vps_undeleted(&mut self, VpsUndeleted { subject, epoch }: &VpsUndeleted) {
+        let id = subject.id;
+        self.kept.customers.iter_mut().for_each(|own| _ = own.servers.remove(&id));
+        let Some((kept, vps)) = self.kept.servers.get_mut(&id).zip(self.servers.get_mut(&id)) else { return };
+        // An attempt that fails has used its epoch up.
+        (kept.vps.epoch, vps.epoch, vps.created_at) = (*epoch, *epoch, kept.vps.created_at);
+        (vps.history.original, vps.history.restored_from) =
+            (kept.vps.history.original, kept.vps.history.restored_from);
+        self.terms.of_servers.extend(kept.imposed.clone().map(|imposed| (id, imposed)));
+    }
+
+    /// Whether a job brings a deleted server back under its id. A site's takeover looks the same.
+    pub(in crate::decide::compute) fn is_undelete(&self, job: &Job) -> bool {
+        matches!(job.work, JobKind::Restore { of, .. }
+            if job.vps() == Some(of) && self.kept.servers.get(&of).is_some_and(|kept| !kept.is_of_two_clusters))
+    }
+
+    /// A server that is back is not kept any more.
+    pub(super) fn note_undeleted(&mut self, job: &Job) {
+        if let Some(id) = job.vps().filter(|_| self.is_undelete(job)) {
+            self.kept.servers.remove(&id);
+        }
+    }
+
+    pub(super) fn apply_vps_purged(&mut self, VpsPurged { subject, cause }: &VpsPurged, at: Timestamp) {
+        let Some(kept) = self.kept.servers.get(&subject.id) else { return };
+        let place = self.point_of_kept(kept).map_or(&kept.vps.place, |point| &point.place).clone();
+        self.kept.servers.remove(&subject.id);
+        if *cause == PurgeCause::Room {
+            self.kept.gave_way.push_back(GaveWay { subject: subject.clone(), place, at });
+            self.kept.gave_way.drain(..self.kept.gave_way.len().saturating_sub(MAX_GAVE_WAY));
+        }
+    }
+
+    /// The epoch of a deleted server's last volume; the highest one if it cannot come back.
+    pub(in crate::decide::compute) fn epoch_of_deleted(&self, id: VpsId) -> Epoch {
+        self.kept_server(id).map_or(Epoch::new(u64::MAX), |kept| kept.vps.epoch)
+    }
+
+    pub(super) fn apply_partition_kept(&mut self, event: &PartitionKept, at: Timestamp) {
+        let name = &event.partition;
+        let network = |network: &VpsNetwork| {
+            let routing = self.routing_of(network);
+            KeptNetwork {
+                network: network.clone(),
+                services: self.services_of(network),
+                policy: self.policy_of(network),
+                routing: NewRouting { is_routed: routing.is_routed, on_move: routing.on_move },
+            }
+        };
+        let jobs = self.plans().filter(|plan| plan.schedule.selection == Selection::Partition(name.clone()));
+        let offered = self.offers.iter().filter(|(_, to)| to.contains(&Some(name.clone())));
+        let open = self.policies.iter().filter(|(_, policy)| policy.open_to.contains(name));
+        let own = self.servers().filter(|vps| vps.profile.partition == *name);
+        let kept = KeptCustomer {
+            name: name.clone(),
+            removed_at: at,
+            until: event.until,
+            stage: CustomerStage::Removing,
+            servers: own.map(|vps| (vps.id, vps.is_on)).collect(),
+            partition: name.clone(),
+            owned: BTreeSet::new(),
+            networks: self.networks().filter(|own| own.partition == *name).map(network).collect(),
+            jobs: Vec::from_iter(jobs.map(|plan| KeptJob {
+                schedule: plan.schedule.clone(),
+                failover: plan.failover,
+                follows_defaults: plan.follows_defaults,
+            })),
+            roles: Vec::new(),
+            users: event.users.clone(),
+            settings: Settings {
+                quotas: self.quotas.get(name).cloned(),
+                limits: self.terms.of_partitions.get(name).cloned(),
+                description: self.descriptions.get(name).cloned(),
+                call_records: self.call_records.get(&Some(name.clone())).cloned(),
+                lists: self.lists.by_partition.get(name).cloned().unwrap_or_default(),
+                offered: offered.map(|(network, _)| network.clone()).collect(),
+                open: open.map(|(network, _)| network.clone()).collect(),
+            },
+        };
+        self.kept.customers.push(kept);
+    }
+
+    pub(in crate::decide::compute) fn keep_role(&mut self, role: &Role) {
+        let is_his =
+            |own: &&mut KeptCustomer| own.stage == CustomerStage::Removing && own.name == role.partition;
+        self.kept.customers.iter_mut().filter(is_his).for_each(|own| own.roles.push(role.clone()));
+    }
+
+    /// The removal of a partition is over, is called off, or overtakes its return.
+    pub(in crate::decide::compute) fn drop_removal(&mut self, partition: &str) {
+        self.kept.customers.retain(|own| {
+            own.partition != partition || matches!(own.stage, CustomerStage::Removed | CustomerStage::Purging)
+        });
+    }
+
+    /// Gives the provider what is left of a partition that goes, so that no later customer of that
+    /// name sees it.
+    pub(in crate::decide::compute) fn set_data_aside(&mut self, partition: &str) {
+        let copies = self.points().map(|point| (point.vps, &point.profile));
+        let kept = self.kept_servers().map(|kept| (kept.vps.id, &kept.vps.profile));
+        let abandoned = self.abandoned.values().map(|(id, spec)| (*id, spec));
+        let all = copies.chain(kept).chain(abandoned);
+        let owned = BTreeSet::from_iter(all.filter(|(_, spec)| spec.partition == partition).map(|own| own.0));
+        let is_his = |own: &&mut KeptCustomer| own.stage == CustomerStage::Removing && own.name == partition;
+        if let Some(customer) = self.kept.customers.iter_mut().find(is_his) {
+            (customer.stage, customer.owned) = (CustomerStage::Removed, owned.clone());
+            self.give_data(&owned, SYSTEM);
+        }
+        self.drop_removal(partition);
+    }
+
+    fn give_data(&mut self, servers: &BTreeSet<VpsId>, partition: &str) {
+        let is_his = |id: &VpsId| servers.contains(id) && !self.servers.contains_key(id);
+        let copies = self.points.iter_mut().filter(|(id, _)| is_his(id)).flat_map(|(_, all)| all);
+        let kept = self.kept.servers.iter_mut().filter(|(id, _)| is_his(id));
+        let abandoned = self.abandoned.values_mut().filter(|(id, _)| is_his(id));
+        (copies.map(|point| &mut point.profile))
+            .chain(kept.map(|(_, kept)| &mut kept.vps.profile))
+            .chain(abandoned.map(|(_, spec)| spec))
+            .for_each(|spec| partition.clone_into(&mut spec.partition));
+    }
+
+    pub(super) fn apply_partition_undeleted(&mut self, event: &PartitionUndeleted) {
+        let name = &event.partition;
+        if event.is_complete {
+            return self.drop_removal(name);
+        }
+        let mut all = self.kept.customers.iter_mut();
+        let Some(customer) = all.find(|own| own.removed_at == event.removed_at) else { return };
+        (customer.stage, customer.partition) = (CustomerStage::Returning, name.clone());
+        let (owned, settings) = (customer.owned.clone(), std::mem::take(&mut customer.settings));
+        let Settings { quotas, limits, description, call_records, lists, offered, open } = settings;
+        self.give_data(&owned, name);
+        self.quotas.extend(quotas.map(|own| (name.clone(), own)));
+        self.terms.of_partitions.extend(limits.map(|own| (name.clone(), own)));
+        let description = description.map(|own| PartitionDescribed { partition: name.clone(), ..own });
+        self.descriptions.extend(description.map(|own| (name.clone(), own)));
+        let call_records = call_records.map(|own| CallRecordsSet { partition: Some(name.clone()), ..own });
+        self.call_records.extend(call_records.map(|own| (Some(name.clone()), own)));
+        self.lists.give_back(name, lists);
+        // Another customer's network may have got one of these names.
+        let is_providers = |key: &String| self.networks.get(key).is_some_and(|own| own.partition == SYSTEM);
+        for key in offered.into_iter().filter(is_providers) {
+            self.offers.entry(key).and_modify(|to| _ = to.insert(Some(name.clone())));
+        }
+        for key in open.into_iter().filter(is_providers) {
+            self.policies.entry(key).and_modify(|policy| policy.open_to.push(name.clone()));
+        }
+    }
+
+    pub(super) fn apply_partition_purged(&mut self, removed_at: Timestamp) {
+        self.kept
+            .customers
+            .retain(|own| own.removed_at != removed_at || own.stage != CustomerStage::Removing);
+        for customer in self.kept.customers.iter_mut().filter(|own| own.removed_at == removed_at) {
+            let owned = std::mem::take(&mut customer.owned);
+            self.abandoned.retain(|_, (id, _)| !owned.contains(id) || self.servers.contains_key(id));
+            self.kept.servers.retain(|id, _| !owned.contains(id) || self.servers.contains_key(id));
+            (customer.stage, customer.owned) = (CustomerStage::Purging, owned);
+        }
+        self.forget_purged_customers();
+    }
+
+    pub(in crate::decide::compute) fn forget_purged_customers(&mut self) {
+        let has_data = |id: &VpsId| self.points.contains_key(id) && !self.servers.contains_key(id);
+        self.kept
+            .customers
+            .retain(|own| own.stage != CustomerStage::Purging || own.owned.iter().any(has_data));
+    }
+}

@@ -1,0 +1,139 @@
+//! Deleted servers, removed customers and reinstalled hosts come back, and hosts change addresses.
+
+use std::net::{IpAddr, SocketAddr};
+
+use engine_protocol::VOLUME_IN_THE_WAY;
+
+use super::*;
+
+const DAY: u64 = 86_400;
+
+impl Cluster {
+    pub(super) fn delete_pbx(&mut self) {
+        self.complete(ComputeCommand::Delete(self.pbx));
+    }
+
+    /// Joins with the name and the address of the first host.
+    pub(super) fn join_as_the_first(&mut self) -> Result<HostId, Rejection> {
+        let (token, role) = (JoinTokenId::new([7; 16]), HostRole::VoterCapable);
+        drop(self.world.submit(CommandBody::IssueJoinToken {
+            token,
+            verifier: [1; 32],
+            role,
+            seconds: None,
+        }));
+        let (name, peer) = (Text::new(b"host1"), SocketAddr::from(([10, 1, 0, 101], 7100)));
+        let join = CommandBody::JoinHost { token, name, addresses: vec![peer.ip()], peer, is_witness: false };
+        self.world.submit(join).map(|_| HostId::new(4))
+    }
+
+    fn ask_about_acme(&mut self, command: PartitionCommand) {
+        self.grant(ComputeCommand::Partition("acme".to_owned(), command));
+        while let Some(job) = self.start_due().first() {
+            self.work_on(job.id, None);
+        }
+    }
+
+    fn deleted(&self) -> Vec<&str> {
+        self.state().kept_servers().map(|kept| kept.vps.profile.name.as_str()).collect()
+    }
+}
+
+#[test]
+fn a_deleted_server_frees_its_name_and_comes_back_under_its_id() {
+    let mut cluster = Cluster::new();
+    let (pbx, card) = (cluster.pbx, cluster.nic("pbx"));
+    cluster.delete_pbx();
+    let successor = cluster.create(new("pbx"));
+    cluster.refuse(ComputeCommand::Undelete(pbx, None), "already_exists", "--as NEW-NAME");
+    cluster.complete(ComputeCommand::Purge(successor));
+    assert_eq!(cluster.deleted(), ["pbx"]);
+
+    cluster.complete(ComputeCommand::Undelete(pbx, None));
+    cluster.clean(ONE);
+    assert_eq!((cluster.vps("pbx").id, cluster.nic("pbx")), (pbx, card));
+    assert_eq!((cluster.deleted().len(), cluster.state().points().count()), (0, 0));
+}
+
+#[test]
+fn kept_data_goes_after_seven_days_or_when_room_is_short() {
+    for (seconds, free_gib, stays) in [(7 * DAY - 9, 50, true), (7 * DAY, 50, false), (0, 5, false)] {
+        let mut cluster = Cluster::new();
+        cluster.delete_pbx();
+        cluster.world.pass(seconds);
+        cluster.measure(ONE, 8, free_gib);
+        cluster.start_due();
+        cluster.clean(ONE);
+        assert_eq!([cluster.deleted().len(), cluster.state().points().count()], [usize::from(stays); 2]);
+    }
+}
+
+#[test]
+fn a_pool_without_room_for_the_snapshot_lets_its_server_go() {
+    let mut cluster = Cluster::new();
+    cluster.grant(ComputeCommand::Delete(cluster.pbx));
+    cluster.work_until(Some(Step::Snapshot));
+    cluster.answer(Err(Problem::new(ProblemCode::NoSpace, "full")));
+    assert_eq!(cluster.job().step(), Some(Step::Wipe));
+    cluster.work_until(None);
+    assert_eq!((cluster.state().servers().count(), cluster.deleted().len()), (0, 0));
+}
+
+#[test]
+fn a_removed_customer_comes_back_and_a_later_one_of_his_name_gets_nothing() {
+    let mut cluster = Cluster::new();
+    cluster.add_partition("acme");
+    let server = cluster.create(new_in("acme", "a"));
+    cluster.ask_about_acme(PartitionCommand::Remove);
+    let removed_at = cluster.state().kept_customers().next().unwrap().removed_at;
+
+    cluster.add_partition("acme");
+    cluster.act_as("partition-admin", &["acme"]);
+    cluster.refuse(ComputeCommand::Undelete(server, None), "not_found", "deleted server");
+    cluster.credential = None;
+    let undelete = |name: Option<&str>| PartitionCommand::Undelete(removed_at, name.map(str::to_owned));
+    cluster.refuse(ComputeCommand::Partition("acme".to_owned(), undelete(None)), "already_exists", "--as");
+    cluster.ask_about_acme(undelete(Some("former")));
+    let back = cluster.vps("a");
+    assert_eq!((back.id, back.profile.partition.as_str(), back.is_on), (server, "former", true));
+    assert_eq!(cluster.state().kept_customers().count(), 0);
+}
+
+#[test]
+fn a_machine_takes_the_place_only_of_a_silent_host() {
+    let mut cluster = Cluster::new();
+    assert_eq!(cluster.join_as_the_first().unwrap_err().code(), "name_taken");
+    cluster.lose(ONE);
+    let again = cluster.join_as_the_first().unwrap();
+    assert_eq!((cluster.vps("pbx").place.host, cluster.state().awaited_pools(again).len()), (again, 1));
+    assert_eq!(cluster.world.model.host_state(ONE), Some(HostState::Removed));
+}
+
+#[test]
+fn an_old_volume_on_the_target_is_left_behind_and_fails_no_takeover() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    cluster.grant(cluster.takeover(false));
+    cluster.answer(Err(Problem::new(ProblemCode::Invalid, VOLUME_IN_THE_WAY)));
+    cluster.clean(TWO);
+    cluster.work_until(None);
+    assert_eq!(cluster.vps("pbx").place.host, TWO);
+    assert!(
+        cluster.state().points().any(|own| own.place.host == TWO && own.keeper == SnapshotPurpose::Diverged)
+    );
+}
+
+#[test]
+fn a_host_reports_only_its_own_addresses_and_none_that_is_taken() {
+    let mut cluster = Cluster::new();
+    let (new, taken) = (IpAddr::from([192, 0, 2, 7]), IpAddr::from([10, 1, 0, 102]));
+    let addresses = vec![new, taken, cluster.nic("pbx").addresses[0].address];
+    let report =
+        CommandBody::ReportAddresses(HostRenumbered { host: ONE, addresses, peer: None, changed: vec![] });
+    let mut from = |host| {
+        let command = cluster.world.command(host, 0, report.clone());
+        cluster.world.carry_out(command).map(|events| events.len()).ok()
+    };
+    assert_eq!([from(2), from(1), from(1)], [None, Some(1), Some(0)]);
+    assert_eq!(cluster.world.views.hosts.get(ONE).unwrap().addresses, [new]);
+}

@@ -1,0 +1,174 @@
+//! The steps in which something comes back: a reinstalled host, a deleted server, a removed customer.
+
+use std::net::{IpAddr, SocketAddr};
+
+use log_format::event::{Forward, HostRenumbered, HostRole, PoolChange, PoolRef, PortRange, Protocol};
+use log_format::ids::{HostId, JoinTokenId};
+use projections::decide::{CommandBody, ComputeCommand, CustomerStage, PartitionCommand, RoutingCommand};
+
+use super::cluster::Power;
+use super::steps::Choice;
+use super::world::{Side, World};
+use crate::servers::engine::{POOL, SHARED};
+
+/// The most hosts that the source ever has, with the former selves of reinstalled ones.
+const MOST_MACHINES: usize = 8;
+const PORT: u16 = 7_100;
+
+impl World {
+    /// A host loses its system disk, and joins again with its pool. Now and then a person removes it
+    /// first, so that the cluster takes it for a stranger.
+    pub(super) fn reinstall(&mut self, choice: &mut Choice) -> Option<()> {
+        let former =
+            self.busy_host(choice).filter(|host| self.source.is(*host, |own| own.power != Power::Gone))?;
+        (3 <= self.source.members().len() && self.source.machines.len() < MOST_MACHINES).then_some(())?;
+        // What a person has started there alone, only an adoption by hand brings into the cluster.
+        self.source.site.engines.get(&former).filter(|engine| engine.borrowed.is_empty())?;
+        self.set_power(Side::Source, former, Power::Off);
+        self.come_to_rest();
+        let has_ceph = self.source.state().is_shared(&PoolRef { host: former, pool: SHARED.to_owned() });
+        let is_stranger = choice.chance(300) && !has_ceph && self.remove_named_host(former).is_some();
+        let host = self.join_as(former, choice)?;
+        self.source.reinstall(former, host);
+        self.fault_at = self.now;
+        (0..choice.prng.below(40)).for_each(|_| self.pass());
+        self.adopt(host, is_stranger, choice);
+        Some(())
+    }
+
+    fn join_as(&mut self, former: HostId, choice: &mut Choice) -> Option<HostId> {
+        let row = self.source.views.hosts.get(former)?.clone();
+        let (token, role) = (JoinTokenId::new(choice.prng.bytes()), HostRole::VoterCapable);
+        self.source
+            .ask(CommandBody::IssueJoinToken { token, verifier: [1; 32], role, seconds: None })
+            .ok()?;
+        let (name, peer) = (row.name, SocketAddr::new(*row.addresses.first()?, PORT));
+        let join = CommandBody::JoinHost { token, name, addresses: row.addresses, peer, is_witness: false };
+        let host = HostId::new(self.source.machines.len() as u64 + 1);
+        self.submit(Side::Source, &format!("h{former} is reinstalled, and joins as h{host}"), join).ok()?;
+        Some(host)
+    }
+
+    /// A stranger's pool may be mounted without `storage adopt`, which would tell of its volumes.
+    fn adopt(&mut self, host: HostId, is_stranger: bool, choice: &mut Choice) -> Option<()> {
+        let known = Vec::from_iter(self.source.state().servers().map(|vps| vps.id));
+        let engine = self.source.engine(host)?;
+        engine.is_unmounted = false;
+        if is_stranger {
+            engine.disk.snapshots.clear();
+            engine.disk.volumes.retain(|(id, _), _| known.contains(id));
+        }
+        let volumes = Vec::from_iter(engine.disk.volumes.keys().cloned());
+        self.note_fault(&format!("h{host} has its pool again"));
+        (0..8).for_each(|_| self.pass());
+        for (id, pool) in volumes.into_iter().filter(|_| !is_stranger || choice.chance(400)) {
+            if self.vps((Side::Source, id)).is_some_and(|vps| vps.place.host != host) {
+                let line = format!("storage adopt finds a volume of {}", self.name((Side::Source, id)));
+                drop(self.ask(Side::Source, &line, ComputeCommand::LeaveBehind(PoolRef { host, pool }, id)));
+            }
+        }
+        Some(())
+    }
+
+    /// A host gets another address, perhaps one that a server has forwards at.
+    pub(super) fn renumber(&mut self, choice: &mut Choice) -> Option<()> {
+        let host = choice.host(self, |_| true).filter(|host| self.source.follows(*host))?;
+        let old = *self.source.views.hosts.get(host)?.addresses.first()?;
+        let may_forward = |vps: &_| self.source.state().inside_address(vps).is_some();
+        if let Some(vps) = choice.server(self, Side::Source, may_forward).filter(may_forward) {
+            let forward =
+                Forward { protocol: Protocol::Udp, ports: PortRange::single(5_080), to_port: 5_060 };
+            let (line, add) = (
+                format!("vps forward add {} --at {old}", vps.profile.name),
+                RoutingCommand::AddForward(vps.id, forward, Some(old)),
+            );
+            drop(self.ask(Side::Source, &line, ComputeCommand::Routing(add)));
+        }
+        let [network, own] = choice.prng.bytes::<2>();
+        let new = IpAddr::from([172, 16, network, own]);
+        let (addresses, peer) = (vec![new], Some(SocketAddr::new(new, PORT)));
+        self.note(&format!("h{host} is renumbered to {new}"));
+        let report = HostRenumbered { host, addresses, peer, changed: Vec::new() };
+        self.source.ask_from(host, CommandBody::ReportAddresses(report)).ok()
+    }
+
+    pub(super) fn tend_disks(&mut self, choice: &mut Choice) -> Option<()> {
+        let place = PoolRef { host: choice.host(self, |_| true)?, pool: POOL.to_owned() };
+        let replace = PoolChange::Replace { old: "missing".to_owned(), new: "/dev/sdc".to_owned() };
+        let (verb, change) =
+            if choice.chance(500) { ("scrub", PoolChange::Scrub) } else { ("replace", replace) };
+        self.ask(
+            Side::Source,
+            &format!("storage {verb} --host h{}", place.host),
+            ComputeCommand::ChangePool(place, change),
+        )
+        .ok()
+    }
+
+    /// Without a deleted server, a person deletes the wrong one first.
+    pub(super) fn undelete(&mut self, choice: &mut Choice) -> Option<()> {
+        if self.source.state().kept_servers().next().is_none() {
+            let vps = choice.server(self, Side::Source, |_| true)?;
+            self.delete_server((Side::Source, vps.id)).ok()?;
+            (0..8 + choice.prng.below(40)).for_each(|_| self.pass());
+        }
+        let kept = choice.among(self.source.state().kept_servers(), |kept| kept.vps.profile.name.clone())?;
+        let (id, then) = (kept.vps.id, kept.vps.profile.clone());
+        let is_taken = self.source.state().named(&then.name).is_some();
+        let new = self.free_name(Side::Source, choice).filter(|_| is_taken || choice.chance(200));
+        let name = new.clone().unwrap_or_else(|| then.name.clone());
+        let point = self
+            .source
+            .state()
+            .kept_server(id)
+            .and_then(|kept| self.source.state().point_of_kept(kept))
+            .cloned();
+        self.ask(
+            Side::Source,
+            &format!("vps undelete {} --as {name}", then.name),
+            ComputeCommand::Undelete(id, new),
+        )
+        .ok()?;
+        // A server that two clusters know comes back as a copy.
+        let back = self.source.state().named(&name)?.id;
+        if back != id {
+            self.wish((Side::Source, back), super::rules::Wish::On);
+            self.note_copy((Side::Source, back), (Side::Source, id), &then, false);
+            point.inspect(|point| self.give_up_left_behind(Side::Source, point));
+        }
+        Some(())
+    }
+
+    pub(super) fn purge(&mut self, choice: &mut Choice) -> Option<()> {
+        let kept = choice.among(self.source.state().kept_servers(), |kept| kept.vps.profile.name.clone());
+        let vps =
+            kept.map(|kept| kept.vps.clone()).or_else(|| choice.server(self, Side::Source, |_| true))?;
+        let (server, line) = ((Side::Source, vps.id), format!("vps delete {} --purge", vps.profile.name));
+        self.ask(Side::Source, &line, ComputeCommand::Purge(vps.id)).ok()?;
+        // The site has heard of an earlier deletion already.
+        if self.is_deleted(server) {
+            self.give_up_with_server(server, false);
+        } else {
+            self.note_deletion(server);
+        }
+        Some(())
+    }
+
+    /// Without a removed customer, a person removes one first.
+    pub(super) fn undo_removal(&mut self, choice: &mut Choice) -> Option<()> {
+        if self.source.state().kept_customers().next().is_none() {
+            self.remove_customer(choice)?;
+            self.come_to_rest();
+        }
+        let mut removed =
+            self.source.state().kept_customers().filter(|own| own.stage == CustomerStage::Removed);
+        let (name, removed_at) = removed.next_back().map(|own| (own.name.clone(), own.removed_at))?;
+        drop(removed);
+        if choice.chance(200) {
+            return self.ask_about_customer(&name, "purge", PartitionCommand::Purge(Some(removed_at)));
+        }
+        self.ask_about_customer(&name, "undelete", PartitionCommand::Undelete(removed_at, None))?;
+        self.note_suspension(&name, false);
+        Some(())
+    }
+}

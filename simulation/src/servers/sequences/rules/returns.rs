@@ -1,0 +1,88 @@
+//! What comes back is whole: an undeleted server has its last write, a forward lies at an address of
+//! its host, and a failover that the cluster has promised succeeds.
+
+use log_format::event::{JobKind, JobOutcome, Step};
+use log_format::ids::VpsId;
+use projections::decide::Job;
+
+use super::Wish;
+use crate::servers::sequences::link::other_id;
+use crate::servers::sequences::world::{AFTERMATH, Side, World};
+use crate::servers::sequences::{Check, Excuse};
+
+impl World {
+    pub(super) fn note_undeletion(&mut self, id: VpsId) {
+        let server = (Side::Source, id);
+        self.judge.deleted.remove(&server);
+        self.judge.given_up.remove(&server);
+        if !self.is_suspended(server) {
+            self.judge.barred.remove(&other_id(id));
+        }
+        self.judge.wishes.remove(&(Side::Site, other_id(id)));
+        // The end of a suspension starts it if it ran before that.
+        let wish = match self.vps(server).is_some_and(|vps| vps.is_on) {
+            true => Wish::On,
+            false if self.is_suspended(server) => Wish::Unknown,
+            false => Wish::Off,
+        };
+        self.wish(server, wish);
+    }
+
+    /// The end of a job at the source.
+    pub(super) fn check_return(&mut self, job: &Job, id: VpsId, outcome: &JobOutcome) {
+        let server = (Side::Source, id);
+        if job.work == JobKind::Delete && job.result_of(Step::Snapshot).is_none() {
+            self.judge.at_deletion.remove(&id);
+        }
+        if job.is_failover() && matches!(outcome, JobOutcome::Failed(_)) {
+            self.check_promise(job, id);
+        }
+        let JobKind::Restore { of, point } = job.work else { return };
+        if of == id && *outcome != JobOutcome::Completed {
+            self.note_deletion(server);
+        } else if of == id {
+            let (held, had) = (self.volume(server, job.at.host), self.judge.at_deletion.remove(&id));
+            if held.zip(had).is_some_and(|(held, had)| had != 0 && !self.judge.writes.has(held, had)) {
+                self.find(
+                    Check::WriteLost,
+                    format!("{} is undeleted from {point} without its last write", self.name(server)),
+                );
+            }
+        }
+    }
+
+    /// Only a fault that the cluster could not know of when it began a failover may make it fail.
+    fn check_promise(&mut self, job: &Job, id: VpsId) {
+        // With two votes, readiness promises nothing for a host's death.
+        let is_promised = 3 <= self.source.members().len() || self.source.follows(job.at.host);
+        let Some(to) = job.work.target().filter(|_| is_promised) else { return };
+        let lasted = self.source.clock().since(job.started_at);
+        let is_troubled = |at: &_| self.now < *at + lasted + AFTERMATH;
+        let has_fault = !self.source.is(to.host, |own| own.faults.is_empty())
+            || !self.source.site.phones.flaws.is_empty()
+            || self.now < self.fault_at + lasted;
+        let excuses = [
+            (self.judge.troubled_at.get(&to.host).is_some_and(is_troubled), Excuse::HostAway),
+            (has_fault, Excuse::NoForecast),
+        ];
+        let detail = format!("the failover of {} to h{} fails", self.name((Side::Source, id)), to.host);
+        self.find_unless(Check::PromiseBroken, &excuses, detail);
+    }
+
+    pub(super) fn check_forwards(&mut self) {
+        let hosts = &self.source.views.hosts;
+        let astray = self.source.state().forwards().find_map(|(vps, own)| {
+            let (host, address) = (own.host?, own.outside.address);
+            let owner = self
+                .source
+                .members()
+                .into_iter()
+                .find(|host| hosts.get(*host).is_some_and(|row| row.addresses.contains(&address)));
+            let is_wrong = owner.map_or(self.source.is_member(host), |owner| owner != host);
+            is_wrong.then(|| {
+                format!("the forwards of {} lie at {address}, which h{host} has not", vps.profile.name)
+            })
+        });
+        astray.into_iter().for_each(|detail| self.find(Check::AddressChanged, detail));
+    }
+}

@@ -1,0 +1,158 @@
+//! Deletes a server, and lists, brings back or erases deleted servers and removed customers.
+
+use std::io::IsTerminal;
+
+use api_types::access::Written;
+use api_types::compute::{DeletedVps, PartitionUndeleted, PostUndelete, RemovedPartition, Vps};
+
+use super::customers::WAIT_SECONDS;
+use super::vps::VpsWaitArguments;
+use super::{List, NameArguments, format_time, resource_path, short_id, shown};
+use crate::ask::{get, send, send_empty};
+use crate::print::plain;
+use crate::table::{Table, all_pages, joined};
+use crate::{Failure, Host};
+
+const SERVER_TABLE: Table<DeletedVps, 7> = Table {
+    headings: ["SERVER", "ID", "CUSTOMER", "HOST", "DELETED", "DATA FROM", "KEPT UNTIL"],
+    row: |own| {
+        [
+            plain(&own.name),
+            short_id(&own.id).to_string(),
+            plain(&own.partition) + if own.partition_removed { " (removed)" } else { "" },
+            plain(&own.host.name),
+            format_time(&own.deleted_at),
+            own.data_from.as_ref().map_or_else(|| "when its host is back".to_owned(), format_time),
+            format_time(&own.until),
+        ]
+    },
+    empty: "no deleted servers are kept",
+};
+
+const CUSTOMER_TABLE: Table<RemovedPartition, 5> = Table {
+    headings: ["CUSTOMER", "ID", "REMOVED", "KEPT UNTIL", "SERVERS"],
+    row: |own| {
+        let [removed, until] = [&own.removed_at, &own.until].map(format_time);
+        [plain(&own.name), plain(&own.id), removed, until, plain(&joined(&own.servers, "none"))]
+    },
+    empty: "no removed customers are kept",
+};
+
+pub(super) fn list_servers(List { format, host }: &List) -> Result<(), Failure> {
+    all_pages(host, "/deleted-vps", "").map(|all| SERVER_TABLE.print(&all, *format))
+}
+
+pub(super) fn list_customers(List { format, host }: &List) -> Result<(), Failure> {
+    all_pages(host, "/removed-partitions", "").map(|all| CUSTOMER_TABLE.print(&all, *format))
+}
+
+/// Has the user at a terminal type a name.
+pub(super) fn confirm(warning: &str, name: &str, is_sure: bool) -> Result<(), Failure> {
+    if is_sure || !std::io::stdin().is_terminal() {
+        return Ok(());
+    }
+    eprint!("{warning} Type its name to go on: ");
+    let mut typed = String::new();
+    std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
+    let refusal = || Failure::Refused(format!("that is not {name}, so nothing was deleted"));
+    (typed.trim() == name).then_some(()).ok_or_else(refusal)
+}
+
+pub(super) fn delete_server(
+    VpsWaitArguments { vps: NameArguments { name, host }, wait }: &VpsWaitArguments,
+    (is_sure, is_purged): (bool, bool),
+) -> Result<(), Failure> {
+    let mut path = resource_path("vps", name);
+    if is_purged || (!is_sure && std::io::stdin().is_terminal()) {
+        let vps = match get::<Vps>(host, &format!("{path}?usage=false")) {
+            Err(refusal @ Failure::Refused(_)) if is_purged => {
+                return purge_server(host, name, is_sure, refusal);
+            }
+            found => found?,
+        };
+        let known = plain(&vps.name);
+        let warning = match is_purged {
+            true => {
+                format!("This erases {known} with all its data, snapshots and recovery points, for good.")
+            }
+            false => format!("This stops and deletes {known}. You can undo that for seven days."),
+        };
+        confirm(&warning, &known, is_sure)?;
+        path += if is_purged { "?purge=true" } else { "" };
+    }
+    let Some(task) = wait.wait_for_task(host, &send_empty(host, "DELETE", &path)?)? else { return Ok(()) };
+    println!("deleted {name}");
+    if task.leaves_volume {
+        println!(
+            "its host does not answer: switch that machine off, since {name} may still run there. When it is back, it keeps the data as left behind"
+        );
+    }
+    // Scripts have always read one line on standard output.
+    match &task.kept_until {
+        Some(until) => {
+            eprintln!("`palisade server undelete {name}` brings it back until {}", format_time(until))
+        }
+        None if is_purged => {}
+        None => eprintln!("none of its data could be kept, so this cannot be undone"),
+    }
+    Ok(())
+}
+
+/// `no_live_one` is the answer if there is no deleted server of that name either.
+fn purge_server(host: &Host, typed: &str, is_sure: bool, no_live_one: Failure) -> Result<(), Failure> {
+    let all: Vec<DeletedVps> = all_pages(host, "/deleted-vps", "")?;
+    let by_id = || all.iter().find(|own| own.id.starts_with(typed));
+    let name = plain(&all.iter().find(|own| own.name == typed).or_else(by_id).ok_or(no_live_one)?.name);
+    confirm(&format!("This erases the data of the deleted server {name}, for good."), &name, is_sure)?;
+    send_empty::<Written>(host, "DELETE", &resource_path("deleted-vps", typed))?;
+    println!("erased the data of the deleted server {name}");
+    Ok(())
+}
+
+pub(super) fn undelete_server(target: &VpsWaitArguments, new: Option<&String>) -> Result<(), Failure> {
+    let (NameArguments { name, host }, form) = (&target.vps, PostUndelete { name: new.cloned() });
+    let path = format!("{}/undelete", resource_path("deleted-vps", name));
+    let Some(task) = target.wait.wait_for_task(host, &send(host, "POST", &path, &form)?)? else {
+        return Ok(());
+    };
+    let vps = shown::wait_until_settled(host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
+    println!("{}", shown::format_location(&vps));
+    Ok(())
+}
+
+/// `no_live_one` is the answer if there is no removed customer of that name either.
+pub(super) fn purge_customer(
+    host: &Host,
+    typed: &str,
+    is_sure: bool,
+    no_live_one: Failure,
+) -> Result<(), Failure> {
+    let all: Vec<RemovedPartition> = all_pages(host, "/removed-partitions", "")?;
+    let found = all.iter().find(|own| own.name == typed || own.id == typed).ok_or(no_live_one)?;
+    let name = plain(&found.name);
+    confirm(
+        &format!("This erases the data and the backups of the removed customer {name}, for good."),
+        &name,
+        is_sure,
+    )?;
+    send_empty::<Written>(host, "DELETE", &resource_path("removed-partitions", &found.id))?;
+    println!("erased the data of the removed customer {name}");
+    Ok(())
+}
+
+pub fn undelete_customer(host: &Host, name: &str, new: Option<&String>) -> Result<(), Failure> {
+    let path = format!("{}/undelete?wait={WAIT_SECONDS}", resource_path("removed-partitions", name));
+    let back: PartitionUndeleted = send(host, "POST", &path, &PostUndelete { name: new.cloned() })?;
+    let name = plain(&back.name);
+    if !back.complete {
+        return Err(
+            anyhow::anyhow!("{name} is still on its way back; see `palisade customer show {name}`").into()
+        );
+    }
+    println!("customer {name} is back; its servers: {}", plain(&joined(&back.servers, "none")));
+    println!("its users need new passwords and tokens; `palisade user list` shows them");
+    back.left_out.first().map_or(Ok(()), |first| {
+        let (all, first) = (plain(&back.left_out.join(", ")), plain(first));
+        Err(anyhow::anyhow!("not back: {all}; `palisade server undelete {first}` says why").into())
+    })
+}

@@ -1,0 +1,52 @@
+//! Finds and reads the images that no host uses, so that a new cluster can adopt their servers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use log_format::event::Problem;
+use log_format::ids::{Epoch, VpsId};
+
+use super::device::Device;
+use super::{SharedPool, disk};
+use crate::files;
+use crate::stores::VolumeStore;
+use crate::stores::btrfs::Btrfs;
+use crate::stores::qcow2::Qcow2;
+
+const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl SharedPool {
+    /// The servers whose image is in Ceph, and is not this host's.
+    pub(crate) fn foreign_servers(&self) -> Result<Vec<VpsId>, Problem> {
+        let names: Vec<String> = self.ceph.json("rbd", &["ls"])?;
+        let all = names.iter().filter_map(|name| VpsId::parse(name.strip_prefix("palisade-")?));
+        Ok(all.filter(|vps| !self.has(*vps)).collect())
+    }
+
+    /// Calls `read` with the store in an image, and the epoch of the newest claim. `None`: a host has
+    /// the image open.
+    pub(crate) fn read_unused<T>(
+        &self,
+        vps: VpsId,
+        read: impl FnOnce(&dyn VolumeStore, Epoch) -> Result<T, Problem>,
+    ) -> Result<Option<T>, Problem> {
+        let _lock = self.lock(vps)?;
+        let device = Device { folder: self.ceph.folder.join(format!("reading-{vps}")), ..self.device(vps) };
+        if self.has(vps) || !self.ceph.watchers(&device.image)?.is_empty() {
+            return Ok(None);
+        }
+        let (epoch, is_machine) =
+            (self.claims(vps).read()?.newest(), self.ceph.size(&disk::name_of(vps))?.is_some());
+        let close = || device.close(UNMOUNT_TIMEOUT).and_then(|()| files::remove(&device.folder));
+        // A service that was killed may have left a mount.
+        let found = close().and_then(|()| device.mount_for_reading()).and_then(|()| {
+            let home = device.mount_point().join("palisade");
+            let store: Arc<dyn VolumeStore> = match is_machine {
+                true => Arc::new(Qcow2::open(&home, &device.folder)?),
+                false => Arc::new(Btrfs::open(&home, &device.folder)?),
+            };
+            read(store.as_ref(), epoch)
+        });
+        close().and(found).map(Some)
+    }
+}

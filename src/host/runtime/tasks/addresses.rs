@@ -1,0 +1,92 @@
+//! Background task that reports this host's addresses, so that the log follows when they change.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, UdpSocket};
+use std::sync::Arc;
+use std::time::Duration;
+
+use actuators::firewall::{devices, tunnelled_bridges};
+use config::{FurtherAddresses, HostConfig};
+use consensus::rt::transport::is_routable;
+use log_format::event::HostRenumbered;
+use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// The pause before the same report is made again: another host may still have an address in it.
+const REPEAT_AFTER: Duration = Duration::from_secs(60);
+/// How long an address may be missing, as during a boot or a repair, and stay the host's.
+const ABSENCE: Duration = Duration::from_secs(600);
+
+pub(crate) struct AddressReporter {
+    host: Arc<HostHandle>,
+    own: HostConfig,
+    /// Since when each address in the log is missing, by the monotonic clock.
+    missing: BTreeMap<IpAddr, Duration>,
+    /// The last report that the leader has decided, and when.
+    sent: Option<(HostRenumbered, Duration)>,
+}
+
+impl BackgroundTask for AddressReporter {
+    const NAME: &'static str = "addresses";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let (next, now) = (Next::After(LOOK_EVERY), self.host.clocks.now().monotonic);
+        // The task `member_list` tells of a machine whose addresses cannot be listed.
+        let report = self.present().ok().and_then(|present| self.report(&present, now));
+        let is_new = |new: &HostRenumbered| {
+            self.sent.as_ref().is_none_or(|(last, at)| last != new || *at + REPEAT_AFTER <= now)
+        };
+        if let Some(report) = report.filter(is_new) {
+            let body = CommandBody::ReportAddresses(report.clone());
+            self.sent =
+                self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await.ok().map(|_| (report, now));
+        }
+        TaskOutcome::ok(next)
+    }
+}
+
+impl AddressReporter {
+    pub(crate) const fn new(host: Arc<HostHandle>, own: HostConfig) -> Self {
+        Self { host, own, missing: BTreeMap::new(), sent: None }
+    }
+
+    /// The machine's addresses, without those that it has for the networks of servers.
+    fn present(&self) -> std::io::Result<BTreeSet<IpAddr>> {
+        let (devices, tunnelled) = (devices()?, tunnelled_bridges()?);
+        let own = devices.into_iter().filter(|device| !tunnelled.contains(&device.name));
+        let gateways = Vec::from_iter(self.host.views().compute.networks().map(|network| network.gateway));
+        Ok(own.flat_map(|device| device.addresses).filter(|address| !gateways.contains(address)).collect())
+    }
+
+    fn report(&mut self, present: &BTreeSet<IpAddr>, now: Duration) -> Option<HostRenumbered> {
+        let (host, views, main) = (self.host.identity.host, self.host.views(), self.own.address);
+        let row = views.hosts.get(host).filter(|_| views.compute.knows_returns())?;
+        // An address may lie on the loopback device, which the list leaves out.
+        let is_here = |address: &IpAddr| present.contains(address) || UdpSocket::bind((*address, 0)).is_ok();
+        let has_moved = match row.peer {
+            Some(known) => known != main,
+            None => !row.addresses.contains(&main.ip()) && is_here(&main.ip()),
+        };
+        let named = Vec::from_iter(self.own.addresses());
+        let gone = row.addresses.iter().filter(|own| !is_here(own) && !named.contains(own));
+        self.missing = gone.map(|own| (*own, self.missing.get(own).copied().unwrap_or(now))).collect();
+        let stays = |own: &&IpAddr| self.missing.get(own).is_none_or(|at| !has_moved && now < *at + ABSENCE);
+        let addresses = BTreeSet::from_iter(
+            (row.addresses.iter().filter(stays))
+                .chain(named.iter().filter(|own| is_here(own) || (has_moved && **own == main.ip())))
+                .chain(present.iter().filter(|own| is_public(**own)))
+                .copied(),
+        );
+        let is_due = has_moved || addresses != row.addresses.iter().copied().collect();
+        let (addresses, peer) = (addresses.into_iter().collect(), has_moved.then_some(main));
+        is_due.then_some(HostRenumbered { host, addresses, peer, changed: Vec::new() })
+    }
+}
+
+/// IPv6 is left to the configuration, since a machine changes such addresses by itself.
+fn is_public(address: IpAddr) -> bool {
+    address.is_ipv4() && is_routable(address) && !FurtherAddresses::Private.allows(address)
+}
