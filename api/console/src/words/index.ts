@@ -33,6 +33,7 @@ export type Part =
   | 'users'
   | 'adoption'
   | 'archives'
+  | 'deleted'
   | 'readiness'
   | 'repositories'
   | 'routing'

@@ -77,7 +77,8 @@
   {onclose}
 >
   {#if !held.described}<Remark>{say.asks}</Remark>{/if}
-  {#if !isServer}<p>{say.onlyCopies(held.new_copies)}</p>{/if}
+  {#if held.has_old_volume}<p>{say.oldVolume}</p>{/if}
+  {#if !isServer && held.new_copies > 0}<p>{say.onlyCopies(held.new_copies)}</p>{/if}
   {#if isServer || !held.described}<Field
       name="name"
       autocapitalize="off"

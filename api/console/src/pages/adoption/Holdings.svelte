@@ -71,7 +71,7 @@
               {say.newCopies(held.new_copies)}
             </td>
             <td class="act wide">
-              {#if isNew || held.new_copies > 0}<Act
+              {#if isNew || held.has_old_volume || held.new_copies > 0}<Act
                   kind="small"
                   label={shared.named(say.adopt, held.name)}
                   onclick={() => (adopting = held)}

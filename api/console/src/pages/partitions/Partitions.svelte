@@ -37,9 +37,11 @@
     () => import('../customers/NewCustomer.svelte'),
     ['readiness', 'safety', 'vps'],
   );
+  const removed = laterWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
   let adding = $state(false);
 
   $effect(() => (adding ? void form.load() : undefined));
+  $effect(() => (mayAct('partition.edit') ? void removed.load() : undefined));
 
   const list = $derived(customers.shown);
   const hasHealth = $derived(list?.items.some(({ health }) => health !== null));
@@ -91,6 +93,7 @@
   <Turn name="page" total={list.total} per={PER} isStale={customers.isStale} />
 {/if}
 
+{#if removed.Component !== null}<removed.Component kind="customers" />{/if}
 {#if adding && form.Component !== null}<form.Component onclose={() => (adding = false)} />{/if}
 
 <style>

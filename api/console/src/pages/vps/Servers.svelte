@@ -61,11 +61,13 @@
   const none = laterWithTexts(() => import('./NoServers.svelte'), 'readiness');
   const batches = laterWithTexts(() => import('./Batches.svelte'), 'batches');
   const stranded = new Later(() => import('./Stranded.svelte'));
+  const deleted = laterWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
   const rows = laterWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
   $effect(() => {
     if (list !== null && !partition && isProvider()) void tasks.load();
     if (list !== null && !isPlain && !isEmpty) void batches.load();
     if (isEmpty) void none.load();
+    if (list !== null) void deleted.load();
     if (list?.counts.down) void stranded.load();
     if (told.length > 0) void rows.load();
   });
@@ -113,5 +115,6 @@
   </div>
 {/if}
 
+{#if deleted.Component !== null}<deleted.Component kind="servers" {partition} />{/if}
 {#if tasks.Component !== null}<tasks.Component per={5} />{/if}
 <OpenForm />

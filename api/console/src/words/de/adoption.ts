@@ -25,6 +25,8 @@ export const adoption: Words['adoption'] = {
   addNetwork: (name) => `${name} anlegen`,
 
   asks: 'Eine frühere Version von Palisade hat diese Daten ohne ihre Einstellungen geschrieben. Prüfen Sie Namen, Arbeitsspeicher und Netz.',
+  oldVolume:
+    'Dieser Server läuft jetzt auf einem anderen Host. Sein altes Volume bleibt als zurückgelassene Daten erhalten.',
   onlyCopies: (n) =>
     `Der Cluster nimmt ${many(n, 'Snapshot', 'Snapshots')} dieses Servers in seine Listen auf. Danach ist eine Wiederherstellung möglich.`,
   ownNetwork: (names) => `Wie zuvor: ${names}`,

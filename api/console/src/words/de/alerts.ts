@@ -313,6 +313,18 @@ export const alerts: Words['alerts'] = {
         `${names} ${verb(n, 'hat', 'haben')} Daten zurückgelassen, die die letzten Änderungen enthalten können.`,
       'Stellen Sie diese Daten ohne Netz wieder her, um sie anzusehen, oder entfernen Sie sie.',
     ],
+    'pool-awaited': [
+      (pools) => `Einem neu installierten Host fehlt sein Pool ${pools}.`,
+      'Seine Server und Kopien liegen in diesem Pool. Nehmen Sie ihn unter Speicher auf, oder führen Sie auf dem Host palisade setup aus.',
+    ],
+    'deleted-erased': [
+      () => 'Einige gelöschte Server lassen sich nicht mehr zurückholen.',
+      'Ein Pool brauchte ihren Platz, oder ein Kunde hatte zu viele davon. Ihre Sicherungen sind nicht betroffen.',
+    ],
+    'deleted-kept': [
+      () => 'Die Daten eines entfernten Servers oder Kunden bleiben jetzt sieben Tage erhalten.',
+      'So lange lässt sich das Entfernen rückgängig machen. Unter Server oder Kunden können Sie sie sofort vernichten.',
+    ],
     'ceph-orphans': [
       () => 'In Ceph liegen frühere Daten von Servern, aber kein Host hat ihren Pool.',
       'Fügen Sie den Pool unter Speicher einem Host hinzu; damit kommen auch die Snapshots zurück. Wenn Sie diesen Alarm verwerfen, werden die Daten vergessen und bleiben in Ceph.',

@@ -168,6 +168,7 @@ export const compute: Words['compute'] = {
     snapshot: 'Snapshot',
     sent_to_site: 'Basis der nächsten Kopie nach',
     from_site: 'Replikat aus',
+    deleted: 'Stand beim Löschen',
   },
   inRepository: 'restic-Repository',
   size: 'Größe',

@@ -401,6 +401,7 @@ export const events: Words['events'] = {
     EndpointUnnamed: (event) => `${who(event)} entfernte den Namen der Telefonanlage ${network(event)}.`,
     HostModeSet: (event) =>
       `${who(event)} ${event.of('mode') === 'watch' ? `nahm ${event.host(event.of('host'))} vom Schutz aus` : `nahm ${event.host(event.of('host'))} wieder in den Schutz auf`}${note(event)}.`,
+    HostRenumbered: ({ of, host }) => `${host(of('host'))} hat jetzt diese Adressen: ${of('addresses')}.`,
     HostVersionsReported: ({ of, host }) =>
       `${host(of('host'))} läuft mit Palisade ${of('version')} auf Linux ${of('kernel')}.`,
     SpoolDropped: ({ of, host }) =>
@@ -514,6 +515,15 @@ export const events: Words['events'] = {
       `Der Server ${event.of('vps')} ${CONDITIONS[event.of('condition')] ?? event.of('condition')}${problem(event)}.`,
     VpsMoved: (event) => `Der Server ${event.of('vps')} liegt jetzt im Pool ${pool(event)}.`,
     VpsRemoved: ({ of }) => `Der Server ${of('vps')} wurde entfernt.`,
+    VpsKept: (event) => `Der Server ${event.of('vps')} lässt sich ${until(event)} zurückholen.`,
+    VpsUndeleted: ({ of }) => `Der gelöschte Server ${of('vps')} kommt zurück.`,
+    VpsPurged: ({ of }) => `Die Daten des gelöschten Servers ${of('vps')} werden vernichtet.`,
+    PartitionKept: (event) => `Der Kunde ${event.of('partition')} lässt sich ${until(event)} zurückholen.`,
+    PartitionUndeleted: ({ of }) =>
+      `Der entfernte Kunde ${of('partition')} ${of('complete') === 'true' ? 'ist' : 'kommt'} zurück.`,
+    PartitionPurged: ({ of }) => `Die Daten des entfernten Kunden ${of('former')} werden vernichtet.`,
+    HostReplaced: ({ of, host }) =>
+      `${host(of('host'))} wurde neu installiert und ersetzt Nummer ${of('former')}.`,
     VpsEntered: ({ of }) => `${ACCESSES[of('access')] ?? of('access')}, im Server ${of('vps')}.`,
     PacketsFiltered: ({ of }) =>
       `Der Adressfilter des Servers ${of('vps')} meldete: ${of('packets') || 'nichts mehr'}.`,

@@ -86,7 +86,7 @@ export const partitions: Words['partitions'] = {
   resume: 'Fortsetzen',
   resumed: (name) => `${name} ist fortgesetzt.`,
   onlyListsGo: 'Der Kunde wird mit seinen Kontingenten und eigenen Listen entfernt.',
-  allGoes: 'Das lässt sich nicht rückgängig machen. All dies wird gelöscht.',
+  allGoes: 'Sie können den Kunden sieben Tage lang zurückholen. All dies wird gelöscht.',
   contents: {
     servers: 'Server',
     copies: 'Snapshots, Replikate und Sicherungen',

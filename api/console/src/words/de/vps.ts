@@ -130,7 +130,7 @@ export const vps: Words['vps'] = {
   rename: 'Umbenennen',
   delete: 'Löschen',
   deleteMore:
-    'Der Server stoppt; seine Dateien und Replikate werden endgültig entfernt. Seine Sicherungen bleiben.',
+    'Der Server stoppt, und seine Replikate werden entfernt. Sie können ihn sieben Tage lang zurückholen. Seine Sicherungen bleiben.',
   move: 'Umziehen',
 
   clone: 'Klonen',

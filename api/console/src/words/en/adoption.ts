@@ -24,6 +24,7 @@ export const adoption = {
   addNetwork: (name: string) => `Add ${name}`,
 
   asks: 'An earlier version of Palisade wrote this data without its settings. Check the name, the memory and the network.',
+  oldVolume: 'This server runs on another host now. Its old volume is kept as data left behind.',
   onlyCopies: (n: number) =>
     `The cluster lists ${many(n, 'snapshot', 'snapshots')} of this server, which you can then restore.`,
   ownNetwork: (names: string) => `As before: ${names}`,

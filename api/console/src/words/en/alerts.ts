@@ -287,6 +287,18 @@ const kinds = {
       `${names} ${verb(n, 'has', 'have')} left data behind, which may hold ${verb(n, 'its', 'their')} last writes.`,
     'Restore that data without a network to look at it, or remove it.',
   ],
+  'pool-awaited': [
+    (pools) => `A reinstalled host lacks its pool ${pools}.`,
+    'Its servers and copies are in that pool. Adopt it under Storage, or run palisade setup on the host.',
+  ],
+  'deleted-erased': [
+    () => 'Some deleted servers cannot be brought back any more.',
+    'A pool needed their room, or a customer had too many of them. Their backups are not affected.',
+  ],
+  'deleted-kept': [
+    () => 'The data of a removed server or customer now stays for seven days.',
+    'So long a removal can be undone. You can erase it at once under Servers or Customers.',
+  ],
   'ceph-orphans': [
     () => 'Ceph keeps earlier data of servers, but no host has its pool.',
     'Add that pool to a host under Storage, which also brings the snapshots back. If you dismiss this alert, the data is forgotten and stays in Ceph.',

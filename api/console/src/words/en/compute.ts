@@ -165,6 +165,7 @@ export const compute = {
     snapshot: 'Snapshot',
     sent_to_site: 'Base of the next copy to',
     from_site: 'Recovery point from',
+    deleted: 'State at its deletion',
   },
   inRepository: 'restic repository',
   size: 'Size',

@@ -13,6 +13,7 @@ import type { certificates } from './certificates';
 import type { common } from './common';
 import type { compute } from './compute';
 import type { dashboard } from './dashboard';
+import type { deleted } from './deleted';
 import type { endpoints } from './endpoints';
 import type { errors } from './errors';
 import type { events } from './events';
@@ -97,4 +98,5 @@ export type Words = typeof common & {
   serverForms: typeof serverForms;
   tasks: typeof tasks;
   adoption: typeof adoption;
+  deleted: typeof deleted;
 };

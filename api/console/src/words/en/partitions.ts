@@ -84,7 +84,7 @@ export const partitions = {
   resume: 'Resume',
   resumed: (name: string) => `${name} is resumed.`,
   onlyListsGo: 'The customer is removed, with quotas and lists.',
-  allGoes: 'This cannot be undone. All of this is deleted.',
+  allGoes: 'You can bring the customer back for seven days. All of this is deleted.',
   contents: {
     servers: 'Servers',
     copies: 'Snapshots, recovery points and backups',

@@ -126,7 +126,8 @@ export const vps = {
   machine: { eject: 'Eject the ISO', ejected: 'The ISO is ejected.' },
   rename: 'Rename',
   delete: 'Delete',
-  deleteMore: 'The server stops, and its files and recovery points are removed for good. Its backups stay.',
+  deleteMore:
+    'The server stops, and its recovery points are removed. You can bring it back for seven days. Its backups stay.',
   move: 'Move',
 
   clone: 'Clone',

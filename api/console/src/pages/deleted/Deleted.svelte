@@ -1,0 +1,90 @@
+<!-- The deleted servers or the removed customers that can come back. It is absent if there are none. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { getAll } from '../../lib/all';
+  import * as api from '../../lib/api';
+  import { fullTime } from '../../lib/format';
+  import { Polled } from '../../state/polled.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import Act from '../../components/Act.svelte';
+  import Section from '../../components/Section.svelte';
+  import When from '../../components/When.svelte';
+  import type { DeletedVps, RemovedCustomer } from '../compute/dto';
+  import { act, mayAct } from '../compute/writes';
+  import UndeleteForm from './UndeleteForm.svelte';
+
+  type Kept = DeletedVps | RemovedCustomer;
+
+  const { kind, partition }: { kind: 'servers' | 'customers'; partition?: string | undefined } = $props();
+
+  const say = words.deleted;
+  const path = $derived(kind === 'servers' ? '/deleted-vps' : '/removed-partitions');
+  const kept = new Polled<Kept[]>(() => path, { fetch: getAll });
+  $effect(() => kept.follow());
+
+  const isShown = (own: Kept) =>
+    partition === undefined || ('partition' in own && own.partition === partition && !own.partition_removed);
+  const rows = $derived((kept.value ?? []).filter(isShown));
+  let returning = $state.raw<Kept | null>(null);
+
+  function remark(own: Kept): string {
+    if ('servers' in own) return own.servers.join(', ');
+    if (own.partition_removed) return say.withCustomer(own.partition);
+    return own.data_from === null ? say.hostAway(own.host.name) : `${own.partition}, ${own.host.name}`;
+  }
+
+  async function erase({ id, name }: Kept): Promise<void> {
+    const question = { title: say.eraseNamed(name), text: say.erases[kind], yes: say.erase, typed: name };
+    if (await questions.ask(question))
+      await act(name, say.erased(name), () => api.write('DELETE', `${path}/${id}`));
+  }
+</script>
+
+{#if rows.length > 0}
+  <Section title={say.titles[kind]}>
+    <p class="dim">{say.about}</p>
+    <table class="rows" aria-label={say.titles[kind]}>
+      <thead>
+        <tr>
+          <th>{words.compute.name}</th><th>{say.since}</th><th>{say.until}</th>
+          <th><span class="unseen">{words.blocks.actions}</span></th>
+        </tr>
+      </thead>
+      <tbody>
+        {#each rows as own (own.id)}
+          <tr>
+            <th scope="row" class="wide">
+              <strong>{own.name}</strong>
+              <div class="dim small">{remark(own)}</div>
+            </th>
+            <td data-label={say.since}><When at={'servers' in own ? own.removed_at : own.deleted_at} /></td>
+            <td class="figures" data-label={say.until}>{fullTime(own.until)}</td>
+            <td class="act wide">
+              {#if mayAct(kind === 'servers' ? 'vps.edit' : 'partition.edit')}
+                <div class="buttons">
+                  {#if 'servers' in own || !own.partition_removed}
+                    <Act kind="small" label={say.undeleteNamed(own.name)} onclick={() => (returning = own)}>
+                      {say.undelete}
+                    </Act>
+                  {/if}
+                  <Act kind="small" label={say.eraseNamed(own.name)} onclick={() => erase(own)}>
+                    {say.erase}
+                  </Act>
+                </div>
+              {/if}
+            </td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+  </Section>
+{/if}
+
+{#if returning !== null}
+  <UndeleteForm
+    {kind}
+    path="{path}/{returning.id}"
+    former={returning.name}
+    onclose={() => (returning = null)}
+  />
+{/if}

@@ -1,0 +1,59 @@
+<!-- Brings a deleted server or a removed customer back, perhaps under a new name. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import { sessions } from '../../state/session.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Started } from '../compute/dto';
+  import { began, done } from '../compute/writes';
+
+  interface Props {
+    kind: 'servers' | 'customers';
+    path: string;
+    /** The name that it had. */
+    former: string;
+    onclose: () => void;
+  }
+
+  const { kind, path, former, onclose }: Props = $props();
+
+  const say = words.deleted;
+  const sending = new Sending();
+  let typed = $state(untrack(() => former));
+
+  async function send(): Promise<void> {
+    const name = typed.trim();
+    const started = await sending.run(() => api.write<Started>('POST', `${path}/undelete`, { name }));
+    if (started === null) return;
+    if (kind === 'servers') {
+      began(name, 'restore', started);
+    } else {
+      // Forms take their partitions from the session.
+      await sessions.refresh();
+      done(name, say.comesBack(name));
+    }
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={say.undeleteNamed(former)}
+  submit={say.undelete}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <p>{say.returns[kind]}</p>
+  <Field
+    name="name"
+    autocapitalize="off"
+    label={words.compute.name}
+    hint={words.compute.nameHint}
+    {sending}
+    bind:value={typed}
+  />
+</DialogForm>
