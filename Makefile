@@ -197,7 +197,7 @@ test-upgrade: release setup-test
 
 ## follows docs/start.md on bare Debian 12 and 13, from the apt repository to a pulled plug
 test-tutorial: release setup-test
-	scripts/packages.sh rclone pngquant
+	scripts/packages.sh rclone pngquant sqlite3
 	tests/tutorial/run.py --dist target/dist $(TEST_TUTORIAL)
 
 ## builds the package in a second folder, and compares the two

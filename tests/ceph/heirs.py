@@ -35,5 +35,5 @@ def heirs(lab: Room) -> None:
         expect("the images", sorted(lab.ceph.ask(f"rbd ls {POOL}")), images)
     with lab.that("the images go with their servers"):
         for name in ("moved", "taken"):
-            lab.host.once_ready(f"vps delete {name} --yes")
+            lab.host.once_ready(f"vps delete {name} --yes --purge")
         wait("they go", lambda: not lab.ceph.ask(f"rbd ls {POOL}"), pause=2)

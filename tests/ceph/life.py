@@ -172,7 +172,7 @@ def removal(lab: Room) -> None:
         refused(lab.host_of("pbx"), "storage remove shared", "pbx|server")
     with lab.that("deleted servers leave nothing in Ceph"):
         for server in lab.host.servers():
-            lab.do(f"vps delete {server['name']} --yes")
+            lab.do(f"vps delete {server['name']} --yes --purge")
         wait("images and claims go", lambda: not re.search(r"rbd_data|rbd_id|claims", lab.ceph.run("rados", "--pool", POOL, "ls")), pause=2)
     with lab.that("the pool is removed with its key"):
         for host in lab.hosts:

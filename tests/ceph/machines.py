@@ -36,5 +36,5 @@ def machine(lab: Room) -> None:
             lab.do(line)
         expect("earlier rows that are missing, and whether later ones are", (early.missing_at(address), 0 < writer.missing_at(address)), (0, True))
     with lab.that("its deletion leaves no image"):
-        lab.do("vps delete pbx --yes")
+        lab.do("vps delete pbx --yes --purge")
         wait("the images go", lambda: not lab.ceph.ask(f"rbd ls {POOL}"), pause=2)

@@ -18,6 +18,7 @@ import failovers
 import heirs
 import life
 import machines
+import rescue
 import troubles
 from checks import Checks
 from rack import Failure, SetupError, exit_on_signals
@@ -25,7 +26,7 @@ from room import Room
 
 SCENARIOS = {"share": life.share, "life": life.life, "troubles": troubles.troubles, "machine": machines.machine,
              "failovers": failovers.failovers, "control": failovers.control, "commit": commits.commit,
-             "quota": troubles.quota, "heirs": heirs.heirs, "hour": failovers.hour}
+             "quota": troubles.quota, "heirs": heirs.heirs, "rescue": rescue.rescue, "hour": failovers.hour}
 # Their figures need an OSD that writes to a disk.
 MEASURED = {"failovers", "commit"}
 

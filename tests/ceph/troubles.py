@@ -99,12 +99,7 @@ def troubles(lab: Room) -> None:
     endure(lab, "stalled", lambda: send(osd, signal.SIGSTOP), resume)
     # Without a manager Ceph enforces no quota, so the OSD itself is declared full.
     lab.sh("pbx", "dd if=/dev/urandom of=/big bs=1M count=40 conv=fsync")
-
-    def set_ratios(ratio: float) -> None:
-        for name in ("nearfull", "backfillfull", "full"):
-            lab.ceph.run("ceph", "osd", f"set-{name}-ratio", ratio)
-
-    endure(lab, "full", lambda: set_ratios(0.001), lambda: set_ratios(0.95))
+    endure(lab, "full", lambda: lab.ceph.set_ratios(0.001), lambda: lab.ceph.set_ratios(0.95))
     with lab.that("a server whose client of Ceph has died is started again"):
         first = lab.host.first_process("pbx")
         send(running(lab.host, "qemu-storage-daemon"), signal.SIGKILL)

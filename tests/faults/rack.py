@@ -430,12 +430,12 @@ class Rack(contextlib.ExitStack):
     def named(self, name: str) -> Host:
         return next(host for host in self.hosts if host.name == name)
 
-    def add_host(self, pool: str | None, has_network: bool = True) -> Host:
+    def add_host(self, pool: str | None, has_network: bool = True, kind: type[Host] = Host) -> Host:
         """A further cluster of one host, on the same switch."""
         number = len(self.hosts) + 1
         own = self.folder / f"cluster{number}"
         run(self.program, "cluster", "init", "--out", own, "--device", "br0", f"--host=h{number}=10.77.0.{number}:7100")
-        self.hosts.append(host := Host(self.program, own, number))
+        self.hosts.append(host := kind(self.program, own, number))
         host.power_on()
         wait(f"{host.name} leads", lambda: host.read("/cluster")["leader"])
         if pool:

@@ -61,6 +61,11 @@ class Ceph:
         """Runs a program of Ceph as its administrator."""
         return self.host.run("timeout", PATIENCE, *words, "--conf", self.configuration)
 
+    def set_ratios(self, ratio: float) -> None:
+        """Declares the OSD full from this share of its room on."""
+        for name in ("nearfull", "backfillfull", "full"):
+            self.run("ceph", "osd", f"set-{name}-ratio", ratio)
+
     def start_manager(self) -> None:
         keyring = self.host.folder / "manager.keyring"
         self.run("ceph", "auth", "get-or-create", "mgr.only", "mon", "profile mgr", "osd", "allow *", "-o", keyring)

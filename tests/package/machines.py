@@ -83,6 +83,7 @@ class Machine:
     def __init__(self, name, address, base, folder, switch):
         self.name, self.address, self.root = name, address, folder / name
         self.network, self.process, self.init = switch.plug(address), None, None
+        self.loops: dict[str, str] = {}
         self.cgroup = own_cgroup() / f"palisade-test-{os.getpid()}-{name}"
         self.cgroups, self.cleanup, self.devices = [self.cgroup], switch.cleanup, folder / f"{name}.dev"
         run(["cp", "--archive", "--reflink=auto", base, self.root])
@@ -102,7 +103,16 @@ class Machine:
         self.cleanup.callback(run, ["losetup", "--detach", loop])
         (self.devices / "disk/by-uuid").mkdir(parents=True, exist_ok=True)
         run(["cp", "--archive", loop, self.devices / name])
+        self.loops[name] = loop
         self.allow_containers()
+
+    def break_disk(self, name: str) -> None:
+        """Each access fails from now on, and from its next boot the disk is gone."""
+        run(["truncate", "--size=0", f"{self.root}.{name}"])
+        run(["losetup", "--set-capacity", self.loops[name]])
+        (self.devices / name).unlink()
+        for link in (self.devices / "disk/by-uuid").iterdir():
+            link.unlink()
 
     def allow_containers(self) -> None:
         self.cgroups = [self.cgroup, *(folder / self.cgroup.name for folder in own_cgroups_v1())]
@@ -114,6 +124,9 @@ class Machine:
                 run(["ln", "--symbolic", "--force", f"../../{disk.name}", self.devices / "disk/by-uuid" / uuid])
 
     def boot(self):
+        # The kernel outlives this machine, and must not remember its disks.
+        for loop in self.loops.values():
+            run(["btrfs", "device", "scan", "--forget", loop], may_fail=True)
         self.link_disks()
         for cgroup in self.cgroups:
             cgroup.mkdir()

@@ -92,6 +92,13 @@ class Host(Machine):
         self.lab.switch.ip(f"link set {self.port()} down")
         self.pull_the_plug()
 
+    def reinstall(self, model: Machine) -> None:
+        """Its disks stay as they are."""
+        shutil.rmtree(self.root)
+        run(["cp", "--archive", "--reflink=auto", model.root, self.root])
+        (self.root / "etc/hostname").write_text(f"{self.name}\n")
+        (self.root / "etc/network/interfaces").write_text(INTERFACES.format(address=self.address))
+
     def fingerprint(self) -> str:
         """All that setup can change on a host."""
         return self.sh(

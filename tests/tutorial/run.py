@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows docs/start.md word by word on bare Debian systems, and plays what can go wrong in `palisade setup`."""
+"""Follows docs/start.md word by word on bare Debian systems, and plays what can go wrong in `palisade setup` and with disks."""
 
 import argparse
 import os
@@ -9,13 +9,14 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
+from disks import Disks
 from lab import Host, Lab
 from mishaps import Mishaps
 from outside import Services
 from reader import MOST_COMMANDS, Reader
 
 # Each with its number of hosts.
-STORIES = {"tutorial": 3, "mishaps": 1}
+STORIES = {"tutorial": 3, "mishaps": 1, "disks": 3}
 
 
 def play(story: str, suite: str, options: argparse.Namespace) -> int:
@@ -26,7 +27,9 @@ def play(story: str, suite: str, options: argparse.Namespace) -> int:
         hosts = [Host(lab, number + 1, model) for number in range(STORIES[story])]
         for host in hosts:
             host.switch_on()
-        player = Reader(lab, services, hosts, options.pictures) if story == "tutorial" else Mishaps(lab, services, *hosts)
+        players = {"tutorial": lambda: Reader(lab, services, hosts, options.pictures), "mishaps": lambda: Mishaps(lab, services, *hosts),
+                   "disks": lambda: Disks(lab, model, hosts)}
+        player = players[story]()
         for step in player.STEPS:
             started = time.monotonic()
             try:
@@ -43,7 +46,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--dist", type=Path, required=True, help="what `scripts/package.sh release` wrote")
     parser.add_argument("--suite", action="append", choices=MOST_COMMANDS, help="Debian's release (default: both)")
-    parser.add_argument("--story", action="append", choices=STORIES, help="(default: both)")
+    parser.add_argument("--story", action="append", choices=STORIES, help="(default: all)")
     parser.add_argument("--pictures", action="store_true", help="also write the tutorial's pictures")
     options = parser.parse_args()
     if os.geteuid() != 0:
