@@ -61,7 +61,7 @@ pub use self::wake::{DeadConnection, HiddenResets};
 /// The version of this protocol. A service of version 1 does not know [`EngineRequest::Version`],
 /// and silently ignores unknown members.
 pub const VERSION: u32 = 2;
-/// What [`EngineRequest::Check`] fails with if all is well, except that an old volume is in the way.
+/// What [`EngineRequest::Check`] fails with if all is well, but an old volume is in the way.
 pub const VOLUME_IN_THE_WAY: &str = "an earlier volume of the server is in the way";
 
 /// A virtual server and its epoch, which rises whenever the server changes hosts. The service

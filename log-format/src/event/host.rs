@@ -200,8 +200,8 @@ impl HostRenumbered {
     }
 }
 
-/// A reinstalled machine gets the servers, copies and duties of the host that it was. The same entry
-/// removes that host.
+/// A reinstalled machine gets the servers, copies and duties of the host that it was. The same
+/// entry removes that host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostReplaced {
     /// Its id until now.

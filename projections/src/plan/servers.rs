@@ -498,8 +498,8 @@ pub fn live_move(compute: &Compute, job: &Job) -> Option<LiveMove> {
     Some(LiveMove { from: job.at.host, fence, definition: run_config(compute, &vps.profile, &to.pool) })
 }
 
-/// What the host must have on which a job starts its server. A takeover goes on with too little memory,
-/// since the alternative may be no server at all.
+/// What the host must have on which a job starts its server. A takeover goes on with too little
+/// memory, since the alternative may be no server at all.
 fn target_requirements(compute: &Compute, job: &Job, vps: &Vps) -> Needs {
     Needs {
         vps: vps.id,

@@ -116,6 +116,7 @@ impl Service {
     /// Writes a server's cached data to Ceph, since another host may start it without a wait.
     pub(super) fn flush_image(&self, vps: VpsId) {
         for (_, pool) in self.pools.all_shared().iter().filter(|(_, pool)| pool.is_mounted(vps)) {
+            pool.notice_if_full();
             if let Err(problem) = pool
                 .store(vps)
                 .and_then(|_| self.keep_uefi_variables(pool, vps))

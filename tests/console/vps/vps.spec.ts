@@ -715,3 +715,17 @@ test(
     await checkLooks(page, 'capacity');
   },
 );
+
+test('a deleted server comes back under another name', async ({ watch }) => {
+  const page = await watch.open('/vps');
+  await write(page, 'POST', '/vps?wait=60', { name: 'mistake', start: false });
+  await write(page, 'DELETE', '/vps/mistake?wait=60', {});
+  await page.goto('/vps?q=again');
+  await expect(page.getByRole('table', { name: 'Deleted servers' })).toContainText('mistake');
+  await checkLooks(page, 'deleted');
+  await press(page, 'Bring mistake back');
+  await dialog(page).getByLabel('Name').fill('again');
+  await submit(page, 'Bring back');
+  await expect(page.getByRole('table', { name: 'Deleted servers' })).toBeHidden();
+  await expect(servers(page)).toContainText('again');
+});

@@ -80,8 +80,8 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
     assert!(lab.attempt(Host2, "vps shell copy").1.contains("run"));
     assert!(lab.run("vps restart copy").contains("copy runs on"));
     for line in [
-        "vps delete copy",
-        "vps delete pbx1",
+        "vps delete copy --purge",
+        "vps delete pbx1 --purge",
         "backup job remove nightly",
         "backup dataset remove vault --with-backups",
     ] {

@@ -220,6 +220,9 @@ fn check(lab: &Lab) {
         });
         wait_until("no spool is left", || spools(lab, place).next().is_none());
     }
+    for kept in lab.items("/deleted-vps") {
+        lab.run(&format!("server remove {} --purge", kept["id"].as_str().unwrap()));
+    }
     lab.wait_until_nothing_is_left_over();
     assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "kept");
 }

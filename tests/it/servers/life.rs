@@ -77,7 +77,7 @@ fn a_deleted_server_comes_back_or_is_erased(lab: &Lab, address: &str) {
     for name in ["back", "copy"] {
         lab.run(&format!("server remove {name} --purge"));
     }
-    lab.refused("server undelete copy", 2, "deleted server");
+    lab.refused("server undelete copy", 3, "deleted server");
 }
 
 fn a_result_has_the_task_and_the_server(lab: &Lab, result: &Value, address: &str) {

@@ -1,6 +1,6 @@
 //! Hands each command about virtual servers to its rule.
 
-use log_format::event::{Event, PoolRef, RepositoryRemovalSet};
+use log_format::event::{Event, RepositoryRemovalSet};
 
 use super::command::{
     ComputeCommand, NetworkOffer, NewImport, NewRestore, NewRouting, PartitionCommand, RemoteCommand,
@@ -50,9 +50,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::OfferNetwork(NetworkOffer(name, offer)) => rules.set_network_offer(&name, offer),
         ComputeCommand::Remote(asked) => dispatch_remote(rules, asked),
         ComputeCommand::RemoteReport(own) => dispatch_remote_report(rules, own),
-        ComputeCommand::MakePool { host, name, kind, site } => {
-            rules.make_pool(PoolRef { host, pool: name }, kind, site)
-        }
+        ComputeCommand::MakePool { host, name, kind, site } => rules.make_pool((host, name), kind, site),
         ComputeCommand::ChangePool(place, change) => rules.change_pool(place, change),
         ComputeCommand::SetQuotas(partition, quotas) => rules.set_quotas(partition, quotas),
         ComputeCommand::SetBillingZone(zone) => rules.set_billing_zone(&zone),

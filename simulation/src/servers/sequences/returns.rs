@@ -1,4 +1,4 @@
-//! The steps in which something comes back: a reinstalled host, a deleted server, a removed customer.
+//! The steps in which something comes back: a reinstalled host, a deleted server or customer.
 
 use std::net::{IpAddr, SocketAddr};
 

@@ -13,6 +13,8 @@ use crate::stores::Capacity;
 
 /// A write that waits for so long counts as a stall.
 const STALL: Duration = Duration::from_secs(10);
+/// A Ceph that takes longer for a write is asked whether it is full.
+const QUICK_PROBE: Duration = Duration::from_secs(2);
 const ROOM_INTERVAL: Duration = Duration::from_secs(60);
 /// The probe writes so many objects in turn, which lie on different disks.
 const PROBE_OBJECTS: u8 = 16;
@@ -44,8 +46,20 @@ impl SharedPool {
 
     /// Fails unless Ceph takes a write.
     pub(crate) fn probe(&self) -> Result<(), Problem> {
+        self.probe_within(STALL)
+    }
+
+    /// Notices a full Ceph before the next check does, since a sync would wait for it without end.
+    pub(crate) fn notice_if_full(&self) {
+        let is_known = held(&self.health).refusal == Some(ProblemCode::NoSpace);
+        if !is_known && self.probe_within(QUICK_PROBE).is_err() && self.is_full() {
+            held(&self.health).refusal = Some(ProblemCode::NoSpace);
+        }
+    }
+
+    fn probe_within(&self, limit: Duration) -> Result<(), Problem> {
         let object = format!("palisade-probe-{}", held(&self.health).probe);
-        self.ceph.call_within(STALL, "rados", &["setomapval", &object, "written", "1"]).map(drop)
+        self.ceph.call_within(limit, "rados", &["setomapval", &object, "written", "1"]).map(drop)
     }
 
     /// Looks for a fault. It touches no file system in an image. One device that seems stuck raises

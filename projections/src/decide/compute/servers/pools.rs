@@ -4,6 +4,7 @@ use engine_protocol::bytes_in_words;
 use log_format::event::{
     HostCapabilities, JobKind, Point, PoolChange, PoolRef, PoolSite, Privilege, PurgeCause, StoreKind,
 };
+use log_format::ids::HostId;
 
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -54,10 +55,11 @@ impl Compute {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn make_pool(
         &self,
-        place: PoolRef,
+        (host, pool): (HostId, String),
         kind: StoreKind,
         site: PoolSite,
     ) -> Decided {
+        let place = PoolRef { host, pool };
         self.rights.need(Privilege::StorageEdit)?;
         match &site {
             PoolSite::Loop(bytes) => check_pool_size("loop", *bytes)?,

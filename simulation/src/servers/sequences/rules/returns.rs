@@ -1,5 +1,5 @@
-//! What comes back is whole: an undeleted server has its last write, a forward lies at an address of
-//! its host, and a failover that the cluster has promised succeeds.
+//! What comes back is whole: an undeleted server has its last write, a forward lies at an address
+//! of its host, and a failover that the cluster has promised succeeds.
 
 use log_format::event::{JobKind, JobOutcome, Step};
 use log_format::ids::VpsId;
