@@ -111,7 +111,7 @@ fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
         ProblemCode::NoSpace,
         "a snapshot of this disk",
     );
-    host.ok(restore.clone());
+    host.refuses(restore.clone(), ProblemCode::Invalid, engine_protocol::VOLUME_IN_THE_WAY);
     leave(&host, 2 * DATA_BYTES);
     host.refuses(restore, ProblemCode::NoSpace, "make room");
 }

@@ -67,10 +67,11 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
     lacks("no recovery point", &|needs| needs.point = Some(point(2)));
     let for_machine = check(&host, |needs| needs.definition.engine = EngineKind::Qemu);
     host.refuses(for_machine, ProblemCode::Invalid, "the other engine");
-    host.ok(check(&host, |needs| {
-        (needs.definition.memory_bytes, needs.is_memory_checked) = (32 << 40, false)
-    }));
-    host.ok(check(&host, |_| {}));
+    // A volume in the way is named last, when nothing else is lacking.
+    let without_memory =
+        check(&host, |needs| (needs.definition.memory_bytes, needs.is_memory_checked) = (32 << 40, false));
+    host.refuses(without_memory, ProblemCode::Invalid, engine_protocol::VOLUME_IN_THE_WAY);
+    host.ok(check(&host, |needs| (needs.vps, needs.point) = (vps(2), None)));
     assert_eq!(host.run("ip -oneline link").lines().count(), 1, "only loopback");
     host.run("ip link add br9 type veth peer name wire");
     host.refuses(check(&host, |_| {}), ProblemCode::Invalid, "is not a bridge");
