@@ -44,6 +44,22 @@ pub(crate) fn account(uri: Uri<'_>) -> Text {
     Text::new(&account)
 }
 
+/// The account that a message is for. Except in a registration, that may be a dialled number, so it
+/// is shortened as in the first line.
+pub(crate) fn addressee(message: &Message<'_>) -> Text {
+    let Some(to) = message.to().map(|to| to.parts()) else { return Text::default() };
+    let method = match message.start {
+        StartLine::Request { method, .. } => Some(method),
+        StartLine::Response { .. } => message.cseq().map(|cseq| cseq.method),
+    };
+    if method == Some(b"REGISTER") { account(to) } else { account(Uri { user: &shortened(to.user), ..to }) }
+}
+
+fn shortened(user: &[u8]) -> Vec<u8> {
+    let shown = user.get(..USER_SHOWN).unwrap_or(user);
+    shown.iter().copied().chain(std::iter::repeat(b'*')).take(user.len().min(LONGEST)).collect()
+}
+
 /// Appends the scheme, the shortened user and the host. Passwords, parameters and headers are left
 /// out.
 fn push_uri(line: &mut Vec<u8>, uri: &[u8]) {
@@ -51,9 +67,7 @@ fn push_uri(line: &mut Vec<u8>, uri: &[u8]) {
     line.extend_from_slice(scheme);
     line.push(b':');
     if !user.is_empty() {
-        let shown = user.get(..USER_SHOWN).unwrap_or(user);
-        line.extend_from_slice(shown);
-        line.extend(std::iter::repeat_n(b'*', user.len() - shown.len()));
+        line.extend(shortened(user));
         line.push(b'@');
     }
     line.extend_from_slice(host);
@@ -65,6 +79,17 @@ mod tests {
 
     fn line_of(text: &str) -> String {
         String::from_utf8(first_line(&sip::parse(text.as_bytes()).unwrap()).as_bytes().to_vec()).unwrap()
+    }
+
+    #[test]
+    fn a_dialled_number_is_shortened_in_the_account_too() {
+        let account_of = |first: &str, method: &str| {
+            let text = format!("{first}\r\nTo: <sip:+493023125999@pbx>\r\nCSeq: 1 {method}\r\n\r\n");
+            addressee(&sip::parse(text.as_bytes()).unwrap()).visible()
+        };
+        assert_eq!(account_of("INVITE sip:pbx SIP/2.0", "INVITE"), "+49302*******@pbx");
+        assert_eq!(account_of("SIP/2.0 200 OK", "INVITE"), "+49302*******@pbx");
+        assert_eq!(account_of("SIP/2.0 403 No", "REGISTER"), "+493023125999@pbx");
     }
 
     #[test]

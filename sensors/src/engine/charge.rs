@@ -74,7 +74,7 @@ impl Charge {
     pub(super) fn quoting(mut self, sighting: &Sighting<'_, '_>) -> Self {
         let message = sighting.message;
         self.line = line::first_line(message);
-        self.account = message.to().map(|to| line::account(to.parts())).unwrap_or_default();
+        self.account = line::addressee(message);
         // The user agent of a response is the victim's.
         if message.method().is_some() {
             self.agent = Text::new(message.user_agents.first().unwrap_or_default());

@@ -62,7 +62,7 @@ impl Engine {
             attack,
             is_proven,
             agent: Text::new(message.user_agents.first().unwrap_or_default()),
-            account: message.to().map(|to| line::account(to.parts())).unwrap_or_default(),
+            account: line::addressee(message),
             line: line::first_line(message),
             at: seen.at,
             packet: seen.packet,
