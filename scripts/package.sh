@@ -43,6 +43,7 @@ fill_stage() {
     install -t "$stage"/share/palisade/ansible packaging/ansible/inventory.py
     install -D -m 644 -t "$stage"/lib/systemd/system packaging/*.service
     install -D -m 644 -t "$stage"/lib/sysctl.d packaging/60-palisade.conf
+    install -D -m 644 packaging/palisade-modules.conf "$stage"/lib/modules-load.d/palisade.conf
     install -D -m 644 -t "$doc" README.md ARCHITECTURE.md SECURITY.md CHANGELOG.md CONTRIBUTING.md LICENSE-MIT LICENSE-APACHE
     cp -r --no-preserve=mode docs "$doc"/docs
     "$binary" manual --out "$stage"/share/man/man1

@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it examines the machine")]
 
+mod limits;
 mod privileges;
 
 use std::fs;
@@ -71,6 +72,9 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         console_finding(),
     ];
     findings.extend(privileges::findings(config.as_ref()));
+    if config.as_ref().is_some_and(|config| config.engines.exists()) {
+        findings.push(limits::finding(|name| fs::read_to_string(Path::new("/proc/sys").join(name)).ok()));
+    }
     findings.extend(this.map(protection_of));
     findings.extend(config.as_ref().map(secrets_finding));
     findings.extend(config.as_ref().and_then(keys_finding));

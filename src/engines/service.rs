@@ -172,9 +172,21 @@ struct Activity {
     last: Instant,
 }
 
+/// Raises the limit of open files, as far as the hard limit allows. Each server takes a few.
+fn allow_open_files() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    const OPEN_FILES: u64 = 16_384;
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let current = current.map(|current| current.max(OPEN_FILES).min(maximum.unwrap_or(u64::MAX)));
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current, maximum }) {
+        tracing::warn!(%error, "cannot raise the limit of open files");
+    }
+}
+
 /// Runs the engine service in `directory`, for a host that runs as `user`. A service that already
 /// runs there is ended first. The process must exit when this function returns.
 pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Problem> {
+    allow_open_files();
     let pulse = Pulse::start().doing("start a thread")?;
     let directory = folder::prepare(directory, user)?;
     let _lock = folder::take_over(&directory)?;

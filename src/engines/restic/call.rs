@@ -20,8 +20,9 @@ use super::sandbox::{self, Mounts};
 use crate::problem::IoContext;
 use crate::process::{Process, wait_for};
 
-/// The longest line of output. A list of snapshots is one line, with about 2 KiB for each.
-const MAX_LINE_BYTES: usize = 128 << 20;
+/// The longest line of output. A list of snapshots is one line, with about 2 KiB for each: room for
+/// the most servers of a cluster with the most backups of each.
+const MAX_LINE_BYTES: usize = 512 << 20;
 const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 /// How often restic's progress is measured.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -187,7 +188,7 @@ impl Lines {
         for piece in new.split_inclusive(|byte| *byte == b'\n') {
             self.unfinished.extend(piece.strip_suffix(b"\n").unwrap_or(piece));
             if self.unfinished.len() >= MAX_LINE_BYTES {
-                return Err(io::Error::other("a line of its output is longer than 128 MiB"));
+                return Err(io::Error::other("a line of its output is longer than 512 MiB"));
             }
             lines.extend(piece.ends_with(b"\n").then(|| std::mem::take(&mut self.unfinished)));
         }

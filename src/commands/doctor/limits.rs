@@ -1,0 +1,45 @@
+//! The kernel's limits that many virtual servers on one host need.
+
+use cli::finding::{Finding, Health};
+
+/// The file of the package that raises them.
+const WANTED: &str = include_str!("../../../packaging/60-palisade.conf");
+
+/// Compares the limits with those of the package. `read` gives a file below `/proc/sys`; a limit
+/// that this kernel lacks does not count.
+pub(super) fn finding(read: impl Fn(&str) -> Option<String>) -> Finding {
+    let too_low = |line: &str| {
+        let (name, wanted) = line.trim_start_matches('-').split_once(" = ")?;
+        let is: u64 = read(&name.replace('.', "/"))?.trim().parse().ok()?;
+        (is < wanted.parse().ok()?).then(|| format!("{name} is {is}, and should be {wanted}"))
+    };
+    let low = Vec::from_iter(WANTED.lines().filter_map(too_low)).join("; ");
+    let (health, detail) = match low.is_empty() {
+        true => (Health::Good, "the kernel's limits are enough for 300 servers".to_owned()),
+        false => {
+            (Health::Limited, format!("{low}. With the package installed, `sysctl --system` raises them"))
+        }
+    };
+    Finding { subject: "limits", health, detail }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_limits_below_those_of_the_package_are_named() {
+        let read = |file: &str| match file {
+            "net/ipv6/neigh/default/gc_thresh3" => Some("1024\n".to_owned()),
+            "net/netfilter/nf_conntrack_max" => None,
+            _ => Some("99999999\n".to_owned()),
+        };
+        let Finding { health, detail, .. } = finding(read);
+        assert!(health == Health::Limited);
+        assert!(
+            detail.starts_with("net.ipv6.neigh.default.gc_thresh3 is 1024, and should be 32768. "),
+            "{detail}"
+        );
+        assert!(finding(|_| None).health == Health::Good);
+    }
+}
