@@ -13,7 +13,7 @@ mod user;
 pub use self::api_token::{ApiToken, ApiTokenCreated, ApiTokenList, PostApiToken, TokenUse};
 pub use self::audit::{
     AuditActor, AuditActorKind, AuditChange, AuditRecord, AuditRecordList, AuditResult, AuditRetention,
-    AuditTarget, PutAuditRetention,
+    AuditTarget, OldEvents, PutAuditRetention,
 };
 pub use self::explanation::{AccessCode, AccessCondition, AccessExplained, AccessStep, AccessValues};
 pub use self::me::{

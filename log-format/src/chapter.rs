@@ -5,7 +5,7 @@
 //! chapters/<number, 8 hex digits>/entries.zst   every entry without payloads, kept for ever
 //!                                 audit.zst     payloads of class Audit
 //!                                 control.zst   payloads of class Control
-//!                                 attack.zst    payloads of class Attack, with their salts; erased by removing it
+//!                                 attack.zst    attacks and all that expires, with their salts; erased by removing it
 //!                                 files         lengths and checksums of these, and which are erased; this host's own
 //!                                 seal          hashes and counts, chained to the seal before; the same on every host
 //! ```
@@ -23,7 +23,8 @@ mod part;
 mod reader;
 mod sidecar;
 mod split;
-mod stream;
+pub(crate) mod stream;
+mod thin;
 mod verify;
 
 use std::path::{Path, PathBuf};
@@ -32,11 +33,12 @@ pub use build::{ChapterPlan, build};
 pub use damage::{ChapterDamage, damage, is_noted_erased, note_again, says_erased, unseal};
 pub use erase::erase;
 pub use error::ChapterError;
-pub use install::{begin_staging, install, unstage};
+pub use install::{await_files, begin_staging, install, is_awaited, unstage};
 pub use part::Part;
 pub use reader::ChapterReader;
 pub use split::{EventPart, Split, SplitError};
 pub use stream::MAX_FRAME;
+pub use thin::thin;
 pub use verify::{Checked, verify};
 
 use crate::disk::{self, Access, Disk, DiskError, DiskFile};

@@ -20,7 +20,7 @@ const DECODER_ROOM: usize = 16 * MAX_PAYLOAD;
 /// Maximum bytes of one projection's state: several times the largest state at its own bounds.
 pub const MAX_STATE: usize = 1 << 30;
 
-/// A projection's state could not be written or read. It can always be rebuilt from the log.
+/// A projection's state could not be written or read.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub enum StateError {
     /// The state is too large to be written.
@@ -43,8 +43,8 @@ pub enum StateError {
     },
 }
 
-/// Encodes a projection's state. Unlike a payload, its format may change: raise the projection's
-/// version then, and hosts rebuild the state from the log.
+/// Encodes a projection's state for a checkpoint. Unlike a payload, its format may change: raise
+/// the projection's version then, and hosts begin at a saved state.
 pub fn encode_state<T: Serialize>(state: &T) -> Result<Vec<u8>, StateError> {
     let bytes = bincode::serde::encode_to_vec(state, state_configuration())
         .map_err(|error| StateError::TooLarge { detail: error.to_string() })?;
@@ -63,6 +63,22 @@ pub fn decode_state<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, StateError> 
         Some(0) => Ok(state),
         left => Err(StateError::TrailingBytes { left: left.unwrap_or(0) }),
     }
+}
+
+/// Encodes a part of a saved state: MessagePack with the names of fields and variants, so that a
+/// later release can read it although its types have changed.
+pub fn encode_named<T: Serialize>(state: &T) -> Result<Vec<u8>, StateError> {
+    let bytes =
+        rmp_serde::to_vec_named(state).map_err(|error| StateError::TooLarge { detail: error.to_string() })?;
+    if MAX_STATE < bytes.len() {
+        return Err(StateError::TooLarge { detail: format!("it has {}", bytes.len()) });
+    }
+    Ok(bytes)
+}
+
+/// Reads [`encode_named`].
+pub fn decode_named<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, StateError> {
+    rmp_serde::from_slice(bytes).map_err(|error| StateError::Damaged { detail: error.to_string() })
 }
 
 /// Encodes a command for another host, within the limit of a payload.

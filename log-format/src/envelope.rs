@@ -8,8 +8,8 @@ use std::time::Duration;
 use thiserror::Error;
 
 use crate::codec::{self, CodecError, MAX_PAYLOAD};
-use crate::event::{Event, Kind};
-use crate::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
+use crate::event::{Class, Event, Feature, Kind};
+use crate::ids::{CommandId, HostId, Incarnation, Level, Origin, OriginSequence, Salt};
 use crate::time::Timestamp;
 
 /// Version of the envelope's layout.
@@ -41,13 +41,38 @@ const SKEW: Duration = Duration::from_secs(2);
 pub struct Recorded {
     /// When the sensing host saw it, by its own clock: for display and forensics only.
     pub observed_at: Timestamp,
-    /// Written for erasable classes only; zero for the others.
+    /// Only events in the erasable class have one; zero for the others.
     pub salt: Salt,
     /// The fact.
     pub event: Event,
 }
 
 impl Recorded {
+    /// The events of an entry as a log of this level stores them. `salt` is called for each erasable
+    /// one.
+    pub fn all(
+        mut events: Vec<Event>,
+        (level, observed_at): (Level, Timestamp),
+        salt: &mut dyn FnMut() -> Salt,
+    ) -> Vec<Self> {
+        let has_expiry = Feature::Expiry.is_in(level);
+        if has_expiry {
+            // At the end, since other events name events by their position.
+            events.extend(Vec::from_iter(events.iter().filter_map(Event::lasting_copy)));
+        }
+        let record = |event: Event| {
+            let is_erasable = event.kind().class().is_erasable() || (has_expiry && event.expires());
+            Self { observed_at, salt: if is_erasable { salt() } else { Salt::default() }, event }
+        };
+        events.into_iter().map(record).collect()
+    }
+
+    /// The class in which it is stored: that of its kind, or the erasable one if it expires.
+    pub fn class(&self) -> Class {
+        let kind = self.event.kind();
+        if kind.may_expire() && self.salt != Salt::default() { Class::Attack } else { kind.class() }
+    }
+
     /// Whether the sensor's clock was wrong: it saw this after the leader had accepted it.
     pub fn is_skewed(&self, accepted_at: Timestamp) -> bool {
         SKEW < self.observed_at.since(accepted_at)
@@ -171,13 +196,13 @@ impl Envelope {
 
 impl Recorded {
     fn append_to(&self, bytes: &mut Vec<u8>) -> Result<(), CodecError> {
-        let kind = self.event.kind();
+        let (kind, class) = (self.event.kind(), self.class());
         let payload = codec::encode(&self.event)?;
         bytes.extend(kind.code().to_le_bytes());
         bytes.extend(self.event.schema().to_le_bytes());
-        bytes.push(kind.class().code());
+        bytes.push(class.code());
         bytes.extend(self.observed_at.nanos().to_le_bytes());
-        if kind.class().is_erasable() {
+        if class.is_erasable() {
             bytes.extend(self.salt.get());
         }
         bytes.extend(u32::try_from(payload.len()).unwrap_or(u32::MAX).to_le_bytes());
@@ -191,11 +216,12 @@ impl Recorded {
             .ok_or(EnvelopeError::Event { ordinal, source: CodecError::UnknownKind { code } })?;
         let schema = u16::from_le_bytes(reader.take("event schema")?);
         let [class] = reader.take("event class")?;
-        if class != kind.class().code() {
+        let is_erasable = class == Class::Attack.code();
+        if class != kind.class().code() && !(is_erasable && kind.may_expire()) {
             return Err(EnvelopeError::Class { ordinal, class });
         }
         let observed_at = Timestamp::from_nanos(u64::from_le_bytes(reader.take("observed-at")?));
-        let salt = if kind.class().is_erasable() { Salt::new(reader.take("salt")?) } else { Salt::default() };
+        let salt = if is_erasable { Salt::new(reader.take("salt")?) } else { Salt::default() };
         let length = u32::from_le_bytes(reader.take("payload length")?);
         let length = usize::try_from(length).unwrap_or(usize::MAX);
         if MAX_PAYLOAD < length {

@@ -31,6 +31,11 @@ impl<D: Disk> History<D> {
         Self { disk, data: data.to_owned(), wal, chapters }
     }
 
+    /// The disk, and the data directory on it.
+    pub fn place(&self) -> (&D, &Path) {
+        (&self.disk, &self.data)
+    }
+
     /// The reader of the write-ahead log.
     pub fn wal(&self) -> &WalReader<D> {
         &self.wal
@@ -80,7 +85,32 @@ impl<D: Disk> History<D> {
         if read.is_err() {
             chapters.open = None;
         }
-        read.map_err(chapter)
+        drop(chapters);
+        match read {
+            Ok(entries) => Ok(self.unerased(&seal, &entries).unwrap_or(entries)),
+            // The log may get the entries of a chapter whose files another host has yet to give.
+            Err(_) if self.wal.term(from).is_some() && self.is_awaited(from, &seal) => {
+                self.wal.entries(from, until.min(self.wal.last().index.next()), max_bytes)
+            }
+            Err(error) => Err(chapter(error)),
+        }
+    }
+
+    /// The first of these entries as the write-ahead log has them. A chapter of another host may
+    /// lack events that this host has yet to fold.
+    fn unerased(&self, seal: &Seal, entries: &[LogEntry]) -> Option<Vec<LogEntry>> {
+        let base = self.wal.base().index;
+        let is_held =
+            |entry: &&LogEntry| base < entry.index && self.wal.term(entry.index) == Some(entry.term);
+        let last = entries.iter().take_while(is_held).last()?;
+        let first =
+            entries.first().filter(|_| chapter::is_noted_erased(&*self.disk, &self.data, seal.chapter))?;
+        self.wal.entries(first.index, last.index.next(), u64::MAX).ok()
+    }
+
+    fn is_awaited(&self, from: LogIndex, seal: &Seal) -> bool {
+        self.wal.base().index < from
+            && chapter::is_awaited(&*self.disk, &self.data, seal.chapter).unwrap_or_default()
     }
 
     fn is_in_log(&self, from: LogIndex, seal: &Seal) -> bool {

@@ -27,6 +27,7 @@ pub mod repair;
 pub mod reserve;
 pub mod seal;
 pub mod spool;
+pub mod state;
 pub mod time;
 mod upcast;
 pub mod verify;

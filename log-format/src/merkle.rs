@@ -21,6 +21,27 @@ fn node(left: Hash, right: Hash) -> Hash {
     Sha256::new_with_prefix([NODE]).chain_update(left).chain_update(right).finalize().into()
 }
 
+/// A complete subtree, which stands for its leaves once they are erased.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Subtree {
+    /// It has two to the power of this many leaves.
+    pub height: u8,
+    /// Its root.
+    pub root: Hash,
+}
+
+impl Subtree {
+    /// The number of its leaves.
+    pub fn leaves(self) -> u64 {
+        1_u64.checked_shl(self.height.into()).unwrap_or(u64::MAX)
+    }
+
+    /// The parent of this subtree and its right sibling.
+    pub(crate) fn join(self, right: Self) -> Self {
+        Self { height: self.height.saturating_add(1), root: node(self.root, right.root) }
+    }
+}
+
 /// A growing tree.
 #[derive(Debug, Clone, Default)]
 pub struct Tree {
@@ -33,8 +54,14 @@ pub struct Tree {
 impl Tree {
     /// Adds a leaf by its hash.
     pub fn push(&mut self, leaf: Hash) {
-        self.leaves += 1;
-        let (mut height, mut hash) = (0, leaf);
+        self.push_subtree(Subtree { height: 0, root: leaf });
+    }
+
+    /// Adds the leaves of a subtree. One that does not begin at a multiple of its size gives a root
+    /// that no list of leaves has.
+    pub fn push_subtree(&mut self, subtree: Subtree) {
+        self.leaves = self.leaves.saturating_add(subtree.leaves());
+        let (mut height, mut hash) = (u32::from(subtree.height), subtree.root);
         while let Some((_, left)) = self.whole.pop_if(|(top, _)| *top == height) {
             hash = node(left, hash);
             height += 1;

@@ -10,7 +10,7 @@ use thiserror::Error;
 use crate::chapter::{self, ChapterError};
 use crate::disk::{Access, Disk};
 use crate::envelope::{Envelope, EnvelopeError};
-use crate::event::{ChapterEvent, Event, HostEvent, MembershipEvent};
+use crate::event::{AccountEvent, ChapterEvent, Event, HostEvent, MembershipEvent};
 use crate::history::History;
 use crate::ids::{ChapterNumber, ClusterId, HostId, LogIndex};
 use crate::merkle::Hash;
@@ -209,6 +209,8 @@ struct Claims<'a> {
     keys: BTreeMap<HostId, [u8; 32]>,
     /// The last chapter with an order to erase it.
     erased: ChapterNumber,
+    /// Whether that order covers what earlier versions wrote.
+    erases_old: bool,
     check: CheckSignature<'a>,
 }
 
@@ -239,6 +241,7 @@ impl Claims<'_> {
                 }
             }
             Event::Chapter(ChapterEvent::Erased(cut)) => self.erased = self.erased.max(cut.chapter),
+            Event::Account(event) => self.erases_old |= matches!(**event, AccountEvent::OldEventsExpire(_)),
             Event::Host(_)
             | Event::Chapter(_)
             | Event::Attack(_)
@@ -246,7 +249,6 @@ impl Claims<'_> {
             | Event::Settings(_)
             | Event::Membership(_)
             | Event::Access(_)
-            | Event::Account(_)
             | Event::Feed(_)
             | Event::License(_)
             | Event::Compute(_)
@@ -358,7 +360,7 @@ impl<D: Disk + Clone> LogView<D> {
             Ending::Suspect(damage) => report.note(Problem::Suspect(damage.clone())),
         }
         self.strays.iter().for_each(|stray| report.note(Problem::Stray(stray.clone())));
-        let seals = self.sound_chapters(&mut report);
+        let (seals, thinned) = self.sound_chapters(&mut report);
         let mut next = LogIndex::new(1);
         if seals.last().map_or(LogIndex::default(), |seal| seal.last.index).next() < report.first {
             let from = report.sealed.next();
@@ -372,6 +374,7 @@ impl<D: Disk + Clone> LogView<D> {
             forced: BTreeSet::new(),
             keys: BTreeMap::new(),
             erased: ChapterNumber::default(),
+            erases_old: false,
             check,
         };
         for entry in self.entries(next) {
@@ -386,6 +389,9 @@ impl<D: Disk + Clone> LogView<D> {
             }
         }
         self.compare_erasures(&claims, &mut report);
+        for chapter in thinned.into_iter().filter(|own| !claims.erases_old || claims.erased < *own) {
+            report.note(Problem::ErasedUnordered { chapter });
+        }
         for (chapter, cluster) in passages.into_iter().filter(|(_, before)| !claims.forced.contains(before)) {
             report.note(Problem::Foreign { chapter, cluster });
         }
@@ -442,23 +448,24 @@ impl<D: Disk + Clone> LogView<D> {
         }
     }
 
-    /// The seals of all chapters up to the first unusable one.
-    fn sound_chapters(&self, report: &mut Report) -> Vec<Seal> {
-        let mut seals: Vec<Seal> = Vec::new();
+    /// The seals of all chapters up to the first unusable one, and those that lack old events.
+    fn sound_chapters(&self, report: &mut Report) -> (Vec<Seal>, Vec<ChapterNumber>) {
+        let (mut seals, mut thinned) = (Vec::<Seal>::new(), Vec::new());
         loop {
             match chapter::next_seal(&*self.disk, &self.data, seals.last()) {
                 Ok(Some(seal)) => {
-                    if let Err(error) = chapter::verify(&*self.disk, &self.data, &seal) {
-                        report.note(Problem::Chapter(Box::new(error)));
+                    match chapter::verify(&*self.disk, &self.data, &seal) {
+                        Ok(checked) => thinned.extend(checked.is_thinned.then_some(seal.chapter)),
+                        Err(error) => report.note(Problem::Chapter(Box::new(error))),
                     }
                     report.chapters += 1;
                     (report.sealed, report.seal) = (seal.last.index, Some(seal.hash()));
                     seals.push(seal);
                 }
-                Ok(None) => return seals,
+                Ok(None) => return (seals, thinned),
                 Err(error) => {
                     report.note(Problem::Chapter(Box::new(error)));
-                    return seals;
+                    return (seals, thinned);
                 }
             }
         }

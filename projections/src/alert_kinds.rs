@@ -109,6 +109,7 @@ kinds! {
     NetworkSplit = "network-split", Warning, SET_UP, "Network Split";
     FenceUnheard = "fence-unheard", Warning, Some(30), "Hosts Do Not Hear Each Other";
     CertificateFailing = "certificate-failing", Warning, SET_UP, "Certificate Failing";
+    AuthorityEnding = "ca-ending", Warning, Some(0), "CA of the Cluster Ends";
     RepositoryFailing = "repository-failing", Warning, Some(2), "Repository Failing";
     CheckFailed = "check-failed", Warning, Some(0), "Check Failed";
     ProofLate = "proof-late", Warning, SET_UP, "Backups Not Proven";

@@ -8,8 +8,8 @@
 //! [`read::ReadModels`], from which every host answers queries; [`plan::firewall::FirewallPlan`],
 //! the wanted state of the kernel; [`feeds`], blocklists of other publishers;
 //! [`lists`], the reader of their files and of imports;
-//! [`backtest::Backtest`], the effect of other settings; [`projection::Checkpoint`], a saved state,
-//! so that a start folds only the latest entries.
+//! [`backtest::Backtest`], the effect of other settings; [`saved`] states and
+//! [`projection::Checkpoint`]s, so that a start folds only the latest entries.
 //!
 //! Invariants, each with a test in `tests/`:
 //! - `evolve` is total, infallible and sees no clock; the same log gives the same
@@ -31,6 +31,7 @@ pub mod cluster_view;
 mod countries;
 pub mod decide;
 mod digest;
+mod erasure;
 pub mod feeds;
 pub mod host_status;
 pub mod incidents;
@@ -46,6 +47,7 @@ mod ranked;
 pub mod read;
 pub mod readiness;
 mod samples;
+pub mod saved;
 pub mod spans;
 pub mod times;
 pub mod url;

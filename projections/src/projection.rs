@@ -2,13 +2,12 @@
 //! restored.
 //!
 //! A checkpoint only makes a start faster. It is verified as a whole, and a state that is missing,
-//! damaged or of another version is rebuilt from the log.
+//! damaged or of another version is rebuilt from a [saved state](crate::saved) and the log.
 
 use std::fmt;
 
 use log_format::codec::{self, StateError};
 use log_format::envelope::Envelope;
-use log_format::event::{ChapterEvent, Event};
 use log_format::ids::LogIndex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -167,11 +166,6 @@ impl Folded {
     pub fn progress(&self) -> [Progress; 2] {
         [Progress::of(&self.model), Progress::of(&self.views)]
     }
-}
-
-/// Whether an entry erases attack data, which old checkpoints may still contain.
-pub fn erases(envelope: &Envelope) -> bool {
-    envelope.events.iter().any(|recorded| matches!(recorded.event, Event::Chapter(ChapterEvent::Erased(_))))
 }
 
 /// Why a checkpoint cannot be restored.

@@ -30,6 +30,10 @@ impl Donors for Others {
 }
 
 impl Donor for Running {
+    fn host(&self) -> HostId {
+        self.host
+    }
+
     fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError> {
         let Self { host, disk, data } = self;
         let refused = |reason| BulkError::Refused { host: *host, reason };

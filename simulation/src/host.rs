@@ -14,10 +14,12 @@ use log_format::recover::RecoverError;
 use log_format::spool::SpoolError;
 use log_format::wal::{ConfState, WalIdentity};
 use node::chapters::snapshot_of;
-use node::seal::repair::repair;
+use node::seal::repair::{first_checked, repair};
+use node::state;
 use node::witness::WitnessKey;
 use node::{ChapterSettings, Identity, Input, KnownHost, Members, Node, Now, Output};
 use projections::plan::firewall::{self, FirewallChange, FirewallPlan};
+use projections::projection::Folded;
 use thiserror::Error;
 
 use crate::clock::{HostClock, Skew};
@@ -238,7 +240,9 @@ impl Host {
         prng: &mut Prng,
     ) -> Result<Vec<Output>, BootError> {
         let (mut restored, reader) = self.drive.boot(prng.fork())?;
-        let repaired = repair(self.drive.place(), &reader, others);
+        let (commit, first) =
+            (restored.hard_state.commit, first_checked(self.drive.place(), restored.hard_state.commit));
+        let repaired = repair(self.drive.place(), &reader, first, others);
         repaired.map_err(|error| BootError::Repair(format!("{error:#}")))?;
         let sizes = (self.drive.identity(), self.setup.spool_bytes, self.life.0 + 1);
         let spooled = self.spool.open(self.drive.place(), sizes, prng.fork())?;
@@ -254,6 +258,10 @@ impl Host {
         let history = || History::new(Arc::new(disk.clone()), data, reader.clone());
         self.workshop.open((disk.clone(), data.to_owned()), CLUSTER, history());
         let history = history();
+        let fold = |folded: &mut Folded, _| state::fold(&history, folded, commit, &mut |_| {});
+        let restored_state = state::restore((&history, commit), Folded::default(), others, fold);
+        let (folded, ()) =
+            restored_state.map_err(|error| BootError::Repair(format!("{:#}", error.root_cause())))?;
         let seals = history.seals()?;
         let committed = seals.partition_point(|seal| seal.last.index <= restored.hard_state.commit);
         restored.snapshot = snapshot_of(seals.get(..committed).unwrap_or_default());
@@ -267,6 +275,7 @@ impl Host {
             key,
         );
         let mut outputs = Vec::new();
+        node.restore(folded, 0);
         node.start(&mut outputs);
         // The first convergence uses the whole plan, which contains all earlier changes.
         outputs.retain(|output| !matches!(output, Output::Firewall { .. }));
@@ -414,6 +423,11 @@ impl Host {
             process.kernel.apply(change);
             process.provisional.retain(|source| !change.addresses.contains_key(source));
         }
+    }
+
+    /// The kernel gets a whole plan.
+    pub(crate) fn converge(&mut self, plan: &FirewallPlan) {
+        self.process.iter_mut().for_each(|process| process.kernel.clone_from(plan));
     }
 
     /// The transport accepts these hosts from now on.

@@ -20,6 +20,7 @@ const RECENT: usize = 24;
 pub(crate) enum Folder {
     Log,
     Chapters,
+    States,
     Spool,
 }
 
@@ -56,7 +57,7 @@ impl Spoil {
     }
 
     fn of(kind: Kind, prng: &mut Prng) -> Self {
-        let folders = [Folder::Log, Folder::Chapters, Folder::Spool];
+        let folders = [Folder::Log, Folder::Chapters, Folder::States, Folder::Spool];
         let folder = prng.pick(&folders).copied().unwrap_or(Folder::Log);
         Self { folder, kind, place: prng.next() }
     }
@@ -64,8 +65,8 @@ impl Spoil {
     /// Whether the host needs other hosts to repair it.
     pub(crate) fn needs_others(self) -> bool {
         match (self.folder, self.kind) {
-            (Folder::Log | Folder::Chapters, Kind::Flip | Kind::Lose) => true,
-            (Folder::Log | Folder::Chapters, Kind::Unreadable) | (Folder::Spool, _) => false,
+            (Folder::Log | Folder::Chapters | Folder::States, Kind::Flip | Kind::Lose) => true,
+            (Folder::Log | Folder::Chapters | Folder::States, Kind::Unreadable) | (Folder::Spool, _) => false,
         }
     }
 
@@ -112,6 +113,7 @@ impl Spoil {
         match self.folder {
             Folder::Log => data.join("wal"),
             Folder::Chapters => chapter::directory(data),
+            Folder::States => log_format::state::directory(data),
             Folder::Spool => data.join("spool"),
         }
     }
@@ -122,7 +124,8 @@ fn files(disk: &MemoryDisk, directory: &Path) -> Vec<Found> {
     let mut found: Vec<Found> = Vec::new();
     disk.look_at_images(|path, bytes| {
         let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
-        let is_known = path.starts_with(directory) && ["wal", "zst", ""].contains(&extension);
+        let is_known =
+            path.starts_with(directory) && ["wal", "zst", "state", "past", ""].contains(&extension);
         if is_known && found.last().is_none_or(|(last, _)| last != path) {
             found.push((path.to_owned(), bytes.to_vec()));
         }

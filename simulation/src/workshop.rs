@@ -6,14 +6,15 @@ use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
 
 use consensus::rt::bulk::{BulkError, FilePart};
-use log_format::chapter::{self, ChapterError};
+use log_format::chapter::ChapterError;
 use log_format::disk::MemoryDisk;
 use log_format::history::History;
-use log_format::ids::{ChapterNumber, ClusterId, HostId, LogIndex};
-use log_format::merkle::Hash;
-use log_format::seal::Seal;
-use node::seal::fetch::{self, Donor};
-use node::{CountOrder, Input, SealOrder};
+use log_format::ids::{ChapterNumber, ClusterId, HostId};
+use node::seal::fetch::{self, Donor, FetchOrder, Fetcher};
+use node::state::{Chore, Tools};
+use node::{CountOrder, EraseOrder, Input, SealOrder};
+
+use crate::donors::Others;
 
 /// Size of a response from another host, small enough to split files.
 const PART_BYTES: usize = 4 << 10;
@@ -25,17 +26,12 @@ pub(crate) enum ChapterOrder {
     Seal(Box<SealOrder>),
     /// Count the attacks in a chapter.
     Count(CountOrder),
-    /// Erase the attack data of all chapters up to this one.
-    Erase(ChapterNumber),
-    /// Fetch the missing chapters with these seals from another host.
-    Fetch {
-        /// The other host.
-        from: HostId,
-        /// The snapshot's index.
-        index: LogIndex,
-        /// The hashes of the seals, from the first chapter on.
-        seals: Vec<Hash>,
-    },
+    /// Erase attack data.
+    Erase(EraseOrder),
+    /// Fetch what a snapshot stands for from another host.
+    Fetch(FetchOrder),
+    /// Work on saved states or old chapters.
+    Chore(Chore),
 }
 
 /// The disk of another host, if it can be reached.
@@ -47,6 +43,10 @@ pub(crate) struct Other {
 }
 
 impl Donor for Other {
+    fn host(&self) -> HostId {
+        self.host
+    }
+
     fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError> {
         let part = fetch::file_part((&self.disk, &self.data), (chapter, name), offset, PART_BYTES);
         part.map_err(|reason| BulkError::Refused { host: self.host, reason })
@@ -75,8 +75,8 @@ pub(crate) struct Workshop {
     bench: Option<Bench>,
     queue: VecDeque<ChapterOrder>,
     in_flight: Option<ChapterOrder>,
-    /// The seals of fetched chapters.
-    fetched: Vec<Seal>,
+    /// What a fetch has brought so far.
+    fetcher: Fetcher,
     /// The host that provides chapters.
     other: Option<Other>,
     /// Hosts that could not provide them, so that the next one is asked.
@@ -111,10 +111,17 @@ impl Workshop {
 
     /// The host that provides chapters at present.
     pub(crate) fn fetches_from(&self) -> Option<HostId> {
-        match self.in_flight {
-            Some(ChapterOrder::Fetch { from, .. }) => Some(from),
-            Some(ChapterOrder::Seal(_) | ChapterOrder::Count(_) | ChapterOrder::Erase(_)) | None => None,
-        }
+        if let Some(ChapterOrder::Fetch(order)) = &self.in_flight { Some(order.from) } else { None }
+    }
+
+    /// Whether the current work checks all chapters and states.
+    pub(crate) fn checks_all(&self) -> bool {
+        matches!(self.in_flight, Some(ChapterOrder::Chore(Chore::Mend(None))))
+    }
+
+    /// Whether the current work may ask any other host.
+    pub(crate) fn has_chore(&self) -> bool {
+        matches!(self.in_flight, Some(ChapterOrder::Chore(_)))
     }
 
     /// Whether a host has already failed to provide them.
@@ -132,36 +139,39 @@ impl Workshop {
         let is_free = self.in_flight.is_none();
         if is_free {
             self.in_flight = self.queue.pop_front();
-            self.fetched.clear();
+            self.fetcher = Fetcher::default();
             self.refused.clear();
         }
         is_free && self.in_flight.is_some()
     }
 
     /// The current step is complete, or has failed and will be repeated later.
-    pub(crate) fn finish(&mut self) -> Result<Progress, ChapterError> {
+    pub(crate) fn finish(&mut self, donors: &mut Others) -> Result<Progress, ChapterError> {
         let (Some(bench), Some(order)) = (&self.bench, &self.in_flight) else {
             return Ok(Progress::Done(None));
         };
         let progress = match order {
-            ChapterOrder::Fetch { index, seals, .. } => {
-                let asked = self.other.as_ref().map(|other| other.host);
-                let progress = bench.fetch((*index, seals), &mut self.fetched, self.other.as_mut());
-                match (&progress, asked) {
-                    (Progress::Done(Some(Input::FetchFailed { .. })), Some(host)) => {
-                        self.refused.insert(host);
+            ChapterOrder::Fetch(order) => match &mut self.other {
+                None => Progress::Done(Some(Input::FetchFailed { index: order.at.index })),
+                Some(other) => match self.fetcher.step(&bench.history, order, other) {
+                    Ok(fetched) => fetched.map_or(Progress::Working, |fetched| Progress::Done(Some(fetched))),
+                    Err(_) => {
+                        self.refused.insert(other.host);
                         Progress::Working
                     }
-                    _ => progress,
-                }
+                },
+            },
+            ChapterOrder::Chore(chore) => {
+                let mut tools = Tools { history: &bench.history, donors, held: &[], pause: &mut || () };
+                Progress::Done(chore.work(&mut tools).answer)
             }
             ChapterOrder::Seal(order) => Progress::Done(Some(bench.seal(order)?)),
             ChapterOrder::Count(order) => {
                 let counts = node::seal::count(&bench.history, *order, &mut || ()).ok();
                 Progress::Done(Some(Input::Counted { chapter: order.chapter, counts }))
             }
-            ChapterOrder::Erase(upto) => {
-                chapter::erase(&bench.disk, &bench.data, *upto)?;
+            ChapterOrder::Erase(order) => {
+                order.carry_out(&bench.disk, &bench.data)?;
                 Progress::Done(None)
             }
         };
@@ -173,7 +183,7 @@ impl Workshop {
 
     /// The process ends. Its current work is completed as far as the disk allows, without a report.
     pub(crate) fn end(&mut self) {
-        let _ = self.finish();
+        let _ = self.finish(&mut Others::default());
         (self.bench, self.in_flight, self.other) = (None, None, None);
         self.queue.clear();
     }
@@ -184,23 +194,5 @@ impl Bench {
         let Self { disk, data, cluster, history } = self;
         let seal = node::seal::seal(disk, data, (*cluster, history), order, &mut || ())?;
         Ok(Input::Sealed { seal: Box::new(seal) })
-    }
-
-    /// Fetches the next missing chapter.
-    fn fetch(
-        &self,
-        (index, hashes): (LogIndex, &[Hash]),
-        fetched: &mut Vec<Seal>,
-        other: Option<&mut Other>,
-    ) -> Progress {
-        let next = hashes.get(fetched.len()).zip(other);
-        let seal =
-            next.map(|(hash, other)| fetch::chapter((&self.disk, &self.data), other, *hash, fetched.last()));
-        let Some(Ok(seal)) = seal else { return Progress::Done(Some(Input::FetchFailed { index })) };
-        fetched.push(seal);
-        if fetched.len() < hashes.len() {
-            return Progress::Working;
-        }
-        Progress::Done(Some(Input::Fetched { index, seals: std::mem::take(fetched) }))
     }
 }

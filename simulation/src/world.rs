@@ -318,7 +318,7 @@ impl World {
                 return self.spool_finishes(host);
             }
             Event::WorkshopFinishes(host, life) if self.runs(host, life, Event::WorkshopFinishes) => {
-                self.workshop_finishes(host)
+                self.workshop_finishes(host)?
             }
             Event::Turn(..)
             | Event::Tick(..)

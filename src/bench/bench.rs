@@ -53,6 +53,21 @@ pub enum Command {
     Traffic(Traffic),
     /// Write the data directory of a host whose cluster has copied many servers for a day
     Day(Day),
+    /// Write the data directory of a host whose cluster has had copies, backups, attacks and people for days
+    Age(Age),
+}
+
+#[derive(Args)]
+pub struct Age {
+    /// Number of virtual servers, each of which writes all the time
+    #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u16).range(1..=3_000))]
+    servers: u16,
+    /// Number of days to write
+    #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=2_000))]
+    days: u32,
+    /// New folder to write to
+    #[arg(long, value_name = "DIR")]
+    data: PathBuf,
 }
 
 #[derive(Args)]
@@ -195,6 +210,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Sensors(arguments) => Ok(sensors(arguments)?),
         Command::Traffic(arguments) => Ok(traffic(arguments)?),
         Command::Day(arguments) => Ok(day::run(arguments)?),
+        Command::Age(arguments) => Ok(day::run_days(arguments)?),
     }
 }
 

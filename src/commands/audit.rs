@@ -5,7 +5,7 @@ mod list;
 mod search;
 mod verify;
 
-use api_types::access::{AuditRetention, PutAuditRetention, Written};
+use api_types::access::{AuditRetention, OldEvents, PutAuditRetention, Written};
 use clap::{Args, Subcommand};
 use cli::ask::Received;
 use cli::{Failure, Host, ask, output};
@@ -26,6 +26,21 @@ pub(super) enum Command {
     /// Older records are hidden. Their events stay on the disks, because the cluster's state and
     /// its seals are made of them.
     Retention(Retention),
+    /// Let the routine and the automatic blocks of version 0.2.0 expire
+    ///
+    /// What later versions write of these is erased with the attacks, after 90 days. What 0.2.0 and
+    /// earlier versions wrote stays until you run this. What people did stays in any case. The state
+    /// of the erased time can then no longer be shown or replayed. This cannot be undone.
+    ExpireOld(ExpireOld),
+}
+
+#[derive(Args)]
+pub(super) struct ExpireOld {
+    /// Do it; without this, only say whether they expire
+    #[arg(long)]
+    for_good: bool,
+    #[command(flatten)]
+    host: Host,
 }
 
 #[derive(Args)]
@@ -47,6 +62,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Export(arguments) => export::run(arguments),
         Command::Verify(arguments) => verify::run(arguments),
         Command::Retention(arguments) => retention(arguments),
+        Command::ExpireOld(arguments) => expire_old(arguments),
     }
 }
 
@@ -61,6 +77,19 @@ fn retention(Retention { days, host }: &Retention) -> Result<(), Failure> {
             println!("audit records are listed and exported for {days} days; their events stay on disk")
         }
         None => println!("audit records are kept for ever"),
+    }
+    Ok(())
+}
+
+fn expire_old(ExpireOld { for_good, host }: &ExpireOld) -> Result<(), Failure> {
+    if *for_good {
+        ask::send_empty::<Written>(host, "DELETE", "/audit/old-events")?;
+    }
+    let old: Received<OldEvents> = ask::get(host, "/audit/old-events")?;
+    output::merge(&old);
+    match old.expire {
+        true => println!("the routine and the automatic blocks of earlier versions expire with the attacks"),
+        false => println!("all that earlier versions wrote stays; `--for-good` lets their routine expire"),
     }
     Ok(())
 }

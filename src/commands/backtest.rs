@@ -20,7 +20,6 @@ use cli::{Failure, Format, Host, ask, output};
 use log_format::disk::StdDisk;
 use log_format::envelope::Envelope;
 use log_format::event::{Event, Rule, RuleMode, SettingsEvent, Text};
-use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use log_format::verify::{self, LogView};
 use projections::backtest::{Backtest, Penalties};
@@ -118,11 +117,14 @@ struct Judged {
 }
 
 fn judge(log: &LogView<StdDisk>, since: Option<Until>, other: &Other) -> Result<Judged, Failure> {
-    let (mut before, mut settings) = (Model::default(), Settings::default());
-    let mut judged: Option<Judged> = None;
-    let commit = log.hard_state().commit;
+    let (commit, mut judged) = (log.hard_state().commit, None::<Judged>);
+    let saved = node::state::newest(log.history(), &[], |saved| {
+        saved.last <= commit && since.is_some_and(|since| !since.is_reached(saved.last, saved.at))
+    });
+    let mut before: Model = saved.map(|(_, state)| state.model).unwrap_or_default();
+    let mut settings = before.settings().clone();
     let mut progress = Progress::new(Unit::Entries);
-    for entry in log.entries(LogIndex::new(1)) {
+    for entry in log.entries(before.applied().next()) {
         let entry = entry.context("read an entry")?;
         progress.show("reading the log", Extent { done: entry.index.get(), total: Some(commit.get()) });
         if commit < entry.index {

@@ -25,7 +25,7 @@ use serde::Serialize;
 pub(super) enum Command {
     /// Print log entries with their events
     Dump(Dump),
-    /// Check the whole log for damage
+    /// Check the whole log and the saved states for damage
     Verify(Which),
     /// Show the size of the log and its members
     Stats(Which),
@@ -83,9 +83,9 @@ struct Range {
 enum ClassName {
     /// Changes of settings, users, tokens and authorities; sign-ins; erasures and recoveries
     Audit,
-    /// Blocks, unblocks and allowances with their authors; hosts; chapters
+    /// Blocks, unblocks and allowances of people; tasks; hosts; chapters
     Control,
-    /// Attacks, until they are erased
+    /// Attacks, automatic blocks and routine, until they are erased
     Attack,
 }
 
@@ -158,16 +158,27 @@ fn report(arguments: &Which) -> Result<Report, Failure> {
 
 fn verify(arguments: &Which) -> Result<(), Failure> {
     let report = report(arguments)?;
-    let problems: Vec<String> = report.problems.iter().map(ToString::to_string).collect();
+    let data = arguments.files.data()?;
+    let log =
+        LogView::open(&StdDisk, &data).with_context(|| format!("read the log in {}", data.display()))?;
+    let saved =
+        node::state::verify(log.history(), log.hard_state().commit).context("check the saved states")?;
+    let (saved_states, folded_states) = (saved.states, saved.folded);
+    let problems = Vec::from_iter(report.problems.iter().map(ToString::to_string).chain(saved.problems));
+    let sound = problems.is_empty();
     match arguments.format {
-        Format::Json => {
-            output::document(&Verdict { numbers: numbers(&report), sound: report.is_sound(), problems })
-        }
+        Format::Json => output::document(&Verdict {
+            numbers: numbers(&report),
+            saved_states,
+            folded_states,
+            sound,
+            problems,
+        }),
         Format::Text => {
             for problem in &problems {
                 println!("{problem}");
             }
-            let verdict = if report.is_sound() { "sound" } else { "NOT sound" };
+            let verdict = if sound { "sound" } else { "NOT sound" };
             println!("{verdict}: {} entries, {} events, {}", report.entries, report.events, report.identity);
             if let Some(seal) = report.seal {
                 let Report { chapters, sealed, witnessed, erased, .. } = &report;
@@ -176,9 +187,14 @@ fn verify(arguments: &Which) -> Result<(), Failure> {
                     hex(&seal)
                 );
             }
+            if saved_states != 0 {
+                println!(
+                    "{saved_states} saved states, {folded_states} of them compared with the fold of the log"
+                );
+            }
         }
     }
-    if report.is_sound() { Ok(()) } else { Err(Failure::Failed(anyhow::anyhow!("the log is not sound"))) }
+    if sound { Ok(()) } else { Err(Failure::Failed(anyhow::anyhow!("the log is not sound"))) }
 }
 
 fn stats(arguments: &Which) -> Result<(), Failure> {
@@ -238,6 +254,8 @@ struct Numbers {
 struct Verdict {
     #[serde(flatten)]
     numbers: Numbers,
+    saved_states: u64,
+    folded_states: u64,
     sound: bool,
     problems: Vec<String>,
 }

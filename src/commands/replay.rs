@@ -9,8 +9,10 @@ use cli::{Failure, Format, output};
 use log_format::disk::StdDisk;
 use log_format::ids::LogIndex;
 use log_format::seal::hex;
+use log_format::state::Header;
 use log_format::time::Timestamp;
 use log_format::verify::{self, LogView};
+use node::state;
 use projections::projection::Folded;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -91,33 +93,61 @@ pub(super) fn check_reached(
     }
 }
 
-/// Replays every committed entry up to that time.
-pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> anyhow::Result<Replayed> {
-    let mut folded = Folded::default();
-    let mut index = LogIndex::default();
-    let commit = log.hard_state().commit;
+/// Replays the committed entries up to that time, from the nearest saved state on.
+pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Replayed, Failure> {
+    let (history, commit) = (log.history(), log.hard_state().commit);
     let last = if let Some(Until::Index(wanted)) = until { wanted.min(commit) } else { commit };
+    let is_before =
+        |saved: &Header| saved.last <= last && !matches!(until, Some(Until::Time(time)) if time < saved.at);
+    let (header, mut folded) =
+        state::newest(history, &[], is_before).map(|(own, state)| (Some(own), state)).unwrap_or_default();
+    let mut index = header.map(|header| header.last).unwrap_or_default();
     let mut progress = Progress::new(Unit::Entries);
-    for entry in log.entries(LogIndex::new(1)) {
+    // Uncommitted entries may still be replaced.
+    for entry in history.iter(index.next(), last.next()) {
         let entry = entry.context("read an entry")?;
         progress.show("reading the log", Extent { done: entry.index.get(), total: Some(last.get()) });
-        if commit < entry.index {
-            break; // Uncommitted entries may still be replaced.
-        }
         let envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
         if until.is_some_and(|until| until.is_before(&entry, envelope.as_ref())) {
             break;
         }
         if let Some(envelope) = envelope {
+            if envelope.events.iter().any(|recorded| recorded.event.is_lost()) {
+                return Err(expired(log, until, (entry.index, last)));
+            }
             folded.fold(entry.index, &envelope);
         }
         index = entry.index;
+    }
+    // A state of the past has no attack log, and may have more than the log has now.
+    let is_later = |saved: &Header| !saved.name.is_past && (index..=commit).contains(&saved.last);
+    if let Some((_, later)) =
+        header.filter(|own| own.name.is_past).and_then(|_| state::newest(history, &[], is_later))
+    {
+        folded.views.forget(&later.views.forgotten());
+        folded.views.share_attacks(&later.views.attacks);
     }
     let now = match until {
         Some(Until::Time(time)) => time,
         Some(Until::Index(_)) | None => folded.views.last_accepted_at(),
     };
     Ok(Replayed { folded, index, now })
+}
+
+/// The refusal of a time whose events have expired from this entry on.
+fn expired(log: &LogView<StdDisk>, until: Option<Until>, (first, last): (LogIndex, LogIndex)) -> Failure {
+    let Some(until) = until else {
+        return anyhow!("events of entry {first} have expired, and no saved state behind it is sound").into();
+    };
+    let seals = log.history().seals().unwrap_or_default();
+    let reached = seals.iter().find(|seal| until.is_reached(seal.last.index, seal.last_accepted));
+    let wanted = reached.map_or(last, |seal| seal.first.index.clamp(first, last));
+    let wanted = if let Until::Index(index) = until { index } else { wanted };
+    Failure::Usage(format!(
+        "{until}: events of that time have expired, so its state is not known exactly; the nearest that is known is \
+         entry {}",
+        state::nearest_known(log.history(), wanted, first)
+    ))
 }
 
 /// The result without `--view`, as JSON.

@@ -2,7 +2,7 @@
 //!
 //! This is the only user of sled, whose files may not survive a power cut. So the directory holds
 //! only derived data and can be deleted at any time. A checkpoint counts only if its checksum is
-//! right; after any error the directory is emptied and the whole log is replayed. A panic, also one
+//! right; after any error the directory is emptied, and a saved state is used. A panic, also one
 //! in sled, ends the release build, so a mark beside the directory shows the next start that
 //! opening it failed.
 
@@ -18,11 +18,9 @@ use projections::projection::{Checkpoint, CheckpointError, Folded, Part, PartNam
 use projections::read::ReadModels;
 use thiserror::Error;
 
-pub use self::earlier::{Earlier, Saved};
 use self::parts::Parts;
 use crate::panics;
 
-mod earlier;
 mod parts;
 
 /// The directory below the host's data.
@@ -145,7 +143,6 @@ impl Checkpoints {
         let (new, old) = (Parts::of::<ReadModels>(&making), Parts::of::<ReadModels>(&self.path(DIRECTORY)));
         new.link(&old, &folded.views.parts());
         put_both((&database, &making), folded)?;
-        Earlier::of(&making).take_over(&Earlier::of_host(&self.data), folded.views.history.erased());
         drop(database);
         self.database = None;
         self.discard();
@@ -217,7 +214,7 @@ impl Checkpoints {
 
     fn remove_mark(&self) {
         if let Err(error) = fs::remove_file(self.path(MARK)) {
-            tracing::warn!(%error, "cannot remove the mark beside the checkpoints; the next start replays the whole log");
+            tracing::warn!(%error, "cannot remove the mark beside the checkpoints; the next start does not use them");
         }
     }
 

@@ -8,9 +8,10 @@ use std::sync::PoisonError;
 use log_format::envelope::Envelope;
 use log_format::event::{AttackEvent, Event};
 use log_format::ids::{LogIndex, Term};
-use log_format::wal::{EntryKind, LogEntry};
+use log_format::wal::LogEntry;
 use projections::plan::firewall::{self, FirewallChange};
 
+use super::state::foldable;
 use super::submit::Speculation;
 use super::{HaltReason, Node, Outcome, Output};
 
@@ -75,11 +76,16 @@ impl Node {
             outputs.push(Output::Firewall { changes, upto: self.applied });
         }
         if from < self.applied {
-            outputs.push(Output::Applied { index: self.applied });
-            self.report_members(outputs);
-            self.settle(outputs);
-            self.finish_reads(outputs);
+            self.note_applied(outputs);
         }
+    }
+
+    /// Does what has waited for the models to advance.
+    pub(super) fn note_applied(&mut self, outputs: &mut Vec<Output>) {
+        outputs.push(Output::Applied { index: self.applied });
+        self.report_members(outputs);
+        self.settle(outputs);
+        self.finish_reads(outputs);
     }
 
     fn apply_some(
@@ -95,8 +101,7 @@ impl Node {
             .map_err(|source| HaltReason::Unreadable { from, source })?;
         for entry in entries {
             // Consensus's own entries (a new leader's first, membership) carry no events.
-            if entry.kind == EntryKind::Normal && !entry.data.is_empty() {
-                let envelope = self.envelope_of(&entry)?;
+            if let Some(envelope) = self.envelope_of(&entry)? {
                 changes.merge(self.apply_envelope(entry.index, &envelope));
             }
             self.tracker.note_entry(entry.data.len());
@@ -107,17 +112,14 @@ impl Node {
     }
 
     /// What an entry says. A leader still has what it wrote itself.
-    fn envelope_of(&mut self, entry: &LogEntry) -> Result<Envelope, HaltReason> {
-        let index = entry.index;
-        let decode =
-            || Envelope::decode(&entry.data).map_err(|source| HaltReason::Undecodable { index, source });
+    fn envelope_of(&mut self, entry: &LogEntry) -> Result<Option<Envelope>, HaltReason> {
         let leads_since = self.speculation.as_ref().map(Speculation::term);
-        match self.in_flight.remove(&index) {
+        match self.in_flight.remove(&entry.index) {
             Some(written) if leads_since == Some(entry.term) => {
-                debug_assert_eq!(Ok(&written), decode().as_ref().map_err(ToString::to_string));
-                Ok(written)
+                debug_assert_eq!(Some(&written), foldable(entry).ok().flatten().as_ref());
+                Ok(Some(written))
             }
-            Some(_) | None => decode(),
+            Some(_) | None => foldable(entry),
         }
     }
 

@@ -18,13 +18,17 @@
 //! Nothing here waits for an answer: the next step follows from the committed model and from the
 //! seals on this host, and is checked again after every entry and every tick.
 
+use std::path::Path;
 use std::time::Duration;
 
 use crate::panic_open::Switch;
+use crate::seal::fetch::FetchOrder;
 use consensus::core::{Input as CoreInput, SnapshotPoint};
+use log_format::chapter::{self, ChapterError};
+use log_format::disk::Disk;
 use log_format::event::{
-    Actor, AttackCount, ChapterEvent, ChapterSealed, Event, HostEvent, HostKeyAnnounced, HostSwitched,
-    SealWitnessed,
+    Actor, AttackCount, ChapterEvent, ChapterSealed, Event, Feature, HostEvent, HostKeyAnnounced,
+    HostSwitched, SealWitnessed,
 };
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::merkle::Hash;
@@ -98,6 +102,26 @@ pub struct CountOrder {
     pub last: LogIndex,
 }
 
+/// Chapters whose attack data is to be erased.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct EraseOrder {
+    /// The last one.
+    pub upto: ChapterNumber,
+    /// Whether the expiring events that earlier versions wrote go too.
+    pub covers_old_events: bool,
+}
+
+impl EraseOrder {
+    /// Erases, and returns the number of chapters that still had attack data.
+    pub fn carry_out<D: Disk>(self, disk: &D, data: &Path) -> Result<u64, ChapterError> {
+        let erased = chapter::erase(disk, data, self.upto)?;
+        if self.covers_old_events {
+            chapter::thin(disk, data, self.upto)?;
+        }
+        Ok(erased)
+    }
+}
+
 /// The next step of erasing what is too old.
 enum Retention {
     /// Keep the counts of this chapter's attacks.
@@ -119,8 +143,10 @@ pub(super) struct ChapterTracker {
     ordered: Option<ChapterNumber>,
     /// Bytes of the entries behind the last cut.
     open_bytes: u64,
-    /// The newest chapter whose attack data this host was asked to erase.
-    erased: Option<ChapterNumber>,
+    /// The last erasure that this host was asked for.
+    erased: Option<EraseOrder>,
+    /// Whether chapters have got their files since.
+    must_erase_again: bool,
     /// The entry of the newest retention cut.
     retention_cut: LogIndex,
     /// The log's beginning, as last reported to consensus.
@@ -136,6 +162,19 @@ pub(super) struct ChapterTracker {
 }
 
 impl ChapterTracker {
+    pub(super) const fn settings(&self) -> &ChapterSettings {
+        &self.settings
+    }
+
+    /// The seals that are the same here and in the log.
+    pub(super) fn compared(&self) -> &[Seal] {
+        self.seals.get(..self.compared).unwrap_or_default()
+    }
+
+    pub(super) const fn erase_again(&mut self) {
+        self.must_erase_again = true;
+    }
+
     fn last(&self) -> LogIndex {
         self.seals.last().map_or(LogIndex::default(), |seal| seal.last.index)
     }
@@ -169,6 +208,9 @@ impl ChapterTracker {
             Event::Chapter(ChapterEvent::Witnessed(said)) if said.host == own => {
                 self.submit_after = Duration::ZERO
             }
+            Event::Chapter(ChapterEvent::StateSaved(said)) if said.host == own => {
+                self.submit_after = Duration::ZERO
+            }
             Event::Host(HostEvent::KeyAnnounced(said)) if said.host == own => {
                 self.submit_after = Duration::ZERO
             }
@@ -191,7 +233,7 @@ impl ChapterTracker {
 
     /// Where the log may begin: enough entries stay for hosts that lag, and none with erased data.
     fn new_base(&self, erased: LogIndex, applied: LogIndex) -> LogPosition {
-        let compared = self.seals.get(..self.compared).unwrap_or_default();
+        let compared = self.compared();
         let newest = compared.last().map_or(LogIndex::default(), |seal| seal.last.index);
         let mut kept_entries = applied.get().saturating_sub(newest.get());
         let mut kept_bytes = self.open_bytes;
@@ -268,7 +310,10 @@ impl Node {
         outputs: &mut Vec<Output>,
     ) {
         match read_manifest(manifest).filter(|_| self.tracker.key.is_some()) {
-            Some(seals) => outputs.push(Output::Fetch { from, at, seals }),
+            Some(seals) => {
+                let (applied, last) = (self.applied, self.core.status().last);
+                outputs.push(Output::Fetch(FetchOrder { from, at, seals, applied, last }));
+            }
             None => {
                 tracing::error!(%from, %at, "a snapshot names no chapters that this host could fetch");
                 self.drive(CoreInput::FetchFailed { index: at.index }, now, outputs);
@@ -294,8 +339,7 @@ impl Node {
 
     /// Does what the committed model and the seals that are here ask for.
     pub(super) fn keep_chapters(&mut self, now: Now, outputs: &mut Vec<Output>) {
-        // A model that is folded half-way speaks of chapters that lie before the log's beginning.
-        if self.tracker.key.is_none() || self.is_halted || self.behind.is_some() {
+        if !self.keeps_chapters() {
             return;
         }
         self.order_seal(outputs);
@@ -304,6 +348,11 @@ impl Node {
         }
         self.order_erasure(outputs);
         self.shorten(now, outputs);
+    }
+
+    /// A model that is folded half-way speaks of chapters that lie before the log's beginning.
+    pub(super) fn keeps_chapters(&self) -> bool {
+        self.tracker.key.is_some() && !self.is_halted && self.behind.is_none()
     }
 
     fn order_seal(&mut self, outputs: &mut Vec<Output>) {
@@ -342,15 +391,17 @@ impl Node {
 
     fn order_erasure(&mut self, outputs: &mut Vec<Output>) {
         let Some((upto, _)) = self.model.chapters().erased_upto() else { return };
-        let here = ChapterNumber::new(self.tracker.compared as u64);
-        let upto = upto.min(here);
-        if here.get() != 0 && self.tracker.erased < Some(upto) {
+        let upto = upto.min(ChapterNumber::new(self.tracker.compared as u64)).min(self.erasable_upto());
+        let order = EraseOrder { upto, covers_old_events: self.model.accounts().do_old_events_expire() };
+        if upto.get() != 0
+            && (std::mem::take(&mut self.tracker.must_erase_again) || self.tracker.erased < Some(order))
+        {
             if self.tracker.erased.is_none() {
                 // Of a cut before this start it is not known what is left.
                 self.tracker.retention_cut = self.tracker.retention_cut.max(self.applied);
             }
-            self.tracker.erased = Some(upto);
-            outputs.push(Output::Erase { upto });
+            self.tracker.erased = Some(order);
+            outputs.push(Output::Erase(order));
         }
     }
 
@@ -361,7 +412,7 @@ impl Node {
         if self.tracker.told == self.tracker.compared && base == self.tracker.base {
             return;
         }
-        let compared = self.tracker.seals.get(..self.tracker.compared).unwrap_or_default();
+        let compared = self.tracker.compared();
         let Some(snapshot) = snapshot_of(compared) else { return };
         (self.tracker.told, self.tracker.base) = (self.tracker.compared, base);
         self.drive(CoreInput::Retired { base, snapshot }, now, outputs);
@@ -405,7 +456,12 @@ impl Node {
         let retention = retention.max(chapters::KEPT_AT_LEAST);
         let is_due = |at: Timestamp| at.after(retention) <= looked_at;
         let due = chapters.iter().skip_while(|(chapter, _)| Some(*chapter) <= erased);
-        let due = due.take_while(|(_, held)| held.seal.is_some() && is_due(held.cut_at));
+        // The state depends on expiring events, so hosts must agree on a saved state behind them.
+        let is_saved = |chapter| {
+            !Feature::Expiry.is_in(speculation.level()) || Some(chapter) <= speculation.agreed_state()
+        };
+        let due = due
+            .take_while(|(chapter, held)| held.seal.is_some() && is_due(held.cut_at) && is_saved(*chapter));
         let mut last = None;
         for (chapter, held) in due {
             if !held.is_rolled_up {
@@ -447,7 +503,8 @@ impl Node {
         tracker.counting = counts.map(|counts| (chapter, Some(counts)));
     }
 
-    /// Says what only this host can say: its key, and that it vouches for a seal.
+    /// Says what only this host can say: its key, the hash of its saved state, and that it vouches
+    /// for a seal.
     pub(super) fn submit_own(&mut self, now: Now) {
         let Some(key) = &self.tracker.key else { return };
         if now.monotonic < self.tracker.submit_after {
@@ -459,13 +516,19 @@ impl Node {
             submitted_at.wall = at.unwrap_or(now.wall);
             CommandBody::SwitchHost(switched)
         } else if self.model.host_key(host) == Some(key.public()) {
-            let compared = self.tracker.seals.get(..self.tracker.compared).unwrap_or_default();
+            let compared = self.tracker.compared();
             let chapters = self.model.chapters();
             let is_open =
                 |seal: &&Seal| chapters.get(seal.chapter).is_some_and(|held| !held.witnesses.contains(&host));
-            let Some(seal) = compared.iter().rev().take(MAX_LOOK_BACK).rfind(is_open) else { return };
-            let (chapter, signature) = (seal.chapter, key.sign(&seal.hash()));
-            CommandBody::WitnessSeal(SealWitnessed { chapter, host, signature })
+            let witness = |seal: &Seal| {
+                let (chapter, signature) = (seal.chapter, key.sign(&seal.hash()));
+                CommandBody::WitnessSeal(SealWitnessed { chapter, host, signature })
+            };
+            let seal = || compared.iter().rev().take(MAX_LOOK_BACK).rfind(is_open).map(witness);
+            let Some(body) = self.state_to_announce().map(CommandBody::AnnounceState).or_else(seal) else {
+                return;
+            };
+            body
         } else {
             CommandBody::AnnounceKey(HostKeyAnnounced { host, key: key.public() })
         };

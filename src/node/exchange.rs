@@ -8,7 +8,7 @@ use log_format::ids::{ChapterNumber, CommandId, HostId, LogIndex, OriginSequence
 use log_format::merkle::Hash;
 use log_format::seal::{Seal, hex};
 use log_format::spool::SpoolRecord;
-use log_format::wal::LogPosition;
+use log_format::state::Header;
 use projections::decide::{Caller, CommandBody, Refusal};
 use projections::host_status::HostStatus;
 use projections::plan::firewall::FirewallPlan;
@@ -16,7 +16,12 @@ use projections::projection::{Folded, Progress};
 use thiserror::Error;
 
 use crate::panic_open::Switch;
-use crate::{ClusterPicture, CountOrder, Handover, Members, Observation, SealOrder, Spooled, Trust};
+use crate::seal::fetch::FetchOrder;
+use crate::seal::repair::Mended;
+use crate::state::Chore;
+use crate::{
+    ClusterPicture, CountOrder, EraseOrder, Handover, Members, Observation, SealOrder, Spooled, Trust,
+};
 
 /// What happened.
 #[derive(Debug)]
@@ -117,7 +122,13 @@ pub enum Input {
         index: LogIndex,
         /// The seals of all chapters that are here now, from the first on.
         seals: Vec<Seal>,
+        /// A saved state at or before the snapshot's index, from which this host can go on.
+        state: Option<Box<Folded>>,
     },
+    /// What [`Chore::Save`] asked for is durable; `None` if it cannot be saved now.
+    Saved(Option<Header>),
+    /// [`Chore::Mend`] is done.
+    Mended(Mended),
     /// They could not be fetched now; the leader offers them again.
     FetchFailed {
         /// The snapshot's index.
@@ -229,12 +240,9 @@ pub enum Output {
     /// Count this chapter's attacks in the background ([`crate::seal::count`]), then send
     /// [`Input::Counted`].
     Count(CountOrder),
-    /// Erase the attack data of all chapters up to this one (`log_format::chapter::erase`). There
+    /// Erase the attack data of all chapters up to this one ([`EraseOrder::carry_out`]). There
     /// is no answer; after a start it is asked for again.
-    Erase {
-        /// The last chapter.
-        upto: ChapterNumber,
-    },
+    Erase(EraseOrder),
     /// The log may begin later: its writer removes files whose entries all lie below, and starts a
     /// new file if the current one was begun before what is erased (`Wal::leave_behind`, then
     /// `Wal::retire`).
@@ -246,14 +254,11 @@ pub enum Output {
     },
     /// Fetch these chapters from another host (`log_format::chapter::install`), then send
     /// [`Input::Fetched`] or [`Input::FetchFailed`].
-    Fetch {
-        /// A host that has them.
-        from: HostId,
-        /// What they stand for.
-        at: LogPosition,
-        /// The hashes of all seals, from the first chapter on.
-        seals: Vec<Hash>,
-    },
+    Fetch(FetchOrder),
+    /// Work on saved states or old chapters in the background.
+    Chore(Chore),
+    /// This host's saved state of this chapter differs from another host's; `None`: no longer.
+    Disputed(Option<ChapterNumber>),
     /// Going on would break a promise: log it and end the process.
     Halt(HaltReason),
 }
@@ -288,6 +293,12 @@ pub enum HaltReason {
         /// Why.
         #[source]
         source: EnvelopeError,
+    },
+    /// The state depends on an event that has expired.
+    #[error("events of entry {index} have expired, so the log cannot be folded past it")]
+    Expired {
+        /// Where.
+        index: LogIndex,
     },
     /// The log cannot be read.
     #[error("read committed entries from {from}")]

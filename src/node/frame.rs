@@ -4,12 +4,11 @@
 
 use std::sync::PoisonError;
 
-use log_format::envelope::Envelope;
 use log_format::ids::LogIndex;
-use log_format::wal::EntryKind;
 use projections::projection::{Folded, Progress};
 
 use super::apply::READ_BYTES;
+use super::state::foldable;
 use super::{HaltReason, Node, Output, Ticket};
 
 /// Entries that the node folds at most before it takes projections over: a millisecond of ordinary
@@ -70,9 +69,7 @@ impl Node {
                 .map_err(|source| HaltReason::Unreadable { from, source })?;
             for entry in entries {
                 let index = entry.index;
-                if entry.kind == EntryKind::Normal && !entry.data.is_empty() {
-                    let envelope = Envelope::decode(&entry.data)
-                        .map_err(|source| HaltReason::Undecodable { index, source })?;
+                if let Some(envelope) = foldable(&entry)? {
                     green.fold(index, &envelope);
                 }
                 from = index.next();

@@ -12,6 +12,7 @@
 //!                                    transfer.rs who leads next
 //!                                    frame.rs    rebuilt projections replace the served ones
 //!                                    chapters.rs what is sealed, witnessed, erased and given up of the log
+//!                                    saving.rs   when the state is saved, and whether hosts agree on it
 //!                                    wire.rs     how that travels between hosts
 //! ```
 //!
@@ -32,8 +33,10 @@ mod outbox;
 pub mod panic_open;
 mod peers;
 mod reads;
+mod saving;
 pub mod seal;
 pub mod spool_worker;
+pub mod state;
 mod submit;
 #[cfg(test)]
 mod tests;
@@ -59,7 +62,7 @@ use sha2::{Digest, Sha256};
 use thiserror::Error;
 
 use chapters::ChapterTracker;
-pub use chapters::{ChapterSettings, CountOrder, SealOrder};
+pub use chapters::{ChapterSettings, CountOrder, EraseOrder, SealOrder};
 pub use exchange::{HaltReason, Input, Outcome, Output};
 pub use frame::Handover;
 use membership::Membership;
@@ -70,6 +73,7 @@ use outbox::Outbox;
 use peers::Peers;
 pub use peers::{ClusterPicture, HostPicture};
 use reads::Reads;
+use saving::Saving;
 use submit::{Decided, Requester, Speculation};
 use transfer::Transfer;
 
@@ -186,6 +190,7 @@ pub struct Node {
     /// Leadership that is being handed over on request.
     transfer: Option<Transfer>,
     tracker: ChapterTracker,
+    saving: Saving,
     randomness: Randomness,
     next_ticket: u64,
     is_halted: bool,
@@ -226,6 +231,7 @@ impl Node {
             membership: Membership::default(),
             transfer: None,
             tracker: ChapterTracker::default(),
+            saving: Saving::default(),
             randomness: Randomness { secret, drawn: 0 },
             next_ticket: 0,
             is_halted: false,
@@ -253,7 +259,7 @@ impl Node {
     }
 
     /// Restores states that were folded up to a committed entry, and the number of bytes of entries
-    /// behind the last cut of a chapter, as far as that is known; to be called once, before
+    /// behind the last cut of a chapter, as far as that is known. A shell calls it before
     /// [`Node::start`].
     pub fn restore(&mut self, folded: Folded, open_bytes: u64) {
         let Folded { model, views } = folded;
@@ -368,7 +374,12 @@ impl Node {
             Input::Read { ticket } => self.ask_to_read(ticket, now, outputs),
             Input::Sealed { seal } => self.sealed(*seal),
             Input::Counted { chapter, counts } => self.counted(chapter, counts, now),
-            Input::Fetched { index, seals } => self.fetched(index, seals, now, outputs),
+            Input::Fetched { index, seals, state } => {
+                self.note_fetched(state);
+                self.fetched(index, seals, now, outputs);
+            }
+            Input::Saved(header) => self.saved(header, now),
+            Input::Mended(mended) => self.mended(mended, now),
             Input::FetchFailed { index } => self.drive(CoreInput::FetchFailed { index }, now, outputs),
             Input::Transfer { to } => self.drive(CoreInput::Transfer { to }, now, outputs),
         }
@@ -383,6 +394,7 @@ impl Node {
         self.issue_own_commands(now, outputs);
         self.reconcile_members(now, outputs);
         self.log_removal();
+        self.keep_states(now, outputs);
         self.submit_own(now);
         self.outbox.expire(now, outputs);
         self.tick_reads(now, outputs);
@@ -473,7 +485,10 @@ impl Node {
                 Effect::ReadDropped { ticket } => self.read_dropped(ticket),
                 Effect::MembersChanged { .. } => self.report_members(outputs),
                 Effect::Fetch { from, at, manifest } => self.fetch((from, at), &manifest, now, outputs),
-                Effect::SnapshotInstalled { at, .. } => self.begin_after(at),
+                Effect::SnapshotInstalled { at, .. } => {
+                    self.begin_after(at);
+                    self.take_fetched(at.index, now, outputs);
+                }
                 Effect::Halt(halt) => self.halt(HaltReason::Consensus(halt), outputs),
             }
         }

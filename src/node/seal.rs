@@ -41,7 +41,11 @@ pub fn seal<D: Disk>(
             && (seal.first.index, seal.last.index) == (order.first, order.last)
     };
     if let Some(seal) = chapter::seal(disk, data, order.chapter)?.filter(is_ordered) {
-        return Ok(seal);
+        if order.first <= history.wal().base().index || !chapter::is_awaited(disk, data, order.chapter)? {
+            return Ok(seal);
+        }
+        // Only its seal has come, and the log has its entries after all.
+        chapter::unseal(disk, data, order.chapter)?;
     }
     let entries = || history.iter(order.first, order.last.next());
     let mut members = match &order.previous {

@@ -210,9 +210,8 @@ impl Node {
             Some(_) | None => requester,
         };
         let Some(speculation) = &mut self.speculation else { return };
-        let accepted_at = speculation.model.next_accepted_at(now.wall);
         let randomness = &mut self.randomness;
-        let envelope = command.envelope(events, accepted_at, &mut || randomness.salt());
+        let envelope = command.envelope(events, (&speculation.model, now.wall), &mut || randomness.salt());
         match envelope.encode() {
             Ok(bytes) => {
                 let expected = speculation.next;

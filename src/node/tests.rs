@@ -582,9 +582,11 @@ impl Host {
             | Output::Trust(_)
             | Output::Seal(_)
             | Output::Count(_)
-            | Output::Erase { .. }
+            | Output::Erase(_)
+            | Output::Chore(_)
+            | Output::Disputed(_)
             | Output::Retire { .. }
-            | Output::Fetch { .. }
+            | Output::Fetch(_)
             | Output::StateHash { .. }
             | Output::Standings { .. }
             | Output::Handover(_) => Vec::new(),

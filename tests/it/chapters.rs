@@ -41,14 +41,26 @@ const KEEPING: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\n";
 fn an_erased_attack_is_in_no_file_and_the_log_still_verifies() {
     let folder = Scratch::new("canary");
     let mut cluster = start(&folder);
+    // The attack may have come before the hosts had raised the log's level.
+    wait_until("old events expire", || {
+        let request = Request { method: "DELETE", path: "/audit/old-events", key: "old", body: &json!({}) };
+        let _ = cluster.api(1).send(&request); // The log shows whether it took effect.
+        String::from_utf8_lossy(&cluster.log_command(1, &["dump"]).stdout).contains("OldEventsExpire")
+    });
     fill_until_erased(&cluster, &[0, 1, 2]);
     wait_until("every host has witnessed a chapter", || {
         let verified = cluster.log_command(0, &["verify", "--format", "jsonl"]);
         3 <= json_of(&verified)["witnessed"].as_u64().unwrap_or_default()
     });
-    // A restart rebuilds the state from chapters without the attacks. It must equal the state that
-    // was built with them.
+    // The attacker's block is in force, and its event is gone. So only a saved state leads to the
+    // present, and a host without one asks the others.
     assert!(cluster.term(2).success());
+    let dumped = cluster.log_command(2, &["dump"]);
+    let dumped = String::from_utf8_lossy(&dumped.stdout);
+    assert_eq!(dumped.lines().find(|line| line.contains("bad-registrations")), None);
+    for folder in ["states", "projections.sled"] {
+        fs::remove_dir_all(cluster.data(2).join(folder)).unwrap();
+    }
     cluster.restart(2);
     cluster.wait_until_whole();
     cluster.wait_for_one_state();
@@ -118,11 +130,19 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
 fn a_host_without_usable_checkpoints_rebuilds_the_same_state() {
     let mut cluster = with_a_returned_host();
     let checkpoints = cluster.data(2).join("projections.sled");
+    let states = cluster.data(2).join("states");
+    wait_until("the host has saved a state", || {
+        fs::read_dir(&states)
+            .is_ok_and(|mut files| files.any(|file| file.unwrap().path().extension().unwrap() == "state"))
+    });
     for damage in [Damage::Gone, Damage::Rotten] {
         assert!(cluster.term(2).success());
         match damage {
             Damage::Gone => fs::remove_dir_all(&checkpoints).unwrap(),
-            Damage::Rotten => fs::write(checkpoints.join("db"), [0x5a; 4_096]).unwrap(),
+            Damage::Rotten => {
+                fs::write(checkpoints.join("db"), [0x5a; 4_096]).unwrap();
+                fs::read_dir(&states).unwrap().for_each(|file| flip_byte(&file.unwrap().path(), 200));
+            }
         }
         cluster.restart(2);
         cluster.wait_until_whole();
@@ -130,10 +150,12 @@ fn a_host_without_usable_checkpoints_rebuilds_the_same_state() {
         cluster.wait_for_one_state();
         assert!(!cluster.log(2).contains("fold the log's tail"));
     }
+    assert!(cluster.log(2).contains("a saved state cannot be used"));
+    wait_until("the state is whole again", || cluster.log_command(2, &["verify"]).status.success());
     check_all(&mut cluster);
 }
 
-/// What is wrong with a host's checkpoints.
+/// What is wrong with a host's checkpoints. Its saved states rot with them.
 #[derive(Clone, Copy)]
 enum Damage {
     Gone,

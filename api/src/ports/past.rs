@@ -88,6 +88,12 @@ pub enum PastError {
         /// When it was accepted.
         at: Timestamp,
     },
+    /// Events before it have expired, and no saved state stands in for them.
+    #[error("the nearest moment that can be shown is entry {nearest}")]
+    Expired {
+        /// The nearest entry whose state is known.
+        nearest: LogIndex,
+    },
     /// The host is still reading the log up to there.
     #[error("folded {folded} of {upto} entries")]
     Folding {

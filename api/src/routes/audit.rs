@@ -3,9 +3,9 @@
 mod export;
 mod search;
 
-use api_types::access::{AuditRecordList, AuditRetention, PutAuditRetention};
+use api_types::access::{AuditRecordList, AuditRetention, OldEvents, PutAuditRetention};
 use http::StatusCode;
-use log_format::event::{AuditRetentionSet, Privilege};
+use log_format::event::{Actor, AuditRetentionSet, OldEventsExpire, Privilege};
 use log_format::ids::LogIndex;
 use projections::audit::{Found, Query};
 use projections::decide::CommandBody;
@@ -27,6 +27,8 @@ pub(super) const ROUTES: &[Route] = &[
         .audited(Audit::HostLog),
     Route::get("/audit/retention", |call| Box::pin(retention(call))).may(Privilege::AuditRead),
     Route::put("/audit/retention", |call| Box::pin(set_retention(call))).may(Privilege::AuditEdit),
+    Route::get("/audit/old-events", |call| Box::pin(old_events(call))).may(Privilege::AuditRead),
+    Route::delete("/audit/old-events", |call| Box::pin(expire_old_events(call))).may(Privilege::AuditEdit),
 ];
 
 #[derive(Deserialize)]
@@ -53,6 +55,16 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 async fn retention(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_present(&mut call, "GET /audit lists the changes of this time").await?;
     context.json(&AuditRetention { days: context.view(|views| views.accounts.audit_days()) })
+}
+
+async fn old_events(mut call: Call) -> Result<Response, ApiError> {
+    let context = ReadContext::of_present(&mut call, "GET /audit lists the changes of this time").await?;
+    context.json(&OldEvents { expire: context.view(|views| views.accounts.do_old_events_expire()) })
+}
+
+async fn expire_old_events(call: Call) -> Result<Response, ApiError> {
+    let index = call.submit(CommandBody::account(OldEventsExpire { by: Actor::System })).await?;
+    respond::written(StatusCode::OK, index)
 }
 
 async fn set_retention(mut call: Call) -> Result<Response, ApiError> {

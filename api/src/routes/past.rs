@@ -34,6 +34,13 @@ pub(super) fn problem(error: PastError) -> ApiError {
                 format!("the log's first command is entry {index}, accepted at {at}; ask for that or later");
             ApiError::invalid_parameter("at", reason).with(|problem| problem.first = Some(index.get()))
         }
+        PastError::Expired { nearest } => {
+            let reason = format!(
+                "events of that time have expired, so its state is not known exactly; the nearest that is known \
+                 is entry {nearest}"
+            );
+            ApiError::invalid_parameter("at", reason).with(|problem| problem.first = Some(nearest.get()))
+        }
         PastError::Folding { folded, upto, left } => {
             let detail = format!("{folded} of {upto} entries are read; ask again after Retry-After");
             ApiError::new(Code::StillFolding, detail)

@@ -84,7 +84,7 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 78] = [
+const READS: [(&str, &str); 79] = [
     ("/vps", "VpsList"),
     ("/vps-names", "VpsNameList"),
     ("/vps-batches", "BatchList"),
@@ -131,6 +131,7 @@ const READS: [(&str, &str); 78] = [
     ("/access/explain?user=ana@a.net&action=sip.read", "AccessExplained"),
     ("/audit", "AuditRecordList"),
     ("/audit/retention", "AuditRetention"),
+    ("/audit/old-events", "OldEvents"),
     ("/session", "Session"),
     ("/sessions", "OpenSessionList"),
     ("/summary", "Summary"),

@@ -141,8 +141,7 @@ impl World {
             Decision::AlreadyApplied { index } => return Ok(index),
             Decision::Events(events) => events,
         };
-        let at = state.model.next_accepted_at(state.now);
-        let envelope = command.envelope(events, at, &mut || Salt::new([7; 16]));
+        let envelope = command.envelope(events, (&state.model, state.now), &mut || Salt::new([7; 16]));
         let index = self.applied.borrow().next();
         state.model.evolve(index, &envelope);
         self.views.write().unwrap().evolve(index, &envelope);

@@ -116,6 +116,15 @@ pub struct AuditRetention {
     pub days: Option<u32>,
 }
 
+/// What becomes of the routine and the automatic blocks that version 0.2.0 and earlier ones wrote.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct OldEvents {
+    /// Whether they expire with the attacks of their time. Otherwise they stay for ever.
+    pub expire: bool,
+}
+
 /// An [`AuditRetention`] as a request: it has that schema, and is read strictly.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -195,6 +195,11 @@ impl Core {
         !self.progress.entries_durable()
     }
 
+    /// The commit index that this host knows at least after a power cut.
+    pub fn durable_commit(&self) -> LogIndex {
+        self.progress.durable_commit()
+    }
+
     /// The current state.
     pub fn status(&self) -> Status {
         let raft = &self.node.raft;

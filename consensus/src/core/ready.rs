@@ -35,12 +35,31 @@ pub(super) struct Progress {
     hard_state: HardState,
     /// The last committed index that was reported.
     committed: LogIndex,
+    /// The commit index that a restart finds at least.
+    durable_commit: LogIndex,
+    /// The oldest synced job that is under way and the newest, each with its commit index.
+    syncing: [(u64, LogIndex); 2],
 }
 
 impl Progress {
     pub(super) fn new(hard_state: HardState) -> Self {
         let committed = hard_state.commit;
-        Self { last: 0, submitted: 0, entries: 0, reset: 0, persisted: 0, hard_state, committed }
+        let (durable_commit, syncing) = (committed, [(0, committed); 2]);
+        Self {
+            last: 0,
+            submitted: 0,
+            entries: 0,
+            reset: 0,
+            persisted: 0,
+            hard_state,
+            committed,
+            durable_commit,
+            syncing,
+        }
+    }
+
+    pub(super) fn durable_commit(&self) -> LogIndex {
+        self.durable_commit
     }
 
     pub(super) fn committed(&self) -> LogIndex {
@@ -61,6 +80,8 @@ impl Progress {
     /// as durable once all earlier ones are.
     pub(super) fn persisted(&mut self, number: u64) -> u64 {
         self.persisted = self.persisted.max(number);
+        let done = self.syncing.iter().filter(|(job, _)| *job <= self.persisted);
+        self.durable_commit = done.map(|(_, commit)| *commit).fold(self.durable_commit, LogIndex::max);
         if self.idle() { self.last } else { self.persisted }
     }
 
@@ -234,6 +255,13 @@ fn submit(core: &mut Core, mut job: PersistJob, effects: &mut Vec<Effect>) {
         return;
     }
     progress.submitted = job.number;
+    if job.durability == Durability::Sync {
+        let ([oldest, newest], own) = (&mut progress.syncing, (job.number, progress.hard_state.commit));
+        *newest = own;
+        if oldest.0 <= progress.persisted {
+            *oldest = own;
+        }
+    }
     if !job.entries.is_empty() || job.reset.is_some() {
         progress.entries = job.number;
     }

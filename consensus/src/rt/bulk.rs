@@ -116,6 +116,11 @@ pub struct BulkClient {
 }
 
 impl BulkClient {
+    /// The host at the other end.
+    pub const fn host(&self) -> HostId {
+        self.host
+    }
+
     /// Connects to `host` with the certificates of this host. Works without a running transport.
     pub async fn connect(
         tls: &PeerTls,

@@ -120,7 +120,7 @@ impl<'a, F: DiskFile> Writer<'a, F> {
     }
 
     fn write(&mut self, split: &Split) -> std::io::Result<()> {
-        let Split { record, payloads } = split;
+        let Split { record, payloads, subtrees: _ } = split;
         self.entries.push(record, merkle::leaf([record.as_slice()]))?;
         let events = Split::events(record).unwrap_or_default();
         for (event, payload) in events.iter().zip(payloads) {

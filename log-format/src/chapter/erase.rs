@@ -36,7 +36,7 @@ pub fn erase<D: Disk>(disk: &D, data: &Path, upto: ChapterNumber) -> Result<u64,
 enum Erasure {
     /// It is not sealed here yet; it is erased when it is sealed or fetched.
     NotSealed,
-    /// It was erased earlier.
+    /// It was erased earlier, or has nothing here yet.
     Before,
     /// It was erased by this call.
     Now,
@@ -50,6 +50,8 @@ fn erase_one<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<E
         Err(ChapterError::Missing { .. }) if super::seal(disk, data, chapter)?.is_none() => {
             return Ok(Erasure::NotSealed);
         }
+        // It is erased once its files are here.
+        Err(ChapterError::Missing { .. }) => return Ok(Erasure::Before),
         read => read?,
     };
     let is_here = is_there(disk, &path)?;

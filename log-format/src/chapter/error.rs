@@ -22,7 +22,7 @@ pub enum ChapterError {
         /// How the damage was noticed.
         what: String,
     },
-    /// A file is missing although it was not erased.
+    /// A file is missing although it was not erased. A new host has yet to fetch it.
     #[error("{file} of chapter {chapter} is missing")]
     Missing {
         /// The chapter.

@@ -11,7 +11,7 @@ use super::part::Part;
 use super::reader::ChapterReader;
 use super::sidecar::Sidecar;
 use super::stream::{FrameReader, sum};
-use super::{ChapterError, SEAL, directory_of, is_there, make_directory, new_name, replace, verify};
+use super::{ChapterError, FILES, SEAL, directory_of, is_there, make_directory, new_name, replace, verify};
 use crate::disk::{self, Access, Disk, DiskFile};
 use crate::ids::ChapterNumber;
 use crate::seal::Seal;
@@ -38,6 +38,22 @@ pub fn unstage<D: Disk>(
 ) -> Result<(), ChapterError> {
     disk::remove_if_there(disk, &new_name(&directory_of(data, chapter), part.file_name()))?;
     Ok(())
+}
+
+/// Stores a chapter's seal alone. Its files are fetched later, since a saved state covers it.
+pub fn await_files<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterError> {
+    let directory = make_directory(disk, data, seal.chapter)?;
+    // What an interrupted attempt to seal it has left is no part of it.
+    for name in super::file_names().filter(|name| *name != SEAL) {
+        disk::remove_if_there(disk, &directory.join(name))?;
+    }
+    Ok(replace(disk, &directory, SEAL, &seal.encode())?)
+}
+
+/// Whether a chapter, which has its seal, has no files yet.
+pub fn is_awaited<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<bool, ChapterError> {
+    let directory = directory_of(data, chapter);
+    Ok(!is_there(disk, &directory.join(FILES))? && is_there(disk, &directory.join(SEAL))?)
 }
 
 /// Builds the chapter of a seal from downloaded files, and from local ones where nothing was

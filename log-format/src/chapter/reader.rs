@@ -5,11 +5,11 @@ use std::path::Path;
 use super::part::{Part, class_place};
 use super::sidecar::Sidecar;
 use super::split::Split;
-use super::stream::{FrameReader, sum};
-use super::{ChapterError, directory_of};
+use super::stream::{Frame, FrameReader, sum};
+use super::{ChapterError, directory_of, new_name};
 use crate::disk::{Access, Disk, DiskFile};
 use crate::entry::LogEntry;
-use crate::event::Class;
+use crate::event::{Class, Kind};
 use crate::ids::LogIndex;
 use crate::seal::Seal;
 
@@ -21,6 +21,8 @@ pub struct ChapterReader<D: Disk> {
     entries: FrameReader<D::File>,
     classes: [Option<FrameReader<D::File>>; 3],
     due: Option<LogIndex>,
+    /// The note of the files when they were opened.
+    sidecar: Option<Sidecar>,
 }
 
 impl<D: Disk> ChapterReader<D> {
@@ -30,7 +32,7 @@ impl<D: Disk> ChapterReader<D> {
         let sidecar = Sidecar::read(disk, &directory, seal.chapter)?;
         let [entries, audit, control, attack] =
             Part::ALL.map(|part| open_part::<D>(disk, &directory, seal, (part, &sidecar)));
-        Self::over(seal, [entries?, audit?, control?, attack?])
+        Ok(Self { sidecar: Some(sidecar), ..Self::over(seal, [entries?, audit?, control?, attack?])? })
     }
 
     /// The same without the attack data, whose events read as erased.
@@ -49,7 +51,7 @@ impl<D: Disk> ChapterReader<D> {
     ) -> Result<Self, ChapterError> {
         let file = Part::Entries.file_name();
         let entries = entries.ok_or(ChapterError::Missing { chapter: seal.chapter, file })?;
-        Ok(Self { seal: seal.clone(), entries, classes, due: Some(seal.first.index) })
+        Ok(Self { seal: seal.clone(), entries, classes, due: Some(seal.first.index), sidecar: None })
     }
 
     /// The seal of the chapter that is read.
@@ -60,7 +62,7 @@ impl<D: Disk> ChapterReader<D> {
     /// Whether the chapter is unchanged since it was opened: erased events must not be returned.
     pub(crate) fn is_current(&self, disk: &D, data: &Path) -> Result<bool, ChapterError> {
         let sidecar = Sidecar::read(disk, &directory_of(data, self.seal.chapter), self.seal.chapter)?;
-        Ok(sidecar.is_erased(Part::Class(Class::Attack)) == self.is_erased(Class::Attack))
+        Ok(Some(sidecar) == self.sidecar)
     }
 
     /// Whether the payloads of a class are gone.
@@ -71,7 +73,7 @@ impl<D: Disk> ChapterReader<D> {
     /// The next entry, split; `None` after the last one, where every file must end.
     pub fn next_split(&mut self) -> Result<Option<Split>, ChapterError> {
         let Some(due) = self.due.take() else { return Ok(None) };
-        let Some(record) = self.entries.next()? else {
+        let Some(Frame::Whole(record)) = self.entries.next()? else {
             for class in self.classes.iter_mut().flatten() {
                 if class.next()?.is_some() {
                     return Err(class.damaged("it holds more events than the entries have"));
@@ -83,19 +85,26 @@ impl<D: Disk> ChapterReader<D> {
             Some(events) if Split::index(&record) == Some(due) => events,
             Some(_) | None => return Err(self.entries.damaged("a record makes no sense")),
         };
-        let mut payloads = Vec::with_capacity(events.len());
+        let (mut payloads, mut subtrees) = (Vec::with_capacity(events.len()), Vec::new());
         for event in &events {
             let class = self.classes.get_mut(class_place(event.class)).and_then(Option::as_mut);
             payloads.push(match class {
                 Some(class) => match class.next()? {
-                    Some(payload) => Some(payload),
+                    Some(Frame::Whole(payload)) => Some(payload),
+                    Some(Frame::Erased(subtree)) if event.kind().is_some_and(Kind::may_expire) => {
+                        subtrees.extend(subtree.map(|subtree| (event.ordinal, subtree)));
+                        None
+                    }
+                    Some(Frame::Erased(_)) => {
+                        return Err(class.damaged("it lacks an event that never expires"));
+                    }
                     None => return Err(class.damaged("it holds fewer events than the entries have")),
                 },
                 None => None,
             });
         }
         self.due = Some(due.next());
-        Ok(Some(Split { record, payloads }))
+        Ok(Some(Split { record, payloads, subtrees }))
     }
 
     fn next_entry(&mut self) -> Result<Option<LogEntry>, ChapterError> {
@@ -126,11 +135,28 @@ pub(super) fn open_part<D: Disk>(
     seal: &Seal,
     (part, sidecar): (Part, &Sidecar),
 ) -> Result<Option<FrameReader<D::File>>, ChapterError> {
-    let (chapter, name) = (seal.chapter, part.file_name());
     if part.is_erasable() && sidecar.is_erased(part) {
         return Ok(None);
     }
-    let file = match disk.open(&directory.join(name), Access::Read) {
+    let open = |path: &Path| open_file(disk, path, seal, (part, sidecar));
+    let opened = open(&directory.join(part.file_name()));
+    // A file without its expired events is noted before it gets its name.
+    let is_renamed = |error: &ChapterError| error.is_damage() && sidecar.is_erased(part);
+    match opened {
+        Err(error) if is_renamed(&error) => open(&new_name(directory, part.file_name())).or(Err(error)),
+        opened => opened,
+    }
+    .map(Some)
+}
+
+fn open_file<D: Disk>(
+    disk: &D,
+    path: &Path,
+    seal: &Seal,
+    (part, sidecar): (Part, &Sidecar),
+) -> Result<FrameReader<D::File>, ChapterError> {
+    let (chapter, name) = (seal.chapter, part.file_name());
+    let file = match disk.open(path, Access::Read) {
         Err(error) if error.is_missing() => return Err(ChapterError::Missing { chapter, file: name }),
         opened => opened?,
     };
@@ -144,5 +170,5 @@ pub(super) fn open_part<D: Disk>(
         return Err(ChapterError::Damaged { chapter, file: name, what });
     }
     let summary = seal.parts.get(part.place()).copied().unwrap_or_default();
-    FrameReader::new(file, chapter, (part, summary)).map(Some)
+    FrameReader::new(file, chapter, (part, summary))
 }

@@ -8,9 +8,9 @@ use crate::bytes::Fields;
 use crate::codec::{self, MAX_PAYLOAD};
 use crate::entry::{EntryKind, LogEntry};
 use crate::envelope::{HEADER_LENGTH, MAX_EVENTS, VERSION};
-use crate::event::Class;
+use crate::event::{Class, Kind};
 use crate::ids::{LogIndex, Term};
-use crate::merkle::{self, Hash};
+use crate::merkle::{self, Hash, Subtree};
 use crate::time::Timestamp;
 
 /// Bytes of a record before its envelope or membership change: kind, index and term.
@@ -46,6 +46,8 @@ pub struct Split {
     pub record: Vec<u8>,
     /// For each event, in order: its salt, if its class has one, and its payload. `None` if erased.
     pub payloads: Vec<Option<Vec<u8>>>,
+    /// The subtrees of erased events of class `Control` that begin here, each with its first ordinal.
+    pub subtrees: Vec<(u16, Subtree)>,
 }
 
 /// The record's part of one event.
@@ -64,6 +66,11 @@ pub struct EventPart<'a> {
 }
 
 impl EventPart<'_> {
+    /// Its kind; `None` if a newer version wrote it.
+    pub fn kind(&self) -> Option<Kind> {
+        Kind::from_code(u16::from_le_bytes(*self.header.first_chunk()?))
+    }
+
     /// The event's leaf in its class's tree. `payload` includes the salt, if there is one.
     pub fn leaf(&self, payload: &[u8]) -> Hash {
         let (before, observed_at) = self.header.split_at_checked(5).unwrap_or_default();
@@ -100,7 +107,12 @@ impl Split {
         if MAX_FRAME < record.len() {
             return Err(SplitError::Size(record.len()));
         }
-        Ok(Self { record, payloads })
+        Ok(Self { record, payloads, subtrees: Vec::new() })
+    }
+
+    /// The subtree that begins with this event.
+    pub fn subtree_at(&self, ordinal: u16) -> Option<Subtree> {
+        self.subtrees.iter().find(|(first, _)| *first == ordinal).map(|(_, subtree)| *subtree)
     }
 
     /// Joins the entry again, with erased events in place of missing payloads.

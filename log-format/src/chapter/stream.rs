@@ -9,8 +9,9 @@ use zstd::stream::{read, write};
 use super::part::Part;
 use super::{ChapterError, new_name};
 use crate::disk::{self, Disk, DiskError, DiskFile};
+use crate::event::Class;
 use crate::ids::ChapterNumber;
-use crate::merkle::{Hash, Tree};
+use crate::merkle::{Hash, Subtree, Tree};
 use crate::seal::PartSummary;
 
 /// Maximum bytes of a frame: a payload with its salt, or the record of an entry with the maximum
@@ -24,6 +25,17 @@ const BUFFER: usize = 1 << 16;
 /// ones.
 const WINDOW: u32 = 23;
 
+/// Stands in place of a frame's length before a subtree of erased events.
+const SUBTREE: u32 = u32::MAX;
+
+/// The next thing in a file.
+pub(super) enum Frame {
+    /// An entry or a payload.
+    Whole(Vec<u8>),
+    /// An erased payload; the first one of a subtree has that subtree.
+    Erased(Option<Subtree>),
+}
+
 /// Length and checksum of a compressed file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct FileSum {
@@ -32,10 +44,20 @@ pub(super) struct FileSum {
 }
 
 /// Writes bytes in order, counts and hashes them.
-struct Sink<F> {
+pub(crate) struct Sink<F> {
     file: F,
     offset: u64,
     hash: Sha256,
+}
+
+impl<F: DiskFile> Sink<F> {
+    /// Compresses into a file, from this offset on.
+    pub(crate) fn compress(file: F, offset: u64) -> io::Result<write::Encoder<'static, BufWriter<Self>>> {
+        let sink = Self { file, offset, hash: Sha256::new() };
+        let mut encoder = write::Encoder::new(BufWriter::with_capacity(BUFFER, sink), LEVEL)?;
+        encoder.include_checksum(true)?;
+        Ok(encoder)
+    }
 }
 
 impl<F: DiskFile> Write for Sink<F> {
@@ -66,10 +88,7 @@ impl<F: DiskFile> FrameWriter<F> {
     ) -> Result<Self, DiskError> {
         let path = new_name(directory, part.file_name());
         disk::remove_if_there(disk, &path)?;
-        let sink = Sink { file: disk.create(&path)?, offset: 0, hash: Sha256::new() };
-        let started = write::Encoder::new(BufWriter::with_capacity(BUFFER, sink), LEVEL);
-        let mut encoder = started.map_err(|error| disk_error(error, &path))?;
-        encoder.include_checksum(true).map_err(|error| disk_error(error, &path))?;
+        let encoder = Sink::compress(disk.create(&path)?, 0).map_err(|error| disk_error(error, &path))?;
         Ok(Self { encoder, raw: 0, tree: Tree::default() })
     }
 
@@ -80,6 +99,18 @@ impl<F: DiskFile> FrameWriter<F> {
         self.raw += (length.len() + frame.len()) as u64;
         self.tree.push(leaf);
         Ok(())
+    }
+
+    /// Writes a subtree in place of its events.
+    pub(super) fn push_subtree(&mut self, subtree: Subtree) -> io::Result<()> {
+        self.encoder.write_all(&[&SUBTREE.to_le_bytes()[..], &[subtree.height], &subtree.root].concat())?;
+        self.tree.push_subtree(subtree);
+        Ok(())
+    }
+
+    /// The number of entries or events so far.
+    pub(super) fn leaves(&self) -> u64 {
+        self.tree.leaves()
     }
 
     /// Syncs the file, still under its temporary name.
@@ -100,7 +131,7 @@ fn sync<F: DiskFile>(file: &F) -> io::Result<()> {
 }
 
 /// Extracts the disk's error from one of the standard library.
-pub(super) fn disk_error(error: io::Error, path: &Path) -> DiskError {
+pub(crate) fn disk_error(error: io::Error, path: &Path) -> DiskError {
     match error.downcast::<DiskError>() {
         Ok(error) => error,
         Err(error) => DiskError::new(crate::disk::Operation::Write, path, error),
@@ -108,10 +139,21 @@ pub(super) fn disk_error(error: io::Error, path: &Path) -> DiskError {
 }
 
 /// Reads bytes in order.
-struct Source<F> {
+pub(crate) struct Source<F> {
     file: F,
     offset: u64,
     length: u64,
+}
+
+impl<F: DiskFile> Source<F> {
+    /// Unpacks a file, from this offset on.
+    pub(crate) fn unpack(file: F, offset: u64) -> io::Result<read::Decoder<'static, BufReader<Self>>> {
+        let length = file.length().map_err(io::Error::other)?;
+        let source = BufReader::with_capacity(BUFFER, Self { file, offset, length });
+        let mut decoder = read::Decoder::with_buffer(source)?;
+        decoder.window_log_max(WINDOW)?;
+        Ok(decoder)
+    }
 }
 
 impl<F: DiskFile> Read for Source<F> {
@@ -150,6 +192,8 @@ pub(super) struct FrameReader<F: DiskFile> {
     /// What the seal expects.
     expected: PartSummary,
     frames: u64,
+    /// The number of frames at the end of the last subtree; zero if there was none.
+    erased_until: u64,
 }
 
 impl<F: DiskFile> FrameReader<F> {
@@ -158,21 +202,24 @@ impl<F: DiskFile> FrameReader<F> {
         chapter: ChapterNumber,
         (part, expected): (Part, PartSummary),
     ) -> Result<Self, ChapterError> {
-        let length = file.length()?;
-        let source = Source { file, offset: 0, length };
-        let started = read::Decoder::with_buffer(BufReader::with_capacity(BUFFER, source));
-        let mut decoder = started.map_err(|error| damage(error, chapter, part))?;
-        decoder.window_log_max(WINDOW).map_err(|error| damage(error, chapter, part))?;
-        Ok(Self { decoder, chapter, part, raw: 0, expected, frames: 0 })
+        let decoder = Source::unpack(file, 0).map_err(|error| damage(error, chapter, part))?;
+        Ok(Self { decoder, chapter, part, raw: 0, expected, frames: 0, erased_until: 0 })
     }
 
     /// The next frame; `None` after the last one, where the file must end too.
-    pub(super) fn next(&mut self) -> Result<Option<Vec<u8>>, ChapterError> {
+    pub(super) fn next(&mut self) -> Result<Option<Frame>, ChapterError> {
         if self.frames == self.expected.leaves {
             return self.check_end().map(|()| None);
         }
+        if self.frames < self.erased_until {
+            self.frames += 1;
+            return Ok(Some(Frame::Erased(None)));
+        }
         let mut length = [0; 4];
         self.fill(&mut length)?;
+        if length == SUBTREE.to_le_bytes() && self.part == Part::Class(Class::Control) {
+            return self.subtree().map(|subtree| Some(Frame::Erased(Some(subtree))));
+        }
         let length = usize::try_from(u32::from_le_bytes(length)).unwrap_or(usize::MAX);
         self.raw = self.raw.saturating_add(4).saturating_add(length as u64);
         if MAX_FRAME < length || self.expected.raw < self.raw {
@@ -181,7 +228,20 @@ impl<F: DiskFile> FrameReader<F> {
         let mut frame = vec![0; length];
         self.fill(&mut frame)?;
         self.frames += 1;
-        Ok(Some(frame))
+        Ok(Some(Frame::Whole(frame)))
+    }
+
+    fn subtree(&mut self) -> Result<Subtree, ChapterError> {
+        let mut bytes = [0; 33];
+        self.fill(&mut bytes)?;
+        let [height, root @ ..] = bytes;
+        let subtree = Subtree { height, root };
+        self.erased_until = self.frames.saturating_add(subtree.leaves());
+        if self.expected.leaves < self.erased_until || !self.frames.is_multiple_of(subtree.leaves()) {
+            return Err(self.damaged("the hash of erased events is out of place"));
+        }
+        self.frames += 1;
+        Ok(subtree)
     }
 
     fn fill(&mut self, bytes: &mut [u8]) -> Result<(), ChapterError> {
@@ -190,7 +250,7 @@ impl<F: DiskFile> FrameReader<F> {
 
     fn check_end(&mut self) -> Result<(), ChapterError> {
         let more = self.decoder.read(&mut [0]).map_err(|error| damage(error, self.chapter, self.part))?;
-        if more == 0 && self.raw == self.expected.raw {
+        if more == 0 && (self.raw == self.expected.raw || self.erased_until != 0) {
             return Ok(());
         }
         Err(self.damaged("it is longer or shorter than the seal says"))

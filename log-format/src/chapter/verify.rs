@@ -20,6 +20,8 @@ pub struct Checked {
     pub events: u64,
     /// Events whose payloads are erased.
     pub erased: u64,
+    /// Whether events of class `Control` are among those.
+    pub is_thinned: bool,
 }
 
 /// Reads a chapter and recomputes every root of its seal, except those of erased classes.
@@ -40,20 +42,26 @@ pub(super) fn compare<D: Disk>(reader: &mut ChapterReader<D>) -> Result<Checked,
     let seal = reader.seal().clone();
     let mut trees: [Tree; 4] = Default::default();
     let [entries, classes @ ..] = &mut trees;
-    let mut checked = Checked { entries: 0, events: 0, erased: 0 };
+    let mut checked = Checked { entries: 0, events: 0, erased: 0, is_thinned: false };
     let mut last = None;
-    while let Some(Split { record, payloads }) = reader.next_split()? {
+    while let Some(split) = reader.next_split()? {
+        let Split { record, payloads, subtrees } = &split;
+        checked.is_thinned |= !subtrees.is_empty();
         entries.push(merkle::leaf([record.as_slice()]));
         checked.entries += 1;
-        let parts = Split::events(&record).unwrap_or_default();
-        for (event, payload) in parts.iter().zip(&payloads) {
+        let parts = Split::events(record).unwrap_or_default();
+        for (event, payload) in parts.iter().zip(payloads) {
             checked.events += 1;
             match (payload, classes.get_mut(class_place(event.class))) {
                 (Some(payload), Some(tree)) => tree.push(event.leaf(payload)),
-                (None, _) | (_, None) => checked.erased += 1,
+                (None, Some(tree)) => {
+                    split.subtree_at(event.ordinal).into_iter().for_each(|own| tree.push_subtree(own));
+                    checked.erased += 1;
+                }
+                (_, None) => checked.erased += 1,
             }
         }
-        last = Split::index(&record);
+        last = Split::index(record);
     }
     for (part, (tree, sealed)) in Part::ALL.into_iter().zip(trees.iter().zip(&seal.parts)) {
         let is_erased = matches!(part, Part::Class(class) if reader.is_erased(class));

@@ -103,3 +103,17 @@ impl AuditRetentionSet {
         }
     }
 }
+
+/// An administrator let the routine and the automatic blocks expire that version 0.2.0 and earlier
+/// ones wrote. This cannot be undone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OldEventsExpire {
+    /// Who ordered it.
+    pub by: super::Actor,
+}
+
+impl OldEventsExpire {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.actor(&self.by);
+    }
+}

@@ -60,6 +60,29 @@ impl SealWitnessed {
     }
 }
 
+/// A host has saved the state at the end of a chapter.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StateSaved {
+    /// The chapter.
+    pub chapter: ChapterNumber,
+    /// The host.
+    pub host: HostId,
+    /// The form of the state. Only states of one form can be compared.
+    pub form: u32,
+    /// The state's hash.
+    pub hash: [u8; 32],
+}
+
+impl StateSaved {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { chapter, host, form, hash } = self;
+        out.word("chapter", chapter);
+        out.word("host", host);
+        out.word("form", form);
+        out.bytes("hash", hash);
+    }
+}
+
 /// The attack data of all chapters up to this one is erased on every host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RetentionCut {

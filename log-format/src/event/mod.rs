@@ -19,6 +19,7 @@ mod country;
 mod deletion;
 mod denylist;
 mod engine;
+mod expiry;
 mod failover;
 mod fault;
 mod feed;
@@ -126,9 +127,9 @@ use fields::Fields;
 pub enum Class {
     /// Actions of administrators; kept for ever.
     Audit,
-    /// Blocks, hosts and chapters; kept while they matter.
+    /// Hosts, tasks, chapters and the lists of people; kept for ever.
     Control,
-    /// Attack data; erased after three months, so salted.
+    /// Attack data, and [what expires](Event::expires) with it; erased after three months, so salted.
     Attack,
 }
 

@@ -154,6 +154,18 @@ named! {
 }
 
 impl Topic {
+    /// Whether it may hold the address of an attacker.
+    pub const fn names_an_attacker(&self) -> bool {
+        matches!(self, Self::Attack { .. } | Self::PartitionAttack { .. })
+    }
+
+    /// Replaces that address by the unspecified one.
+    pub const fn forget_attacker(&mut self) {
+        if let Self::Attack { group, .. } | Self::PartitionAttack { group, .. } = self {
+            *group = IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED);
+        }
+    }
+
     /// The name in API, console and command line.
     pub const fn name(&self) -> &'static str {
         match self {

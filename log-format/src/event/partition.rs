@@ -173,6 +173,21 @@ pub struct PartitionDescribed {
 }
 
 impl PartitionDescribed {
+    /// Stands for each character of a masked text. No person can enter it.
+    const MASK: char = '\0';
+
+    /// Whether it only records the change, whose texts are in another event of the entry.
+    pub fn is_masked(&self) -> bool {
+        self.contact.starts_with(Self::MASK) || self.note.starts_with(Self::MASK)
+    }
+
+    /// The same without the characters of contact and note; `None` if it has none.
+    pub(super) fn masked(&self) -> Option<Self> {
+        let mask = |text: &str| text.chars().map(|_| Self::MASK).collect();
+        let has_texts = !(self.is_masked() || self.contact.is_empty() && self.note.is_empty());
+        has_texts.then(|| Self { contact: mask(&self.contact), note: mask(&self.note), ..self.clone() })
+    }
+
     /// Contact and note name people, so they stay out of all that shows or exports fields.
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("partition", &self.partition);

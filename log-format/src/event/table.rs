@@ -253,6 +253,8 @@ events! {
         0x0604 Erased(RetentionCut), schema 1, Audit;
         /// Counts that remain of attack data that is about to be erased.
         0x0605 RolledUp(AttackRolledUp), schema 1, Control;
+        /// A host has saved the state at the end of a chapter.
+        0x0606 StateSaved(StateSaved), schema 1, Control, level 17;
     }
     /// Sign-ins, sessions and credentials.
     Access(AccessEvent) {
@@ -322,6 +324,8 @@ events! {
         0x0915 PartitionResumed(PartitionResumed), schema 1, Audit, level 13;
         /// Sessions were used, so they stay open on every host.
         0x0916 SessionsUsed(SessionsUsed), schema 1, Control, level 15;
+        /// Routine and automatic blocks that earlier versions wrote expire, too.
+        0x0917 OldEventsExpire(OldEventsExpire), schema 1, Audit, level 17;
     }
     /// Alerts, mail settings, and the outbox of mails and webhook messages.
     Mail(MailEvent) in Box {

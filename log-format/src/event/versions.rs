@@ -65,6 +65,8 @@ pub enum Feature {
     /// A deletion can be undone, a reinstalled machine takes its former place, and the log follows the
     /// hosts' addresses.
     Returns,
+    /// Hosts agree on saved states; routine and automatic blocks expire.
+    Expiry,
 }
 
 impl Feature {
@@ -86,7 +88,7 @@ impl Feature {
             | Self::PhonesBack
             | Self::MovesToPools
             | Self::Defaults => 16,
-            Self::GatewayFencing | Self::Returns => 17,
+            Self::GatewayFencing | Self::Returns | Self::Expiry => 17,
         };
         Level::new(first) <= level
     }

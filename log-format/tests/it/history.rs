@@ -6,13 +6,16 @@ use std::path::Path;
 use std::sync::Arc;
 
 use log_format::chapter::{self, ChapterPlan};
-use log_format::disk::{Disk, Fault, MemoryDisk, Operation};
+use log_format::disk::{Disk, DiskFile, Fault, MemoryDisk, Operation};
+use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    Actor, ChapterEvent, ChapterSealed, Event, HostEvent, HostKeyAnnounced, RetentionCut, SealWitnessed,
+    Actor, ChapterEvent, ChapterSealed, Class, Event, HostEvent, HostKeyAnnounced, OldEventsExpire,
+    PartitionDescribed, RetentionCut, SealWitnessed, SpentPointsRemoved,
 };
 use log_format::history::History;
-use log_format::ids::{HostId, LogIndex, Salt, Term};
+use log_format::ids::{ChapterNumber, HostId, Level, LogIndex, Salt, Term};
 use log_format::seal::Seal;
+use log_format::state::{self, Header, Name, Reader};
 use log_format::time::Timestamp;
 use log_format::verify::{self, Problem};
 use log_format::wal::{
@@ -165,6 +168,90 @@ fn chapters_are_erased_as_the_log_says() {
     assert!(problems.is_empty(), "{problems:?}");
 }
 
+/// A chapter as version 0.2.0 wrote it: runs of routine, and between them events that stay.
+fn with_old_routine() -> (Host, Seal) {
+    let mut host = Host::new();
+    for number in 1..=40_u64 {
+        let host_id = HostId::new(number);
+        host.record(match number {
+            3 | 4 | 30 => HostKeyAnnounced { host: host_id, key: [7; 32] }.into(),
+            _ => SpentPointsRemoved { host: host_id, servers: Vec::new() }.into(),
+        });
+    }
+    let seal = host.seal(None, 40);
+    (host, seal)
+}
+
+#[test]
+fn old_routine_is_erased_on_order_alone_and_the_seal_still_verifies() {
+    let (mut host, seal) = with_old_routine();
+    chapter::erase(&*host.disk, data(), seal.chapter).unwrap();
+    host.record(RetentionCut { chapter: seal.chapter, last: seal.last.index, by: Actor::System }.into());
+    chapter::thin(&*host.disk, data(), seal.chapter).unwrap();
+    let problems = host.verify().problems;
+    assert!(matches!(problems[..], [Problem::ErasedUnordered { .. }]), "{problems:?}");
+    host.record(OldEventsExpire { by: Actor::System }.into());
+    assert!(host.verify().is_sound());
+    let entries = chapter::ChapterReader::open(&*host.disk, data(), &seal).unwrap().map(Result::unwrap);
+    let stays = |entry: &LogEntry| !verify::decode(entry).unwrap().unwrap().events[0].event.is_lost();
+    assert_eq!(Vec::from_iter(entries.filter(stays).map(|entry| entry.index.get())), [3, 4, 30]);
+}
+
+#[test]
+fn a_failure_anywhere_in_erasing_old_routine_leaves_a_sound_chapter() {
+    for (operation, after) in
+        [Operation::Write, Operation::Rename].into_iter().flat_map(|own| [(own, 0), (own, 1)])
+    {
+        let (host, seal) = with_old_routine();
+        host.disk.inject(Fault { operation, after, kind: ErrorKind::Other });
+        chapter::thin(&*host.disk, data(), seal.chapter).unwrap_err();
+        chapter::verify(&*host.disk, data(), &seal).unwrap();
+        chapter::thin(&*host.disk, data(), seal.chapter).unwrap();
+        assert_eq!(chapter::verify(&*host.disk, data(), &seal).unwrap().erased, 37, "{operation:?} {after}");
+    }
+}
+
+#[test]
+fn a_contact_expires_from_level_17_on_and_only_its_length_stays() {
+    let described = PartitionDescribed { contact: "Ana Ruiz".to_owned(), ..PartitionDescribed::default() };
+    let stored = |level| {
+        let when = (Level::new(level), Timestamp::ZERO);
+        let events = Recorded::all(vec![described.clone().into()], when, &mut || Salt::new([7; 16]));
+        let envelope =
+            Envelope::decode(&Envelope { events, ..samples::envelope() }.encode().unwrap()).unwrap();
+        assert!(
+            envelope.events.iter().all(|own| own.event.fields() == Event::from(described.clone()).fields())
+        );
+        Vec::from_iter(envelope.events.iter().map(|own| (own.class(), format!("{own:?}").contains("Ana"))))
+    };
+    assert_eq!(stored(16), [(Class::Audit, true)]);
+    assert_eq!(stored(17), [(Class::Attack, true), (Class::Audit, false)]);
+}
+
+#[test]
+fn no_changed_or_cut_file_passes_for_another_saved_state() {
+    let (disk, name) = (MemoryDisk::new(), Name { chapter: ChapterNumber::new(3), is_past: false });
+    let (frames, attacks) = ([b"model".to_vec(), b"views".to_vec()], b"attacks".to_vec());
+    let (last, erased, hash) = (LogIndex::new(9), LogIndex::new(2), state::hash(&frames));
+    let header = Header { name, form: 1, level: Level::new(17), last, at: Timestamp::ZERO, erased, hash };
+    state::write(&disk, data(), &header, frames.iter().chain([&attacks]).cloned().map(Ok)).unwrap();
+    state::install(&disk, data(), name).unwrap();
+    let bytes = disk.contents(&name.path(data())).unwrap();
+    let read = |bytes: &[u8]| {
+        state::stage(&disk, data()).unwrap().write_at(0, bytes).unwrap();
+        let mut reader = Reader::staged(&disk, data(), name).ok()?;
+        Some((reader.hashed().ok()?, reader.frame().ok()?, reader.finish().ok()?))
+    };
+    let whole = Some((frames, attacks, header));
+    assert_eq!(read(&bytes), whole);
+    for at in 0..bytes.len() {
+        assert_eq!(read(&bytes[..at]), None, "cut at {at}");
+        let mut changed = bytes.clone();
+        changed[at] ^= 0x10;
+        assert!([&None, &whole].contains(&&read(&changed)), "byte {at}");
+    }
+}
+
 #[test]
 fn a_problem_that_disappears_on_the_second_look_is_no_damage() {
     let host = Host::with_entries();
@@ -218,7 +305,7 @@ impl Host {
     fn record(&mut self, event: Event) {
         let mut envelope = samples::envelope();
         let salt = Salt::default();
-        envelope.events = vec![log_format::envelope::Recorded { observed_at: Timestamp::ZERO, salt, event }];
+        envelope.events = vec![Recorded { observed_at: Timestamp::ZERO, salt, event }];
         let index = LogIndex::new(self.written.len() as u64 + 1);
         let data = envelope.encode().unwrap();
         self.append(LogEntry { index, term: Term::new(3), kind: EntryKind::Normal, data });

@@ -4,6 +4,7 @@ use engine_protocol::{Connection, Fill, Gauges, Pause, PoolFault, PoolVitals, Sn
 use log_format::event::{Alert, PoolRef, ServiceCheck, SubjectKind, VpsOption};
 use log_format::ids::{HostId, VpsId};
 use log_format::outcomes::{AudioOutcomes, Outcome};
+use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::phones::{self, PhoneFacts, System};
@@ -15,6 +16,8 @@ use crate::read::Hosting;
 
 /// A disk with less room takes no voicemail. The file system needs some of that for itself.
 const MIN_ROOM_BYTES: u64 = 4 << 20;
+/// So long before the end of the cluster's CA, an alert says so.
+const AUTHORITY_NOTICE_DAYS: u32 = 365;
 /// The kinds that stand for a server that does not serve.
 const OUTAGES: [AlertKind; 3] =
     [AlertKind::ServerSilent, AlertKind::ServerPaused, AlertKind::ServerKeepsEnding];
@@ -32,6 +35,8 @@ pub struct OwnFacts {
     pub systems: Vec<SystemFacts>,
     /// Whether audio arrives well through its uplink.
     pub uplink_audio: Outcome<u32>,
+    /// When the newest CA that it trusts ends.
+    pub authority_ends: Option<Timestamp>,
 }
 
 /// A background task that fails.
@@ -141,6 +146,7 @@ pub fn off_network(compute: &Compute, vps: &Vps, seen: Option<Connection>) -> Op
 pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts) -> Findings {
     let (this, mut findings) = (cluster.this, Findings::default());
     findings.found.extend(failing_tasks(cluster, &facts.tasks));
+    findings.found.extend(facts.authority_ends.and_then(|ends| authority(shown, cluster, ends)));
     audio::of_uplink(&About::host(this, &shown.host_name(this)), &facts.uplink_audio, &mut findings);
     for vitals in facts.pools.iter().flatten() {
         let place = PoolRef { host: this, pool: vitals.pool.clone() };
@@ -166,6 +172,22 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
         }
     }
     findings
+}
+
+/// All hosts trust the same CA, so only the first one that answers tells of its end.
+fn authority(shown: Hosting<'_>, cluster: &ClusterView, ends: Timestamp) -> Option<Alert> {
+    let first = cluster
+        .hosts
+        .iter()
+        .find(|host| host.unknown_since.is_none())
+        .filter(|host| host.id == cluster.this)?;
+    let text = format!(
+        "the cluster's CA ends on {:.10}; its hosts then cannot talk to each other",
+        ends.to_string()
+    );
+    let remedy = "`palisade cluster authority rotate` replaces it";
+    let is_near = ends <= shown.now.after(crate::times::DAY * AUTHORITY_NOTICE_DAYS);
+    is_near.then(|| About::host(first.id, &first.name).alert(AlertKind::AuthorityEnding, &text, remedy))
 }
 
 /// Whether this host has no facts about an alert's subject, although that may still be in trouble.

@@ -1,7 +1,7 @@
 //! Which events are audited, under what name, and what they are about.
 
 use ipnet::IpNet;
-use log_format::envelope::Envelope;
+use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, JobKind, Kind, MailEvent,
     PoolChange, SessionEnd, UserStatus, Value, Whereabouts,
@@ -92,6 +92,8 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::ApiTokenCreated => ("token.create", TOKENS),
         Kind::ApiTokensRevoked => ("token.revoke", TOKENS),
         Kind::AuditRetentionSet => ("audit.set-retention", &[]),
+        Kind::OldEventsExpire => ("audit.expire-old", &[]),
+        Kind::StateSaved => return None,
         Kind::MailServerSet => ("mail.set-server", &[]),
         Kind::NotificationsSet => ("notifications.change", &[]),
         Kind::MailChosen | Kind::AlertMailsChosen => ("notifications.choose", USER),
@@ -215,14 +217,17 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
 
 /// The events of an entry.
 pub(super) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
-    envelope.events.iter().map(|recorded| &recorded.event)
+    // A description whose texts expire has a lasting copy beside it.
+    let is_copied =
+        |own: &&Recorded| own.event.kind() == Kind::PartitionDescribed && own.class().is_erasable();
+    envelope.events.iter().filter(move |own| !is_copied(own)).map(|recorded| &recorded.event)
 }
 
 /// Whether an event is an action. What a job leaves behind is bookkeeping.
 pub(super) fn is_audited(event: &Event) -> bool {
     let is_of_job = matches!(event, Event::Compute(event)
         if matches!(&**event, ComputeEvent::LeftoversNoted(noted) if noted.job.is_some()));
-    !is_of_job && audited(event.kind()).is_some()
+    !is_of_job && !matches!(event, Event::Erased(_)) && audited(event.kind()).is_some()
 }
 
 /// The event that names an entry's record; `None` if it has no record. Some events also follow from
@@ -377,6 +382,7 @@ pub(super) fn targets(event: &Event) -> Vec<Target> {
     for (kind, name) in [
         (Kind::SettingsChanged, "firewall"),
         (Kind::AuditRetentionSet, "audit"),
+        (Kind::OldEventsExpire, "audit"),
         (Kind::MailServerSet, "mail"),
         (Kind::NotificationsSet, "notifications"),
     ] {

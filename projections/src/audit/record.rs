@@ -264,6 +264,7 @@ pub(super) fn partitions(main: &Event, author: &Author<'_>) -> Vec<String> {
         AccountEvent::CallerIdentified(_) | AccountEvent::RequestNoted(_) => of_author(),
         AccountEvent::ApiTokensUsed(_)
         | AccountEvent::SessionsUsed(_)
+        | AccountEvent::OldEventsExpire(_)
         | AccountEvent::AuditRetentionSet(_) => vec![SYSTEM.to_owned()],
     }
 }

@@ -10,7 +10,7 @@ use log_format::event::{
     HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRenumbered, HostRole,
     HostSwitched, HostVersionsReported, JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, MailEvent,
     PartitionRemoved, ProtectionTested, SealWitnessed, SessionsEnded, SettingChange, SettingsChanged,
-    SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, StandingRemoved, Text,
+    SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, StandingRemoved, StateSaved, Text,
 };
 use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
@@ -251,6 +251,8 @@ pub enum CommandBody {
     SealChapter(ChapterSealed),
     /// Record a host's signature of a chapter's seal. Only for the host itself.
     WitnessSeal(SealWitnessed),
+    /// Record the hash of a host's saved state. Only for the host itself.
+    AnnounceState(StateSaved),
     /// Keep counts of a chapter's attacks. Only for the leader.
     RollUpAttacks {
         /// The chapter.
@@ -346,6 +348,7 @@ impl CommandBody {
             Self::RecordTest(tested) => Event::Host(HostEvent::ProtectionTested(tested.clone())),
             Self::DropSpool(dropped) => Event::Host(HostEvent::SpoolDropped(dropped.clone())),
             Self::WitnessSeal(witnessed) => Event::Chapter(ChapterEvent::Witnessed(witnessed.clone())),
+            Self::AnnounceState(saved) => saved.clone().into(),
             Self::Account(event) => Event::Account(event.clone()),
             Self::Mail(event) => Event::Mail(event.clone()),
             Self::Feed(event) => Event::Feed(event.clone()),
@@ -398,6 +401,7 @@ impl CommandBody {
             Event::Host(HostEvent::ProtectionTested(tested)) => Self::RecordTest(tested),
             Event::Host(HostEvent::SpoolDropped(dropped)) => Self::DropSpool(dropped),
             Event::Chapter(ChapterEvent::Witnessed(witnessed)) => Self::WitnessSeal(witnessed),
+            Event::Chapter(ChapterEvent::StateSaved(saved)) => Self::AnnounceState(saved),
             Event::Account(event) => Self::Account(event),
             Event::Mail(event) => Self::Mail(event),
             Event::Feed(event) => Self::Feed(event),
@@ -466,6 +470,7 @@ impl CommandBody {
             | Self::CutChapter { .. }
             | Self::SealChapter(_)
             | Self::WitnessSeal(_)
+            | Self::AnnounceState(_)
             | Self::RollUpAttacks { .. }
             | Self::RecordSignIn(_)
             | Self::EndSessions(_)
@@ -567,6 +572,10 @@ impl Command {
                 hosts::is_member_itself(model, &self.origin, witnessed.host)?;
                 chapters::witness(model, witnessed)
             }
+            CommandBody::AnnounceState(saved) => {
+                hosts::is_member_itself(model, &self.origin, saved.host)?;
+                chapters::announce(model, saved)
+            }
             CommandBody::RollUpAttacks { chapter, counts } => chapters::roll_up(model, chapter, counts),
             CommandBody::CutRetention { chapter } => chapters::erase(model, chapter, by, at),
             CommandBody::Feed(wished) => feeds::judge(&model.feeds, wished),
@@ -583,23 +592,16 @@ impl Command {
         }
     }
 
-    /// The log entry for a decision. `accepted_at` is [`super::Model::next_accepted_at`] at that
-    /// time; `salt` is called once for each erasable event.
+    /// The log entry for a decision, as the next one after `model` at this time of the leader's clock.
+    /// `salt` is called once for each erasable event.
     pub fn envelope(
         &self,
         events: Vec<Event>,
-        accepted_at: Timestamp,
+        (model, now): (&Model, Timestamp),
         salt: &mut dyn FnMut() -> Salt,
     ) -> Envelope {
-        let events = events
-            .into_iter()
-            .map(|event| Recorded {
-                observed_at: self.observed_at,
-                salt: if event.kind().class().is_erasable() { salt() } else { Salt::default() },
-                event,
-            })
-            .collect();
-        Envelope { command: self.id, origin: self.origin, accepted_at, events }
+        let events = Recorded::all(events, (model.level(), self.observed_at), salt);
+        Envelope { command: self.id, origin: self.origin, accepted_at: model.next_accepted_at(now), events }
     }
 
     fn change_accounts(

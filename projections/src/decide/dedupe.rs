@@ -39,8 +39,16 @@ struct Acknowledged {
 
 /// A hash map is safe here: ids are looked up, and never iterated in the map's order. Its hashes
 /// need no key, because ids are random or hashes themselves.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
+#[serde(transparent)]
 struct ById(HashMap<CommandId, LogIndex, BuildHasherDefault<DefaultHasher>>);
+
+/// In the order of the ids, so that all hosts save the same bytes.
+impl Serialize for ById {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.0.iter().collect::<BTreeMap<_, _>>().serialize(serializer)
+    }
+}
 
 impl fmt::Debug for ById {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AttackEvent, ChapterEvent, DenylistEvent, EnforcementMode, Event, HostEnrolled, HostEvent, HostRole,
-    MembershipEvent, StrikesCounted,
+    AttackEvent, ChapterEvent, DenylistEvent, EnforcementMode, Event, Feature, HostEnrolled, HostEvent,
+    HostRole, MembershipEvent, StrikesCounted,
 };
-use log_format::ids::{HostId, Incarnation, JoinTokenId, Level, LogIndex, OriginSequence};
+use log_format::ids::{ChapterNumber, HostId, Incarnation, JoinTokenId, Level, LogIndex, OriginSequence};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +27,7 @@ use super::protection::strikes::Strikes;
 use super::{Accounts, Compute, Licensing, LogTime, Mail, Sessions, Standings, Times};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::digest::{Canonical, CanonicalHasher};
+use crate::erasure::Erasure;
 
 /// The state against which commands are decided. Every host keeps one of the committed log; the
 /// leader keeps another one that includes its proposals.
@@ -109,7 +110,7 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 40;
+    pub(crate) const STATE_VERSION: u32 = 41;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -172,7 +173,7 @@ impl Model {
                 self.addresses.release(event, at);
                 self.strikes.forget(event.source); // Else the next strike would block it again.
             }
-            DenylistEvent::AddressDenied(event) => self.addresses.deny(event),
+            DenylistEvent::AddressDenied(event) => self.addresses.deny(event, at),
             DenylistEvent::AddressAllowed(event) => self.addresses.allow(event),
             DenylistEvent::AddressDelisted(event) => {
                 let fresh = self.addresses.delist(event, at);
@@ -191,10 +192,26 @@ impl Model {
 
     fn evolve_chapter(&mut self, event: &ChapterEvent, at: Timestamp) {
         self.chapters.evolve(event, at);
-        if let ChapterEvent::Erased(_) = event {
-            // A host that folds the log without the erased strikes must get the same state.
-            self.strikes.forget_old(at);
+        let ChapterEvent::Erased(cut) = event else { return };
+        // A host that folds the log without the erased strikes must get the same state.
+        self.strikes.forget_old(at);
+        if Feature::Expiry.is_in(self.level) {
+            let until = self.chapters.get(cut.chapter).map(|held| held.cut_at).unwrap_or_default();
+            self.forget_attackers(Erasure { last: cut.last, until });
         }
+    }
+
+    /// Removes attack data from a state of the time before its erasure.
+    pub(crate) fn erase(&mut self, erasure: Erasure) {
+        self.strikes = Strikes::default();
+        self.standing.erase_upto(erasure.last);
+        self.forget_attackers(erasure);
+    }
+
+    /// Removes the addresses of ended blocks, and those that mails were about.
+    fn forget_attackers(&mut self, erasure: Erasure) {
+        self.addresses.forget_upto(erasure.until, self.last_accepted_at);
+        self.mail.forget_attackers(erasure);
     }
 
     pub(crate) fn evolve_membership(&mut self, event: &MembershipEvent, at: Timestamp) {
@@ -383,6 +400,13 @@ impl Model {
     /// The log's chapters.
     pub fn chapters(&self) -> &Chapters {
         &self.chapters
+    }
+
+    /// The newest chapter on whose saved state the hosts agree. That takes two of them, unless only
+    /// one answers.
+    pub fn agreed_state(&self) -> Option<ChapterNumber> {
+        let judges = self.members().filter(|member| member.is_active && member.role != HostRole::SensorOnly);
+        self.chapters.states.agreed_upto(judges.count().clamp(1, 2))
     }
 
     /// The state of a host; `None` if it never was in the cluster.

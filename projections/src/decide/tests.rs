@@ -51,7 +51,7 @@ fn take(model: &mut Model, number: u8, body: CommandBody) -> Result<Vec<Event>, 
     let Decision::Events(events) = decide(model, &command, now)? else {
         panic!("{command:?} took effect before");
     };
-    let envelope = command.envelope(events.clone(), model.next_accepted_at(now), &mut Salt::default);
+    let envelope = command.envelope(events.clone(), (model, now), &mut Salt::default);
     model.evolve(model.applied().next(), &envelope);
     Ok(events)
 }
@@ -93,27 +93,34 @@ fn blocks_of_one_batch_do_not_replace_each_other() {
 }
 
 #[test]
-fn a_full_denylist_turns_the_permanent_block_into_another_long_one() {
+fn a_full_denylist_takes_no_permanent_block_but_the_entries_of_people() {
+    use log_format::event::{Actor, AddressDenied, BlockReason, DenyReason};
     let mut model = Model::default();
     model.settings.block_threshold = 1;
     model.settings.block_seconds = vec![60];
     take(&mut model, 1, attack(1, Evidence::Proven)).unwrap();
     model.addresses.blocks.release(source(1));
+    let denied = |number: u32| IpNet::from(IpAddr::from((0x0b00_0000 + number).to_be_bytes()));
+    let last = BlockReason::Manual { by: Actor::System, note: Text::default() };
+    let (reason, began) = (DenyReason::Threshold { blocks: 1, last }, model.last_accepted_at());
     for number in 0..u32::try_from(MAX_DENIED).unwrap() {
-        let network = IpNet::from(IpAddr::from((0x0b00_0000 + number).to_be_bytes()));
-        model
-            .addresses
-            .denied
-            .insert(network, protection::addresses::Denial { by: DeniedBy::Threshold, until: None });
+        let (network, reason) = (denied(number), reason.clone());
+        let at = began.after(std::time::Duration::from_nanos(number.into()));
+        model.addresses.deny(&AddressDenied { network, reason, until: None }, at);
     }
     let events = take(&mut model, 2, attack(1, Evidence::Proven)).unwrap();
     assert!(matches!(events.last(), Some(Event::Denylist(DenylistEvent::AddressBlocked(_)))), "{events:?}");
-    let network = IpNet::from(source(9));
-    let deny = CommandBody::ListNetworks {
-        list: AddressList::Deny,
-        items: vec![ListItem { network, expiry: Expiry::Never, note: Text::default() }],
-    };
-    assert_eq!(take(&mut model, 3, deny), Err(Rejection::ListFull { list: "denylist", limit: MAX_DENIED }));
+
+    // A person's entries take the place of the oldest automatic ones, which also end after a year.
+    let item = |network| ListItem { network, expiry: Expiry::Never, note: Text::default() };
+    let items = vec![item(IpNet::from(source(9))), item(denied(0))];
+    take(&mut model, 3, CommandBody::ListNetworks { list: AddressList::Deny, items }).unwrap();
+    assert_eq!(model.addresses.denied.len(), MAX_DENIED);
+    assert_eq!(model.addresses.automatic_denials().next(), Some(denied(2)));
+    model.addresses.blocks.release(source(1));
+    let end = began.after(protection::addresses::DENIED_AT_LEAST + std::time::Duration::from_nanos(2));
+    assert_eq!(model.next_expiry(), Some(end));
+    assert_eq!(expired_events(&model, end).len(), 1);
 }
 
 #[test]
@@ -140,7 +147,7 @@ fn a_report_of_too_many_strikes_is_cut_and_expiry_goes_in_steps() {
     let expire = |model: &Model| decide(model, &command(9, CommandBody::ExpireBlocks), far);
     let Ok(Decision::Events(first)) = expire(&model) else { panic!("expiry is never refused") };
     assert_eq!(first.len(), MAX_RELEASES);
-    let envelope = command(8, CommandBody::ExpireBlocks).envelope(first, far, &mut Salt::default);
+    let envelope = command(8, CommandBody::ExpireBlocks).envelope(first, (&model, far), &mut Salt::default);
     assert!(envelope.encode().is_ok());
     model.evolve(model.applied().next(), &envelope);
     let Ok(Decision::Events(rest)) = expire(&model) else { panic!("expiry is never refused") };
@@ -168,14 +175,14 @@ fn join_tokens_are_bounded_and_forgotten_an_hour_after_they_expire() {
     let start = Timestamp::from_seconds(1_000);
     for number in 0..MAX_JOIN_TOKENS {
         let Ok((command, Decision::Events(events))) = decided(&model, number, start) else { panic!() };
-        let envelope = command.envelope(events, model.next_accepted_at(start), &mut Salt::default);
+        let envelope = command.envelope(events, (&model, start), &mut Salt::default);
         model.evolve(model.applied().next(), &envelope);
     }
     let full = Rejection::ListFull { list: "join tokens", limit: MAX_JOIN_TOKENS };
     assert_eq!(decided(&model, MAX_JOIN_TOKENS, start), Err(full));
     let later = start.after(std::time::Duration::from_secs(MAX_JOIN_TOKEN_SECONDS + 3_600 + 1));
     let Ok((command, Decision::Events(events))) = decided(&model, MAX_JOIN_TOKENS, later) else { panic!() };
-    let envelope = command.envelope(events, model.next_accepted_at(later), &mut Salt::default);
+    let envelope = command.envelope(events, (&model, later), &mut Salt::default);
     model.evolve(model.applied().next(), &envelope);
     assert_eq!(model.join_tokens().count(), 1);
 }

@@ -27,7 +27,7 @@ pub const LACKS: [&str; 8] = [
 ];
 
 /// The kinds whose whole history is part of the state.
-const KEPT: [Kind; 46] = [
+const KEPT: [Kind; 45] = [
     Kind::AddressDenied,
     Kind::AddressAllowed,
     Kind::AddressDelisted,
@@ -41,7 +41,6 @@ const KEPT: [Kind; 46] = [
     Kind::PartitionRemoved,
     Kind::PartitionSuspended,
     Kind::PartitionResumed,
-    Kind::PartitionDescribed,
     Kind::PartitionListed,
     Kind::PartitionDelisted,
     Kind::PartitionCountriesSet,
@@ -103,10 +102,17 @@ pub fn kept(mut event: Event, accounts: &Accounts, servers: &BTreeSet<IpNet>) ->
     {
         (enrolled.step, enrolled.recovery_codes) = (now.step, now.recovery_codes.clone());
     }
-    KEPT.contains(&event.kind()).then_some(event)
+    // What expires in the log is taken from the state.
+    (has_history(event.kind()) && !event.expires() && !event.is_lost()).then_some(event)
 }
 
-/// The events that define the datasets and jobs as they are now, and what each server was granted.
+/// Whether events of this kind are part of the state.
+pub fn has_history(kind: Kind) -> bool {
+    KEPT.contains(&kind)
+}
+
+/// The events that define the datasets, jobs and descriptions as they are now, and what each server
+/// was granted.
 pub fn datasets_and_jobs(compute: &Compute) -> Vec<Event> {
     let datasets = compute.datasets().map(|dataset| DatasetDefined { dataset: dataset.clone() }.into());
     let repositories = compute.repositories().map(|(dataset, state)| {
@@ -127,6 +133,7 @@ pub fn datasets_and_jobs(compute: &Compute) -> Vec<Event> {
         .chain(defaults)
         .chain(following)
         .chain(compute.call_choices().map(Event::from))
+        .chain(compute.descriptions().cloned().map(Event::from))
         .chain(compute.grants())
         .chain(compute.certificate_choices())
         .collect()

@@ -80,6 +80,9 @@ pub(super) fn describe(event: &AccountEvent) -> String {
                 if code.is_empty() { "succeeded".to_owned() } else { format!("failed: {}", quoted(code)) };
             format!("{} from {address} {outcome}.", request(caller))
         }
+        AccountEvent::OldEventsExpire(_) => {
+            "The routine and the automatic blocks that earlier versions wrote now expire, too.".to_owned()
+        }
         AccountEvent::AuditRetentionSet(set) => {
             format!(
                 "Audit records are kept for {}.",

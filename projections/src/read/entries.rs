@@ -94,6 +94,7 @@ fn host_of(event: &Event) -> Option<HostId> {
             | MembershipEvent::LogRanAhead(_),
         ) => None,
         Event::Chapter(ChapterEvent::Witnessed(event)) => Some(event.host),
+        Event::Chapter(ChapterEvent::StateSaved(event)) => Some(event.host),
         Event::Chapter(
             ChapterEvent::Cut(_)
             | ChapterEvent::Sealed(_)

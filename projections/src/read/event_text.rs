@@ -203,6 +203,11 @@ impl HostsView {
             ChapterEvent::Witnessed(SealWitnessed { chapter, host, signature: _ }) => {
                 capital(&format!("{} signed the seal of chapter {chapter}.", self.name(*host)))
             }
+            ChapterEvent::StateSaved(saved) => capital(&format!(
+                "{} saved the state at the end of chapter {}.",
+                self.name(saved.host),
+                saved.chapter
+            )),
             ChapterEvent::Erased(RetentionCut { chapter, last, by }) => {
                 did(by, &format!("erased the attack data up to chapter {chapter}, entry {last}"))
             }

@@ -19,12 +19,13 @@ use ipnet::IpNet;
 use log_format::codec::{self, StateError};
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AttackEvent, DenylistEvent, Event, FileDigest, HostEnrolled, HostEvent, MembershipEvent, Text,
+    AttackEvent, DenylistEvent, Event, Feature, FileDigest, HostEnrolled, HostEvent, MembershipEvent, Text,
 };
 use log_format::ids::{BlockId, Level, LogIndex, Position};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub use crate::erasure::Erasure;
 pub use crate::moment::moment;
 pub use cluster::hosts::{HostRow, HostsView, MAX_TESTED_SYSTEMS, SystemTest};
 pub use cluster::join_tokens::JoinTokensView;
@@ -46,7 +47,7 @@ pub use protection::denylist::{
 pub use protection::endpoints::{EndpointQuery, EndpointSort};
 pub use protection::explain::{Explanation, LocalFacts, MAX_SHOWN, PanicOpened};
 pub use protection::forgotten::ForgottenLine;
-pub use protection::history::{AttackHistory, Erasure, MAX_ATTACK_COUNTS};
+pub use protection::history::{AttackHistory, MAX_ATTACK_COUNTS};
 pub use protection::lists::{Extent, ListQuery, ListRow, ListSort, ListSource, Shadow};
 pub use protection::notes::{MAX_NOTES, NoteLog, NoteRow};
 pub use protection::order::BlockKey;
@@ -59,6 +60,8 @@ pub use protection::summary::{KindCount, MAX_LATEST_BLOCKS, PULSE_MINUTES, Summa
 pub use crate::block_table::network_of;
 
 pub(crate) use event_text::counted;
+#[cfg(test)]
+pub(crate) use protection::attacks::Outline;
 pub(crate) use protection::sentence::describe_attack;
 
 use self::protection::{attacks, denylist};
@@ -114,7 +117,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 39;
+    pub(crate) const STATE_VERSION: u32 = 40;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -181,6 +184,9 @@ impl ReadModels {
             Event::Chapter(event) => {
                 if let Some(erasure) = self.history.evolve(event, at) {
                     self.erase(erasure);
+                    if Feature::Expiry.is_in(self.level) {
+                        self.forget_attackers(erasure);
+                    }
                 }
             }
             Event::Membership(event) => {
@@ -211,6 +217,16 @@ impl ReadModels {
         self.denylist.erase_upto(last);
         self.standing.erase_upto(last);
         self.summary.erase_upto(until);
+    }
+
+    /// Removes the addresses of ended blocks, and those that mails were about.
+    pub(crate) fn forget_attackers(&mut self, erasure: Erasure) {
+        self.summary.forget_ended(&self.denylist, self.last_accepted_at);
+        self.mail.forget_attackers(erasure);
+    }
+
+    pub(crate) fn drop_summary(&mut self) {
+        self.summary = SummaryView::default();
     }
 
     /// Takes the attack log out, and keeps no further attack. The rest is small, and quick to fold.
@@ -292,8 +308,13 @@ impl ReadModels {
         find: &mut dyn FnMut(PartName) -> Option<Part>,
     ) -> Result<Result<Self, PartName>, StateError> {
         let (mut views, outline): (Self, attacks::Outline) = codec::decode_state(bytes)?;
-        views.denylist.put_in_order(views.applied, views.last_accepted_at);
-        Ok(outline.fill(find).map(|attacks| Self { attacks, ..views }))
+        views.put_in_order();
+        Ok(outline.fill(|name| find(name).ok_or(name)).map(|attacks| Self { attacks, ..views }))
+    }
+
+    /// Derives what no saved form has.
+    pub(crate) fn put_in_order(&mut self) {
+        self.denylist.put_in_order(self.applied, self.last_accepted_at);
     }
 
     /// Adds the state's canonical bytes.

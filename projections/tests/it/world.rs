@@ -99,8 +99,7 @@ impl World {
 
     /// The decoded entry must equal the decided one; otherwise the decision could not be written.
     fn append(&mut self, command: &Command, events: Vec<Event>) {
-        let accepted_at = self.model.next_accepted_at(self.now);
-        let envelope = command.envelope(events, accepted_at, &mut || Salt::new([7; 16]));
+        let envelope = command.envelope(events, (&self.model, self.now), &mut || Salt::new([7; 16]));
         let bytes = envelope.encode().expect("every decision can be written down");
         assert_eq!(Envelope::decode(&bytes).as_ref(), Ok(&envelope));
         let index = self.model.applied().next();

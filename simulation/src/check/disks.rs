@@ -8,6 +8,7 @@ use log_format::event::AttackEvent;
 use log_format::event::Event;
 use log_format::ids::{ChapterNumber, HostId};
 use log_format::merkle::Hash;
+use log_format::state::{self, Reader};
 use log_format::verify;
 use node::witness;
 
@@ -33,6 +34,13 @@ pub(super) fn look(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
             Violation::new(Checker::Chapters, format!("host {id}'s disk cannot be verified: {error}"))
         })?;
         ensure(report.is_sound(), Checker::Chapters, || format!("host {id}'s disk: {:?}", report.problems))?;
+        if let (Some(history), Some(node)) = (host.workshop.history(), host.node()) {
+            let states = disk.looked_through(|| node::state::verify(history, node.applied()));
+            let problems = states.map_or_else(|error| vec![format!("{error:#}")], |states| states.problems);
+            ensure(problems.is_empty(), Checker::State, || {
+                format!("host {id}'s saved states: {problems:?}")
+            })?;
+        }
         let seals = disk
             .looked_through(|| chapter::seals(disk, data))
             .map_err(|error| Violation::new(Checker::Chapters, format!("host {id}'s seals: {error}")))?;
@@ -74,6 +82,14 @@ pub(super) fn look_for_erased(ledger: &Ledger, hosts: &[(HostId, &Host)]) -> Res
                 found.get_or_insert_with(|| format!("attack {} is still in {}", number.0, path.display()));
             }
         });
+        for name in state::list(disk, data).unwrap_or_default() {
+            let mut frames = Reader::open(disk, data, name).ok();
+            while let Some(Ok(frame)) = frames.as_mut().map(Reader::frame) {
+                let number = canaries(&frame).find(|number| erased.contains(number));
+                found = found
+                    .or(number.map(|number| format!("attack {} is still in the state {name}", number.0)));
+            }
+        }
         ensure(found.is_none(), Checker::Erasure, || {
             format!("erased up to chapter {upto}, but on host {id}'s disk {}", found.unwrap_or_default())
         })?;

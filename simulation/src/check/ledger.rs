@@ -12,6 +12,7 @@ use log_format::ids::{ChapterNumber, CommandId, HostId, LogIndex, Term};
 use log_format::time::Timestamp;
 use log_format::wal::{ConfState, LogEntry, LogPosition};
 use projections::decide::{HOUSEKEEPING, HostState, Model};
+use projections::projection::Folded;
 use projections::read::ReadModels;
 
 use super::observations::Observations;
@@ -30,6 +31,10 @@ pub(super) struct Ledger {
     hashes: BTreeMap<LogIndex, [u8; 32]>,
     model: Model,
     views: ReadModels,
+    /// The fold up to the end of the last chapter.
+    chapter_end: Folded,
+    /// The hash of the saved state that each chapter must have.
+    saved: BTreeMap<ChapterNumber, [u8; 32]>,
     last_accepted_at: Timestamp,
     /// The entry that last erased attacks.
     erased_at: LogIndex,
@@ -112,7 +117,7 @@ impl Ledger {
         let (Some(whole), Some(left)) = (envelope(held)?, envelope(entry)?) else { return Ok(false) };
         let is_left = |(whole, left): (&Recorded, &Recorded)| {
             if let Event::Erased(kind) = left.event {
-                return whole.event.kind() == kind && kind.class() == Class::Attack;
+                return whole.event.kind() == kind && whole.class() == Class::Attack;
             }
             whole == left
         };
@@ -138,6 +143,30 @@ impl Ledger {
     pub(super) fn envelopes_upto(&self, last: LogIndex) -> impl Iterator<Item = Envelope> {
         let entries = self.entries.iter().take_while(move |entry| entry.index <= last);
         entries.filter_map(|entry| envelope(entry).ok().flatten())
+    }
+
+    /// The envelope of an entry, with data that was erased later.
+    pub(super) fn envelope_at(&self, index: LogIndex) -> Option<Envelope> {
+        envelope(self.entries.get(place(index)?)?).ok()?
+    }
+
+    /// Each host's saved state must be the fold of the whole log up to the end of its chapter.
+    fn look_at_states(&mut self, event: &ChapterEvent) -> Result<(), Violation> {
+        if let ChapterEvent::Cut(cut) = event {
+            let mut folded = std::mem::take(&mut self.chapter_end);
+            let entries = self.envelopes_after(folded.applied()).take_while(|(index, _)| *index <= cut.last);
+            entries.for_each(|(index, envelope)| folded.fold(index, &envelope));
+            let frames = folded.hashed_frames().map_err(|error| Violation::new(Checker::State, error))?;
+            self.saved.insert(cut.chapter, log_format::state::hash(&frames));
+            self.chapter_end = folded;
+        }
+        let ChapterEvent::StateSaved(saved) = event else { return Ok(()) };
+        ensure(self.saved.get(&saved.chapter) == Some(&saved.hash), Checker::State, || {
+            format!(
+                "host {}'s saved state of chapter {} is not the fold of the log",
+                saved.host, saved.chapter
+            )
+        })
     }
 
     /// The envelopes after an entry.
@@ -168,6 +197,9 @@ impl Ledger {
             }
             if let Event::Host(HostEvent::SpoolDropped(dropped)) = &recorded.event {
                 observations.lost(dropped);
+            }
+            if let Event::Chapter(event) = &recorded.event {
+                self.look_at_states(event)?;
             }
             if let Event::Chapter(ChapterEvent::Erased(_)) = &recorded.event {
                 self.erased_at = index;

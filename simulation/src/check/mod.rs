@@ -239,15 +239,23 @@ impl Checks {
     /// Reads the newly applied entries from the host's own disk.
     fn read_applied(&mut self, id: HostId, host: &Host, applied: LogIndex) -> Result<(), Violation> {
         let from = self.watch(id, host.life()).applied.next();
-        for entry in durable(id, host, from, applied)? {
-            let index = entry.index;
-            let envelope = self.ledger.take(id, entry, &mut self.observations)?;
+        // A host that goes on from another's state has yet to fetch the old chapters.
+        let is_whole = host.node().is_some_and(Node::has_whole_log);
+        let first =
+            if is_whole { from } else { from.max(host.awaited_upto().min(self.ledger.last()).next()) };
+        let mut read = durable(id, host, first, applied)?.into_iter();
+        for index in (from.get()..=applied.get()).map(LogIndex::new) {
+            let own = (first <= index).then(|| read.next()).flatten();
+            let mut envelope =
+                own.map(|entry| self.ledger.take(id, entry, &mut self.observations)).transpose()?.flatten();
+            let is_erased = |recorded: &Recorded| matches!(recorded.event, Event::Erased(_));
+            if index < first || envelope.iter().flat_map(|own| &own.events).any(is_erased) {
+                envelope = self.ledger.envelope_at(index);
+                self.watch(id, host.life()).lacks_erased |= first <= index;
+            }
             if let Some(envelope) = envelope {
                 self.batches.look(index, &envelope)?;
-                let watched = self.watch(id, host.life());
-                watched.protection.fold(&envelope);
-                let is_erased = |recorded: &Recorded| matches!(recorded.event, Event::Erased(_));
-                watched.lacks_erased |= envelope.events.iter().any(is_erased);
+                self.watch(id, host.life()).protection.fold(&envelope);
             }
         }
         self.watch(id, host.life()).applied = applied;

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use log_format::ids::{ChapterNumber, HostId, LogIndex};
-use node::Input;
+use log_format::ids::{HostId, LogIndex};
 use node::spool_worker::SpoolOrder;
+use node::{EraseOrder, Input};
 
 use super::{Event, World};
+use crate::check::Violation;
+use crate::donors::Others;
 use crate::host::Host;
 use crate::workshop::{ChapterOrder, Other, Progress};
 
@@ -29,13 +31,13 @@ impl World {
     }
 
     /// Erases old attacks, including those that are complete in the spool.
-    pub(super) fn order_erasure(&mut self, id: HostId, upto: ChapterNumber) {
+    pub(super) fn order_erasure(&mut self, id: HostId, order: EraseOrder) {
         if let Some(host) = self.hosts.get_mut(&id) {
             let applied = host.applied();
             host.erases_since.get_or_insert(applied);
         }
         self.order_spool(id, SpoolOrder::LeaveBehind);
-        self.order_chapters(id, ChapterOrder::Erase(upto));
+        self.order_chapters(id, ChapterOrder::Erase(order));
     }
 
     /// Allows a host to remove the beginning of its log.
@@ -92,18 +94,28 @@ impl World {
         speaks(one, other) && speaks(other, one) && self.network.connects(now, one, other)
     }
 
-    pub(super) fn workshop_finishes(&mut self, id: HostId) {
+    pub(super) fn workshop_finishes(&mut self, id: HostId) -> Result<(), Violation> {
         self.meet(id);
-        let Some(host) = self.hosts.get_mut(&id) else { return };
-        let (life, fetches) = (host.life(), host.workshop.fetches_from());
-        let finished = host.workshop.finish();
+        let has_chore = self.hosts.get(&id).is_some_and(|host| host.workshop.has_chore());
+        let mut others = if has_chore { self.others(id) } else { Others::default() };
+        others.0.retain(|other| self.is_connected(id, other.host));
+        let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
+        let (life, fetches, checks_all) =
+            (host.life(), host.workshop.fetches_from(), host.workshop.checks_all());
+        let finished = host.workshop.finish(&mut others);
+        if let Ok(Progress::Done(Some(Input::Mended(mended)))) = &finished {
+            host.note_mended(mended, checks_all)?;
+        }
         if let Ok(Progress::Working | Progress::Done(Some(Input::Fetched { .. }))) = finished {
             self.figures.fetched += u64::from(fetches.is_some());
         }
         match finished {
             Ok(Progress::Working) => self.work_on(id),
             Ok(Progress::Done(input)) => {
-                self.trace.line(self.now, format_args!("host {id}: work on chapters done: {input:?}"));
+                self.trace.line(
+                    self.now,
+                    format_args!("host {id}: work on chapters done: {}", shown(input.as_ref())),
+                );
                 input.into_iter().for_each(|input| self.offer(id, input));
                 self.wake_workshop(id);
             }
@@ -112,6 +124,7 @@ impl World {
                 self.schedule(TRY_AGAIN, Event::WorkshopFinishes(id, life));
             }
         }
+        Ok(())
     }
 
     /// Whether no running host has work on chapters left.
@@ -119,6 +132,17 @@ impl World {
         self.members
             .iter()
             .filter_map(|id| self.hosts.get(id))
-            .all(|host: &Host| !host.is_up() || host.workshop.is_idle())
+            .all(|host: &Host| host.node().is_none_or(|node| host.workshop.is_idle() && node.has_whole_log()))
     }
+}
+
+/// An answer for the trace, without a whole state.
+fn shown(input: Option<&Input>) -> String {
+    if let Some(Input::Fetched { index, state, .. }) = input {
+        return format!(
+            "fetched up to {index}, with a state at {:?}",
+            state.as_ref().map(|state| state.applied())
+        );
+    }
+    format!("{input:?}")
 }

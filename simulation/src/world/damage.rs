@@ -11,6 +11,9 @@ use log_format::chapter;
 use log_format::disk::Defect;
 use log_format::ids::{HostId, LogIndex};
 use log_format::recover::RecoverError;
+use log_format::seal::Seal;
+use log_format::state::{Name, Reader};
+use node::seal::repair::Mended;
 use node::{HaltReason, Node};
 
 use super::phases::said;
@@ -64,7 +67,9 @@ impl World {
     /// never loses data in two places.
     fn may_rot(&self, id: HostId) -> bool {
         let is_sound = |host: &Host| host.is_up() && host.health == Health::Sound;
-        self.can_lose(id) && self.hosts.get(&id).is_some_and(is_sound)
+        // A host that has caught up by a snapshot is no copy of the old chapters yet.
+        let has_copies = self.living().all(Host::has_files_of_all_chapters);
+        self.can_lose(id) && has_copies && self.hosts.get(&id).is_some_and(is_sound)
     }
 
     /// Damages a sector of a host while its process runs, or while it is down for some time.
@@ -211,8 +216,55 @@ impl World {
 }
 
 impl Host {
-    /// The host has checked all its data and runs, so only its spool may still be damaged.
+    /// The host has checked its log and runs. Old chapters and saved states are checked afterwards.
     pub(crate) fn note_booted(&mut self) -> Result<(), Violation> {
+        let wal = self.drive.place().1.join("wal");
+        let passed_over = self.rot_left().into_iter().find(|(path, _)| path.starts_with(&wal));
+        ensure(passed_over.is_none(), Checker::Chapters, || format!("a start passes over {passed_over:?}"))?;
+        self.note_health();
+        Ok(())
+    }
+
+    /// The host has checked chapters in the background: those that are still damaged are known to it.
+    pub(crate) fn note_mended(&mut self, mended: &Mended, has_checked_all: bool) -> Result<(), Violation> {
+        let (data, Some(lacking)) = (self.drive.place().1, &mended.lacking) else { return Ok(()) };
+        let is_known =
+            |path: &Path| lacking.iter().any(|own| path.starts_with(chapter::directory_of(data, *own)));
+        let is_missed =
+            |(path, _): &(PathBuf, Defect)| !path.starts_with(data.join("wal")) && !is_known(path);
+        let passed_over = self.rot_left().into_iter().find(is_missed).filter(|_| has_checked_all);
+        ensure(passed_over.is_none(), Checker::Chapters, || format!("a check passes over {passed_over:?}"))?;
+        self.note_health();
+        Ok(())
+    }
+
+    /// The last entry of the chapters of which it has only seals.
+    pub(crate) fn awaited_upto(&self) -> LogIndex {
+        let (disk, data) = self.drive.place();
+        let is_awaited = |seal: &Seal| chapter::is_awaited(disk, data, seal.chapter).unwrap_or_default();
+        let last = || chapter::seals(disk, data).unwrap_or_default().into_iter().rfind(is_awaited);
+        disk.looked_through(last).map(|seal| seal.last.index).unwrap_or_default()
+    }
+
+    fn has_files_of_all_chapters(&self) -> bool {
+        self.awaited_upto() == LogIndex::default()
+    }
+
+    fn note_health(&mut self) {
+        if self.is_spoiled && self.health == Health::Rotten && self.rot_left().is_empty() {
+            self.health = Health::Sound;
+        }
+        self.is_spoiled &= !self.damage_left().is_empty();
+    }
+
+    fn rot_left(&self) -> Vec<(PathBuf, Defect)> {
+        let mut left = self.damage_left();
+        left.retain(|(_, defect)| !matches!(defect, Defect::Unreadable { .. }));
+        left
+    }
+
+    /// The damage outside the spool that a check must find.
+    fn damage_left(&self) -> Vec<(PathBuf, Defect)> {
         let (disk, data) = self.drive.place();
         let is_looked_at = |path: &Path| {
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
@@ -221,19 +273,15 @@ impl Host {
             // not checked any more.
             let is_sealed = || disk.contents(&directory.join(chapter::SEAL)).is_some();
             let is_kept = !name.starts_with("attack") && is_sealed();
+            // Some bits of a compressed file have no meaning.
+            let is_unsound = |name| Reader::open(disk, data, name).and_then(Reader::check).is_err();
             (path.starts_with(chapter::directory(data)) && is_kept)
                 || (path.starts_with(data.join("wal")) && name.ends_with(".wal"))
+                || Name::parse(name).is_some_and(|name| disk.looked_through(|| is_unsound(name)))
         };
         let mut left = disk.spoiled();
         left.retain(|(path, _)| is_looked_at(path));
-        let has_rotted = |(_, defect): &&(PathBuf, Defect)| !matches!(defect, Defect::Unreadable { .. });
-        let passed_over = left.iter().find(has_rotted);
-        ensure(passed_over.is_none(), Checker::Chapters, || format!("a start passes over {passed_over:?}"))?;
-        if self.is_spoiled && self.health == Health::Rotten {
-            self.health = Health::Sound;
-        }
-        self.is_spoiled &= !left.is_empty();
-        Ok(())
+        left
     }
 }
 

@@ -177,7 +177,11 @@ impl World {
             let since = self.checks.erased_at().max(host.erases_since.unwrap_or_default());
             let may_go = since..host.drive.may_go_below();
             let behind = chapters.iter().filter(|(_, held)| may_go.contains(&held.last)).count();
-            !is_due && (erased.is_none() || 2 <= behind)
+            // The two newest saved states are never rewritten.
+            let saved = || host.workshop.history().map(node::state::headers).unwrap_or_default();
+            let is_saved =
+                || 2 <= saved().iter().filter(|state| self.checks.erased_at() <= state.last).count();
+            !is_due && (erased.is_none() || (2 <= behind && is_saved()))
         })
     }
 
@@ -244,7 +248,7 @@ impl World {
     }
 
     /// All members that are neither lost nor meant to be off.
-    fn living(&self) -> impl Iterator<Item = &Host> {
+    pub(super) fn living(&self) -> impl Iterator<Item = &Host> {
         let members = self.members.iter().filter(|id| Some(**id) != self.sleeper);
         members.filter_map(|id| self.hosts.get(id)).filter(|host| host.health != Health::Lost)
     }

@@ -66,10 +66,12 @@ impl World {
             Output::ReadSpool { from, most } => self.order_spool(id, SpoolOrder::Read { from, most }),
             Output::Seal(order) => self.order_chapters(id, ChapterOrder::Seal(Box::new(order))),
             Output::Count(order) => self.order_chapters(id, ChapterOrder::Count(order)),
-            Output::Fetch { from, at, seals } => {
-                self.order_chapters(id, ChapterOrder::Fetch { from, index: at.index, seals });
+            Output::Fetch(order) => self.order_chapters(id, ChapterOrder::Fetch(order)),
+            Output::Chore(chore) => self.order_chapters(id, ChapterOrder::Chore(chore)),
+            Output::Erase(order) => self.order_erasure(id, order),
+            Output::Plan { plan, upto: _ } => {
+                self.hosts.get_mut(&id).into_iter().for_each(|host| host.converge(&plan))
             }
-            Output::Erase { upto } => self.order_erasure(id, upto),
             Output::Retire { below, erased } => self.order_retirement(id, below, erased),
             Output::Persist(job) => {
                 if let Some(host) = self.hosts.get_mut(&id) {
@@ -117,7 +119,7 @@ impl World {
             Output::ReadRefused { ticket } => drop(self.reads.remove(&ticket)),
             Output::Members(members) => self.follow(id, &members),
             Output::Applied { .. }
-            | Output::Plan { .. }
+            | Output::Disputed(_)
             | Output::Cluster(_)
             | Output::Trust(_)
             | Output::StateHash { .. }

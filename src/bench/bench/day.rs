@@ -1,18 +1,20 @@
-//! The log of a cluster with the safe defaults, decided by the product's rules: one chapter for its
-//! set-up, and one for a day on which every server changes between any two copies.
+//! The log of a cluster with the safe defaults, decided by the product's rules. Every server
+//! changes between any two copies.
 
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use cli::output;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    BackupTo, Condition, Dataset, EngineKind, HostCapabilities, LEVEL, LevelRaised, Limiter, Output,
-    PartitionCreated, Pool, PoolRef, Rate, Retention, Source, Step, StoreKind, Template, Text, Transfer,
-    Virtualization,
+    Actor, AttackEvent, BackupTo, Condition, Dataset, EngineKind, HostCapabilities, LEVEL, LevelRaised,
+    Limiter, Output, PartitionCreated, Pool, PoolRef, Rate, Retention, Source, Step, StoreKind, Template,
+    Text, Transfer, Virtualization,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
+use projections::decide::chapters::{self, ChapterLimits, LogStats};
 use projections::decide::{
     Caller, Command, CommandBody, Compute, ComputeCommand, Decision, DefaultsChange, HOUSEKEEPING, Model,
     NewVps, Report, RoutineResult, decide,
@@ -20,7 +22,7 @@ use projections::decide::{
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-use super::{Day, seed};
+use super::{Age, Day, replay, seed};
 
 const SERVERS_PER_HOST: u16 = 100;
 /// The copies that a host reports at once; fewer than a real one does.
@@ -46,12 +48,16 @@ struct Cluster {
     now: Timestamp,
     log: Vec<Envelope>,
     draws: u64,
+    /// Whether routine is stored so that it expires.
+    has_expiry: bool,
 }
 
+/// One chapter for the set-up and one for a day, whose routine is stored as version 0.2.0 did.
 pub(super) fn run(day: &Day) -> anyhow::Result<()> {
     let (servers, rounds) = (day.servers, day.hours * ROUNDS_AN_HOUR);
     let start = seed::now().before(ROUND * (rounds + 23));
-    let mut cluster = Cluster { model: Model::default(), now: start, log: Vec::new(), draws: 0 };
+    let mut cluster =
+        Cluster { model: Model::default(), now: start, log: Vec::new(), draws: 0, has_expiry: false };
     cluster.set_up(servers, day.customers)?;
     cluster.cut()?;
     let before = cluster.log.len();
@@ -64,6 +70,30 @@ pub(super) fn run(day: &Day) -> anyhow::Result<()> {
     let configuration = seed::write_host(&day.data, cluster.log.into_iter())?;
     output::merge(&Written { servers, entries_of_the_day, configuration: &configuration.to_string_lossy() });
     println!("{entries_of_the_day} entries in a day: palisade serve --config {}", configuration.display());
+    Ok(())
+}
+
+/// Days with the usual chapters. In each round one address attacks, and each hour a person blocks
+/// one.
+pub(super) fn run_days(age: &Age) -> anyhow::Result<()> {
+    let (servers, rounds) = (age.servers, age.days * 24 * ROUNDS_AN_HOUR);
+    let start = seed::now().before(ROUND * (rounds + 23));
+    let mut cluster =
+        Cluster { model: Model::default(), now: start, log: Vec::new(), draws: 0, has_expiry: true };
+    cluster.set_up(servers, 0)?;
+    cluster.cut()?;
+    let (set_up, mut failure, mut written) = (std::mem::take(&mut cluster.log), Ok(()), 0);
+    let days = (0..rounds).map_while(|round| {
+        cluster.now = cluster.now.max(start.after(ROUND * (round + 23)));
+        failure = cluster.live(round);
+        written += cluster.log.len();
+        failure.is_ok().then(|| std::mem::take(&mut cluster.log))
+    });
+    let configuration = seed::write_host(&age.data, set_up.into_iter().chain(days.flatten()))?;
+    failure?;
+    let entries_of_the_day = written / usize::try_from(age.days)?;
+    output::merge(&Written { servers, entries_of_the_day, configuration: &configuration.to_string_lossy() });
+    println!("{entries_of_the_day} entries a day: palisade serve --config {}", configuration.display());
     Ok(())
 }
 
@@ -91,14 +121,23 @@ impl Cluster {
 
     /// Returns whether the command has made an entry.
     fn submit(&mut self, host: HostId, id: CommandId, body: CommandBody) -> anyhow::Result<bool> {
+        self.submit_as(Caller::SYSTEM, (host, id), body)
+    }
+
+    fn submit_as(
+        &mut self,
+        by: Caller,
+        (host, id): (HostId, CommandId),
+        body: CommandBody,
+    ) -> anyhow::Result<bool> {
         let origin = Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
-        let command = Command { id, origin, observed_at: self.now, by: Caller::SYSTEM, body };
+        let command = Command { id, origin, observed_at: self.now, by, body };
         let events = match decide(&self.model, &command, self.now).map_err(|refusal| anyhow!("{refusal}"))? {
             Decision::Events(events) if !events.is_empty() => events,
             Decision::Events(_) | Decision::AlreadyApplied { .. } => return Ok(false),
         };
-        let envelope = command.envelope(events, self.model.next_accepted_at(self.now), &mut || {
-            Salt::new(draw(&mut self.draws))
+        let envelope = command.envelope(events, (&self.model, self.now), &mut || {
+            if self.has_expiry { Salt::new(draw(&mut self.draws)) } else { Salt::default() }
         });
         self.model.evolve(self.model.applied().next(), &envelope);
         self.log.push(envelope);
@@ -170,6 +209,24 @@ impl Cluster {
         // One first copy at a time: the leader then need not search for hosts that are free.
         while self.report(FIRST, Report::Due)? {
             self.do_tasks()?;
+        }
+        self.work()
+    }
+
+    /// One round of an ordinary day.
+    fn live(&mut self, round: u32) -> anyhow::Result<()> {
+        if chapters::due(&self.model, self.now, &ChapterLimits::default(), &LogStats::default()).is_some() {
+            self.cut()?;
+        }
+        let source = |first: u8| IpAddr::V4(Ipv4Addr::from(u32::from(first) << 24 | round));
+        self.submit(FIRST, HOUSEKEEPING, CommandBody::ExpireBlocks)?;
+        let id = CommandId::new(draw(&mut self.draws));
+        self.submit(FIRST, id, CommandBody::Observe(AttackEvent::Observed(replay::attack(source(20)))))?;
+        if round.is_multiple_of(ROUNDS_AN_HOUR) {
+            let (by, id) = (Actor::Administrator(Text::new(b"ana")), CommandId::new(draw(&mut self.draws)));
+            let block =
+                CommandBody::BlockAddress { source: source(23), seconds: Some(3_600), note: Text::default() };
+            self.submit_as(by.into(), (FIRST, id), block)?;
         }
         self.work()
     }

@@ -73,7 +73,7 @@ fn log_of(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
         let command = command(number, at);
         let decided = decide::decide(&model, &command, at).context("decide an observation")?;
         let Decision::Events(decided) = decided else { continue };
-        let envelope = command.envelope(decided, at, &mut || Salt::new([0x5a; 16]));
+        let envelope = command.envelope(decided, (&model, at), &mut || Salt::new([0x5a; 16]));
         model.evolve(LogIndex::new(u64::from(number)), &envelope);
         made += envelope.events.len();
         log.push((envelope.encode()?, envelope.events.len()));
@@ -106,7 +106,7 @@ fn command(number: u32, at: Timestamp) -> Command {
     Command { id: CommandId::new(id), origin, observed_at: at, by: Caller::SYSTEM, body }
 }
 
-fn attack(source: IpAddr) -> AttackObserved {
+pub(super) fn attack(source: IpAddr) -> AttackObserved {
     AttackObserved {
         source,
         source_port: 5_060,

@@ -57,6 +57,12 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
         return Ok(());
     };
     println!("{chapters} chapters up to entry {sealed}, accepted at {sealed_at}; {erased} chapters erased");
+    if verified.expired != 0 {
+        println!(
+            "{} control events are left out as expired: the file has only their hashes",
+            verified.expired
+        );
+    }
     println!("{witnessed} signatures");
     for (host, keys) in &verified.keys {
         println!("host {host} signed with {}", keys.join(" and "));
@@ -99,6 +105,7 @@ struct Verdict<'a> {
     until: u64,
     chapters: u64,
     erased: u64,
+    expired: u64,
     events: u64,
     records: u64,
     sealed_index: u64,
@@ -137,6 +144,7 @@ fn verdict(verified: &Verified) -> Verdict<'_> {
         until,
         chapters,
         erased,
+        expired: verified.expired,
         events: events + recent.map_or(0, |recent| recent.events),
         records,
         sealed_index: verified.sealed,

@@ -8,12 +8,13 @@ use log_format::chapter::{ChapterReader, Split};
 use log_format::disk::Disk;
 use log_format::event::Class;
 use log_format::ids::LogIndex;
+use log_format::merkle::Subtree;
 use log_format::seal::{Seal, hex};
 use log_format::verify::LogView;
 use projections::audit::{Log, Query, Record, Span, Values};
 
 use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, Wanted, class_name};
-use super::stored::StoredLog;
+use super::stored::{StoredLog, Wish};
 use super::survey::Survey;
 
 /// The totals of an export.
@@ -128,13 +129,18 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
     /// Writes a chapter's events of the wanted class.
     fn class(&mut self, mut reader: ChapterReader<D>) -> anyhow::Result<()> {
         let class = self.wanted.class;
-        while let Some(Split { record, payloads }) = reader.next_split()? {
-            let events = Split::events(&record).unwrap_or_default();
-            for (event, payload) in events.iter().zip(payloads).filter(|(event, _)| event.class == class) {
-                let Some(payload) = payload else {
-                    return self.line(&Line::Erased { chapter: reader.seal().chapter.get() });
-                };
-                self.event(EventLine::new(event, &payload)?)?;
+        while let Some(split) = reader.next_split()? {
+            let events = Split::events(&split.record).unwrap_or_default();
+            for (event, payload) in
+                events.iter().zip(&split.payloads).filter(|(event, _)| event.class == class)
+            {
+                match payload {
+                    Some(payload) => self.event(EventLine::new(event, payload)?)?,
+                    None if class.is_erasable() => {
+                        return self.line(&Line::Erased { chapter: reader.seal().chapter.get() });
+                    }
+                    None => self.expired(split.subtree_at(event.ordinal))?,
+                }
             }
         }
         Ok(())
@@ -143,15 +149,23 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
     /// Writes a span's events, and each entry's record behind them.
     fn records(&mut self, span: &Span<'_>, values: &mut Values) -> anyhow::Result<()> {
         let log = self.log;
-        log.each(span, |split, (index, envelope)| {
+        log.each((span, Wish::Lasting), |split, (index, envelope)| {
             for (event, payload) in Split::events(&split.record).iter().flatten().zip(&split.payloads) {
-                let Some(payload) = payload else { continue };
-                self.event(EventLine::new(event, payload)?)?;
+                match payload {
+                    Some(payload) => self.event(EventLine::new(event, payload)?)?,
+                    None => self.expired(split.subtree_at(event.ordinal))?,
+                }
             }
             values.note(index, &envelope);
             let record = Record::of(index, &envelope, values, &self.survey.hosts);
             record.map_or(Ok(()), |record| self.line(&Line::record(&record, self.totals.sealed)))
         })
+    }
+
+    /// Writes the hash that stands for erased events of class `Control`, where they begin.
+    fn expired(&mut self, subtree: Option<Subtree>) -> anyhow::Result<()> {
+        subtree
+            .map_or(Ok(()), |Subtree { height, root }| self.line(&Line::Expired { height, root: hex(&root) }))
     }
 
     fn event(&mut self, mut line: EventLine) -> anyhow::Result<()> {

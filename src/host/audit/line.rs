@@ -32,6 +32,8 @@ pub(super) enum Line {
     Event(Box<EventLine>),
     /// The chapter's events of this class are erased.
     Erased { chapter: u64 },
+    /// The root of a subtree of erased events of class `Control`, in their place.
+    Expired { height: u8, root: String },
     /// A host's signature of a seal, and the key that the host announced in the log.
     Witness { chapter: u64, host: u64, key: String, signature: String },
     /// The audit record of the events before it.
@@ -150,14 +152,16 @@ impl EventLine {
         Some((line, event))
     }
 
-    /// The event and its leaf in the hash tree, if all columns agree with the payload.
-    pub(super) fn checked(&self) -> Option<(Event, Hash)> {
+    /// The event, its class and its leaf in the hash tree, if all columns agree with the payload.
+    /// `is_erasable`: the export is of that class.
+    pub(super) fn checked(&self, is_erasable: bool) -> Option<(Event, Class, Hash)> {
         let kind = Kind::ALL.into_iter().find(|kind| kind.name() == self.kind)?;
         let payload = unhex(&self.payload)?;
         let mut header = Vec::with_capacity(13);
         header.extend(kind.code().to_le_bytes());
         header.extend(self.schema.to_le_bytes());
-        header.push(kind.class().code());
+        let class = if is_erasable && kind.may_expire() { Class::Attack } else { kind.class() };
+        header.push(class.code());
         header.extend(self.observed_nanos.to_le_bytes());
         let accepted_at = Timestamp::from_nanos(self.accepted_nanos);
         let (decoded, event) = Self::of(&header, accepted_at, &payload)?;
@@ -174,7 +178,7 @@ impl EventLine {
             observed_at,
             &payload,
         ]);
-        Some((event, leaf))
+        Some((event, class, leaf))
     }
 }
 

@@ -1,12 +1,14 @@
-//! A host's log without its attack data, which is most of it and is never unpacked here.
+//! A host's log without its attacks and its routine, which are most of it and are never decoded
+//! here.
 
 use std::cell::Cell;
 use std::path::Path;
 
 use anyhow::Context;
-use log_format::chapter::{ChapterReader, Split};
+use log_format::chapter::{ChapterReader, EventPart, Split};
 use log_format::disk::{Access, Disk, DiskFile};
-use log_format::event::Class;
+use log_format::envelope::Envelope;
+use log_format::event::{Class, Kind};
 use log_format::history::History;
 use log_format::ids::{ClusterId, LogIndex};
 use log_format::seal::Seal;
@@ -16,6 +18,32 @@ use projections::audit::{Entry, Log, Span};
 
 /// The key with which a host signs seals, in its data directory.
 const WITNESS_KEY: &str = "tls/witness.key";
+
+/// Which events are read. The others are passed on as erased.
+#[derive(Clone, Copy)]
+pub(super) enum Wish {
+    /// All that never expire: what an export proves.
+    Lasting,
+    /// Those of them that are of such a kind.
+    Kinds(fn(Kind) -> bool),
+    /// What records are made of, automatic blocks included.
+    Records,
+}
+
+impl Wish {
+    fn covers(self, event: &EventPart<'_>) -> bool {
+        let is_lasting = event.class != Class::Attack;
+        match (self, event.kind()) {
+            (Self::Lasting, _) | (_, None) => is_lasting,
+            (Self::Kinds(is_wanted), Some(kind)) => is_lasting && is_wanted(kind),
+            (Self::Records, Some(kind)) => !kind.is_routine() && (is_lasting || is_of_block(kind)),
+        }
+    }
+}
+
+const fn is_of_block(kind: Kind) -> bool {
+    matches!(kind, Kind::AddressBlocked | Kind::AddressReleased | Kind::AddressDenied | Kind::AddressDelisted)
+}
 
 /// A place within a long chapter, so that reading on does not unpack it from its start.
 pub struct Bookmark<D: Disk> {
@@ -72,14 +100,32 @@ impl<D: Disk> StoredLog<'_, D> {
         WitnessKey::from_seed(&seed)
     }
 
-    /// Passes on the entries of a span that have more than attack data, as bytes and decoded.
+    /// Passes on all entries with events of some kinds that never expire.
+    pub fn each_of_kinds(
+        &self,
+        is_wanted: fn(Kind) -> bool,
+        mut take: impl FnMut(LogIndex, Envelope),
+    ) -> anyhow::Result<()> {
+        Span::all(self, LogIndex::new(1), self.last).iter().try_for_each(|span| {
+            self.each((span, Wish::Kinds(is_wanted)), |_, (index, envelope)| {
+                take(index, envelope);
+                Ok(())
+            })
+        })
+    }
+
+    /// Passes on the entries of a span that have wished events, as bytes and decoded.
     pub(super) fn each(
         &self,
-        span: &Span<'_>,
+        (span, wish): (&Span<'_>, Wish),
         mut take: impl FnMut(&Split, Entry) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        let mut pass = |split: Split| {
-            if split.payloads.iter().all(Option::is_none) {
+        let mut pass = |mut split: Split| {
+            for (event, payload) in Split::events(&split.record).iter().flatten().zip(&mut split.payloads) {
+                payload.take_if(|_| !wish.covers(event));
+            }
+            let proves_erased = matches!(wish, Wish::Lasting) && !split.subtrees.is_empty();
+            if split.payloads.iter().all(Option::is_none) && !proves_erased {
                 return Ok(());
             }
             let entry = split.entry().context("join an entry with its events")?;
@@ -90,10 +136,13 @@ impl<D: Disk> StoredLog<'_, D> {
             let is_before = |mark: &Bookmark<D>| (seal.first.index..=span.first).contains(&mark.next);
             let mut mark = match self.bookmark.take().filter(is_before) {
                 Some(mark) => mark,
-                None => Bookmark {
-                    reader: ChapterReader::open_without_attacks(self.disk, self.data, seal)?,
-                    next: seal.first.index,
-                },
+                None => {
+                    let open = match wish {
+                        Wish::Records => ChapterReader::open,
+                        Wish::Lasting | Wish::Kinds(_) => ChapterReader::open_without_attacks,
+                    };
+                    Bookmark { reader: open(self.disk, self.data, seal)?, next: seal.first.index }
+                }
             };
             while mark.next <= span.last {
                 let split = mark.reader.next_split()?.context("a chapter ends before its last entry")?;
@@ -106,11 +155,7 @@ impl<D: Disk> StoredLog<'_, D> {
             return Ok(());
         }
         for entry in self.history.iter(span.first, span.last.next()) {
-            let mut split = Split::of(&entry.context("read an entry")?)?;
-            for (event, payload) in Split::events(&split.record).iter().flatten().zip(&mut split.payloads) {
-                payload.take_if(|_| event.class == Class::Attack);
-            }
-            pass(split)?;
+            pass(Split::of(&entry.context("read an entry")?)?)?;
         }
         Ok(())
     }
@@ -129,7 +174,7 @@ impl<D: Disk> Log for StoredLog<'_, D> {
 
     fn read(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
         let mut entries = Vec::new();
-        self.each(span, |_, entry| {
+        self.each((span, Wish::Records), |_, entry| {
             entries.push(entry);
             Ok(())
         })?;

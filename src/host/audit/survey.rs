@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use log_format::disk::Disk;
 use log_format::event::{AccountEvent, ChapterEvent, Event, HostEvent, Kind};
-use log_format::ids::{ChapterNumber, HostId, LogIndex};
+use log_format::ids::{ChapterNumber, HostId};
 use log_format::seal::hex;
-use projections::audit::{Log, Span};
 use projections::read::{HostsView, ReadModels};
 
 use super::line::Line;
@@ -29,16 +28,19 @@ impl Survey {
     /// Reads the log.
     pub fn of<D: Disk>(log: &StoredLog<'_, D>) -> anyhow::Result<Self> {
         let (mut survey, mut views) = (Self::default(), ReadModels::default());
-        for span in Span::all(log, LogIndex::new(1), log.last()) {
-            log.each(&span, |_, (index, mut envelope)| {
-                envelope.events.iter().for_each(|recorded| survey.note(&recorded.event));
-                envelope.events.retain(|recorded| recorded.event.kind() == Kind::HostEnrolled);
-                if !envelope.events.is_empty() {
-                    views.evolve(index, &envelope);
-                }
-                Ok(())
-            })?;
-        }
+        let is_needed = |kind| {
+            matches!(
+                kind,
+                Kind::HostEnrolled | Kind::HostKeyAnnounced | Kind::SealWitnessed | Kind::AuditRetentionSet
+            )
+        };
+        log.each_of_kinds(is_needed, |index, mut envelope| {
+            envelope.events.iter().for_each(|recorded| survey.note(&recorded.event));
+            envelope.events.retain(|recorded| recorded.event.kind() == Kind::HostEnrolled);
+            if !envelope.events.is_empty() {
+                views.evolve(index, &envelope);
+            }
+        })?;
         Ok(Self { hosts: views.hosts, ..survey })
     }
 

@@ -37,6 +37,8 @@ pub struct Verified {
     pub events: u64,
     /// Chapters whose events of this class are erased.
     pub erased: u64,
+    /// Events of class `Control` of which the file has only hashes.
+    pub expired: u64,
     /// Valid signatures.
     pub witnessed: u64,
     /// The keys that signed, in hexadecimal digits, by host as the file claims.
@@ -188,8 +190,10 @@ impl<'a> Reader<'a> {
     }
 
     fn take(&mut self, line: Line) -> Result<(), &'static str> {
-        if let Some(entries) =
-            self.entries.as_mut().filter(|_| !matches!(line, Line::Event(_) | Line::Record(_)))
+        if let Some(entries) = self
+            .entries
+            .as_mut()
+            .filter(|_| !matches!(line, Line::Event(_) | Line::Record(_) | Line::Expired { .. }))
         {
             entries.finish()?;
         }
@@ -206,6 +210,7 @@ impl<'a> Reader<'a> {
             _ if self.verified.recent.is_some() => Err("only events and records can follow the last seal"),
             Line::Seal { chapter, hash, bytes } => self.take_seal(chapter, &hash, &bytes),
             Line::Erased { chapter } => self.take_erased(chapter),
+            Line::Expired { height, root } => self.take_expired(height, &root),
             Line::Witness { chapter, host, key, signature } => {
                 self.take_witness((chapter, host), &key, &signature)
             }
@@ -302,8 +307,11 @@ impl<'a> Reader<'a> {
         if !is_inside || self.last.is_some_and(|last| place <= last) || self.is_erased {
             return Err("the event is out of place");
         }
-        let (event, leaf) = line.checked().ok_or("the event's columns do not match its payload")?;
-        let tree = self.trees.get_mut(&event.kind().class()).ok_or("the event is of another class")?;
+        // An event that expires is stored with the attacks, whatever its kind.
+        let is_erasable = self.wanted.is_some_and(|wanted| wanted.class.is_erasable());
+        let (event, class, leaf) =
+            line.checked(is_erasable).ok_or("the event's columns do not match its payload")?;
+        let tree = self.trees.get_mut(&class).ok_or("the event is of another class")?;
         if let Some(recent) = &mut self.verified.recent {
             recent.events += 1;
         } else {
@@ -333,6 +341,15 @@ impl<'a> Reader<'a> {
         }
         self.is_erased = true;
         self.verified.erased += 1;
+        Ok(())
+    }
+
+    fn take_expired(&mut self, height: u8, root: &str) -> Result<(), &'static str> {
+        let root = unhex(root).and_then(|root| root.try_into().ok()).ok_or("the hash is damaged")?;
+        let tree = self.trees.get_mut(&Class::Control).filter(|_| self.seal.is_some());
+        let subtree = log_format::merkle::Subtree { height, root };
+        tree.ok_or("events of this class cannot be erased, or not here")?.push_subtree(subtree);
+        self.verified.expired = self.verified.expired.saturating_add(subtree.leaves());
         Ok(())
     }
 

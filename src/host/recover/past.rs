@@ -16,7 +16,9 @@ use log_format::wal::{
     WalIdentity, WalOptions, WalReader, WalSetup,
 };
 use log_format::{chapter, verify};
+use node::state;
 use projections::decide::Model;
+use projections::projection::Folded;
 
 /// Author of a recovery in the log: anyone who can write to the host's files.
 const OPERATOR: &[u8] = b"operator of the host";
@@ -29,7 +31,7 @@ pub(super) struct Past {
 }
 
 impl Past {
-    /// Replays chapters and log, including uncommitted entries.
+    /// Replays the log from its newest saved state on, including uncommitted entries.
     pub(super) fn fold(data: &std::path::Path, log: &WalReader<StdDisk>) -> anyhow::Result<Self> {
         let history = History::new(Arc::new(StdDisk), data, log.clone());
         let seals = history.seals()?;
@@ -40,21 +42,16 @@ impl Past {
                 (LogIndex::default(), founders.map(|(_, founders)| founders).unwrap_or_default())
             }
         };
-        let mut model = Model::default();
-        for entry in history.iter(LogIndex::new(1), log.last().index.next()) {
-            let entry = entry.context(
-                "read the log; if another host has the damaged part, start this host to repair it",
-            )?;
-            if let Some(envelope) =
-                verify::decode(&entry).with_context(|| format!("entry {}", entry.index))?
-            {
-                model.evolve(entry.index, &envelope);
-            }
-            if sealed < entry.index {
-                members = members_after(members, &entry);
-            }
+        let (last, advice) = (
+            log.last().index,
+            "read the log; if another host has the damaged part, start this host to repair it",
+        );
+        let mut folded = state::ahead_of(&history, &Folded::default(), last, &[]).unwrap_or_default();
+        state::fold(&history, &mut folded, last, &mut |_| {}).context(advice)?;
+        for entry in history.iter(sealed.next(), last.next()) {
+            members = members_after(members, &entry.context(advice)?);
         }
-        Ok(Self { model, members })
+        Ok(Self { model: folded.model, members })
     }
 }
 

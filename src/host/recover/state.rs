@@ -10,7 +10,7 @@ use config::Config;
 use log_format::disk::StdDisk;
 use log_format::envelope::Recorded;
 use log_format::event::{Event, OLDEST_LEVEL, StateRestored};
-use log_format::ids::{ClusterId, Salt, Term};
+use log_format::ids::{ClusterId, Level, Salt, Term};
 use log_format::time::Timestamp;
 use log_format::wal::{ConfState, LogPosition, Wal, WalIdentity};
 use projections::decide::Model;
@@ -72,7 +72,8 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
         let mut entries = Vec::new();
         for events in batch {
             last = last.next();
-            let envelope = past::envelope(host, model.last_accepted_at(), events.to_vec())?;
+            let events = with_salts(events, model.level())?;
+            let envelope = past::envelope(host, model.last_accepted_at(), events)?;
             model.evolve(last, &envelope);
             entries.push(past::entry_of(LogPosition { term, index: last }, &envelope)?);
         }
@@ -80,6 +81,17 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
     }
     let jobs = model.compute().plans().map(|plan| plan.schedule.name.clone()).collect();
     Ok(Restored { previous, saved_at, users: model.accounts().users().count(), jobs, left_out })
+}
+
+/// The events as a log of this level stores them, so that those expire that would in a running
+/// cluster.
+fn with_salts(events: &[Recorded], level: Level) -> anyhow::Result<Vec<Recorded>> {
+    let mut stored = Vec::new();
+    for Recorded { observed_at, event, .. } in events {
+        let salt = Salt::new(system::random()?);
+        stored.extend(Recorded::all(vec![event.clone()], (level, *observed_at), &mut || salt));
+    }
+    Ok(stored)
 }
 
 fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {

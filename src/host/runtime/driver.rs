@@ -205,14 +205,14 @@ impl Driver {
             Output::Trust(trust) => drop(shared.trust.send_replace(trust)),
             Output::Seal(order) => self.outlets.chapters.give(ChapterJob::Seal(Box::new(order))),
             Output::Count(order) => self.outlets.chapters.give(ChapterJob::Count(order)),
-            Output::Erase { upto } => {
+            Output::Erase(order) => {
                 shared.erased.send_replace(self.applied);
                 self.outlets.spool.leave_behind();
-                self.outlets.chapters.give(ChapterJob::Erase(upto));
+                self.outlets.chapters.give(ChapterJob::Erase(order));
             }
-            Output::Fetch { from, at, seals } => {
-                self.outlets.chapters.give(ChapterJob::Fetch { from, at, seals })
-            }
+            Output::Fetch(order) => self.outlets.chapters.give(ChapterJob::Fetch(order)),
+            Output::Chore(chore) => self.outlets.chapters.give(ChapterJob::Chore(chore)),
+            Output::Disputed(chapter) => shared.note_dispute(chapter),
             Output::Retire { below, erased } => {
                 self.outlets.writer.leave_behind(erased);
                 self.outlets.writer.retire_below(below);

@@ -93,6 +93,14 @@ impl Inbox {
         Ok(())
     }
 
+    /// Passes on the answer to an order of the driver, also to a full inbox: few orders are open.
+    pub(crate) fn answer(&self, input: Input) {
+        let queue = self.0.lock();
+        if !queue.is_closed {
+            self.0.put(queue, Message::Input(input));
+        }
+    }
+
     /// Wakes the driver to check the log's writer.
     pub(crate) fn wake(&self) {
         let mut queue = self.0.lock();

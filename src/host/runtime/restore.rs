@@ -1,9 +1,10 @@
 //! Restores the host's node from the disk: opens log and spool, and folds what was committed since
-//! the last checkpoint.
+//! the last checkpoint or saved state.
 
 #![expect(clippy::disallowed_methods, reason = "this shell reads the witness key")]
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use actuators::system::random;
 use anyhow::{Context, bail};
@@ -14,9 +15,11 @@ use log_format::history::History;
 use log_format::ids::{LogIndex, OriginSequence};
 use log_format::reserve::SpaceLimits;
 use log_format::spool::{Spool, SpoolOptions, SpoolSetup};
+use log_format::state::Name;
 use log_format::wal::{FileStamp, Stamps, Wal, WalIdentity, WalOptions, WalReader, WalSetup};
 use node::chapters::snapshot_of;
-use node::seal::repair::repair;
+use node::seal::repair::{first_checked, repair};
+use node::state::{self, Origin, Rewrite};
 use node::witness::WitnessKey;
 use node::{Identity, KnownHost, Node, Output, given_before};
 use projections::projection::Folded;
@@ -31,6 +34,11 @@ use crate::checkpoints::Checkpoints;
 
 /// The witness key's file below the directory of keys.
 const WITNESS_KEY: &str = "witness.key";
+/// A long fold saves its state at the end of a chapter, once it has run for this time since the
+/// last save, and so many times as long as that took.
+const SAVE_AFTER: (Duration, u32) = (Duration::from_secs(1), 5);
+/// How often a long fold writes its progress into the host's log.
+const TELL_EVERY: Duration = Duration::from_secs(5);
 
 /// A host's restored state.
 pub(crate) struct RestoredHost {
@@ -59,7 +67,8 @@ impl RestoredHost {
         let WalIdentity { cluster, host, incarnation } = identity;
         let own = Identity { cluster, host, incarnation, spooled, start, hosts: known.collect() };
         let mut node = compose(config, own, restored, &wal.reader(), clocks)?;
-        let (checkpoints, saved) = restore_checkpoint(config, &mut node, &wal.reader(), clocks)?;
+        let mut donors = PeerDonors::new(config, identity, tokio);
+        let (checkpoints, saved) = restore_state(config, &mut node, &wal.reader(), &mut donors, clocks)?;
         Ok(Self { identity, wal, spool, node, checkpoints, saved })
     }
 }
@@ -81,7 +90,8 @@ fn open_log(config: &Config, clocks: &Clocks, tokio: &Runtime) -> anyhow::Result
     let identity = identity(config, &DataDirectory::open(&config.data))?;
     let mut donors = PeerDonors::new(config, identity, tokio);
     let opened = log::open(&config.data, setup, config.cluster.first_members(), &mut donors)?;
-    repair((&StdDisk, &config.data), &opened.0.reader(), &mut donors)?;
+    let place = (&StdDisk, config.data.as_path());
+    repair(place, &opened.0.reader(), first_checked(place, opened.1.hard_state.commit), &mut donors)?;
     Ok(opened)
 }
 
@@ -166,34 +176,65 @@ fn witness_key(data: &Path) -> anyhow::Result<WitnessKey> {
     seed.as_ref().and_then(WitnessKey::from_seed).with_context(wrong)
 }
 
-/// Restores the projections from their checkpoint, if the log has all of it, and folds what was
-/// committed since.
-fn restore_checkpoint(
+/// Restores the projections from their checkpoint, if the log has all of it, or from a saved state,
+/// and folds what was committed since.
+fn restore_state(
     config: &Config,
     node: &mut Node,
     log: &WalReader<StdDisk>,
+    donors: &mut PeerDonors<'_>,
     clocks: &Clocks,
 ) -> anyhow::Result<(Checkpoints, [LogIndex; 2])> {
     let (mut checkpoints, mut folded) = Checkpoints::open(&config.data);
     let (ahead, commit) = (folded.farthest(), node.consensus().commit);
     refuse_lost_end(&config.data, ahead, log.last().index)?;
     if commit < ahead {
-        tracing::warn!(%ahead, %commit, "checkpoints are ahead of the committed log; folding the log from its first entry");
+        tracing::warn!(%ahead, %commit, "checkpoints are ahead of the committed log; starting without them");
         (checkpoints, folded) = (checkpoints.cleared(), Folded::default());
     }
     let saved = [folded.model.applied(), folded.views.applied()];
-    tracing::info!(saved = %folded.applied(), %commit, "folding the log from its checkpoint");
-    let earlier = crate::checkpoints::Earlier::of_host(&config.data);
-    let mut progress = Progress::default();
-    let report = |index| {
-        progress.note(clocks.now().monotonic, format_args!("reading the log: entry {index} of {commit}"));
-    };
-    let seen = fold::at_start(&history(&config.data, log), &mut folded, commit, &earlier, report)
-        .context("fold the log")?;
+    let history = history(&config.data, log);
+    let fold = |folded: &mut Folded, origin| fold_and_save(&history, commit, folded, origin, clocks);
+    let (folded, seen) = state::restore((&history, commit), folded, donors, fold).context("fold the log")?;
     node.restore(folded, seen.open_bytes);
     begin(node)?;
     tracing::info!(%commit, "folded the log");
     Ok((checkpoints, saved))
+}
+
+/// Folds up to the committed entry. A long fold shows its progress, and saves states on its way, so
+/// that the next start goes on from there.
+fn fold_and_save(
+    history: &History<StdDisk>,
+    commit: LogIndex,
+    folded: &mut Folded,
+    origin: Origin,
+    clocks: &Clocks,
+) -> anyhow::Result<fold::Seen> {
+    let (from, now) = (folded.applied(), || clocks.now().monotonic);
+    tracing::info!(saved = %from, %commit, "folding the log from its checkpoint or saved state");
+    let (mut progress, mut tell_at, mut save_at) =
+        (Progress::default(), now() + TELL_EVERY, now() + SAVE_AFTER.0);
+    let mut report = |index: LogIndex| {
+        let percent = 100 * (index.get() - from.get()) / (commit.get() - from.get());
+        progress.note(now(), format_args!("reading the log: entry {index} of {commit}, {percent} %"));
+        if tell_at <= now() {
+            tell_at = now() + TELL_EVERY;
+            tracing::info!(entry = %index, %commit, percent, "reading the log");
+        }
+    };
+    loop {
+        let may_stop = || origin == Origin::Log && save_at <= now();
+        let seen = fold::at_start(history, folded, commit, &may_stop, &mut report)?;
+        let Some((chapter, last)) = seen.stopped_at else { return Ok(seen) };
+        let began = now();
+        let saved = state::write(history, folded, Name { chapter, is_past: false }, last)
+            .and_then(|_| state::tidy(history, chapter, &folded.views.forgotten(), Rewrite::Whole));
+        if let Err(error) = saved {
+            tracing::warn!(%chapter, error = format!("{error:#}"), "cannot save the state on the way");
+        }
+        save_at = now() + SAVE_AFTER.0.max((now() - began) * SAVE_AFTER.1);
+    }
 }
 
 /// A checkpoint covers only what was durable. A log that ends before its checkpoint has lost its

@@ -93,6 +93,7 @@ use super::tasks::feed_downloads::FeedDownloadTask;
 use super::tasks::feeds::FeedTask;
 use super::tasks::geoip::{Examiner, GeoIpTask};
 use super::tasks::host_status::StatusReporter;
+use super::tasks::log_upkeep::LogUpkeep;
 use super::tasks::members::MemberList;
 use super::tasks::sensor_policy::SensorPolicy;
 use super::tasks::sign_ins::SignInTask;
@@ -164,7 +165,7 @@ impl Host {
             spool: spool::start(spool, host.inbox.clone()).context("start the spool's thread")?,
             peers: transport.sender(),
             actuator: orders.clone(),
-            chapters: chapters::start(Arc::clone(&host), tokio.handle().clone())?,
+            chapters: chapters::start(Arc::clone(&host), checkpoint_orders.clone(), tokio.handle().clone())?,
             checkpoints: checkpoint_orders.clone(),
             host: Arc::clone(&host),
             tokio: tokio.handle().clone(),
@@ -539,6 +540,7 @@ impl Startup<'_> {
         if let Some(own) = self.config.cluster.hosts.get(&self.config.host) {
             self.start_task(AddressReporter::new(host(), own.clone()));
         }
+        self.start_task(LogUpkeep { host: host() });
         self.start_task(SupportNotes { host: host() });
         self.start_task(SignInTask { host: host(), reporter: server.sign_in_reporter() });
         self.start_task(AlertTask {

@@ -51,6 +51,8 @@ pub(crate) struct SharedState {
     pub(crate) registered_from: watch::Sender<BTreeMap<Country, u32>>,
     /// Status of the checkpoint thread.
     pub(crate) frame: Mutex<CheckpointStatus>,
+    /// What fails on saved states and old chapters, by the kind of work.
+    pub(crate) log_troubles: Mutex<BTreeMap<&'static str, String>>,
     /// How background tasks are doing, by name.
     pub(crate) tasks: Mutex<BTreeMap<&'static str, TaskView>>,
     /// Dangers that this host has noticed.
@@ -84,6 +86,7 @@ impl SharedState {
             registered: RecentRegistrations::default(),
             registered_from: watch::Sender::default(),
             frame: Mutex::default(),
+            log_troubles: Mutex::default(),
             tasks: Mutex::default(),
             dangers: watch::Sender::default(),
             misses_renewals_from: Mutex::default(),
@@ -153,6 +156,8 @@ pub(crate) struct Certificates {
     pub(crate) own: Option<[u8; 32]>,
     /// The trusted authorities, the oldest first.
     pub(crate) trusted: Vec<[u8; 32]>,
+    /// When the last of them ends.
+    pub(crate) ends: Option<log_format::time::Timestamp>,
 }
 
 /// A feed whose file this host has read.

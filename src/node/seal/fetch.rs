@@ -1,6 +1,10 @@
 //! Fetches chapters from another host: the work behind [`Output::Fetch`](crate::Output::Fetch), for
 //! a background thread or the simulator. Everything fetched is compared with a seal whose hash this
-//! host knows.
+//! host knows. A saved state has no seal, so it is taken only from a voter, and is compared with
+//! the hash in the log afterwards.
+
+mod snapshot;
+mod states;
 
 use std::path::Path;
 
@@ -8,16 +12,26 @@ use bytes::Bytes;
 use consensus::rt::bulk::{BulkError, FilePart};
 use log_format::chapter::{self, ChapterError, Part};
 use log_format::disk::{Access, Disk, DiskError, DiskFile};
-use log_format::ids::ChapterNumber;
+use log_format::ids::{ChapterNumber, HostId};
 use log_format::merkle::Hash;
 use log_format::seal::{Seal, SealError};
+use log_format::state::{Name, list};
 use thiserror::Error;
+
+pub use self::snapshot::{FetchOrder, Fetcher};
+pub(crate) use self::states::{past_states, state, state_of_a_voter, voters};
 
 /// Bytes by which a compressed file may be larger than what it holds, beyond a sixty-fourth.
 const MORE_THAN_RAW: u64 = 1 << 16;
 
+/// Asked for in place of a chapter's file: the names of the saved states, one in each line.
+const STATES: &str = "states";
+
 /// A host that has chapters.
 pub trait Donor {
+    /// Which one.
+    fn host(&self) -> HostId;
+
     /// A part of a chapter's file, from a byte on.
     fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError>;
 }
@@ -66,19 +80,24 @@ pub enum FetchError {
 }
 
 /// Makes sure that the chapter of a seal is here, behind its predecessor: fetches it if it is
-/// missing.
-pub fn chapter<D: Disk>(
+/// missing. Of one that may wait, only the seal is fetched.
+fn chapter<D: Disk>(
     (disk, data): (&D, &Path),
     donor: &mut dyn Donor,
-    hash: Hash,
-    before: Option<&Seal>,
+    (hash, before): (Hash, Option<&Seal>),
+    may_wait: impl Fn(&Seal) -> bool,
 ) -> Result<Seal, FetchError> {
     let here = chapter::next_seal(disk, data, before)?;
-    if let Some(seal) = here.filter(|seal| seal.hash() == hash) {
+    let number = ChapterNumber::new(before.map_or(0, |before| before.chapter.get()) + 1);
+    let seal = match here.filter(|seal| seal.hash() == hash) {
+        Some(seal) if may_wait(&seal) || !chapter::is_awaited(disk, data, number)? => return Ok(seal),
+        Some(seal) => seal,
+        None => seal(donor, number, hash)?,
+    };
+    if may_wait(&seal) && seal.follows(before) {
+        chapter::await_files(disk, data, &seal)?;
         return Ok(seal);
     }
-    let number = ChapterNumber::new(before.map_or(0, |before| before.chapter.get()) + 1);
-    let seal = seal(donor, number, hash)?;
     for each in Part::ALL {
         part((disk, data), donor, (&seal, each))?;
     }
@@ -137,16 +156,27 @@ fn is_erased(donor: &mut dyn Donor, chapter: ChapterNumber, part: Part) -> bool 
         && donor.file(chapter, chapter::FILES, 0).is_ok_and(|note| chapter::says_erased(&note.data, part))
 }
 
-/// A part of a chapter's file for another host. The name comes from there: only names of a
-/// chapter's files are accepted.
+/// A part of a chapter's file for another host. The name comes from there: only the names of a
+/// chapter's files and the extensions of its saved states are accepted.
 pub fn file_part<D: Disk>(
     (disk, data): (&D, &Path),
     (chapter, name): (ChapterNumber, &str),
     offset: u64,
     max_bytes: usize,
 ) -> Result<FilePart, String> {
-    let name = chapter::file_names().find(|known| *known == name).ok_or("a chapter has no such file")?;
-    let path = chapter::directory_of(data, chapter).join(name);
+    if name == STATES {
+        let names = list(disk, data).map_err(|error| error.to_string())?;
+        let text = Vec::from_iter(names.iter().map(Name::to_string)).join("\n");
+        return Ok(FilePart { length: text.len() as u64, data: Bytes::from(text) });
+    }
+    let state = [false, true]
+        .map(|is_past| Name { chapter, is_past })
+        .into_iter()
+        .find(|own| own.extension() == name);
+    let file = chapter::file_names()
+        .find(|known| *known == name)
+        .map(|name| chapter::directory_of(data, chapter).join(name));
+    let path = file.or_else(|| state.map(|state| state.path(data))).ok_or("a chapter has no such file")?;
     let read = || {
         let file = disk.open(&path, Access::Read)?;
         let length = file.length()?;

@@ -1,5 +1,5 @@
-//! Checks the chapters when the process starts, before anything reads them, and repairs damaged
-//! ones.
+//! Checks chapters and repairs damaged ones: at a start those that the start may read, and
+//! afterwards all of them, in the background.
 //!
 //! ```text
 //!  chapter n ──sound──> chapter n + 1
@@ -15,13 +15,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use anyhow::bail;
+use anyhow::{anyhow, bail};
 use log_format::chapter::{self, ChapterError, Part};
 use log_format::disk::Disk;
 use log_format::event::{ChapterEvent, Event};
+use log_format::history::History;
 use log_format::ids::{ChapterNumber, LogIndex};
 use log_format::merkle::Hash;
 use log_format::seal::Seal;
+use log_format::state::{self, Header, Reader, SavedError};
 use log_format::verify;
 use log_format::wal::WalReader;
 
@@ -29,6 +31,34 @@ use super::fetch::{self, Donor};
 
 /// Repairs at one start: more than a log has chapters in a human life.
 const MAX_REPAIRS: u32 = 1_000_000;
+
+/// A start checks so many chapters before its saved state: recent history is asked for at once, and
+/// the state before that one usually lies there.
+const CHAPTERS_BEFORE_STATE: u64 = 7;
+
+/// The first chapter that a host needs if it starts from the saved state of this one.
+pub(super) fn first_needed(state: ChapterNumber) -> ChapterNumber {
+    ChapterNumber::new(state.get().saturating_sub(CHAPTERS_BEFORE_STATE))
+}
+
+/// The first chapter that a start checks, if the log is committed up to this entry.
+pub fn first_checked<D: Disk>((disk, data): (&D, &Path), commit: LogIndex) -> ChapterNumber {
+    let whole = state::list(disk, data).unwrap_or_default().into_iter().rev().filter(|name| !name.is_past);
+    let mut headers = whole.filter_map(|name| Header::read(disk, data, name).ok());
+    headers
+        .find(|header| header.last <= commit)
+        .map(|header| first_needed(header.name.chapter))
+        .unwrap_or_default()
+}
+
+/// What a check in the background has led to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Mended {
+    /// The chapters that are still damaged or without files; `None` if the check did not finish.
+    pub lacking: Option<Vec<ChapterNumber>>,
+    /// Whether files have come, or damaged states were removed.
+    pub has_changed: bool,
+}
 
 /// Hosts that may have what is damaged here.
 pub trait Donors {
@@ -59,25 +89,90 @@ struct Repair<'a, D: Disk> {
     disk: &'a D,
     data: &'a Path,
     log: &'a WalReader<D>,
+    /// Of earlier chapters only the seals are checked, unless the log still has entries of them.
+    first: ChapterNumber,
     /// The seal of the last sound chapter.
     before: Option<Seal>,
     /// The seals that the log names; read when first needed.
     named: Option<BTreeMap<ChapterNumber, Hash>>,
 }
 
-/// Makes every chapter whole that the host needs, or says which cannot be, in words for a person.
+/// Makes the chapters from `first` on whole, or says which cannot be, in words for a person.
 pub fn repair<D: Disk>(
     (disk, data): (&D, &Path),
     log: &WalReader<D>,
+    first: ChapterNumber,
     donors: &mut dyn Donors,
 ) -> anyhow::Result<()> {
-    let mut repair = Repair { disk, data, log, before: None, named: None };
+    let mut repair = Repair { disk, data, log, first, before: None, named: None };
     for _ in 0..MAX_REPAIRS {
         let Some(damaged) = repair.look_on()? else { return Ok(()) };
         tracing::warn!(chapter = %damaged.chapter, damage = %damaged.why, "a chapter is damaged");
         repair.mend(&damaged, donors)?;
     }
     bail!("the chapters are damaged in more than {MAX_REPAIRS} places: replace the disk")
+}
+
+/// Checks these chapters of a running host, or else all chapters and saved states, and fetches what
+/// they lack. Returns also what is still wrong.
+pub(crate) fn mend<D: Disk>(
+    history: &History<D>,
+    only: Option<&[ChapterNumber]>,
+    donors: &mut dyn Donors,
+) -> (Mended, anyhow::Result<()>) {
+    let mut mended = Mended { lacking: None, has_changed: false };
+    let result = mend_all(history, only, donors, &mut mended);
+    (mended, result)
+}
+
+fn mend_all<D: Disk>(
+    history: &History<D>,
+    only: Option<&[ChapterNumber]>,
+    donors: &mut dyn Donors,
+    mended: &mut Mended,
+) -> anyhow::Result<()> {
+    let ((disk, data), seals) = (history.place(), history.seals()?);
+    for name in state::list(disk, data)?.into_iter().filter(|_| only.is_none()) {
+        if let Err(error @ SavedError::Damaged(..)) = Reader::open(disk, data, name).and_then(Reader::check) {
+            tracing::warn!(%error, "removing a damaged state");
+            state::remove(disk, data, name)?;
+            mended.has_changed = true;
+        }
+    }
+    let mut damaged = Vec::new();
+    let befores = std::iter::once(None).chain(seals.iter().map(Some));
+    for (seal, before) in seals.iter().zip(befores) {
+        if only.is_none_or(|only| only.binary_search(&seal.chapter).is_ok())
+            && let Some(damage) = chapter::damage(disk, data, seal)?
+        {
+            let is_noted = is_of_note(&damage.why) && chapter::note_again(disk, data, seal, before)?;
+            mended.has_changed |= is_noted;
+            damaged.extend((!is_noted).then_some((seal, before, damage)));
+        }
+    }
+    let mut others = (!damaged.is_empty()).then(|| donors.each()).into_iter().flatten();
+    while !damaged.is_empty()
+        && let Some(mut donor) = others.next()
+    {
+        fetch::past_states(history, &mut *donor);
+        let before = damaged.len();
+        damaged.retain(|(seal, before, damage)| {
+            let fetched = damage
+                .parts
+                .iter()
+                .try_for_each(|part| fetch::part((disk, data), &mut *donor, (seal, *part)));
+            fetched.is_err() || chapter::install(disk, data, seal, *before).is_err()
+        });
+        mended.has_changed |= damaged.len() < before;
+    }
+    mended.lacking = Some(damaged.iter().map(|(seal, ..)| seal.chapter).collect());
+    damaged.first().map_or(Ok(()), |(_, _, damage)| {
+        Err(anyhow!(
+            "{}, and no other host that answers has it; {} old chapters of the log are not whole on this host",
+            damage.why,
+            damaged.len()
+        ))
+    })
 }
 
 impl<D: Disk> Repair<'_, D> {
@@ -90,6 +185,7 @@ impl<D: Disk> Repair<'_, D> {
                 // What is behind the last chapter is in the log.
                 Ok(None) if self.log.base().index <= self.sealed() => return Ok(None),
                 Ok(None) => return Ok(unusable(ChapterError::Missing { chapter, file: chapter::SEAL })),
+                Ok(Some(seal)) if self.may_wait(&seal)? => self.before = Some(seal),
                 Ok(Some(seal)) => match chapter::damage(self.disk, self.data, &seal)? {
                     None => self.before = Some(seal),
                     Some(damage) => {
@@ -101,6 +197,14 @@ impl<D: Disk> Repair<'_, D> {
                 Err(error) => return Err(error),
             }
         }
+    }
+
+    /// Whether a start does not read this chapter: a saved state covers it, or it is of a snapshot that
+    /// was never installed.
+    fn may_wait(&self, seal: &Seal) -> Result<bool, ChapterError> {
+        let is_ahead = self.log.last().index < seal.first.index;
+        Ok((seal.chapter < self.first && seal.last.index <= self.log.base().index)
+            || (is_ahead && chapter::is_awaited(self.disk, self.data, seal.chapter)?))
     }
 
     fn due(&self) -> ChapterNumber {

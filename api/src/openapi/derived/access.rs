@@ -2,10 +2,10 @@
 
 use api_types::List;
 use api_types::access::{
-    AccessExplained, ApiTokenCreated, ApiTokenList, AuditRecordList, AuditRetention, OneTimePassword,
-    OpenSession, PasswordChosen, PostApiToken, PostPassword, PostRole, PostSession, PostTotpRemoval,
-    PostUser, Problem, PutPassword, PutRole, PutTotp, PutUser, RecoveryCodes, Role, Session, SessionsEnded,
-    TotpOffer, User, UserWritten, Written,
+    AccessExplained, ApiTokenCreated, ApiTokenList, AuditRecordList, AuditRetention, OldEvents,
+    OneTimePassword, OpenSession, PasswordChosen, PostApiToken, PostPassword, PostRole, PostSession,
+    PostTotpRemoval, PostUser, Problem, PutPassword, PutRole, PutTotp, PutUser, RecoveryCodes, Role, Session,
+    SessionsEnded, TotpOffer, User, UserWritten, Written,
 };
 use schemars::SchemaGenerator;
 
@@ -29,6 +29,7 @@ pub(super) const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<AccessExplained>,
     SchemaGenerator::subschema_for::<AuditRecordList>,
     SchemaGenerator::subschema_for::<AuditRetention>,
+    SchemaGenerator::subschema_for::<OldEvents>,
 ];
 
 pub(super) const REQUESTS: &[AddSchema] = &[

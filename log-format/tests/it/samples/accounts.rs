@@ -131,5 +131,6 @@ fn requests() -> Vec<(&'static str, Event)> {
                 .into(),
         ),
         ("", AuditRetentionSet { days: Some(365), before: None }.into()),
+        ("", log_format::event::OldEventsExpire { by: log_format::event::Actor::System }.into()),
     ]
 }

@@ -1,7 +1,7 @@
 //! The events about what comes back: servers, customers and hosts.
 
 use log_format::event::*;
-use log_format::ids::{Epoch, HostId, PointId, UserId};
+use log_format::ids::{ChapterNumber, Epoch, HostId, PointId, UserId};
 use log_format::time::Timestamp;
 
 use super::compute::{place, profile, subject};
@@ -25,6 +25,7 @@ pub(super) fn events() -> Vec<Event> {
         PartitionUndeleted { partition: acme(), removed_at: AT, is_complete: false }.into(),
         PartitionPurged { former: acme(), removed_at: AT, cause: PurgeCause::Asked }.into(),
         HostReplaced { former: HostId::new(1), host }.into(),
+        StateSaved { chapter: ChapterNumber::new(2), host, form: 1, hash: [0x57; 32] }.into(),
         HostRenumbered { host, addresses: vec![new], peer, changed }.into(),
     ];
     [&others[..], &PurgeCause::ALL.map(|cause| VpsPurged { subject: subject(), cause }.into())].concat()

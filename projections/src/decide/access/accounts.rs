@@ -34,6 +34,7 @@ pub struct Accounts {
     pub(super) tokens: BTreeMap<ApiTokenId, ApiToken>,
     pub(super) suspended: BTreeMap<String, super::suspension::Suspension>,
     audit_days: Option<u32>,
+    do_old_events_expire: bool,
 }
 
 /// A user.
@@ -215,6 +216,11 @@ impl Accounts {
         self.audit_days
     }
 
+    /// Whether the routine and the automatic blocks that earlier versions wrote expire.
+    pub const fn do_old_events_expire(&self) -> bool {
+        self.do_old_events_expire
+    }
+
     pub(crate) fn evolve(&mut self, event: &AccountEvent, at: Timestamp) {
         match event.clone() {
             AccountEvent::PartitionCreated(created) => _ = self.partitions.insert(created.partition, at),
@@ -266,6 +272,7 @@ impl Accounts {
             }
             AccountEvent::ApiTokensUsed(used) => used.uses.into_iter().for_each(|used| self.note_use(used)),
             AccountEvent::AuditRetentionSet(set) => self.audit_days = set.days,
+            AccountEvent::OldEventsExpire(_) => self.do_old_events_expire = true,
             AccountEvent::CallerIdentified(_)
             | AccountEvent::RequestNoted(_)
             | AccountEvent::SessionsUsed(_) => {}

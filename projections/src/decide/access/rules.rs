@@ -1,7 +1,9 @@
 //! Finds the rule for a change of users, roles, partitions or tokens. The command names the event
 //! that it wants; the rule checks the caller's rights, and completes the event.
 
-use log_format::event::{AccountEvent, AuditRetentionSet, Event, Privilege, SessionEnd, SessionsEnded};
+use log_format::event::{
+    AccountEvent, AuditRetentionSet, Event, OldEventsExpire, Privilege, SessionEnd, SessionsEnded,
+};
 use log_format::ids::{CredentialId, UserId};
 use log_format::time::Timestamp;
 
@@ -74,6 +76,7 @@ impl Accounts {
             }
             AccountEvent::RequestNoted(noted) => rules.need_a_host().map(|()| vec![noted.into()]),
             AccountEvent::AuditRetentionSet(set) => rules.keep_audit_for(set.days),
+            AccountEvent::OldEventsExpire(_) => rules.let_old_events_expire(),
         }?)
     }
 }
@@ -106,6 +109,12 @@ impl Rules<'_> {
         let sessions: Vec<_> = self.sessions.open().map(|began| began.session).filter(is_chosen).collect();
         let by = self.by.actor.clone();
         (!sessions.is_empty()).then(|| SessionsEnded { sessions, cause: SessionEnd::Revoked, by }.into())
+    }
+
+    fn let_old_events_expire(&self) -> Decided {
+        self.rights.need(Privilege::AuditEdit)?;
+        let order = OldEventsExpire { by: self.by.actor.clone() };
+        Ok(Vec::from_iter((!self.accounts.do_old_events_expire()).then(|| order.into())))
     }
 
     fn keep_audit_for(&self, days: Option<u32>) -> Decided {

@@ -12,12 +12,13 @@ use std::time::Duration;
 
 use log_format::event::{
     Actor, AttackCount, AttackRolledUp, ChapterCut, ChapterEvent, ChapterSealed, Event, RetentionCut,
-    SealWitnessed,
+    SealWitnessed, StateSaved,
 };
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub use super::states::States;
 use crate::decide::{CommandBody, Model, Rejection};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -82,6 +83,8 @@ pub struct Chapters {
     erased_upto: Option<(ChapterNumber, LogIndex)>,
     /// The time of the open chapter's first entry; `None` if it is empty.
     open_since: Option<Timestamp>,
+    /// The hashes of the newest saved states.
+    pub states: States,
 }
 
 impl Chapters {
@@ -138,6 +141,7 @@ impl Chapters {
             ChapterEvent::RolledUp(AttackRolledUp { chapter, counts: _ }) => {
                 self.change(*chapter, |held| held.is_rolled_up = true);
             }
+            ChapterEvent::StateSaved(saved) => self.states.note(saved),
         }
     }
 
@@ -223,6 +227,12 @@ pub(in crate::decide) fn witness(model: &Model, witnessed: SealWitnessed) -> Res
     Ok(vec![witnessed.into()])
 }
 
+/// Decides on the hash of a host's saved state: the chapter must be sealed.
+pub(in crate::decide) fn announce(model: &Model, saved: StateSaved) -> Result<Vec<Event>, Rejection> {
+    model.chapters.sealed(saved.chapter)?;
+    Ok(Vec::from_iter(model.chapters.states.is_news(&saved).then(|| saved.into())))
+}
+
 /// Decides on erasing all attack data up to a chapter, which must be sealed, not erased yet and old
 /// enough.
 pub(in crate::decide) fn erase(
@@ -279,11 +289,12 @@ impl Canonical for Chapter {
 
 impl Canonical for Chapters {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { by_number, last_cut, last_sealed, erased_upto, open_since } = self;
+        let Self { by_number, last_cut, last_sealed, erased_upto, open_since, states } = self;
         by_number.put(out);
         last_cut.put(out);
         last_sealed.put(out);
         erased_upto.put(out);
         open_since.put(out);
+        states.put(out);
     }
 }

@@ -8,3 +8,4 @@ pub(super) mod hosts;
 pub(super) mod join_tokens;
 pub(super) mod license;
 pub(super) mod log_time;
+mod states;

@@ -43,6 +43,11 @@ struct Subscription {
 pub(super) struct Subscriptions(BTreeMap<String, Subscription>);
 
 impl Subscriptions {
+    /// The attackers that partitions were last mailed about.
+    pub(super) fn attacks_mut(&mut self) -> impl Iterator<Item = &mut (Timestamp, IpAddr)> {
+        self.0.values_mut().flat_map(|own| &mut own.attacks)
+    }
+
     /// The number of users of a partition, other than this one, who get mails.
     pub(super) fn others(&self, partition: &str, user: UserId) -> usize {
         self.0.get(partition).map_or(0, |own| own.users.iter().filter(|id| **id != user).count())

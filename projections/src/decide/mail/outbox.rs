@@ -363,6 +363,14 @@ impl Outbox {
         self.webhook = Queue::default();
     }
 
+    /// Forgets the attackers in the messages of the entries up to this one.
+    pub(super) fn forget_attackers(&mut self, last: LogIndex) {
+        for Queue { waiting, failed, sent, .. } in [&mut self.mail, &mut self.webhook] {
+            let all = waiting.values_mut().chain(failed).chain(sent);
+            all.filter(|message| message.index <= last).for_each(|message| message.topic.forget_attacker());
+        }
+    }
+
     fn channel_of(&self, number: MessageNumber) -> Channel {
         if self.webhook.waiting.contains_key(&number) { Channel::Webhook } else { Channel::Mail }
     }

@@ -157,6 +157,15 @@ impl Mail {
         }
     }
 
+    /// Forgets which addresses the mails about erased attacks were about.
+    pub(crate) fn forget_attackers(&mut self, erasure: crate::erasure::Erasure) {
+        let mailed = self.attacks.iter_mut().chain(self.subscriptions.attacks_mut());
+        for (_, address) in mailed.filter(|(at, _)| *at <= erasure.until) {
+            *address = IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED);
+        }
+        self.outbox.forget_attackers(erasure.last);
+    }
+
     /// Applies any event. Some that are not about mail matter too: a change of the webhook, a new
     /// chapter, a removed user and a raised level.
     pub(crate) fn evolve(&mut self, event: &Event, accounts: &Accounts, index: LogIndex, at: Timestamp) {

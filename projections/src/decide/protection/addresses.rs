@@ -33,6 +33,9 @@ pub const HISTORY: Duration = Duration::from_secs(30 * 86_400);
 /// last block is oldest is dropped.
 pub const MAX_HISTORIES: usize = crate::block_table::MAX_BLOCKED_ADDRESSES;
 
+/// While the denylist is full, automatic denials of this age end. Addresses change their owners.
+pub(crate) const DENIED_AT_LEAST: Duration = Duration::from_secs(365 * 86_400);
+
 /// Maximum dynamic blocks in one address's history: enough for the highest threshold.
 const MAX_BLOCKS_REMEMBERED: usize = MAX_BLOCK_THRESHOLD as usize;
 
@@ -86,6 +89,7 @@ impl DeniedBy {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Denial {
     pub(crate) by: DeniedBy,
+    pub(crate) since: Timestamp,
     pub(crate) until: Option<Timestamp>,
 }
 
@@ -157,6 +161,8 @@ impl Histories {
 pub(crate) struct Addresses {
     pub(crate) blocks: BlockTable<Terms>,
     pub(crate) denied: NetworkList<Denial>,
+    /// Derived from `denied`: the automatic denials, the oldest first.
+    automatic: BTreeSet<(Timestamp, IpNet)>,
     pub(crate) allowed: NetworkList<Allowance>,
     pub(crate) pairs: AttackedPairs,
     histories: Histories,
@@ -173,6 +179,7 @@ impl Default for Addresses {
         Self {
             blocks: BlockTable::default(),
             denied: NetworkList::new(),
+            automatic: BTreeSet::new(),
             allowed: NetworkList::new(),
             pairs: AttackedPairs::default(),
             histories: Histories::default(),
@@ -202,8 +209,34 @@ impl Addresses {
 
     /// When the next block, denial or allowance ends.
     pub(crate) fn next_end(&self) -> Option<Timestamp> {
-        let ends = [self.blocks.next_end(), self.denied.next_end(), self.allowed.next_end()];
+        let crowded_out = self.crowded_out().next().map(|(end, _)| end);
+        let ends = [self.blocks.next_end(), self.denied.next_end(), self.allowed.next_end(), crowded_out];
         ends.into_iter().flatten().min()
+    }
+
+    /// The automatic denials, the oldest first.
+    pub(crate) fn automatic_denials(&self) -> impl Iterator<Item = IpNet> {
+        self.automatic.iter().map(|(_, network)| *network)
+    }
+
+    /// When the automatic denials end because the list is full, the first one first.
+    pub(crate) fn crowded_out(&self) -> impl Iterator<Item = (Timestamp, IpNet)> {
+        let all = self.automatic.iter().take_while(|_| MAX_DENIED <= self.denied.len());
+        all.map(|(since, network)| (since.after(DENIED_AT_LEAST), *network))
+    }
+
+    /// Forgets the blocks that began by `until`, except those that are in force at `now`.
+    pub(crate) fn forget_upto(&mut self, until: Timestamp, now: Timestamp) {
+        let Histories { blocks, ages } = &mut self.histories;
+        ages.retain(|(last, _)| until < *last);
+        blocks.retain(|_, history| {
+            history.blocks.retain(|at| until < *at);
+            !history.blocks.is_empty()
+        });
+        self.released.forget_upto(until);
+        self.port_blocks.forget_upto(until);
+        self.system_blocks.forget_upto(until);
+        self.pairs.forget_ended(now);
     }
 
     /// Whether releasing exactly this address would end a rule.
@@ -300,7 +333,7 @@ impl Addresses {
             ReleaseCause::Expired => {}
             // After a manual release the address has no history.
             ReleaseCause::Manual { by: _ } => {
-                self.denied.remove(&IpNet::from(*source));
+                self.remove_denial(&IpNet::from(*source));
                 self.forgive(*source, at);
             }
         }
@@ -316,9 +349,15 @@ impl Addresses {
     }
 
     /// Blocks stay behind a denial and apply again when it is removed.
-    pub(crate) fn deny(&mut self, event: &AddressDenied) {
-        let AddressDenied { network, reason, until } = event;
-        self.denied.insert(*network, Denial { by: DeniedBy::of(reason), until: *until });
+    pub(crate) fn deny(&mut self, event: &AddressDenied, at: Timestamp) {
+        let (AddressDenied { network, until, .. }, by) = (event, DeniedBy::of(&event.reason));
+        self.remove_denial(network);
+        self.denied.insert(*network, Denial { by, since: at, until: *until });
+        self.automatic.extend((by == DeniedBy::Threshold).then_some((at, *network)));
+    }
+
+    fn remove_denial(&mut self, network: &IpNet) -> Option<Denial> {
+        self.denied.remove(network).inspect(|denial| _ = self.automatic.remove(&(denial.since, *network)))
     }
 
     /// Blocks stay behind an allowance as well.
@@ -335,18 +374,18 @@ impl Addresses {
                 self.allowed.remove(network);
                 return None;
             }
-            AddressList::Deny => self.denied.remove(network).filter(|denial| denial.lasts(at)),
+            AddressList::Deny => self.remove_denial(network).filter(|denial| denial.lasts(at)),
         };
         match (cause, denied) {
             (ReleaseCause::Expired, _)
-            | (ReleaseCause::Manual { by: _ }, Some(Denial { by: DeniedBy::Person, until: _ })) => {
+            | (ReleaseCause::Manual { by: _ }, Some(Denial { by: DeniedBy::Person, .. })) => {
                 return None;
             }
             // The network is not on the denylist, so this ends its temporary block.
             (ReleaseCause::Manual { by: _ }, None) => self.blocks.release_network(network),
             // Otherwise the next attack would count with all earlier ones and deny the address
             // again.
-            (ReleaseCause::Manual { by: _ }, Some(Denial { by: DeniedBy::Threshold, until: _ })) => {}
+            (ReleaseCause::Manual { by: _ }, Some(Denial { by: DeniedBy::Threshold, .. })) => {}
         }
         let source = network.network();
         self.forgive(source, at);
@@ -373,8 +412,9 @@ impl Canonical for DeniedBy {
 
 impl Canonical for Denial {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { by, until } = self;
+        let Self { by, since, until } = self;
         by.put(out);
+        since.put(out);
         until.put(out);
     }
 }
@@ -413,7 +453,17 @@ impl Canonical for Histories {
 
 impl Canonical for Addresses {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { blocks, denied, allowed, pairs, histories, released, port_blocks, system_blocks } = self;
+        let Self {
+            blocks,
+            denied,
+            automatic: _,
+            allowed,
+            pairs,
+            histories,
+            released,
+            port_blocks,
+            system_blocks,
+        } = self;
         blocks.put(out);
         denied.put(out);
         allowed.put(out);

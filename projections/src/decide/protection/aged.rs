@@ -52,6 +52,12 @@ impl<K: Ord + Copy, V> Aged<K, V> {
         }
     }
 
+    /// Removes the values that were stored by this time.
+    pub(crate) fn forget_upto(&mut self, until: Timestamp) {
+        self.entries.retain(|_, (at, _)| until < *at);
+        self.ages.retain(|(at, _)| until < *at);
+    }
+
     /// Removes the values of these keys.
     pub(crate) fn forget(&mut self, keys: RangeInclusive<K>) {
         let gone: Vec<(Timestamp, K)> = self.entries.range(keys).map(|(key, (at, _))| (*at, *key)).collect();

@@ -24,7 +24,7 @@ pub const SHORTEST_V4_PREFIX: u8 = 8;
 pub const SHORTEST_V6_PREFIX: u8 = 16;
 
 /// Adds networks to a list, or changes their entries: all or none. The items are independent,
-/// except for the room in the list.
+/// except for the room in the list. In a full denylist the oldest automatic denials give way.
 pub(in crate::decide) fn list(
     model: &Model,
     list: AddressList,
@@ -36,7 +36,10 @@ pub(in crate::decide) fn list(
         AddressList::Allow => MAX_ALLOWED.saturating_sub(model.addresses.allowed.len()),
         AddressList::Deny => MAX_DENIED.saturating_sub(model.addresses.denied.len()),
     };
-    each(
+    let named = BTreeSet::from_iter(items.iter().map(|item| canonical_network(item.network)));
+    let automatic = model.addresses.automatic_denials().take_while(|_| list == AddressList::Deny);
+    let (mut oldest, mut gone) = (automatic.filter(|network| !named.contains(network)), Vec::new());
+    let mut events = each(
         items,
         |item| item.network,
         |item| {
@@ -50,12 +53,16 @@ pub(in crate::decide) fn list(
                 AddressList::Allow => allow(item, by.clone(), at)?,
                 AddressList::Deny => deny(model, item, by.clone(), at)?,
             };
-            if !has_place {
-                places = places.checked_sub(1).ok_or_else(|| full(list))?;
+            if !has_place && places == 0 {
+                let network = oldest.next().ok_or_else(|| full(list))?;
+                gone.push(AddressDelisted { list, network, cause: ReleaseCause::Expired }.into());
             }
+            places = places.saturating_sub((!has_place).into());
             Ok(event)
         },
-    )
+    )?;
+    events.extend(gone.into_iter().map(Event::Denylist));
+    Ok(events)
 }
 
 /// Removes networks from a list: all or none.
@@ -93,7 +100,9 @@ pub(in crate::decide) fn ended(model: &Model, at: Timestamp) -> impl Iterator<It
         }
     };
     let allowed = model.addresses.allowed.ended(at).map(delisted(AddressList::Allow));
-    allowed.chain(model.addresses.denied.ended(at).map(delisted(AddressList::Deny)))
+    let old =
+        model.addresses.crowded_out().take_while(move |(end, _)| *end <= at).map(|(_, network)| network);
+    allowed.chain(model.addresses.denied.ended(at).chain(old).map(delisted(AddressList::Deny)))
 }
 
 /// Decides on the items in order. If there are several, the error names the refused one.

@@ -81,7 +81,7 @@ impl AttackedPairs {
     }
 
     pub(crate) fn block(&mut self, pair: Pair, until: Timestamp, at: Timestamp) {
-        self.0.retain(|_, pairs| pairs.iter().any(|(_, until)| at < *until));
+        self.forget_ended(at);
         let pairs = self.0.entry(pair.source).or_default();
         pairs.retain(|(held, _)| *held != pair);
         if MAX_VICTIMS <= pairs.len() {
@@ -89,6 +89,11 @@ impl AttackedPairs {
             pairs.pop();
         }
         pairs.push((pair, until));
+    }
+
+    /// Forgets the sources whose blocks have all ended.
+    pub(crate) fn forget_ended(&mut self, now: Timestamp) {
+        self.0.retain(|_, pairs| pairs.iter().any(|(_, until)| now < *until));
     }
 
     pub(crate) fn release(&mut self, source: IpAddr) {

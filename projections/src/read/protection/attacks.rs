@@ -37,7 +37,7 @@ mod shown;
 mod sources;
 mod texts;
 
-pub(in crate::read) use aside::Outline;
+pub(crate) use aside::Outline;
 pub use aside::{Part, PartName};
 pub use filter::{AttackFilter, FilterError, KnownNames, MAX_TERMS};
 pub use query::{AttackOrder, Bucket, Dimension, MAX_BUCKETS, Shared};

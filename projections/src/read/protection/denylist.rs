@@ -281,6 +281,18 @@ impl DenylistView {
         self.put_denied(*network, Denied { block: entry.command, by, until: *until, detail });
     }
 
+    /// The automatic denials as events, since those in the log expire.
+    pub fn automatic_denials(&self) -> impl Iterator<Item = AddressDenied> {
+        self.denied.iter(Timestamp::ZERO).filter_map(|(network, denied)| {
+            let Reason::Attack(reason) = &denied.detail.reason else { return None };
+            let &AttackReason { rule, attack, evidence, count, victim, known_user_agent, .. } = reason;
+            let victim = victim.unwrap_or(IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED));
+            let last = BlockReason::Attack { rule, attack, evidence, count, victim, known_user_agent };
+            let reason = DenyReason::Threshold { blocks: denied.detail.strikes, last };
+            Some(AddressDenied { network, reason, until: denied.until })
+        })
+    }
+
     /// All rows in force at `now`, in order of address: blocks first, then denied networks.
     pub fn rows(&self, now: Timestamp) -> impl Iterator<Item = DenylistRow<'_>> {
         let blocked = self.blocks.iter().filter(move |(address, block)| self.drops(*address, block, now));

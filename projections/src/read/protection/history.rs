@@ -2,16 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use log_format::event::{
-    AttackCount, AttackKind, AttackRolledUp, ChapterCut, ChapterEvent, ChapterSealed, RetentionCut,
-    SealWitnessed,
-};
-use log_format::ids::{ChapterNumber, HostId, LogIndex};
+use log_format::event::{AttackCount, AttackKind, AttackRolledUp, ChapterCut, ChapterEvent, RetentionCut};
+use log_format::ids::{ChapterNumber, HostId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::MAX_CHAPTERS;
 use crate::digest::{Canonical, CanonicalHasher};
+use crate::erasure::Erasure;
 
 /// Maximum counts: a hundred hosts and six kinds for a year. The oldest days are dropped first.
 pub const MAX_ATTACK_COUNTS: usize = 262_144;
@@ -24,15 +22,6 @@ pub struct AttackHistory {
     cuts: BTreeMap<ChapterNumber, Timestamp>,
     /// The last erasure.
     erased: Option<Erasure>,
-}
-
-/// The extent of erased attack data.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Erasure {
-    /// The last entry.
-    pub(in crate::read) last: LogIndex,
-    /// The latest possible time of its entries.
-    pub(in crate::read) until: Timestamp,
 }
 
 impl AttackHistory {
@@ -72,9 +61,7 @@ impl AttackHistory {
                 self.erased = Some(Erasure { last: *last, until });
                 self.erased
             }
-            ChapterEvent::Sealed(ChapterSealed { .. }) | ChapterEvent::Witnessed(SealWitnessed { .. }) => {
-                None
-            }
+            ChapterEvent::Sealed(_) | ChapterEvent::Witnessed(_) | ChapterEvent::StateSaved(_) => None,
         }
     }
 

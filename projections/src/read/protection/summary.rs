@@ -84,6 +84,11 @@ impl SummaryView {
         self.minutes = self.minutes.split_off(&minute_of(at).saturating_add(1));
     }
 
+    /// Forgets the latest blocks that are no longer in force.
+    pub(in crate::read) fn forget_ended(&mut self, denylist: &DenylistView, now: Timestamp) {
+        self.latest.retain(|(address, block)| denylist.rows_of(*address, now).any(|row| row.block == *block));
+    }
+
     /// An extended block is recorded once, where it began.
     pub(in crate::read) fn note_block(&mut self, address: IpAddr, block: BlockId) {
         if self.latest.contains(&(address, block)) {

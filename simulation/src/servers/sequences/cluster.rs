@@ -18,6 +18,7 @@ use projections::decide::{
 use projections::plan::lapses::{Lapses, Leader};
 use projections::plan::routing::claims;
 use projections::plan::stalls::{Progress, Stalls};
+use projections::projection::Folded;
 use projections::read::ReadModels;
 
 use crate::host::address_of;
@@ -27,6 +28,8 @@ use crate::servers::plain::{MOST_DECISIONS, START, inactive_after};
 use crate::servers::shell::Shell;
 use crate::servers::{Around, LEASE_SECONDS, Request, Site};
 
+/// Entries after which the cluster goes on from a saved state.
+const SAVED_EVERY: u64 = 256;
 /// How long a host that boots works with its old state, unless it asks a majority.
 const CATCHING_UP: Duration = Duration::from_secs(3);
 
@@ -434,9 +437,21 @@ impl Cluster {
 
     fn append(&mut self, command: &Command, events: Vec<Event>) {
         self.news.extend(events.iter().cloned());
-        let envelope =
-            command.envelope(events, self.model.next_accepted_at(self.clock()), &mut Salt::default);
+        let envelope = command.envelope(events, (&self.model, self.clock()), &mut Salt::default);
         self.views.evolve(self.model.applied().next(), &envelope);
         self.model.evolve(self.model.applied().next(), &envelope);
+        if self.model.applied().get().is_multiple_of(SAVED_EVERY) {
+            self.go_on_from_saved_state();
+        }
+    }
+
+    /// Does what a start does, so that the rules are also judged on a state that was saved.
+    fn go_on_from_saved_state(&mut self) {
+        let folded =
+            Folded { model: std::mem::take(&mut self.model), views: std::mem::take(&mut self.views) };
+        let read = folded.hashed_frames().and_then(|frames| Folded::from_frames(&frames));
+        let read = read.map(|(read, _)| read).unwrap_or_default();
+        assert!(read.progress() == folded.progress(), "a saved state is read back as another one");
+        Folded { model: self.model, views: self.views } = read;
     }
 }

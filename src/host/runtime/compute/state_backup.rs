@@ -6,16 +6,17 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use engine_protocol::RepositorySession;
 use engine_protocol::session::{Frame, MAX_BODY, SessionRequest};
+use log_format::disk::StdDisk;
 use log_format::envelope::Recorded;
-use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{LogIndex, Salt};
+use log_format::event::{Event, Problem, ProblemCode};
+use log_format::ids::Salt;
 use log_format::time::Timestamp;
-use log_format::verify;
 use projections::decide::RemoteReport;
 use projections::plan::state;
 use tokio::time::timeout;
 
 use super::host::EngineHost;
+use crate::audit::StoredLog;
 use crate::recover::state_file::State;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
@@ -110,23 +111,24 @@ fn read_state(host: &HostHandle, files: &SharedFiles) -> anyhow::Result<State> {
         let views = host.views();
         let countries = views.settings.current().geo_database.as_ref().map(|chosen| chosen.file.digest);
         let servers = views.compute.servers_with_address().map(|(address, _)| address.into()).collect();
+        let denials = views.denylist.automatic_denials().map(|own| Event::Denylist(own.into()));
         (
             views.applied(),
             views.accounts.clone(),
             servers,
-            state::datasets_and_jobs(&views.compute),
+            Vec::from_iter(denials.chain(state::datasets_and_jobs(&views.compute))),
             countries,
         )
     };
     let (saved_at, history, mut events) = (host.clocks.now().wall, host.history(), Vec::new());
-    for entry in history.iter(LogIndex::new(1), applied.next()) {
-        let recorded = verify::decode(&entry?)?.into_iter().flat_map(|envelope| envelope.events);
+    let log = StoredLog::applied(&StdDisk, &host.data, &history, host.identity.cluster, applied)?;
+    log.each_of_kinds(state::has_history, |_, envelope| {
         events.extend(
-            recorded.filter_map(|old| {
+            envelope.events.into_iter().filter_map(|old| {
                 Some(Recorded { event: state::kept(old.event, &accounts, &servers)?, ..old })
             }),
         );
-    }
+    })?;
     events.extend(latest.into_iter().map(|event| Recorded {
         observed_at: saved_at,
         salt: Salt::default(),

@@ -217,6 +217,7 @@ impl ServiceMonitor {
         look.facts.uplink_audio = call_facts::of_uplink(blocks, &self.sensors.calls);
         look.reports
             .extend(vitals.into_iter().flat_map(|vitals| pool_news(compute, cluster.this, &vitals.pools)));
+        look.facts.authority_ends = host.state.certificates.borrow().ends;
         look.findings = own_findings(Hosting::new(blocks.views, now.wall), &cluster, &look.facts);
         look
     }

@@ -115,7 +115,8 @@ impl CertificateTask {
         let at = valid_from(&tls.cert_pem).context("read the certificate's age")?;
         let at = UnixTime::since_unix_epoch(Duration::from_nanos(at.nanos()));
         let own = authority_of(&tls.cert_pem, &tls.ca_pem, at)?;
-        let certificates = Certificates { own, trusted: authority::hashes(&tls.ca_pem)? };
+        let certificates =
+            Certificates { own, trusted: authority::hashes(&tls.ca_pem)?, ends: last_end(&tls.ca_pem) };
         self.host.state.certificates.send_replace(certificates);
         Ok(())
     }
@@ -241,10 +242,19 @@ fn names(pem: &[u8], address: IpAddr) -> bool {
     CertificateDer::from_pem_slice(pem).is_ok_and(|der| der.windows(name.len()).any(|part| part == name))
 }
 
-/// The begin of a certificate's validity. Reads only as much DER as needed: it is this host's own.
 fn valid_from(pem: &[u8]) -> Option<Timestamp> {
-    let certificate = CertificateDer::from_pem_slice(pem).ok()?;
-    let (_, certificate, _) = element(&certificate)?;
+    validity(&CertificateDer::from_pem_slice(pem).ok()?).map(|(from, _)| from)
+}
+
+/// The end of the certificate that lasts longest.
+fn last_end(pem: &[u8]) -> Option<Timestamp> {
+    CertificateDer::pem_slice_iter(pem).filter_map(|certificate| Some(validity(&certificate.ok()?)?.1)).max()
+}
+
+/// The begin and the end of a certificate's validity. Reads only as much DER as needed: it is this
+/// cluster's own.
+fn validity(certificate: &[u8]) -> Option<(Timestamp, Timestamp)> {
+    let (_, certificate, _) = element(certificate)?;
     let (_, mut signed, _) = element(certificate)?;
     // Version, if there is one; serial number; algorithm; issuer.
     if signed.first() == Some(&0xa0) {
@@ -254,7 +264,11 @@ fn valid_from(pem: &[u8]) -> Option<Timestamp> {
         signed = element(signed)?.2;
     }
     let (_, validity, _) = element(signed)?;
-    let (kind, time, _) = element(validity)?;
+    Some((time_in(validity)?, time_in(element(validity)?.2)?))
+}
+
+fn time_in(der: &[u8]) -> Option<Timestamp> {
+    let (kind, time, _) = element(der)?;
     let text = std::str::from_utf8(time).ok()?;
     let text = match kind {
         // UTCTime: years until 2049 in two digits.

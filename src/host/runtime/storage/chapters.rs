@@ -1,13 +1,12 @@
-//! Thread that seals chapters, erases old attack data, and fetches chapters that this host lacks.
-//! It works in small steps, so that a busy host is not slowed down.
+//! Thread that seals chapters, saves states, erases old attack data, and fetches what this host
+//! lacks. It works in small steps, so that a busy host is not slowed down.
 //!
 //! ```text
-//!  driver ──Seal, Count, Erase, Fetch──> thread ──Sealed, Counted, Fetched, FetchFailed──> inbox
+//!  driver ──Seal, Count, Erase, Fetch, Chore──> thread ──their answers──> inbox
 //! ```
 
 pub mod fetch;
 use std::collections::VecDeque;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
@@ -17,16 +16,17 @@ use anyhow::anyhow;
 use log_format::chapter::{self, ChapterError};
 use log_format::disk::StdDisk;
 use log_format::history::History;
-use log_format::ids::{ChapterNumber, HostId};
-use log_format::merkle::Hash;
+use log_format::ids::HostId;
 use log_format::seal::Seal;
-use log_format::wal::LogPosition;
-use node::{CountOrder, Input, SealOrder, seal};
+use node::seal::fetch::{Donor, FetchOrder, Fetcher};
+use node::seal::repair::Donors;
+use node::state::{Chore, Done, SaveOrder, Tools};
+use node::{CountOrder, EraseOrder, Input, SealOrder, seal};
 use tokio::runtime::Handle;
 
 use self::fetch::Connected;
+use super::checkpoints::CheckpointHandle;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::inbox::NotTaken;
 
 /// Pause after a failure, such as a full disk.
 const TRY_AGAIN: Duration = Duration::from_secs(5);
@@ -42,21 +42,16 @@ pub(crate) enum ChapterJob {
     Seal(Box<SealOrder>),
     /// Count a chapter's attacks.
     Count(CountOrder),
-    /// Erase the attack data of all chapters up to this one.
-    Erase(ChapterNumber),
-    /// Fetch those chapters of these seals that this host lacks.
-    Fetch {
-        /// A host that has them.
-        from: HostId,
-        /// The log position that the seals cover.
-        at: LogPosition,
-        /// The hashes of the seals, from the first chapter on.
-        seals: Vec<Hash>,
-    },
+    /// Erase attack data.
+    Erase(EraseOrder),
+    /// Fetch what a snapshot stands for.
+    Fetch(FetchOrder),
+    /// Work on saved states or old chapters.
+    Chore(Chore),
 }
 
-/// Sends jobs to the thread. Few wait at once: one seal, one count, and an erasure for each
-/// retention cut.
+/// Sends jobs to the thread. Few wait at once: one of each kind, and an erasure for each retention
+/// cut.
 #[derive(Clone)]
 pub(crate) struct ChapterHandle(Sender<ChapterJob>);
 
@@ -70,12 +65,17 @@ impl ChapterHandle {
 struct ChapterWorker {
     host: Arc<HostHandle>,
     history: History<StdDisk>,
+    checkpoints: CheckpointHandle,
     tokio: Handle,
 }
 
 /// Starts the thread.
-pub(crate) fn start(host: Arc<HostHandle>, tokio: Handle) -> std::io::Result<ChapterHandle> {
-    let workshop = ChapterWorker { history: host.history(), host, tokio };
+pub(crate) fn start(
+    host: Arc<HostHandle>,
+    checkpoints: CheckpointHandle,
+    tokio: Handle,
+) -> std::io::Result<ChapterHandle> {
+    let workshop = ChapterWorker { history: host.history(), host, checkpoints, tokio };
     let (orders, waiting) = channel();
     let run = move || {
         system::lower_priority();
@@ -119,7 +119,7 @@ impl ChapterWorker {
                 let log = (self.host.identity.cluster, &self.history);
                 let seal = seal::seal(&StdDisk, &self.host.data, log, order, &mut gently())?;
                 tracing::info!(%seal, "chapter sealed");
-                self.notify(&|| Input::Sealed { seal: Box::new(seal.clone()) });
+                self.host.inbox.answer(Input::Sealed { seal: Box::new(seal) });
             }
             ChapterJob::Count(order) => {
                 let counts = seal::count(&self.history, *order, &mut gently());
@@ -128,61 +128,108 @@ impl ChapterWorker {
                     let chapter = order.chapter;
                     tracing::error!(%chapter, error = %error, "cannot count a chapter's attacks");
                 });
-                let counts = counts.ok();
-                self.notify(&|| Input::Counted { chapter: order.chapter, counts: counts.clone() });
+                self.host.inbox.answer(Input::Counted { chapter: order.chapter, counts: counts.ok() });
             }
-            ChapterJob::Erase(upto) => {
-                let chapters = chapter::erase(&StdDisk, &self.host.data, *upto)?;
-                tracing::info!(%upto, chapters, "attack data erased");
+            ChapterJob::Erase(order) => {
+                let erased = order.carry_out(&StdDisk, &self.host.data);
+                self.host
+                    .state
+                    .note_log_trouble("erase", erased.as_ref().err().map(|error| format!("erase: {error}")));
+                let chapters = erased?;
+                tracing::info!(upto = %order.upto, chapters, "attack data erased");
             }
-            ChapterJob::Fetch { from, at, seals } => {
-                let index = at.index;
-                match self.fetch(*from, seals) {
-                    Ok(seals) => {
-                        tracing::info!(%from, %at, chapters = seals.len(), "chapters fetched");
-                        self.notify(&|| Input::Fetched { index, seals: seals.clone() });
-                    }
+            ChapterJob::Fetch(order) => {
+                let (from, at) = (order.from, order.at);
+                let fetched = self.fetch(order);
+                match &fetched {
+                    Ok(_) => tracing::info!(%from, %at, chapters = order.seals.len(), "chapters fetched"),
                     Err(error) => {
-                        tracing::warn!(%from, %at, error = format!("{error:#}"), "cannot fetch chapters");
-                        self.notify(&|| Input::FetchFailed { index });
+                        tracing::warn!(%from, %at, error = format!("{error:#}"), "cannot fetch chapters")
                     }
                 }
+                self.host.inbox.answer(fetched.unwrap_or(Input::FetchFailed { index: at.index }));
             }
+            ChapterJob::Chore(chore) => self.do_chore(chore),
         }
         Ok(())
     }
 
-    /// Fetches missing chapters from the first host that has them. Returns all seals.
-    fn fetch(&self, from: HostId, hashes: &[Hash]) -> anyhow::Result<Vec<Seal>> {
-        let known = self.host.peers();
-        let mut fetched = Err(anyhow!("host {from} has no known address"));
-        // The leader may have joined while this host was offline; then its address is unknown.
-        let first = known.get_key_value(&from);
-        for (from, address) in first.into_iter().chain(known.iter().filter(|(host, _)| **host != from)) {
-            fetched = self.fetch_from(*from, *address, hashes);
-            if fetched.is_ok() {
-                break;
+    /// The node orders a chore again if it fails.
+    fn do_chore(&self, chore: &Chore) {
+        if matches!(chore, Chore::Mend(None)) {
+            self.host.state.note_log_trouble("mend", self.catching_up());
+        }
+        let held = self.host.views().attacks.parts();
+        let donors = &mut Others { worker: self, first: None };
+        let Done { answer, result } =
+            chore.work(&mut Tools { history: &self.history, donors, held: &held, pause: &mut gently() });
+        let trouble = result.err().map(|error| format!("{error:#}"));
+        match (&trouble, chore) {
+            (Some(error), _) => tracing::warn!(error, "work on the log failed"),
+            (None, Chore::Save(SaveOrder { chapter, agreed: Some(_), .. })) => {
+                tracing::error!(%chapter, "DIVERGED: this host's saved state differed from the others'; it now has theirs");
+                self.checkpoints.rebuild(&self.host.state);
             }
+            (None, Chore::Save(order)) => tracing::debug!(chapter = %order.chapter, "the state is saved"),
+            (None, Chore::Tidy(..) | Chore::Mend(_)) => {}
         }
-        fetched
+        let kind = match chore {
+            Chore::Save(_) => "save",
+            Chore::Tidy(..) => "tidy",
+            Chore::Mend(_) => "mend",
+        };
+        self.host.state.note_log_trouble(kind, trouble);
+        answer.into_iter().for_each(|answer| self.host.inbox.answer(answer));
     }
 
-    /// Fetches missing chapters one by one, and checks each against its seal. Returns all seals.
-    fn fetch_from(&self, from: HostId, address: SocketAddr, hashes: &[Hash]) -> anyhow::Result<Vec<Seal>> {
-        let client = self.tokio.block_on(self.host.connect(from, address))?;
-        let mut donor = Connected { client, tokio: self.tokio.clone() };
-        let mut seals: Vec<Seal> = Vec::new();
-        for hash in hashes {
-            seals.push(seal::fetch::chapter((&StdDisk, &self.host.data), &mut donor, *hash, seals.last())?);
-        }
-        Ok(seals)
+    /// Says how much history this host has yet to fetch, if it lacks any.
+    fn catching_up(&self) -> Option<String> {
+        let is_awaited =
+            |seal: &&Seal| matches!(chapter::is_awaited(&StdDisk, &self.host.data, seal.chapter), Ok(true));
+        let chapters =
+            Some(self.history.seals().ok()?.iter().filter(is_awaited).count()).filter(|count| *count != 0)?;
+        tracing::info!(chapters, "fetching old chapters in the background");
+        Some(format!(
+            "it still fetches {chapters} old chapters of the log, and cannot show their time; keep the other hosts until then"
+        ))
     }
 
-    /// Informs the driver; waits while its inbox is full.
-    fn notify(&self, input: &dyn Fn() -> Input) {
-        while let Err(NotTaken::Full) = self.host.inbox.offer(input()) {
-            std::thread::park_timeout(PAUSE);
+    /// Fetches a snapshot from the first host that has it.
+    fn fetch(&self, order: &FetchOrder) -> anyhow::Result<Input> {
+        let (mut fetcher, mut failure) = (Fetcher::default(), anyhow!("no other host answers"));
+        for mut donor in (Others { worker: self, first: Some(order.from) }).each() {
+            failure = loop {
+                match fetcher.step(&self.history, order, &mut *donor) {
+                    Ok(Some(fetched)) => return Ok(fetched),
+                    Ok(None) => {}
+                    Err(error) => break error,
+                }
+            };
         }
+        Err(failure)
+    }
+}
+
+/// The other hosts that can be reached.
+struct Others<'a> {
+    worker: &'a ChapterWorker,
+    /// This one is asked first. It may have joined while this host was offline; then its address is
+    /// unknown.
+    first: Option<HostId>,
+}
+
+impl Donors for Others<'_> {
+    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn Donor>> + '_> {
+        let ChapterWorker { host, tokio, .. } = self.worker;
+        let mut known = Vec::from_iter(host.peers());
+        known.sort_by_key(|(peer, _)| Some(*peer) != self.first);
+        Box::new(known.into_iter().filter_map(|(peer, address)| {
+            let connected = tokio.block_on(host.connect(peer, address));
+            let warn = |error| tracing::warn!(%peer, error = format!("{error:#}"), "cannot connect to peer");
+            let donor: Box<dyn Donor> =
+                Box::new(Connected { client: connected.map_err(warn).ok()?, tokio: tokio.clone() });
+            Some(donor)
+        }))
     }
 }
 

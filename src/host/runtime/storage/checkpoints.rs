@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  checkpoint: last checkpoint ──log's tail──> copy ──> disk
-//!  rebuild:    empty ──chapters, log──> new state ──> driver swaps ──> old state
+//!  rebuild:    saved state ─────log──> new state ──> driver swaps ──> old state
 //!                                           └─ copy ──same entry──> equal? else log a divergence
 //! ```
 
@@ -18,11 +18,11 @@ use consensus::rt::writer::DurableCommit;
 use log_format::disk::StdDisk;
 use log_format::history::History;
 use log_format::ids::LogIndex;
-use node::{Handover, Input};
+use node::{Handover, Input, state};
 use projections::projection::{Folded, Part, Progress};
 
 use super::fold;
-use crate::checkpoints::{Checkpoints, Earlier};
+use crate::checkpoints::Checkpoints;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::state::{CheckpointStatus, EndedRebuild, SharedState};
 
@@ -165,11 +165,16 @@ impl CheckpointWorker {
     }
 
     fn write(&mut self, upto: LogIndex) {
-        let mut folded = self.checkpoints.read(&self.served());
+        let served = self.served();
+        let last = self.checkpoints.read(&served);
+        let erased = last.views.history.erased();
+        // A host that has caught up by a snapshot may lack the entries behind its checkpoint.
+        let mut folded = state::ahead_of(&self.history, &last, upto, &served).unwrap_or(last);
         if let Err(error) = self.fold(&mut folded, upto, |_| {}) {
             tracing::warn!(error = format!("{error:#}"), "cannot fold the log for a checkpoint");
             return;
         }
+        self.must_renew |= folded.views.history.erased() != erased;
         let written = match self.must_renew {
             true => self.checkpoints.replace(&folded),
             false => self.checkpoints.save(&folded),
@@ -196,14 +201,12 @@ impl CheckpointWorker {
         frame(&self.host.state).saved = Default::default();
     }
 
-    fn fold(&mut self, folded: &mut Folded, upto: LogIndex, report: impl Fn(LogIndex)) -> anyhow::Result<()> {
-        let earlier = Earlier::of_host(&self.host.data);
-        self.must_renew |= fold::beside(&self.history, folded, upto, &earlier, report)?.erases;
-        Ok(())
+    fn fold(&self, folded: &mut Folded, upto: LogIndex, report: impl Fn(LogIndex)) -> anyhow::Result<()> {
+        fold::beside(&self.history, folded, upto, report).map(drop)
     }
 
-    /// Rebuilds the projections from the first entry on, puts them in use, and compares them with
-    /// the old ones.
+    /// Rebuilds the projections from the newest saved state on, puts them in use, and compares them
+    /// with the old ones.
     fn rebuild(&mut self, orders: &Receiver<Command>) {
         let result = self.replace(orders);
         let mut frame = frame(&self.host.state);
@@ -232,7 +235,8 @@ impl CheckpointWorker {
     fn replace(&mut self, orders: &Receiver<Command>) -> anyhow::Result<(LogIndex, Vec<String>)> {
         let host = Arc::clone(&self.host);
         let report = |index| frame(&host.state).rebuild = Some(index);
-        let mut green = Box::<Folded>::default();
+        let saved = state::ahead_of(&self.history, &Folded::default(), self.applied(), &[]);
+        let mut green = Box::new(saved.unwrap_or_default());
         self.fold(&mut green, self.applied(), report).context("fold chapters and log")?;
         let mut copy = green.clone();
         for _ in 0..HANDOVERS {

@@ -13,15 +13,12 @@ use std::thread;
 use anyhow::{Context, anyhow};
 use log_format::disk::Disk;
 use log_format::envelope::Envelope;
-use log_format::event::{ChapterEvent, Event};
+use log_format::event::{ChapterCut, ChapterEvent, Event};
 use log_format::history::History;
-use log_format::ids::LogIndex;
-use log_format::wal::EntryKind;
-use node::HaltReason;
-use projections::projection::{Folded, Projection, erases};
+use log_format::ids::{ChapterNumber, LogIndex};
+use node::state::foldable;
+use projections::projection::{Folded, Projection};
 use projections::read::ReadModels;
-
-use crate::checkpoints::Earlier;
 
 /// Bytes of entries in one block: some hundred events, so that passing blocks on costs next to
 /// nothing.
@@ -36,19 +33,19 @@ type Block = Vec<(LogIndex, Envelope)>;
 /// What the folded entries contained.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Seen {
-    /// Whether attack data was erased.
-    pub(crate) erases: bool,
     /// Bytes of the entries behind the last chapter cut, or of all.
     pub(crate) open_bytes: u64,
+    /// The chapter at whose end the fold has stopped early, and its last entry.
+    pub(crate) stopped_at: Option<(ChapterNumber, LogIndex)>,
 }
 
 /// Folds up to this entry, and reports its progress. It uses several cores, since a starting host
-/// does nothing else.
+/// does nothing else. It stops at the end of a chapter if `may_stop` says so there.
 pub(crate) fn at_start<D: Disk>(
     history: &History<D>,
     folded: &mut Folded,
     upto: LogIndex,
-    earlier: &Earlier,
+    may_stop: &(dyn Fn() -> bool + Sync),
     mut report: impl FnMut(LogIndex),
 ) -> anyhow::Result<Seen> {
     let from = folded.applied();
@@ -59,9 +56,10 @@ pub(crate) fn at_start<D: Disk>(
     let (to_model, for_model) = sync_channel::<Arc<Block>>(BLOCKS);
     let (to_views, for_views) = sync_channel::<Arc<Block>>(BLOCKS);
     thread::scope(|scope| {
-        let reading = move || read(history, from, upto, |block| hand_on(block, [&to_model, &to_views]));
+        let reading =
+            move || read(history, from, upto, may_stop, |block| hand_on(block, [&to_model, &to_views]));
         let reading = thread::Builder::new().name("fold-read".to_owned()).spawn_scoped(scope, reading)?;
-        let viewing = move || for_views.iter().for_each(|block| fold_views(views, &block, earlier));
+        let viewing = move || for_views.iter().for_each(|block| fold_block(views, &block));
         let viewing = thread::Builder::new().name("fold-views".to_owned()).spawn_scoped(scope, viewing)?;
         for block in &for_model {
             fold_block(model, &block);
@@ -77,12 +75,11 @@ pub(crate) fn beside<D: Disk>(
     history: &History<D>,
     folded: &mut Folded,
     upto: LogIndex,
-    earlier: &Earlier,
     report: impl Fn(LogIndex),
 ) -> anyhow::Result<Seen> {
-    read(history, folded.applied(), upto, |block| {
+    read(history, folded.applied(), upto, &|| false, |block| {
         fold_block(&mut folded.model, &block);
-        fold_views(&mut folded.views, &block, earlier);
+        fold_block(&mut folded.views, &block);
         report(folded.applied());
     })
 }
@@ -94,7 +91,7 @@ pub(crate) fn views<D: Disk>(
     upto: LogIndex,
     report: impl Fn(LogIndex),
 ) -> anyhow::Result<()> {
-    read(history, views.applied(), upto, |block| {
+    read(history, views.applied(), upto, &|| false, |block| {
         fold_block(views, &block);
         report(views.applied());
     })
@@ -117,32 +114,28 @@ fn fold_block<P: Projection>(projection: &mut P, block: &Block) {
     }
 }
 
-/// The same for the read models, which leave earlier checkpoints on their way.
-fn fold_views(views: &mut ReadModels, block: &Block, earlier: &Earlier) {
-    for (index, envelope) in block {
-        if views.applied() < *index {
-            earlier.pass(views, *index);
-            views.apply(*index, envelope);
-        }
-    }
-}
-
 /// Reads and decodes the entries behind `from`, up to `upto`.
 fn read<D: Disk>(
     history: &History<D>,
     from: LogIndex,
     upto: LogIndex,
+    may_stop: &dyn Fn() -> bool,
     mut give: impl FnMut(Block),
 ) -> anyhow::Result<Seen> {
-    let (mut seen, mut block, mut bytes) = (Seen::default(), Block::new(), 0);
+    let (mut seen, mut block, mut bytes, mut before) = (Seen::default(), Block::new(), 0, from);
     for entry in history.iter(from.next(), upto.next()) {
         let entry = entry.context("read committed entries")?;
-        let index = entry.index;
-        if entry.kind == EntryKind::Normal && !entry.data.is_empty() {
-            let decoded = Envelope::decode(&entry.data);
-            let envelope = decoded.map_err(|source| HaltReason::Undecodable { index, source })?;
-            seen.note(&envelope);
-            block.push((index, envelope));
+        if let Some(envelope) = foldable(&entry)? {
+            if let Some(cut) = cut_in(&envelope) {
+                seen.open_bytes = 0;
+                // Other entries may stand between a chapter's end and its cut.
+                if from < before && before <= cut.last && may_stop() {
+                    seen.stopped_at = Some((cut.chapter, cut.last));
+                    break;
+                }
+            }
+            block.push((entry.index, envelope));
+            before = entry.index;
         }
         seen.open_bytes = seen.open_bytes.saturating_add(entry.data.len() as u64);
         bytes += entry.data.len();
@@ -155,14 +148,10 @@ fn read<D: Disk>(
     Ok(seen)
 }
 
-impl Seen {
-    fn note(&mut self, envelope: &Envelope) {
-        self.erases |= erases(envelope);
-        let is_cut = |event: &Event| matches!(event, Event::Chapter(ChapterEvent::Cut(_)));
-        if envelope.events.iter().any(|recorded| is_cut(&recorded.event)) {
-            self.open_bytes = 0;
-        }
-    }
+fn cut_in(envelope: &Envelope) -> Option<&ChapterCut> {
+    envelope.events.iter().find_map(|recorded| {
+        if let Event::Chapter(ChapterEvent::Cut(cut)) = &recorded.event { Some(cut) } else { None }
+    })
 }
 
 #[cfg(test)]

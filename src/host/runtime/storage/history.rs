@@ -4,7 +4,7 @@
 //!  request ──> cached? ──yes──> answer
 //!                │ no
 //!                v
-//!             thread: nearest earlier state ──chapters, log──> + the present's attacks ──> cache
+//!             thread: nearest saved state ──chapters, log──> + the present's attacks ──> cache
 //! ```
 //!
 //! A request does not wait long: it gets the thread's progress, and when to ask again. States stay
@@ -24,11 +24,12 @@ use log_format::history::History;
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use log_format::verify;
+use node::state;
 use projections::read::ReadModels;
+use projections::saved::Forgotten;
 use tokio::sync::watch;
 
 use super::fold;
-use crate::checkpoints::{Earlier, Saved};
 use crate::runtime::handle::HostHandle;
 
 /// Cached states: each may need as much memory as the current read models without their attacks.
@@ -74,8 +75,8 @@ struct Kept {
     at: At,
     past: Past,
     until: Instant,
-    /// The erasure that it includes.
-    erased: LogIndex,
+    /// What it has forgotten.
+    forgotten: Forgotten,
 }
 
 /// The progress of a fold.
@@ -125,8 +126,9 @@ impl HistoryCache {
 
     /// The answer for a moment, if it is known; `None`: the thread will find out.
     fn look(&self, at: At) -> Option<Result<Past, PastError>> {
+        let forgotten = self.0.host.views().forgotten();
         let (mut cache, now) = (self.cache(), Instant::now());
-        cache.forget(now, *self.0.host.state.erased.borrow());
+        cache.forget(now, &forgotten);
         if let Some(kept) = cache.kept.iter().find(|kept| kept.at == at) {
             return Some(Ok(kept.past.clone()));
         }
@@ -151,15 +153,14 @@ impl HistoryCache {
     fn run(&self, history: &History<StdDisk>) {
         loop {
             let at = self.next();
-            let erased = *self.0.host.state.erased.borrow();
             let made = self.make(history, at);
             let mut cache = self.cache();
             cache.wanted.retain(|(wanted, _)| *wanted != at);
             cache.progress = None;
             match made {
-                Ok(past) => {
+                Ok((past, forgotten)) => {
                     cache.make_room();
-                    cache.kept.push_back(Kept { at, past, until: Instant::now() + KEPT_FOR, erased });
+                    cache.kept.push_back(Kept { at, past, until: Instant::now() + KEPT_FOR, forgotten });
                 }
                 Err(why) => cache.failed = Some((at, why)),
             }
@@ -173,7 +174,7 @@ impl HistoryCache {
         let mut cache = self.cache();
         loop {
             let now = Instant::now();
-            cache.forget(now, *self.0.host.state.erased.borrow());
+            cache.forget(now, &self.0.host.views().forgotten());
             cache.wanted.retain(|(_, asked)| now.duration_since(*asked) < WANTED_FOR);
             if let Some((at, _)) = cache.wanted.front() {
                 return *at;
@@ -183,13 +184,13 @@ impl HistoryCache {
         }
     }
 
-    fn make(&self, history: &History<StdDisk>, at: At) -> Result<Past, PastError> {
+    fn make(&self, history: &History<StdDisk>, at: At) -> Result<(Past, Forgotten), PastError> {
         let unreadable = |error: anyhow::Error| {
             tracing::error!(error = format!("{error:#}"), "cannot fold the log up to an earlier moment");
             PastError::Unreadable(format!("{error:#}"))
         };
         let applied = *self.0.host.state.applied.borrow();
-        let mut views = self.nearest(at);
+        let mut views = self.nearest(history, at);
         let (from, since) = (views.applied(), Instant::now());
         let index = match at {
             At::Index(index) => index,
@@ -198,7 +199,10 @@ impl HistoryCache {
         let report = |folded| self.cache().progress = Some(Progress { from, folded, upto: index, since });
         report(from);
         drop(views.take_attacks());
-        fold::views(history, &mut views, index, report).map_err(unreadable)?;
+        fold::views(history, &mut views, index, report).map_err(|error| match state::expired_at(&error) {
+            Some(expired) => PastError::Expired { nearest: state::nearest_known(history, index, expired) },
+            None => unreadable(error),
+        })?;
         if views.applied() == LogIndex::default() {
             let first = first_command(history, applied).map_err(unreadable)?;
             return Err(first.map_or(PastError::Busy, |(index, at)| PastError::Before { index, at }));
@@ -207,32 +211,33 @@ impl HistoryCache {
             At::Index(_) => views.last_accepted_at(),
             At::Time(time) => time,
         };
-        let (attacks, erasure) = {
+        let (attacks, forgotten) = {
             let present = self.0.host.views();
-            (present.attacks.clone(), present.history.erased())
+            (present.attacks.clone(), present.forgotten())
         };
-        erasure.into_iter().for_each(|erasure| views.erase(erasure));
+        views.forget(&forgotten);
         views.share_attacks(&attacks);
-        Ok(Past { views: Arc::new(views), index, now })
+        Ok((Past { views: Arc::new(views), index, now }, forgotten))
     }
 
-    /// The nearest state at or before a moment: a cached one, an earlier checkpoint, or the empty one.
-    fn nearest(&self, at: At) -> ReadModels {
+    /// The nearest state at or before a moment: a cached one, a saved one, or the empty one.
+    fn nearest(&self, history: &History<StdDisk>, at: At) -> ReadModels {
         let is_before = |index, accepted_at| match at {
             At::Index(wanted) => index <= wanted,
             At::Time(wanted) => accepted_at <= wanted,
         };
         let cached = self.cache().take_nearest(|views| is_before(views.applied(), views.last_accepted_at()));
-        let earlier = Earlier::of_host(&self.0.host.data);
-        let is_nearer = |saved: &Saved| cached.applied() < saved.index && is_before(saved.index, saved.at);
-        let saved = earlier.list().into_iter().rev().filter(is_nearer).find_map(|saved| earlier.read(saved));
-        saved.unwrap_or_else(|| Arc::unwrap_or_clone(cached))
+        let (applied, held) = (*self.0.host.state.applied.borrow(), self.0.host.views().attacks.parts());
+        let saved = state::newest(history, &held, |saved| {
+            cached.applied() < saved.last && saved.last <= applied && is_before(saved.last, saved.at)
+        });
+        saved.map_or_else(|| Arc::unwrap_or_clone(cached), |(_, saved)| saved.views)
     }
 }
 
 impl Cache {
-    fn forget(&mut self, now: Instant, erased: LogIndex) {
-        self.kept.retain(|kept| now < kept.until && kept.erased == erased);
+    fn forget(&mut self, now: Instant, forgotten: &Forgotten) {
+        self.kept.retain(|kept| now < kept.until && kept.forgotten == *forgotten);
     }
 
     fn make_room(&mut self) {

@@ -38,6 +38,10 @@ impl Donors for Others {
 }
 
 impl Donor for Folder {
+    fn host(&self) -> HostId {
+        HostId::new(2)
+    }
+
     fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError> {
         let refused = |reason| BulkError::Refused { host: HOST, reason };
         // A large file comes in parts.
@@ -188,7 +192,7 @@ impl Host {
     }
 
     fn repair(&self, donors: &mut Others) -> anyhow::Result<()> {
-        repair((&StdDisk, &self.data), &self.wal.reader(), donors)
+        repair((&StdDisk, &self.data), &self.wal.reader(), ChapterNumber::default(), donors)
     }
 
     /// Every chapter is sound and can be read.

@@ -3,6 +3,7 @@
   import type { components } from '$openapi';
   import { words } from '../../words';
   import * as api from '../../lib/api';
+  import { questions } from '../../state/questions.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { may } from '../../state/session.svelte';
@@ -17,11 +18,21 @@
   const PATH = '/audit/retention';
   const FEWEST_DAYS = 90;
   const kept = new Resource<components['schemas']['AuditRetention']>(() => PATH);
+  const OLD = '/audit/old-events';
+  const old = new Resource<components['schemas']['OldEvents']>(() => OLD);
   const sending = new Sending();
   let editing = $state(false);
   let text = $state('');
 
   $effect(() => kept.follow());
+  $effect(() => (may('audit.edit') ? old.follow() : undefined));
+
+  async function expireOld(): Promise<void> {
+    if (!(await questions.ask(say.expireOld))) return;
+    await api.write('DELETE', OLD);
+    onchange();
+    await old.load();
+  }
 
   function edit(): void {
     text = String(kept.value?.days ?? '');
@@ -45,6 +56,7 @@
   <p>
     <span class="dim">{kept.value.days === null ? say.keptAlways : say.kept(kept.value.days)}</span>
     {#if may('audit.edit')}<Act kind="small" onclick={edit}>{say.retention}</Act>{/if}
+    {#if old.value?.expire === false}<Act kind="small" onclick={expireOld}>{say.expireOld.title}</Act>{/if}
   </p>
 {/if}
 

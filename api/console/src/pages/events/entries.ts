@@ -184,7 +184,15 @@ export const KINDS = {
     'MessageDeferred',
     'MessagesRetried',
   ],
-  log: ['ChapterCut', 'ChapterSealed', 'SealWitnessed', 'RetentionCut', 'LevelRaised', 'LogRanAhead'],
+  log: [
+    'ChapterCut',
+    'ChapterSealed',
+    'SealWitnessed',
+    'StateSaved',
+    'RetentionCut',
+    'LevelRaised',
+    'LogRanAhead',
+  ],
 } as const satisfies Record<string, readonly string[]>;
 
 export type Group = keyof typeof KINDS;

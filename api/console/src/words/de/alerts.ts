@@ -149,6 +149,10 @@ export const alerts: Words['alerts'] = {
       (names) => `Das Zertifikat von ${names} wird nicht erneuert oder nicht benutzt.`,
       'Die Liste der Zertifikate nennt den Grund und die verbleibende Zeit.',
     ],
+    'ca-ending': [
+      () => 'Die CA des Clusters läuft innerhalb eines Jahres ab.',
+      'Ersetzen Sie sie mit palisade cluster authority rotate.',
+    ],
     'network-split': [
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} von Servern desselben Netzes getrennt.`,
       'Das Netz endet an jedem Host. Verbinden Sie die Hosts, oder ziehen Sie die Server auf einen Host um.',

@@ -308,6 +308,8 @@ export const events: Words['events'] = {
       `Kapitel ${of('chapter')} des Logs ist gesiegelt: Spätere Änderungen fielen auf.`,
     SealWitnessed: ({ of, host }) =>
       `${host(of('host'))} unterschrieb das Siegel von Kapitel ${of('chapter')}.`,
+    StateSaved: ({ of, host }) =>
+      `${host(of('host'))} speicherte den Zustand am Ende von Kapitel ${of('chapter')}.`,
     MailServerSet: ({ of }) =>
       of('server') === ''
         ? 'Der Cluster hat keinen Mailserver mehr.'
@@ -449,6 +451,7 @@ export const events: Words['events'] = {
       ),
     RequestNoted: ({ of }) =>
       `Die Anfrage ${of('method')} ${of('path')} von ${of('email') || of('from')} erhielt die Antwort ${of('status')}.`,
+    OldEventsExpire: () => 'Routine und automatische Sperren früherer Versionen verfallen nun ebenfalls.',
     AuditRetentionSet: ({ of }) =>
       `Das Audit-Log wird ${/^\d+$/.test(of('days')) ? `${count.format(Number(of('days')))} Tage` : 'unbegrenzt'} aufbewahrt.`,
 

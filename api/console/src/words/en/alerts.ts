@@ -129,6 +129,10 @@ const kinds = {
     (names) => `The certificate of ${names} is not renewed, or not in use.`,
     'The list of certificates has the cause, and the time that is left.',
   ],
+  'ca-ending': [
+    () => 'The CA of the cluster ends within a year.',
+    'Replace it with palisade cluster authority rotate.',
+  ],
   'network-split': [
     (names, n) => `${names} ${verb(n, 'is', 'are')} cut off from servers of the same network.`,
     'The network ends at each host. Join its hosts, or move its servers to one host.',

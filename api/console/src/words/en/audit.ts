@@ -57,6 +57,11 @@ export const audit = {
   days: 'Days',
   daysHint: 'At least 90. Empty: for ever. Lists and exports leave out older records.',
   daysWrong: (text: string) => `“${text}” is not a number of days from 90 on, such as 365.`,
+  expireOld: {
+    title: 'Let old routine expire',
+    text: 'Routine copies and automatic blocks that version 0.2.0 or an earlier one recorded are then erased after 90 days, like newer ones. What people did stays. The state of the erased time can no longer be shown. This cannot be undone.',
+    yes: 'Let it expire',
+  },
   format: 'Format',
   proof: 'Proof for palisade audit verify (all records)',
   exportMore: 'The file has every record that matches the filters, up to this second.',

@@ -1,12 +1,15 @@
 //! What the provider writes about a customer: a display name, a contact and a note.
 
 use log_format::event::{PartitionDescribed, Privilege};
+use log_format::time::Timestamp;
 
-use crate::decide::Refused;
 use crate::decide::access::values::is_visible_line;
 use crate::decide::compute::command::DescriptionChange;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::kept::KeptCustomer;
+use crate::decide::{Accounts, Refused};
+use crate::erasure::Forgotten;
 
 /// The most characters of each text.
 const MAX_DISPLAY_NAME: usize = 100;
@@ -45,6 +48,26 @@ impl Compute {
     /// What the provider has written about a customer.
     pub fn description_of(&self, partition: &str) -> Option<&PartitionDescribed> {
         self.descriptions.get(partition)
+    }
+
+    /// The descriptions of the customers that are not being removed.
+    pub(crate) fn descriptions(&self) -> impl Iterator<Item = &PartitionDescribed> {
+        self.descriptions.values().filter(|own| !self.removals.contains(&own.partition))
+    }
+
+    /// Removes from a state of the past the contacts and notes of customers who have gone since.
+    pub(crate) fn forget_contacts(&mut self, accounts: &Accounts, present: &Forgotten) {
+        let has_gone = |name: &String| present.customers.get(name) != Some(&accounts.partition_since(name));
+        let gone = self.descriptions.values_mut().filter(|own| has_gone(&own.partition));
+        let kept = self.kept.customers.iter_mut().filter(|own| !present.kept.contains(&own.removed_at));
+        for own in gone.chain(kept.filter_map(KeptCustomer::description_mut)) {
+            (own.contact, own.note) = Default::default();
+        }
+    }
+
+    /// When the customers were removed whose data is kept.
+    pub(crate) fn removal_times(&self) -> impl Iterator<Item = Timestamp> {
+        self.kept.customers.iter().map(|own| own.removed_at)
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, Feature,
+    AccountEvent, Actor, ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, Feature,
     HostEvent, HostSurveyed, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone,
     LeftoverKind, LeftoversNoted, MailEvent, MembershipEvent, NetworkServicesSet, OLDEST_LEVEL, Output, Pool,
     PoolRef, RunClaimed, Schedule, Selection, Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption,
@@ -22,6 +22,8 @@ use crate::alert_kinds::AlertKind;
 
 /// The most ended jobs that the state keeps. The log has all of them.
 const MAX_ENDED_JOBS: usize = 5_000;
+/// So many of them stay whatever they are.
+const NEWEST_ENDED_JOBS: usize = 2_000;
 /// The most runs that the state keeps for each schedule.
 const MAX_RUNS: usize = 50;
 /// The most former server addresses that the state keeps.
@@ -317,6 +319,7 @@ impl Compute {
             ComputeEvent::CertificateFailed(failed) => self.certificates.apply_failed(failed),
             ComputeEvent::CertificateInstalled(installed) => self.certificates.apply_installed(installed),
             ComputeEvent::CallsRead(_) => {}
+            ComputeEvent::PartitionDescribed(new) if new.is_masked() => {}
             ComputeEvent::PartitionDescribed(new) => {
                 self.descriptions.insert(new.partition.clone(), new.clone());
             }
@@ -646,6 +649,22 @@ impl Compute {
         if job.has_own_epoch() { Job { epoch: job.epoch.next(), ..job } } else { job }
     }
 
+    /// Keeps the ended jobs within their bound. Scheduled copies and test boots go first, so that they
+    /// push out no failover.
+    fn forget_ended_job(&mut self) {
+        if self.ended.len() <= MAX_ENDED_JOBS {
+            return;
+        }
+        let is_routine = |job: &Job| {
+            job.by == Actor::System && matches!(job.work, JobKind::Copy { .. } | JobKind::Drill { .. })
+        };
+        let older = if self.has(Feature::Expiry) { MAX_ENDED_JOBS - NEWEST_ENDED_JOBS } else { 0 };
+        let place = self.ended.iter().take(older).position(|id| self.jobs.get(id).is_none_or(is_routine));
+        if let Some(forgotten) = self.ended.remove(place.unwrap_or(0)) {
+            self.jobs.remove(&forgotten);
+        }
+    }
+
     fn apply_job_ended(&mut self, JobEnded { job: id, subject: _, ending }: &JobEnded, at: Timestamp) {
         let Some(job) = self.jobs.get_mut(id) else { return };
         job.end = Some((at, ending.clone()));
@@ -654,9 +673,7 @@ impl Compute {
         self.note_test_boot(&job, at);
         self.open.retain(|open| open != id);
         self.ended.push_back(*id);
-        for forgotten in self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_JOBS)) {
-            self.jobs.remove(&forgotten);
-        }
+        self.forget_ended_job();
         let Some(vps) = job.vps() else { return };
         if job.has_own_epoch() {
             // Raise the epoch again: the job's own epoch is used up by the clean-up on the host

@@ -125,6 +125,12 @@ pub(in crate::decide::compute) struct Kept {
     pub(in crate::decide::compute) begun_at: Option<Timestamp>,
 }
 
+impl KeptCustomer {
+    pub(in crate::decide::compute) fn description_mut(&mut self) -> Option<&mut PartitionDescribed> {
+        self.settings.description.as_mut()
+    }
+}
+
 impl Compute {
     /// The deleted servers that can be undeleted.
     pub fn kept_servers(&self) -> impl Iterator<Item = &KeptServer> {

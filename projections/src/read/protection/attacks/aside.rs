@@ -44,7 +44,7 @@ impl Part {
 
 /// A log without its parts.
 #[derive(Debug, Deserialize)]
-pub(in crate::read) struct Outline(Held<Segment, AttackRow>);
+pub(crate) struct Outline(Held<Segment, AttackRow>);
 
 /// Segments and rows are borrowed for writing.
 #[derive(Debug, Serialize, Deserialize)]
@@ -72,6 +72,27 @@ impl AttackLog {
             .collect()
     }
 
+    /// The frames for a saved state: the outline, and then each part.
+    pub(crate) fn frames(&self) -> impl Iterator<Item = Result<Vec<u8>, StateError>> {
+        let parts = self.parts().into_iter().map(|Part(segment)| codec::encode_named(segment.as_ref()));
+        std::iter::once(codec::encode_named(&self.outline())).chain(parts)
+    }
+
+    /// Reads [`AttackLog::frames`]. Parts in `held` are shared instead of decoded.
+    pub(crate) fn from_frames<E: From<StateError>>(
+        held: &[Part],
+        mut next: impl FnMut() -> Result<Vec<u8>, E>,
+    ) -> Result<Self, E> {
+        let outline: Outline = codec::decode_named(&next()?)?;
+        outline.fill(|name| {
+            let frame = next()?;
+            match held.iter().find(|part| part.name() == name) {
+                Some(part) => Ok(part.clone()),
+                None => Ok(Part(Arc::new(codec::decode_named(&frame)?))),
+            }
+        })
+    }
+
     /// Everything else, as an [`Outline`].
     pub(in crate::read) fn outline(&self) -> impl Serialize {
         let place = |segment| match is_apart(segment) {
@@ -93,15 +114,15 @@ fn is_apart(segment: &Arc<Segment>) -> bool {
 }
 
 impl Outline {
-    /// Restores the log, or returns the name of a missing part.
-    pub(in crate::read) fn fill(
+    /// Restores the log. It asks for its parts in order.
+    pub(in crate::read) fn fill<E>(
         self,
-        find: &mut dyn FnMut(PartName) -> Option<Part>,
-    ) -> Result<AttackLog, PartName> {
+        mut find: impl FnMut(PartName) -> Result<Part, E>,
+    ) -> Result<AttackLog, E> {
         let Self(Held { segments, gone, tail, text_bytes, dropped }) = self;
         let segment = |place| match place {
             Place::Here(segment) => Ok(Arc::new(segment)),
-            Place::Apart(name) => find(name).map(|Part(segment)| segment).ok_or(name),
+            Place::Apart(name) => find(name).map(|Part(segment)| segment),
         };
         let segments = segments.into_iter().map(segment).collect::<Result<Vec<_>, _>>()?;
         let held = segments.iter().map(|segment| segment.len()).fold(tail.len(), usize::saturating_add);

@@ -32,6 +32,15 @@ pub(super) const ROWS: &[Row] = &[
         report_fault(scene, HostFault::Route("public".to_owned()), false)
     }),
     (AlertKind::AddressUnreachable, fail_a_hook, |scene| _ = scene.cluster.end_hook(ONE, None)),
+    (
+        AlertKind::AuthorityEnding,
+        |scene| {
+            scene.facts.authority_ends = Some(scene.cluster.world.now.after(projections::times::DAY * 364))
+        },
+        |scene| {
+            scene.facts.authority_ends = Some(scene.cluster.world.now.after(projections::times::DAY * 400))
+        },
+    ),
     (AlertKind::NetworkSplit, split_a_network, |scene| _ = scene.cluster.grant(routing::span("lan", true))),
     (
         AlertKind::CertificateFailing,
@@ -125,7 +134,7 @@ fn force_a_host_out(scene: &mut Scene) {
     let world = &mut scene.cluster.world;
     let command = world.command(1, 0, CommandBody::RemoveHost { host: THREE });
     let events = vec![HostRemoved { host: THREE, by: Actor::System }.into()];
-    let entry = command.envelope(events, world.model.next_accepted_at(world.now), &mut Salt::default);
+    let entry = command.envelope(events, (&world.model, world.now), &mut Salt::default);
     let index = world.model.applied().next();
     world.model.evolve(index, &entry);
     world.views.evolve(index, &entry);

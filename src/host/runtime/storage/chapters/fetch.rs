@@ -1,7 +1,7 @@
 //! Another host that has chapters, at the other end of the bulk connection.
 
 use consensus::rt::bulk::{BulkClient, BulkError, FilePart};
-use log_format::ids::ChapterNumber;
+use log_format::ids::{ChapterNumber, HostId};
 use node::seal::fetch::Donor;
 use tokio::runtime::Handle;
 
@@ -12,6 +12,10 @@ pub(in crate::runtime) struct Connected {
 }
 
 impl Donor for Connected {
+    fn host(&self) -> HostId {
+        self.client.host()
+    }
+
     fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError> {
         self.tokio.block_on(self.client.chapter_file(chapter.get(), name, offset))
     }

@@ -20,14 +20,9 @@ fn both_ways_of_folding_reach_the_state_of_one_entry_after_the_other() {
     let (data, expected) = log("same", |_| None);
     let history = data.history();
     let (mut fast, mut slow) = (Folded::default(), Folded::default());
-    let seen =
-        at_start(&history, &mut fast, LogIndex::new(ENTRIES), &data.earlier(), drop).expect("it is folded");
-    assert_eq!(
-        beside(&history, &mut slow, LogIndex::new(ENTRIES), &data.earlier(), |_| {}).expect("it is folded"),
-        seen
-    );
+    let seen = at_start(&history, &mut fast, LogIndex::new(ENTRIES), &|| false, drop).expect("it is folded");
+    assert_eq!(beside(&history, &mut slow, LogIndex::new(ENTRIES), |_| {}).expect("it is folded"), seen);
     assert!(same(&fast, &expected) && same(&slow, &expected));
-    assert!(!seen.erases);
 }
 
 #[test]
@@ -36,12 +31,12 @@ fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
     let history = data.history();
     let upto = |upto| {
         let mut folded = Folded::default();
-        beside(&history, &mut folded, LogIndex::new(upto), &data.earlier(), |_| {}).expect("it is folded");
+        beside(&history, &mut folded, LogIndex::new(upto), |_| {}).expect("it is folded");
         folded
     };
     for (model, views) in [(2_999, 7), (7, 2_999), (0, 1_000), (ENTRIES, 0), (ENTRIES, ENTRIES)] {
         let mut folded = Folded { model: upto(model).model, views: upto(views).views };
-        at_start(&history, &mut folded, LogIndex::new(ENTRIES), &data.earlier(), drop).expect("it is folded");
+        at_start(&history, &mut folded, LogIndex::new(ENTRIES), &|| false, drop).expect("it is folded");
         assert!(same(&folded, &expected), "from {model} and {views}");
     }
 }
@@ -49,14 +44,13 @@ fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
 #[test]
 fn an_entry_that_does_not_decode_is_named() {
     let (data, _) = log("undecodable", |index| (index == 2_000).then(|| b"no envelope".to_vec()));
-    let error =
-        at_start(&data.history(), &mut Folded::default(), LogIndex::new(ENTRIES), &data.earlier(), drop)
-            .unwrap_err();
+    let error = at_start(&data.history(), &mut Folded::default(), LogIndex::new(ENTRIES), &|| false, drop)
+        .unwrap_err();
     assert!(format!("{error:#}").starts_with("decode committed entry 2000: "), "{error:#}");
 }
 
 #[test]
-fn bytes_are_counted_from_the_last_cut_on() {
+fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
     let cut = |index| {
         let event = ChapterCut { chapter: ChapterNumber::new(index / 1_000), last: LogIndex::new(index - 1) };
         let event = Event::Chapter(ChapterEvent::Cut(event));
@@ -76,29 +70,21 @@ fn bytes_are_counted_from_the_last_cut_on() {
         let entries = history.iter(LogIndex::new(from), LogIndex::new(ENTRIES + 1));
         entries.map(|entry| entry.expect("an entry").data.len() as u64).sum()
     };
-    let seen =
-        at_start(&data.history(), &mut Folded::default(), LogIndex::new(ENTRIES), &data.earlier(), drop)
-            .expect("folded");
+    let seen = at_start(&data.history(), &mut Folded::default(), LogIndex::new(ENTRIES), &|| false, drop)
+        .expect("folded");
     assert_eq!(seen.open_bytes, bytes(2_990));
     let mut folded = Folded::default();
-    beside(&data.history(), &mut folded, LogIndex::new(2_995), &data.earlier(), |_| {})
-        .expect("it is folded");
-    let seen = at_start(&data.history(), &mut folded, LogIndex::new(ENTRIES), &data.earlier(), drop)
+    beside(&data.history(), &mut folded, LogIndex::new(2_995), |_| {}).expect("it is folded");
+    let seen = at_start(&data.history(), &mut folded, LogIndex::new(ENTRIES), &|| false, drop)
         .expect("it is folded");
     assert_eq!(seen.open_bytes, bytes(2_996));
-}
 
-#[test]
-fn a_fold_leaves_checkpoints_from_which_the_same_state_follows() {
-    let (data, expected) = log("earlier", |_| None);
-    let (history, earlier) = (data.history(), data.earlier());
-    at_start(&history, &mut Folded::default(), LogIndex::new(ENTRIES), &earlier, drop).expect("it is folded");
-    // The state is large for its few entries, so the second checkpoint is not due.
-    let [saved] = earlier.list()[..] else { panic!("{:?}", earlier.list()) };
-    let mut past = earlier.read(saved).expect("it is whole");
-    assert_eq!((saved.index.get(), saved.at), (1_023, past.last_accepted_at()));
-    views(&history, &mut past, LogIndex::new(ENTRIES), |_| {}).expect("it is folded");
-    assert_eq!(past.state_hash(), expected.views.state_hash());
+    let (mut folded, upto) = (Folded::default(), LogIndex::new(ENTRIES));
+    let stops = [(); 3].map(|()| {
+        let seen = at_start(&data.history(), &mut folded, upto, &|| true, drop).expect("it is folded");
+        (seen.stopped_at.map(|(_, last)| last.get()), folded.applied().get())
+    });
+    assert_eq!(stops, [(Some(999), 999), (Some(2_989), 2_989), (None, ENTRIES)]);
 }
 
 fn same(one: &Folded, other: &Folded) -> bool {
@@ -108,10 +94,6 @@ fn same(one: &Folded, other: &Folded) -> bool {
 struct Scratch(PathBuf, Option<Wal<StdDisk>>);
 
 impl Scratch {
-    fn earlier(&self) -> Earlier {
-        Earlier::of_host(&self.0).spaced(1_024)
-    }
-
     fn history(&self) -> History<StdDisk> {
         History::new(Arc::new(StdDisk), &self.0, self.1.as_ref().expect("a log").reader())
     }
@@ -136,7 +118,7 @@ fn log(name: &str, other: impl Fn(u64) -> Option<Vec<u8>>) -> (Scratch, Folded) 
         folded.fold(LogIndex::new(index), &envelope);
         let bytes = other(index).unwrap_or_else(|| envelope.encode().expect("an envelope"));
         let (index, term) = (LogIndex::new(index), Term::new(1));
-        entries.push(LogEntry { index, term, kind: EntryKind::Normal, data: bytes });
+        entries.push(LogEntry { index, term, kind: log_format::wal::EntryKind::Normal, data: bytes });
     }
     for entries in entries.chunks(100) {
         let hard_state = HardState { term: Term::new(1), vote: None, commit: LogIndex::default() };
@@ -170,7 +152,7 @@ fn block(index: u64, folded: &Folded) -> Envelope {
     let (id, by) = (CommandId::new(id), Actor::System);
     let command = Command { id, origin: origin(), observed_at: at, by: by.into(), body };
     let Ok(Decision::Events(events)) = decide(&folded.model, &command, at) else { panic!("refused") };
-    command.envelope(events, folded.model.next_accepted_at(at), &mut Salt::default)
+    command.envelope(events, (&folded.model, at), &mut Salt::default)
 }
 
 fn origin() -> Origin {

@@ -1,0 +1,73 @@
+//! Events that expire with the attacks of their chapter, although their kinds are kept otherwise.
+//!
+//! The state depends on them. So a fold cannot pass one that is erased, and begins at a saved state
+//! behind it.
+
+use super::{
+    BlockReason, ComputeEvent, DenyReason, DenylistEvent, Event, Kind, MailEvent, ReleaseCause, Topic,
+};
+
+impl Kind {
+    /// Whether events of this kind may be stored in the erasable class, beside its own.
+    pub const fn may_expire(self) -> bool {
+        self.is_routine()
+            || matches!(
+                self,
+                Self::AddressBlocked
+                    | Self::AddressReleased
+                    | Self::AddressDenied
+                    | Self::AddressDelisted
+                    | Self::MessagesQueued
+                    | Self::PartitionDescribed
+            )
+    }
+
+    /// Whether the cluster writes it again and again while all is well.
+    pub const fn is_routine(self) -> bool {
+        matches!(
+            self,
+            Self::RoundClaimed
+                | Self::RoutinesBegun
+                | Self::RoutinesAdvanced
+                | Self::SpentPointsRemoved
+                | Self::CapacityMeasured
+                | Self::VolumeMeasured
+                | Self::PointMeasured
+                | Self::LeftoverRemoved
+                | Self::SessionsUsed
+        )
+    }
+}
+
+impl Event {
+    /// Whether it is routine, or holds personal data that no auditor needs.
+    pub fn expires(&self) -> bool {
+        if let Self::Denylist(event) = self {
+            return match event {
+                DenylistEvent::AddressBlocked(own) => matches!(own.reason, BlockReason::Attack { .. }),
+                DenylistEvent::AddressDenied(own) => matches!(own.reason, DenyReason::Threshold { .. }),
+                DenylistEvent::AddressReleased(own) => own.cause == ReleaseCause::Expired,
+                DenylistEvent::AddressDelisted(own) => own.cause == ReleaseCause::Expired,
+                DenylistEvent::AddressAllowed(_) => false,
+            };
+        }
+        if let Self::Mail(event) = self
+            && let MailEvent::Queued(queued) = &**event
+        {
+            return queued.topics.iter().any(Topic::names_an_attacker);
+        }
+        self.kind().is_routine() || self.lasting_copy().is_some()
+    }
+
+    /// What stays in the audit log of a person's change whose texts expire.
+    pub(crate) fn lasting_copy(&self) -> Option<Self> {
+        let Self::Compute(event) = self else { return None };
+        let ComputeEvent::PartitionDescribed(described) = &**event else { return None };
+        described.masked().map(Self::from)
+    }
+
+    /// Whether it is erased, and the state depends on it.
+    pub fn is_lost(&self) -> bool {
+        matches!(self, Self::Erased(kind) if !kind.class().is_erasable())
+    }
+}

@@ -1,0 +1,89 @@
+//! The hashes that hosts have announced of their newest saved states.
+
+use std::collections::BTreeMap;
+
+use log_format::event::StateSaved;
+use log_format::ids::{ChapterNumber, HostId};
+use serde::{Deserialize, Serialize};
+
+use crate::digest::{Canonical, CanonicalHasher};
+
+/// The most chapters whose hashes are kept. A host that is further behind saves a later state.
+const MAX_STATES: usize = 8;
+
+/// The form of a state, and its hash.
+type Announced = (u32, [u8; 32]);
+
+/// What each host has announced for each chapter.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct States(BTreeMap<ChapterNumber, BTreeMap<HostId, Announced>>);
+
+impl States {
+    pub(super) fn note(&mut self, saved: &StateSaved) {
+        self.0.entry(saved.chapter).or_default().insert(saved.host, (saved.form, saved.hash));
+        while MAX_STATES < self.0.len() {
+            self.0.pop_first();
+        }
+    }
+
+    /// Whether announcing this would change anything.
+    pub fn is_news(&self, saved: &StateSaved) -> bool {
+        match self.0.get(&saved.chapter) {
+            Some(hosts) => hosts.get(&saved.host) != Some(&(saved.form, saved.hash)),
+            None => {
+                self.0.len() < MAX_STATES || self.0.keys().next().is_some_and(|first| *first < saved.chapter)
+            }
+        }
+    }
+
+    /// The hash in this form that at least so many hosts have announced, and more than any other.
+    pub fn agreed(&self, chapter: ChapterNumber, form: u32, at_least: usize) -> Option<[u8; 32]> {
+        let mut votes = BTreeMap::<_, usize>::new();
+        for (_, hash) in self.0.get(&chapter)?.values().filter(|(own, _)| *own == form) {
+            *votes.entry(*hash).or_default() += 1;
+        }
+        let most = votes.values().copied().max().filter(|most| at_least <= *most)?;
+        votes.retain(|_, count| *count == most);
+        votes.pop_first().filter(|_| votes.is_empty()).map(|(hash, _)| hash)
+    }
+
+    /// The newest chapter with such a hash.
+    pub(crate) fn agreed_upto(&self, at_least: usize) -> Option<ChapterNumber> {
+        let newest = self.0.iter().rfind(|(chapter, hosts)| {
+            hosts.values().any(|(form, _)| self.agreed(**chapter, *form, at_least).is_some())
+        });
+        newest.map(|(chapter, _)| *chapter)
+    }
+
+    /// The newest chapter that several hosts have saved, if this host's state differs from another's.
+    pub fn disputed(&self, host: HostId) -> Option<ChapterNumber> {
+        let (chapter, hosts) = self.0.iter().rfind(|(_, hosts)| 1 < hosts.len())?;
+        let &(form, hash) = hosts.get(&host)?;
+        (self.agreed(*chapter, form, 1) != Some(hash)).then_some(*chapter)
+    }
+}
+
+impl Canonical for States {
+    fn put(&self, out: &mut CanonicalHasher) {
+        self.0.put(out);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hosts_agree_only_on_a_hash_that_more_of_them_have_than_any_other() {
+        let (mut states, chapter) = (States::default(), ChapterNumber::new(3));
+        let mut announce = |host, form, hash| {
+            states.note(&StateSaved { chapter, host: HostId::new(host), form, hash: [hash; 32] });
+            (states.agreed_upto(2), [1, 2].map(|host| states.disputed(HostId::new(host)).is_some()))
+        };
+        assert_eq!(announce(1, 1, 7), (None, [false, false]));
+        assert_eq!(announce(2, 2, 8), (None, [false, false]), "another release has another form");
+        assert_eq!(announce(2, 1, 8), (None, [true, true]));
+        assert_eq!(announce(3, 1, 8), (Some(chapter), [true, false]));
+        assert_eq!(announce(1, 1, 8), (Some(chapter), [false, false]));
+    }
+}

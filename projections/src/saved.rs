@@ -1,0 +1,100 @@
+//! What a saved state holds, and what an older one must forget.
+//!
+//! Unlike a checkpoint, a saved state cannot always be made again: the log before it may lack
+//! events that have expired. So every later release reads it. A test fails when its form changes.
+
+use log_format::codec::{self, StateError};
+use log_format::state::HASHED_FRAMES;
+
+use crate::digest::{Canonical, CanonicalHasher};
+use crate::erasure::Erasure;
+pub use crate::erasure::Forgotten;
+use crate::projection::{Folded, Part};
+use crate::read::ReadModels;
+
+/// The form of saved states. All changes of one release share the next form.
+pub const FORM: u32 = 1;
+
+impl ReadModels {
+    /// What older states must forget.
+    pub fn forgotten(&self) -> Forgotten {
+        let since = |name: &String| (name.clone(), self.accounts.partition_since(name));
+        Forgotten {
+            erasure: self.history.erased(),
+            covers_old_events: self.accounts.do_old_events_expire(),
+            customers: self.compute.descriptions().map(|own| since(&own.partition)).collect(),
+            kept: self.compute.removal_times().collect(),
+        }
+    }
+
+    /// Removes from a state of the past what was erased since.
+    pub fn forget(&mut self, forgotten: &Forgotten) {
+        if let Some(erasure) = forgotten.erasure {
+            self.erase(erasure);
+            self.forget_attackers(erasure);
+        }
+        self.compute.forget_contacts(&self.accounts, forgotten);
+    }
+
+    fn attacks_hash(&self) -> [u8; 32] {
+        CanonicalHasher::of(|out| self.attacks.put(out))
+    }
+}
+
+impl Folded {
+    /// The frames that are the same on every host. The second one has a hash of the attack log.
+    pub fn hashed_frames(&self) -> Result<[Vec<u8>; HASHED_FRAMES], StateError> {
+        Ok([
+            codec::encode_named(&self.model)?,
+            codec::encode_named(&(&self.views, self.views.attacks_hash()))?,
+        ])
+    }
+
+    /// The frames of the attack log, which hosts may divide differently.
+    pub fn attack_frames(&self) -> impl Iterator<Item = Result<Vec<u8>, StateError>> {
+        self.views.attacks.frames()
+    }
+
+    /// Reads [`Folded::hashed_frames`] of this form or an earlier one. Returns also the hash of the
+    /// attack log, which is still empty.
+    pub fn from_frames([model, views]: &[Vec<u8>; HASHED_FRAMES]) -> Result<(Self, [u8; 32]), StateError> {
+        let (mut views, attacks): (ReadModels, _) = codec::decode_named(views)?;
+        views.put_in_order();
+        Ok((Self { model: codec::decode_named(model)?, views }, attacks))
+    }
+
+    /// Reads [`Folded::attack_frames`], which must have this hash. Parts in `held` are shared.
+    pub fn read_attacks<E: From<StateError>>(
+        &mut self,
+        (hash, held): ([u8; 32], &[Part]),
+        next: impl FnMut() -> Result<Vec<u8>, E>,
+    ) -> Result<(), E> {
+        self.views.attacks = crate::read::AttackLog::from_frames(held, next)?;
+        let detail = "its attack log has another hash".to_owned();
+        if self.views.attacks_hash() == hash { Ok(()) } else { Err(StateError::Damaged { detail }.into()) }
+    }
+
+    /// Turns it into a state of the past: without the attack log, and without what was erased since.
+    pub fn forget(&mut self, forgotten: &Forgotten) {
+        drop(self.views.take_attacks());
+        self.views.forget(forgotten);
+        if let Some(erasure) = forgotten.erasure {
+            self.model.erase(erasure);
+        }
+        self.model.compute.forget_contacts(&self.model.accounts, forgotten);
+    }
+
+    /// The hash of what no erasure changes: the same for a state of the past and for the whole one.
+    pub fn lasting_hash(mut self) -> [u8; 32] {
+        let (customers, kept) = Default::default();
+        self.forget(&Forgotten { erasure: Some(Erasure::ALL), covers_old_events: true, customers, kept });
+        (self.model.standing, self.views.standing) = Default::default();
+        self.views.drop_summary();
+        crate::state_hash(&self.model, &self.views)
+    }
+}
+
+#[cfg(test)]
+mod form;
+#[cfg(test)]
+mod tests;

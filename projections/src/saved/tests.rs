@@ -1,0 +1,60 @@
+#![expect(clippy::disallowed_methods, reason = "reads and writes golden files")]
+
+use std::fs;
+use std::path::PathBuf;
+
+use super::form::Form;
+use super::*;
+use crate::read::Outline;
+
+/// The newest form that a release has written. Its golden files, and those before, never change.
+const RELEASED_FORM: u32 = 0;
+
+fn golden(form: u32, ending: &str) -> PathBuf {
+    PathBuf::from(format!("{}/golden/states/form-{form}.{ending}", env!("CARGO_MANIFEST_DIR")))
+}
+
+/// The form as text, and a state in which every field has a value.
+fn traced() -> (String, Folded) {
+    let mut form = Form::default();
+    let folded = Folded { model: form.trace(), views: form.trace() };
+    form.trace::<Outline>();
+    (form.lines.iter().flat_map(|line| [line, "\n"]).collect(), folded)
+}
+
+#[test]
+fn the_form_changes_only_with_its_number_and_every_earlier_form_opens() {
+    let ((text, folded), frames) = (traced(), ["model", "views"]);
+    if std::env::var_os("UPDATE_GOLDEN").is_some() && RELEASED_FORM.checked_add(1) == Some(FORM) {
+        fs::write(golden(FORM, "txt"), &text).unwrap();
+        for (ending, frame) in frames.into_iter().zip(folded.hashed_frames().unwrap()) {
+            fs::write(golden(FORM, ending), frame).unwrap();
+        }
+    }
+    let known = fs::read_to_string(golden(FORM, "txt")).unwrap_or_default();
+    let lacking = |one: &str, other: &str| {
+        Vec::from_iter(one.lines().filter(|line| other.lines().all(|own| own != *line)).map(str::to_owned))
+    };
+    assert!(
+        text == known,
+        "the form of saved states has changed: see docs/internals/states.md\nnew: {:#?}\ngone: {:#?}",
+        lacking(&text, &known),
+        lacking(&known, &text),
+    );
+    for form in 1..=FORM {
+        let opened = Folded::from_frames(&frames.map(|ending| fs::read(golden(form, ending)).unwrap()));
+        opened.unwrap_or_else(|error| panic!("form {form} needs a migration: {error}"));
+    }
+}
+
+#[test]
+fn a_state_is_read_back_as_it_was() {
+    let (text, folded) = traced();
+    // MessagePack has one nil for all of these.
+    let unclear =
+        text.lines().find(|line| line.contains("optional optional") || line.contains("optional nil"));
+    assert_eq!(unclear, None);
+    let frames = folded.hashed_frames().unwrap();
+    let (read, _) = Folded::from_frames(&frames).unwrap();
+    assert!(read.hashed_frames().unwrap() == frames);
+}

@@ -1,0 +1,47 @@
+//! Shows what fails on saved states and old chapters as a task, and so as an alert. The work itself
+//! is that of the chapters' thread.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use log_format::ids::ChapterNumber;
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::state::SharedState;
+
+const LOOK_EVERY: Duration = Duration::from_secs(5);
+
+pub(crate) struct LogUpkeep {
+    pub(crate) host: Arc<HostHandle>,
+}
+
+impl BackgroundTask for LogUpkeep {
+    const NAME: &'static str = "log_upkeep";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let troubles = self.host.state.log_troubles.lock().unwrap_or_else(PoisonError::into_inner);
+        let (text, next) = (Vec::from_iter(troubles.values().cloned()).join("; "), Next::After(LOOK_EVERY));
+        if text.is_empty() { TaskOutcome::ok(next) } else { TaskOutcome::failed(next, text) }
+    }
+}
+
+impl SharedState {
+    /// A kind of work has failed, or succeeded.
+    pub(crate) fn note_log_trouble(&self, kind: &'static str, trouble: Option<String>) {
+        let mut troubles = self.log_troubles.lock().unwrap_or_else(PoisonError::into_inner);
+        troubles.remove(kind);
+        troubles.extend(trouble.map(|trouble| (kind, trouble)));
+    }
+
+    /// This host's saved state of a chapter differs from another host's, or no longer does.
+    pub(crate) fn note_dispute(&self, chapter: Option<ChapterNumber>) {
+        let describe = |chapter| {
+            format!(
+                "its saved state of chapter {chapter} differs from another host's, and nothing is erased until two \
+                 agree; run `palisade log verify` on each host"
+            )
+        };
+        self.note_log_trouble("agree", chapter.map(describe));
+    }
+}

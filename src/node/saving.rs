@@ -1,0 +1,184 @@
+//! When this host saves its state, and what follows from that.
+//!
+//! ```text
+//!  sealed, compared ──> Chore::Save ──> Input::Saved ──> AnnounceState ──> two agree: erasure may follow
+//!                                            └──> Chore::Tidy       └──> the others agree on another: fetch it
+//!  start, snapshot ───> Chore::Mend ──> Input::Mended
+//! ```
+
+use std::time::Duration;
+
+use log_format::event::{Feature, StateSaved};
+use log_format::ids::{ChapterNumber, LogIndex};
+use log_format::seal::Seal;
+use log_format::state::Header;
+use log_format::time::Timestamp;
+use projections::plan::firewall;
+use projections::projection::Folded;
+
+use crate::seal::repair::Mended;
+use crate::state::{Chore, SaveOrder};
+use crate::{Node, Now, Output};
+
+/// Of the chapters that are cut within this time, hosts save the state of the first, and that of
+/// the last if no other follows. All hosts thus choose the same, however fast chapters fill.
+const SAVE_EVERY: Duration = Duration::from_secs(15 * 60);
+/// The pause before a chore that has failed is done again.
+const TRY_AGAIN: Duration = Duration::from_secs(10);
+
+/// Whether a chore that has an answer may be ordered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Turn {
+    /// From this time on, by the monotonic clock.
+    From(Duration),
+    /// Not before its answer.
+    Ordered,
+}
+
+impl Turn {
+    fn is_due(self, now: Now) -> bool {
+        matches!(self, Self::From(from) if from <= now.monotonic)
+    }
+}
+
+/// What this host knows of its saved states and old chapters.
+pub(super) struct Saving {
+    /// The newest state from which this host can start.
+    newest: Option<Header>,
+    save: Turn,
+    /// The newest state, the last erased entry, and whether old events expire, at the last tidying.
+    tidied: Option<(ChapterNumber, LogIndex, bool)>,
+    /// The chapters that are not whole here; `None` until all were checked.
+    lacking: Option<Vec<ChapterNumber>>,
+    mend: Turn,
+    /// Whether chapters have come since the check was ordered.
+    has_more_chapters: bool,
+    /// The state that came with a snapshot, until consensus has installed that.
+    fetched: Option<Box<Folded>>,
+    disputed: Option<ChapterNumber>,
+}
+
+impl Default for Saving {
+    fn default() -> Self {
+        let now = Turn::From(Duration::ZERO);
+        Self {
+            newest: None,
+            save: now,
+            tidied: None,
+            lacking: None,
+            mend: now,
+            has_more_chapters: false,
+            fetched: None,
+            disputed: None,
+        }
+    }
+}
+
+impl Node {
+    /// Whether all chapters are known to be whole on this host.
+    pub fn has_whole_log(&self) -> bool {
+        self.saving.lacking.as_ref().is_some_and(Vec::is_empty) && !self.saving.has_more_chapters
+    }
+
+    /// The last chapter that this host may erase: it must still be able to start afterwards.
+    pub(super) fn erasable_upto(&self) -> ChapterNumber {
+        match Feature::Expiry.is_in(self.model.level()) {
+            true => self.saving.newest.map(|header| header.name.chapter).unwrap_or_default(),
+            false => ChapterNumber::new(u64::MAX),
+        }
+    }
+
+    /// Orders the chores that are due, once a tick.
+    pub(super) fn keep_states(&mut self, now: Now, outputs: &mut Vec<Output>) {
+        if !self.keeps_chapters() {
+            return;
+        }
+        self.saving.fetched.take_if(|state| state.applied() <= self.applied);
+        if let Some(order) = self.saving.save.is_due(now).then(|| self.state_to_save(now)).flatten() {
+            self.saving.save = Turn::Ordered;
+            outputs.push(Output::Chore(Chore::Save(order)));
+        }
+        if self.saving.mend.is_due(now) && !self.has_whole_log() {
+            let has_more = std::mem::take(&mut self.saving.has_more_chapters);
+            self.saving.mend = Turn::Ordered;
+            outputs.push(Output::Chore(Chore::Mend(self.saving.lacking.take().filter(|_| !has_more))));
+        }
+        let erased = self.model.chapters().erased_upto().map(|(_, last)| last).unwrap_or_default();
+        let covers_old = self.model.accounts().do_old_events_expire();
+        let due = self.saving.newest.map(|newest| (newest.name.chapter, erased, covers_old));
+        if let Some((newest, ..)) = due.filter(|_| self.saving.tidied != due) {
+            self.saving.tidied = due;
+            let views = self.views.read().unwrap_or_else(std::sync::PoisonError::into_inner);
+            outputs.push(Output::Chore(Chore::Tidy(newest, Box::new(views.forgotten()))));
+        }
+        let disputed = self.model.chapters().states.disputed(self.identity.host);
+        if std::mem::replace(&mut self.saving.disputed, disputed) != disputed {
+            outputs.push(Output::Disputed(disputed));
+        }
+    }
+
+    fn state_to_save(&self, now: Now) -> Option<SaveOrder> {
+        // After a power cut the host must know that the state's entries are committed.
+        let (compared, commit) = (self.tracker.compared(), self.core.durable_commit());
+        let seals = compared.get(..compared.partition_point(|seal| seal.last.index <= commit))?;
+        let durable = seals.last()?.last.index;
+        let (chapters, every) =
+            (self.model.chapters(), self.tracker.settings().retention_every.min(SAVE_EVERY));
+        let cut_at = |number: u64| chapters.get(ChapterNumber::new(number)).map(|held| held.cut_at);
+        let period = |at: Timestamp| u128::from(at.nanos()) / every.as_nanos().max(1);
+        let is_due = |seal: &&Seal| {
+            let number = seal.chapter.get();
+            let is_quiet =
+                cut_at(number + 1).is_none() && cut_at(number).is_some_and(|at| at.after(every) <= now.wall);
+            is_quiet || cut_at(number).map(period) != cut_at(number - 1).map(period)
+        };
+        let saved = self.saving.newest.map(|header| header.name.chapter);
+        if let Some(seal) = seals.iter().rev().take_while(|seal| saved < Some(seal.chapter)).find(is_due) {
+            return Some(SaveOrder { chapter: seal.chapter, last: seal.last.index, durable, agreed: None });
+        }
+        let Header { name, form, last, hash, .. } = self.saving.newest?;
+        let agreed = chapters.states.agreed(name.chapter, form, 2).filter(|agreed| *agreed != hash)?;
+        Some(SaveOrder { chapter: name.chapter, last, durable, agreed: Some(agreed) })
+    }
+
+    /// A state is saved, or could not be.
+    pub(super) fn saved(&mut self, header: Option<Header>, now: Now) {
+        self.saving.save =
+            Turn::From(if header.is_some() { now.monotonic } else { now.monotonic + TRY_AGAIN });
+        self.saving.newest = header.or(self.saving.newest);
+    }
+
+    /// The old chapters and the states are checked.
+    pub(super) fn mended(&mut self, Mended { lacking, has_changed }: Mended, now: Now) {
+        (self.saving.lacking, self.saving.mend) = (lacking, Turn::From(now.monotonic + TRY_AGAIN));
+        if has_changed {
+            // What has come may hold erased data, and the newest state may have been damaged.
+            (self.saving.newest, self.saving.tidied) = (None, None);
+            self.tracker.erase_again();
+        }
+    }
+
+    /// The hash of this host's newest state, if the log lacks it.
+    pub(super) fn state_to_announce(&self) -> Option<StateSaved> {
+        let Header { name, form, level, hash, .. } = self.saving.newest?;
+        let saved = StateSaved { chapter: name.chapter, host: self.identity.host, form, hash };
+        let is_asked = Feature::Expiry.is_in(level) && !self.model.is_sensor_only(saved.host);
+        (is_asked && self.model.chapters().states.is_news(&saved)).then_some(saved)
+    }
+
+    /// The chapters of a snapshot are here, some perhaps without their files.
+    pub(super) fn note_fetched(&mut self, state: Option<Box<Folded>>) {
+        (self.saving.fetched, self.saving.has_more_chapters) = (state, true);
+    }
+
+    /// Goes on from the state that came with the snapshot up to this entry, if there is one.
+    pub(super) fn take_fetched(&mut self, upto: LogIndex, now: Now, outputs: &mut Vec<Output>) {
+        let is_ahead = |state: &Folded| self.applied < state.applied() && state.applied() <= upto;
+        let Some(state) = self.saving.fetched.take().filter(|state| is_ahead(state)) else { return };
+        self.restore(*state, 0);
+        let plan =
+            firewall::desired(&self.model, self.identity.host, now.wall.min(self.model.last_accepted_at()));
+        outputs.push(Output::Plan { plan, upto: self.applied });
+        self.note_applied(outputs);
+    }
+}

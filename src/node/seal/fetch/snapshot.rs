@@ -1,0 +1,114 @@
+//! Fetches what a snapshot stands for, in steps: the newest saved state, the seals of the chapters
+//! before it, and the chapters from there on. The files of the older chapters follow in the
+//! background.
+
+use anyhow::ensure;
+use log_format::chapter::{self, ChapterReader, Split};
+use log_format::disk::Disk;
+use log_format::history::History;
+use log_format::ids::{ChapterNumber, HostId, LogIndex};
+use log_format::merkle::Hash;
+use log_format::seal::Seal;
+use log_format::wal::LogPosition;
+use projections::projection::Folded;
+
+use super::{Donor, states};
+use crate::Input;
+use crate::seal::repair::first_needed;
+
+/// A snapshot whose chapters are to be fetched.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FetchOrder {
+    /// The leader that sent it.
+    pub from: HostId,
+    /// What it stands for.
+    pub at: LogPosition,
+    /// The hashes of all seals, from the first chapter on.
+    pub seals: Vec<Hash>,
+    /// The last entry that this host has folded.
+    pub applied: LogIndex,
+    /// The last entry of its log.
+    pub last: LogIndex,
+}
+
+/// What has come so far.
+#[derive(Default)]
+pub struct Fetcher {
+    /// The hosts that were asked for a state.
+    asked: Vec<HostId>,
+    state: Option<(ChapterNumber, Box<Folded>)>,
+    seals: Vec<Seal>,
+}
+
+impl Fetcher {
+    /// Takes the next step, and returns the answer for the node after the last one. After an error
+    /// another host may be asked.
+    pub fn step<D: Disk>(
+        &mut self,
+        history: &History<D>,
+        order: &FetchOrder,
+        donor: &mut dyn Donor,
+    ) -> anyhow::Result<Option<Input>> {
+        if self.state.is_none() && !self.asked.contains(&donor.host()) {
+            self.asked.push(donor.host());
+            self.state = newest_state(history, order, donor);
+        }
+        if let Some(hash) = order.seals.get(self.seals.len()) {
+            let needed = self.state.as_ref().map(|(chapter, _)| first_needed(*chapter)).unwrap_or_default();
+            let may_wait = |seal: &Seal| seal.chapter < needed && order.last < seal.first.index;
+            self.seals.push(super::chapter(history.place(), donor, (*hash, self.seals.last()), may_wait)?);
+            return Ok(None);
+        }
+        let folded = self.state.as_ref().map_or(order.applied, |(_, state)| state.applied());
+        for seal in self.seals.iter().filter(|seal| folded < seal.last.index) {
+            let is_foldable = !lacks_events(history, seal, folded)?;
+            ensure!(
+                is_foldable,
+                "events of chapter {} have expired, and no saved state covers them",
+                seal.chapter
+            );
+        }
+        let (seals, state) = (std::mem::take(&mut self.seals), self.state.take().map(|(_, state)| state));
+        Ok(Some(Input::Fetched { index: order.at.index, seals, state }))
+    }
+}
+
+/// The newest state of a voter that the snapshot covers, if it is ahead of this host.
+fn newest_state<D: Disk>(
+    history: &History<D>,
+    order: &FetchOrder,
+    donor: &mut dyn Donor,
+) -> Option<(ChapterNumber, Box<Folded>)> {
+    let seal_of = |donor: &mut dyn Donor, chapter: ChapterNumber| {
+        let hash = order.seals.get(usize::try_from(chapter.get()).ok()?.checked_sub(1)?)?;
+        super::seal(donor, chapter, *hash).ok()
+    };
+    let newest = seal_of(donor, ChapterNumber::new(order.seals.len() as u64))?;
+    if donor.host() != order.from && !newest.members.voters.contains(&donor.host()) {
+        return None;
+    }
+    states::offered(donor).into_iter().rev().filter(|name| !name.is_past).find_map(|name| {
+        let last =
+            seal_of(donor, name.chapter).map(|seal| seal.last.index).filter(|last| order.applied < *last)?;
+        let (_, state) = states::state(history, donor, name, &|header| header.last == last).ok()?;
+        Some((name.chapter, Box::new(state)))
+    })
+}
+
+/// Whether a chapter lacks an event behind this entry on which the state depends.
+fn lacks_events<D: Disk>(history: &History<D>, seal: &Seal, folded: LogIndex) -> anyhow::Result<bool> {
+    let (disk, data) = history.place();
+    if !chapter::is_noted_erased(disk, data, seal.chapter) {
+        return Ok(false);
+    }
+    let mut reader = ChapterReader::open(disk, data, seal)?;
+    while let Some(split) = reader.next_split()? {
+        let events = Split::events(&split.record).unwrap_or_default();
+        let mut erased = events.iter().zip(&split.payloads).filter(|(_, payload)| payload.is_none());
+        if erased.any(|(event, _)| folded < event.index && event.kind().is_some_and(|kind| kind.may_expire()))
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

@@ -1,0 +1,87 @@
+//! Fetches saved states from another host.
+
+use anyhow::ensure;
+use log_format::disk::{Disk, DiskFile};
+use log_format::history::History;
+use log_format::ids::{ChapterNumber, HostId, LogIndex};
+use log_format::state::{self, Header, Name, Reader};
+use projections::projection::Folded;
+
+use super::{Donor, STATES};
+use crate::seal::repair::Donors;
+use crate::state::load;
+
+/// The largest file: twice a state with a million blocks and a full attack log.
+const MAX_FILE_BYTES: u64 = 4 << 30;
+
+/// The voters at the end of the newest chapter.
+pub(crate) fn voters<D: Disk>(history: &History<D>) -> Vec<HostId> {
+    let newest = history.seals().ok().and_then(|mut seals| seals.pop());
+    newest.map(|seal| Vec::from_iter(seal.members.voters)).unwrap_or_default()
+}
+
+/// The states that a host has, the oldest first. A host of an earlier version has none.
+pub(super) fn offered(donor: &mut dyn Donor) -> Vec<Name> {
+    let text = donor.file(ChapterNumber::default(), STATES, 0).map(|part| part.data).unwrap_or_default();
+    String::from_utf8_lossy(&text).lines().filter_map(Name::parse).collect()
+}
+
+/// Fetches a state, and keeps it if it can be read and fits.
+pub(crate) fn state<D: Disk>(
+    history: &History<D>,
+    donor: &mut dyn Donor,
+    name: Name,
+    fits: &dyn Fn(&Header) -> bool,
+) -> anyhow::Result<(Header, Folded)> {
+    let (disk, data) = history.place();
+    let mut fetch = || {
+        let (file, mut offset) = (state::stage(disk, data)?, 0);
+        loop {
+            let part = donor.file(name.chapter, name.extension(), offset)?;
+            file.write_at(offset, &part.data)?;
+            offset += part.data.len() as u64;
+            ensure!(offset.max(part.length) <= MAX_FILE_BYTES, "it is too large");
+            if part.length <= offset || part.data.is_empty() {
+                break;
+            }
+        }
+        let (header, folded) = load(Reader::staged(disk, data, name)?, &[])?;
+        ensure!(fits(&header) && folded.farthest() <= header.last, "it is not the one that was asked for");
+        state::install(disk, data, name)?;
+        Ok((header, folded))
+    };
+    fetch().inspect_err(|error: &anyhow::Error| {
+        tracing::warn!(state = %name, error = format!("{error:#}"), "a host could not give a saved state");
+        drop(state::unstage(disk, data)); // The next attempt replaces it.
+    })
+}
+
+/// Fetches the newest whole state up to this entry from the first voter that has one.
+pub(crate) fn state_of_a_voter<D: Disk>(
+    history: &History<D>,
+    donors: &mut dyn Donors,
+    upto: LogIndex,
+) -> Option<Header> {
+    let (voters, mut seals) = (voters(history), history.seals().ok()?);
+    seals.retain(|seal| seal.last.index <= upto);
+    donors.each().filter(|donor| voters.contains(&donor.host())).find_map(|mut donor| {
+        offered(&mut *donor).into_iter().rev().filter(|name| !name.is_past).find_map(|name| {
+            let last = seals.iter().rfind(|seal| seal.chapter == name.chapter)?.last.index;
+            state(history, &mut *donor, name, &|header| header.last == last).ok().map(|(header, _)| header)
+        })
+    })
+}
+
+/// Fetches the older states that this host lacks. Without them it only shows less of the past.
+pub(crate) fn past_states<D: Disk>(history: &History<D>, donor: &mut dyn Donor) {
+    let (disk, data) = history.place();
+    let own = state::list(disk, data).unwrap_or_default();
+    let Some(newest) = own.last().filter(|_| voters(history).contains(&donor.host())) else { return };
+    let is_lacking =
+        |name: &Name| name.chapter < newest.chapter && own.iter().all(|own| own.chapter != name.chapter);
+    for name in offered(donor).into_iter().rev().filter(is_lacking) {
+        if state(history, donor, name, &|_| true).is_err() {
+            return;
+        }
+    }
+}

@@ -1,0 +1,253 @@
+//! Saved states on a host's disk: the work behind a [`Chore`], for a background thread or the
+//! simulator, and where every fold begins.
+//!
+//! ```text
+//!  saved state ──chapters, log──> next state ──read back──> .state ──two newer ones──> .past
+//! ```
+
+mod start;
+mod tidy;
+mod verify;
+
+use anyhow::{Context, ensure};
+use log_format::disk::{Disk, DiskFile};
+use log_format::envelope::Envelope;
+use log_format::history::History;
+use log_format::ids::{ChapterNumber, LogIndex};
+use log_format::merkle::Hash;
+use log_format::state::{self, Header, Name, Reader, SavedError};
+use log_format::wal::LogEntry;
+use projections::projection::{Folded, Part};
+use projections::saved::{FORM, Forgotten};
+
+pub use self::start::{Origin, restore};
+pub use self::tidy::{Rewrite, tidy};
+pub use self::verify::{Verified, verify};
+use crate::seal::fetch;
+use crate::seal::repair::{self, Donors};
+use crate::{HaltReason, Input};
+
+/// Background work on saved states and old chapters.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Chore {
+    /// Make sure that there is a state at or behind a chapter; answered by [`Input::Saved`].
+    Save(SaveOrder),
+    /// Turn older states than this one into states of the past; there is no answer.
+    Tidy(ChapterNumber, Box<Forgotten>),
+    /// Check these chapters, or else all chapters and states, and fetch what is damaged or missing;
+    /// answered by [`Input::Mended`].
+    Mend(Option<Vec<ChapterNumber>>),
+}
+
+/// A state to be saved.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SaveOrder {
+    /// The chapter.
+    pub chapter: ChapterNumber,
+    /// Its last entry.
+    pub last: LogIndex,
+    /// A later state will do, up to this entry.
+    pub durable: LogIndex,
+    /// The hash on which the other hosts agree, if this host's state has another.
+    pub agreed: Option<Hash>,
+}
+
+/// What a chore has led to.
+#[derive(Debug)]
+pub struct Done {
+    /// The answer for the node.
+    pub answer: Option<Input>,
+    /// What went wrong.
+    pub result: anyhow::Result<()>,
+}
+
+/// What a chore works with.
+pub struct Tools<'a, D: Disk> {
+    /// The host's log.
+    pub history: &'a History<D>,
+    /// The other hosts.
+    pub donors: &'a mut dyn Donors,
+    /// Parts of the attack log that are in memory already.
+    pub held: &'a [Part],
+    /// Called before each entry, so that the work gives way on a busy host.
+    pub pause: &'a mut dyn FnMut(),
+}
+
+impl Chore {
+    /// Does it.
+    pub fn work<D: Disk>(&self, tools: &mut Tools<'_, D>) -> Done {
+        match self {
+            Self::Save(order) => {
+                let saved = save(tools, order)
+                    .with_context(|| format!("save the state of chapter {}", order.chapter));
+                Done { answer: Some(Input::Saved(saved.as_ref().ok().copied())), result: saved.map(drop) }
+            }
+            Self::Tidy(newest, forgotten) => {
+                let tidied = tidy(tools.history, *newest, forgotten, Rewrite::All);
+                Done { answer: None, result: tidied.context("erase from older saved states") }
+            }
+            Self::Mend(only) => {
+                let (mended, result) = repair::mend(tools.history, only.as_deref(), tools.donors);
+                Done { answer: Some(Input::Mended(mended)), result }
+            }
+        }
+    }
+}
+
+/// The envelope of a committed entry; `None` if it has none. One that lacks an event on which the
+/// state depends cannot be folded.
+pub fn foldable(entry: &LogEntry) -> Result<Option<Envelope>, HaltReason> {
+    let index = entry.index;
+    let decoded =
+        log_format::verify::decode(entry).map_err(|source| HaltReason::Undecodable { index, source })?;
+    if decoded.iter().flat_map(|envelope| &envelope.events).any(|recorded| recorded.event.is_lost()) {
+        return Err(HaltReason::Expired { index });
+    }
+    Ok(decoded)
+}
+
+/// The entry at which a fold has failed because events have expired there.
+pub fn expired_at(error: &anyhow::Error) -> Option<LogIndex> {
+    if let Some(HaltReason::Expired { index }) = error.downcast_ref() { Some(*index) } else { None }
+}
+
+/// Folds the entries up to this one; `see` gets each before that.
+pub fn fold<D: Disk>(
+    history: &History<D>,
+    folded: &mut Folded,
+    upto: LogIndex,
+    see: &mut dyn FnMut(&Envelope),
+) -> anyhow::Result<()> {
+    for entry in history.iter(folded.applied().next(), upto.next()) {
+        let entry = entry.context("read committed entries")?;
+        if let Some(envelope) = foldable(&entry)? {
+            see(&envelope);
+            folded.fold(entry.index, &envelope);
+        }
+    }
+    Ok(())
+}
+
+/// Reads a state. Parts of the attack log in `held` are shared.
+pub(crate) fn load<F: DiskFile>(
+    mut reader: Reader<F>,
+    held: &[Part],
+) -> Result<(Header, Folded), SavedError> {
+    if FORM < reader.header.form {
+        return Err(SavedError::Newer(reader.header.name));
+    }
+    let (mut folded, attacks) = Folded::from_frames(&reader.hashed()?)?;
+    if !reader.header.name.is_past {
+        folded.read_attacks((attacks, held), || reader.frame())?;
+    }
+    Ok((reader.finish()?, folded))
+}
+
+/// The headers of a host's saved states, the oldest first, without those that cannot be read.
+pub fn headers<D: Disk>(history: &History<D>) -> Vec<Header> {
+    let (disk, data) = history.place();
+    let names = state::list(disk, data).unwrap_or_default();
+    names.into_iter().filter_map(|name| Header::read(disk, data, name).ok()).collect()
+}
+
+/// The newest state that fits. One that cannot be read is passed over, with a warning.
+pub fn newest<D: Disk>(
+    history: &History<D>,
+    held: &[Part],
+    fits: impl Fn(&Header) -> bool,
+) -> Option<(Header, Folded)> {
+    let (disk, data) = history.place();
+    let mut fitting = Vec::from_iter(headers(history).into_iter().filter(fits));
+    fitting.sort_by_key(|header| (header.last, !header.name.is_past));
+    fitting.into_iter().rev().find_map(|header| {
+        let loaded = Reader::open(disk, data, header.name).and_then(|reader| load(reader, held));
+        let loaded = loaded.map_err(|error| format!("{:#}", anyhow::Error::new(error)));
+        loaded.inspect_err(|error| tracing::warn!(error, "a saved state cannot be used")).ok()
+    })
+}
+
+/// The newest whole state behind `folded` and up to this entry.
+pub fn ahead_of<D: Disk>(
+    history: &History<D>,
+    folded: &Folded,
+    upto: LogIndex,
+    held: &[Part],
+) -> Option<Folded> {
+    let fits =
+        |header: &Header| !header.name.is_past && folded.applied() < header.last && header.last <= upto;
+    newest(history, held, fits).map(|(_, state)| state)
+}
+
+/// The entry nearest to `wanted` whose state is known. The fold up to `wanted` has failed at
+/// `expired`.
+pub fn nearest_known<D: Disk>(history: &History<D>, wanted: LogIndex, expired: LogIndex) -> LogIndex {
+    let later = headers(history).into_iter().map(|header| header.last).find(|last| wanted < *last);
+    let earlier = LogIndex::new(expired.get().saturating_sub(1));
+    later.filter(|later| later.get() - wanted.get() <= wanted.get() - earlier.get()).unwrap_or(earlier)
+}
+
+/// Writes a state that stands at the end of a chapter. It gets its name only once it has been read
+/// back as the same state, since the log before it may be erased.
+pub fn write<D: Disk>(
+    history: &History<D>,
+    folded: &Folded,
+    name: Name,
+    last: LogIndex,
+) -> anyhow::Result<Header> {
+    let erased = folded.views.history.erased().map(|erasure| erasure.last()).unwrap_or_default();
+    write_as(history, folded, (name, last, erased))
+}
+
+fn write_as<D: Disk>(
+    history: &History<D>,
+    folded: &Folded,
+    (name, last, erased): (Name, LogIndex, LogIndex),
+) -> anyhow::Result<Header> {
+    let ((disk, data), frames) = (history.place(), folded.hashed_frames()?);
+    let (level, at, hash) = (folded.model.level(), folded.model.last_accepted_at(), state::hash(&frames));
+    let header = Header { name, form: FORM, level, last, at, erased, hash };
+    let attacks = folded.attack_frames().take_while(|_| !name.is_past);
+    let hash_of = |own: &Folded| projections::state_hash(&own.model, &own.views);
+    let written = state::write(disk, data, &header, frames.into_iter().map(Ok).chain(attacks));
+    let installed = written.map_err(anyhow::Error::new).and_then(|()| {
+        if !name.is_past {
+            let (_, read) = load(Reader::staged(disk, data, name)?, &folded.views.attacks.parts())?;
+            ensure!(hash_of(&read) == hash_of(folded), "the state is read back as another one");
+        }
+        Ok(state::install(disk, data, name)?)
+    });
+    // On a full disk the log needs the space.
+    installed.inspect_err(|_| drop(state::unstage(disk, data))).map(|()| header)
+}
+
+fn save<D: Disk>(tools: &mut Tools<'_, D>, order: &SaveOrder) -> anyhow::Result<Header> {
+    let SaveOrder { chapter, last: _, durable, agreed } = *order;
+    if let Some(hash) = agreed {
+        let name = Name { chapter, is_past: false };
+        let fetched = tools.donors.each().find_map(|mut donor| {
+            fetch::state(tools.history, &mut *donor, name, &|header| header.hash == hash).ok()
+        });
+        return fetched.map(|(header, _)| header).context("no other host gave the state on which they agree");
+    }
+    save_own(tools, order).or_else(|error| {
+        // The entries before it may have expired, or lie in chapters that are not here yet.
+        let is_given = fetch::state_of_a_voter(tools.history, tools.donors, durable).is_some();
+        if is_given { save_own(tools, order) } else { Err(error) }
+    })
+}
+
+fn save_own<D: Disk>(tools: &mut Tools<'_, D>, order: &SaveOrder) -> anyhow::Result<Header> {
+    let (history, SaveOrder { chapter, last, durable, agreed: _ }) = (tools.history, *order);
+    let (disk, data) = history.place();
+    let is_sound = |header: &Header| Reader::open(disk, data, header.name).and_then(Reader::check).is_ok();
+    let will_do = |header: &Header| !header.name.is_past && (last..=durable).contains(&header.last);
+    if let Some(header) = headers(history).into_iter().rev().filter(will_do).find(is_sound) {
+        return Ok(header);
+    }
+    let mut folded = ahead_of(history, &Folded::default(), last, tools.held).unwrap_or_default();
+    let upto = last;
+    #[cfg(bug = "state_lacks_entry")]
+    let upto = LogIndex::new(upto.get() - u64::from(log_format::planted::is_on("state_lacks_entry")));
+    fold(history, &mut folded, upto, &mut |_| (tools.pause)())?;
+    write(history, &folded, Name { chapter, is_past: false }, last)
+}

@@ -1,0 +1,69 @@
+//! The state with which a host starts, from the first of these that reaches the committed entry:
+//!
+//! 1. its checkpoint, or its newest sound saved state;
+//! 2. the saved state of another voter;
+//! 3. the same as the first, with all chapters made whole;
+//! 4. for the only voter, a state of the past, which lacks the attack log.
+
+use anyhow::Context;
+use log_format::disk::Disk;
+use log_format::history::History;
+use log_format::ids::{ChapterNumber, LogIndex};
+use log_format::state::Name;
+use projections::projection::Folded;
+
+use super::{ahead_of, expired_at, newest, write};
+use crate::HaltReason;
+use crate::seal::fetch;
+use crate::seal::repair::{Donors, repair};
+
+/// Where the state that is folded on has come from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// A checkpoint, which proves nothing: no state may be saved from it.
+    Checkpoint,
+    /// A saved state, or the beginning of the log.
+    Log,
+}
+
+/// Returns the state at `commit`, and what `fold` has returned on the way there.
+pub fn restore<D: Disk, T>(
+    (history, commit): (&History<D>, LogIndex),
+    checkpoint: Folded,
+    donors: &mut dyn Donors,
+    mut fold: impl FnMut(&mut Folded, Origin) -> anyhow::Result<T>,
+) -> anyhow::Result<(Folded, T)> {
+    let mut from = |mut folded: Folded, origin| fold(&mut folded, origin).map(|seen| (folded, seen));
+    let own = || ahead_of(history, &Folded::default(), commit, &[]).unwrap_or_default();
+    let first = match ahead_of(history, &checkpoint, commit, &[]) {
+        Some(saved) => from(saved, Origin::Log),
+        None if checkpoint.farthest() == LogIndex::default() => from(checkpoint, Origin::Log),
+        None => from(checkpoint, Origin::Checkpoint),
+    };
+    let Err(error) = first else { return first };
+    if matches!(error.downcast_ref(), Some(HaltReason::Undecodable { .. })) {
+        return Err(error);
+    }
+    tracing::warn!(error = format!("{error:#}"), "asking the other hosts for a saved state");
+    fetch::state_of_a_voter(history, donors, commit);
+    if let Ok(restored) = from(own(), Origin::Log) {
+        return Ok(restored);
+    }
+    repair(history.place(), history.wal(), ChapterNumber::default(), donors)?;
+    let whole = from(own(), Origin::Log);
+    if whole.as_ref().err().and_then(expired_at).is_none() {
+        return whole;
+    }
+    let is_alone = fetch::voters(history).len() <= 1;
+    let Some((header, past)) = newest(history, &[], |own| is_alone && own.name.is_past && own.last <= commit)
+    else {
+        return whole.context(
+            "no saved state behind that entry is sound, here or on a host that answers: start again when the \
+             others can be reached, or keep a copy of the directory, remove this host from the cluster and let \
+             it join as a new host",
+        );
+    };
+    tracing::error!(state = %header.name, "the newest saved states are lost; the attacks before this one are gone");
+    write(history, &past, Name { is_past: false, ..header.name }, header.last)?;
+    from(past, Origin::Log)
+}

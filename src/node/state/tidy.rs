@@ -1,0 +1,104 @@
+//! Older saved states: they lose what the log has erased, and are thinned out.
+
+use log_format::disk::{Access, Disk, DiskFile};
+use log_format::event::Feature;
+use log_format::history::History;
+use log_format::ids::{ChapterNumber, LogIndex};
+use log_format::state::{self, Header, Name, Reader, SavedError};
+use projections::saved::Forgotten;
+
+use super::{load, write_as};
+
+/// With more states of the past, or more bytes, they are thinned out.
+const MAX_FILES: usize = 512;
+const MAX_BYTES: u64 = 1 << 30;
+
+/// Which older states are written again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rewrite {
+    /// Only those that become states of the past now.
+    Whole,
+    /// Also those that have yet to lose something.
+    All,
+}
+
+/// Tidies the states before that of the chapter `newest`. The last whole one of them stays as it
+/// is, in case the newest is damaged.
+pub fn tidy<D: Disk>(
+    history: &History<D>,
+    newest: ChapterNumber,
+    forgotten: &Forgotten,
+    rewrite: Rewrite,
+) -> anyhow::Result<()> {
+    let (disk, data) = history.place();
+    let older = Vec::from_iter(state::list(disk, data)?.into_iter().filter(|name| name.chapter < newest));
+    let spare = older.iter().rfind(|name| !name.is_past).copied();
+    for name in older {
+        let due =
+            |header: &Header| name.is_past && rewrite == Rewrite::All && header.erased < forgotten.upto();
+        let tidied = Header::read(disk, data, name).map_err(anyhow::Error::new).and_then(|header| {
+            // No fold gets from there past the expired events.
+            let may_lack = forgotten.covers_old_events || Feature::Expiry.is_in(header.level);
+            if may_lack && header.last < forgotten.upto() {
+                Ok(state::remove(disk, data, name)?)
+            } else if due(&header) || !(name.is_past || Some(name) == spare) {
+                make_past(history, name, forgotten)
+            } else {
+                Ok(())
+            }
+        });
+        match tidied {
+            Err(error) if matches!(error.downcast_ref(), Some(SavedError::Damaged(..))) => {
+                tracing::warn!(%error, "removing a damaged state");
+                state::remove(disk, data, name)?;
+            }
+            tidied => tidied?,
+        }
+    }
+    let mut past = Vec::new();
+    for header in super::headers(history).into_iter().filter(|header| header.name.is_past) {
+        past.push((header.last, disk.open(&header.name.path(data), Access::Read)?.length()?, header.name));
+    }
+    Ok(surplus(past).into_iter().try_for_each(|name| state::remove(disk, data, name))?)
+}
+
+fn make_past<D: Disk>(history: &History<D>, name: Name, forgotten: &Forgotten) -> anyhow::Result<()> {
+    let (disk, data) = history.place();
+    let (header, mut folded) = load(Reader::open(disk, data, name)?, &[])?;
+    folded.forget(forgotten);
+    write_as(history, &folded, (Name { is_past: true, ..name }, header.last, forgotten.upto()))?;
+    if !name.is_past {
+        state::remove(disk, data, name)?;
+    }
+    Ok(())
+}
+
+/// The files that go so that the rest fits: each time the one that leaves the shortest gap. Each
+/// has its last entry and its bytes. The oldest and the newest stay.
+fn surplus<T>(mut kept: Vec<(LogIndex, u64, T)>) -> Vec<T> {
+    let mut removed = Vec::new();
+    while MAX_FILES < kept.len() || MAX_BYTES < kept.iter().map(|(_, bytes, _)| bytes).sum() {
+        let gaps = kept.iter().zip(kept.iter().skip(2)).map(|(before, after)| after.0.get() - before.0.get());
+        let Some((_, place)) = gaps.zip(1..).min() else { break };
+        removed.push(kept.remove(place).2);
+    }
+    removed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn years_of_states_are_thinned_out_evenly() {
+        let mut kept = Vec::new();
+        for number in 1..=2_000 {
+            kept.push((LogIndex::new(number), 16 << 20, number));
+            let removed = surplus(kept.clone());
+            kept.retain(|(_, _, own)| !removed.contains(own));
+        }
+        let longest = kept.windows(2).map(|pair| pair[1].2 - pair[0].2).max();
+        assert_eq!((kept.len(), kept[0].2, kept[63].2), (64, 1, 2_000));
+        assert!(longest <= Some(2 * 2_000 / 63), "{longest:?}");
+    }
+}
