@@ -32,10 +32,7 @@ const DISCARDED: &str = "projections.discarded";
 /// File that exists while the directory is opened and read at a start.
 const MARK: &str = "projections.opening";
 /// Size of sled's cache: small, because checkpoints are written and read once.
-const CACHE_BYTES: u64 = 32 << 20;
-/// How often sled tidies up. Each time it flushes the disk's cache, even if nothing was written,
-/// and all writers on that disk wait. A checkpoint is flushed when it is written.
-const TIDY_EVERY_MILLIS: u64 = 30_000;
+const CACHE_BYTES: u64 = 4 << 20;
 /// Maximum size of a value. A state is split into values that sled handles well.
 const CHUNK_BYTES: usize = 1 << 20;
 /// How often a locked database is tried again: for a second in all, far longer than the start of a
@@ -126,23 +123,18 @@ impl Checkpoints {
         (checkpoints, folded)
     }
 
-    /// Writes both states.
-    pub fn save(&self, folded: &Folded) -> Result<(), CheckpointsError> {
-        let database =
-            self.database.as_ref().ok_or_else(|| CheckpointsError::Closed(self.path(DIRECTORY)))?;
-        put_both((database, &self.path(DIRECTORY)), folded)
-    }
-
     /// Writes both states into a new directory that replaces the old one: sled keeps overwritten
-    /// data for a while, and erased data must not stay. After an error the old directory remains.
-    pub fn replace(&mut self, folded: &Folded) -> Result<(), CheckpointsError> {
+    /// values, in memory and on the disk, and erased data must not stay. After an error the old
+    /// directory remains.
+    pub fn save(&mut self, folded: &Folded) -> Result<(), CheckpointsError> {
         let making = self.path(MAKING);
         let moved = |source| CheckpointsError::Replace { path: making.clone(), source };
         remove_directory(&making).map_err(moved)?;
         let database = open_database(&making).ok_or_else(|| CheckpointsError::Closed(making.clone()))?;
         let (new, old) = (Parts::of::<ReadModels>(&making), Parts::of::<ReadModels>(&self.path(DIRECTORY)));
         new.link(&old, &folded.views.parts());
-        put_both((&database, &making), folded)?;
+        put((&database, &making), &folded.model)?;
+        put((&database, &making), &folded.views)?;
         drop(database);
         self.database = None;
         self.discard();
@@ -223,8 +215,7 @@ impl Checkpoints {
     }
 }
 
-/// The tree of a projection's version. After a downgrade the older version's checkpoint is still
-/// there.
+/// The tree of a projection's version.
 fn tree_of(name: &str, version: u32) -> String {
     format!("{name}@{version}")
 }
@@ -232,8 +223,8 @@ fn tree_of(name: &str, version: u32) -> String {
 /// Opens a database; `None` if that fails. A database that this process has just closed may stay
 /// locked for a moment: a child process inherits open files until it runs its program.
 fn open_database(path: &Path) -> Option<sled::Db> {
-    let config =
-        sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(Some(TIDY_EVERY_MILLIS));
+    // Each of sled's own flushes would empty the disk's cache, and all writers on that disk would wait.
+    let config = sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(None);
     let open = || {
         let mut opened = config.open();
         for _ in 0..LOCK_TRIES {
@@ -269,32 +260,13 @@ fn is_locked(error: &sled::Error) -> bool {
     matches!(error, sled::Error::Io(source) if source.to_string().contains("could not acquire lock"))
 }
 
-fn put_both(into: (&sled::Db, &Path), folded: &Folded) -> Result<(), CheckpointsError> {
-    put(into, &folded.model)?;
-    put(into, &folded.views)
-}
-
-/// Writes a checkpoint as one batch, so that it exists whole or not at all. Its parts are written
-/// before it, and the old parts are removed after it.
+/// Writes a checkpoint into an empty database, behind its parts.
 fn put<P: Projection>((database, path): (&sled::Db, &Path), state: &P) -> Result<(), CheckpointsError> {
-    let (files, parts) = (Parts::of::<P>(path), state.parts());
-    files.put(&parts)?;
-    put_state(database, &Checkpoint::of(state)?)?;
-    files.keep(&parts);
-    Ok(())
-}
-
-fn put_state(database: &sled::Db, checkpoint: &Checkpoint) -> Result<(), CheckpointsError> {
-    let tree = database.open_tree(tree_of(&checkpoint.name, checkpoint.version))?;
-    let bytes = checkpoint.to_bytes()?;
+    Parts::of::<P>(path).put(&state.parts())?;
+    let tree = database.open_tree(tree_of(P::NAME, P::VERSION))?;
     let mut batch = sled::Batch::default();
-    let mut next = 0_u32;
-    for chunk in bytes.chunks(CHUNK_BYTES) {
-        batch.insert(&next.to_be_bytes(), chunk);
-        next = next.saturating_add(1);
-    }
-    for key in tree.range(next.to_be_bytes()..).keys() {
-        batch.remove(key?);
+    for (number, chunk) in (0_u32..).zip(Checkpoint::of(state)?.to_bytes()?.chunks(CHUNK_BYTES)) {
+        batch.insert(&number.to_be_bytes(), chunk);
     }
     tree.apply_batch(batch)?;
     tree.flush()?;

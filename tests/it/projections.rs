@@ -157,7 +157,7 @@ fn forge(data: &Path, source: IpAddr) {
     folded.model.evolve(index, &envelope);
     folded.views.evolve(index, &envelope);
     assert_ne!(folded.progress(), right);
-    let (checkpoints, _) = Checkpoints::open(data);
+    let (mut checkpoints, _) = Checkpoints::open(data);
     checkpoints.save(&folded).unwrap();
 }
 

@@ -24,6 +24,9 @@ use super::snapshot::SnapshotPoint;
 
 /// Memory for an entry besides its data.
 const ENTRY_OVERHEAD: usize = 128;
+/// The most durable entries in memory. A small one holds on to the whole message in which it came,
+/// and a quiet cluster would fill its limit of bytes with entries that nobody reads again.
+const MAX_TAIL_ENTRIES: usize = 8_192;
 
 /// The durable part of the log. Reads may block on the disk. They never return a half-written
 /// batch.
@@ -158,7 +161,7 @@ impl Log {
 
     /// Removes the oldest entries that are durable with job `persisted`, down to the memory limit.
     pub(super) fn evict(&mut self, persisted: u64) {
-        while self.max_tail_bytes < self.tail_bytes {
+        while self.max_tail_bytes < self.tail_bytes || MAX_TAIL_ENTRIES < self.tail.len() {
             #[cfg(bug = "evict_before_durable")]
             let persisted = match log_format::planted::is_on("evict_before_durable") {
                 true => u64::MAX,

@@ -3,7 +3,6 @@
 
 #![expect(clippy::disallowed_methods, reason = "this shell owns the directory of checkpoints")]
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -75,17 +74,6 @@ impl Parts {
             warn(&error);
         }
         part
-    }
-
-    /// Removes all others.
-    pub(super) fn keep(&self, parts: &[Part]) {
-        let kept: BTreeSet<PathBuf> = parts.iter().map(|part| self.path(part.name())).collect();
-        let Ok(files) = fs::read_dir(&self.0) else { return };
-        for path in files.flatten().map(|file| file.path()).filter(|path| !kept.contains(path)) {
-            if let Err(error) = fs::remove_file(&path) {
-                tracing::warn!(path = %path.display(), %error, "an old part of a checkpoint cannot be removed");
-            }
-        }
     }
 
     fn path(&self, name: PartName) -> PathBuf {

@@ -41,7 +41,7 @@ fn a_saved_state_is_restored_and_a_shorter_one_replaces_a_longer_one() {
     let data = Scratch::new("replaced");
     let (long, short) = (folded(20_000), folded(3));
     for state in [&long, &short] {
-        let (checkpoints, _) = Checkpoints::open(&data.0);
+        let (mut checkpoints, _) = Checkpoints::open(&data.0);
         checkpoints.save(state).expect("it is written");
         drop(checkpoints);
         let (_, found) = Checkpoints::open(&data.0);
@@ -53,7 +53,7 @@ fn a_saved_state_is_restored_and_a_shorter_one_replaces_a_longer_one() {
 fn a_lock_that_is_held_for_a_moment_is_retried() {
     let data = Scratch::new("locked");
     let state = folded(3);
-    let (held, _) = Checkpoints::open(&data.0);
+    let (mut held, _) = Checkpoints::open(&data.0);
     held.save(&state).expect("it is written");
     let (closing, opening) = std::sync::mpsc::channel();
     let holder = std::thread::spawn(move || {
@@ -82,7 +82,7 @@ fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
     save();
     fs::remove_dir_all(&path).expect("it is deleted");
     fs::write(&path, b"a file").expect("a file stands there");
-    let (checkpoints, found) = Checkpoints::open(&data.0);
+    let (mut checkpoints, found) = Checkpoints::open(&data.0);
     assert!(same(&found, &Folded::default()));
     checkpoints.save(&state).expect("it is written");
 }
@@ -106,7 +106,7 @@ fn a_new_directory_holds_nothing_of_the_old_one() {
     // Left by an interrupted attempt.
     fs::create_dir(data.0.join(MAKING)).expect("a directory");
     fs::write(data.0.join(MAKING).join("db"), b"half").expect("a file");
-    checkpoints.replace(&folded(3)).expect("it is written");
+    checkpoints.save(&folded(3)).expect("it is written");
     assert!(same(&checkpoints.read(&[]), &folded(3)));
     assert!(!holds(&data.0, 1_500));
     assert!(!data.0.join(DISCARDED).exists() && !data.0.join(MAKING).exists());
@@ -176,13 +176,12 @@ fn most_attacks_are_written_once_and_read_again() {
     let (first, at) = (files.first().expect("a part"), files.first().map(written));
     see_attacks(&mut folded, 66);
     checkpoints.save(&folded).expect("it is written");
-    checkpoints.replace(&folded).expect("it is written");
     assert_eq!((part_files(&data.0).len(), Some(written(first))), (2, at));
     assert!(same(&checkpoints.read(&folded.views.parts()), &folded));
     drop(checkpoints);
     assert!(same(&Checkpoints::open(&data.0).1, &folded));
     fs::write(first, b"damaged").expect("it is damaged");
-    let (checkpoints, begun) = Checkpoints::open(&data.0);
+    let (mut checkpoints, begun) = Checkpoints::open(&data.0);
     assert_eq!(begun.views.applied(), LogIndex::default(), "replayed from the log instead");
     checkpoints.save(&folded).expect("it is written");
     drop(checkpoints);
@@ -198,7 +197,7 @@ fn erased_attacks_are_in_no_file() {
     assert!(says(&data.0, "canary 20;") && says(&data.0, "canary 60;"));
     let cut = RetentionCut { chapter: ChapterNumber::new(1), last: LogIndex::new(20), by: Actor::System };
     fold_events(&mut folded, vec![Event::Chapter(ChapterEvent::Erased(cut))]);
-    checkpoints.replace(&folded).expect("it is written");
+    checkpoints.save(&folded).expect("it is written");
     assert!(!says(&data.0, "canary 20;") && says(&data.0, "canary 60;"));
     drop(checkpoints);
     assert!(same(&Checkpoints::open(&data.0).1, &folded));

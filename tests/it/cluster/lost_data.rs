@@ -103,7 +103,7 @@ fn save_checkpoint_ahead_of_log(data: &std::path::Path) -> LogIndex {
         }
     }
     folded.fold(last.next(), &lost.unwrap());
-    let (checkpoints, _) = Checkpoints::open(data);
+    let (mut checkpoints, _) = Checkpoints::open(data);
     checkpoints.save(&folded).unwrap();
     last
 }

@@ -98,8 +98,6 @@ struct CheckpointWorker {
     host: Arc<HostHandle>,
     durable: DurableCommit,
     saved: LogIndex,
-    /// Whether checkpoints on disk may contain data that was erased from the log.
-    must_renew: bool,
 }
 
 /// Starts the thread.
@@ -111,7 +109,7 @@ pub(crate) fn start(
     let history = host.history();
     frame(&host.state).saved = saved;
     let saved = saved.into_iter().min().unwrap_or_default();
-    let writer = CheckpointWorker { checkpoints, history, host, durable, saved, must_renew: false };
+    let writer = CheckpointWorker { checkpoints, history, host, durable, saved };
     let run = move || {
         system::lower_priority();
         writer.run(&orders);
@@ -167,22 +165,15 @@ impl CheckpointWorker {
     fn write(&mut self, upto: LogIndex) {
         let served = self.served();
         let last = self.checkpoints.read(&served);
-        let erased = last.views.history.erased();
         // A host that has caught up by a snapshot may lack the entries behind its checkpoint.
         let mut folded = state::ahead_of(&self.history, &last, upto, &served).unwrap_or(last);
         if let Err(error) = self.fold(&mut folded, upto, |_| {}) {
             tracing::warn!(error = format!("{error:#}"), "cannot fold the log for a checkpoint");
             return;
         }
-        self.must_renew |= folded.views.history.erased() != erased;
-        let written = match self.must_renew {
-            true => self.checkpoints.replace(&folded),
-            false => self.checkpoints.save(&folded),
-        };
-        match written {
+        match self.checkpoints.save(&folded) {
             Ok(()) => {
-                tracing::debug!(%upto, full = self.must_renew, "wrote a checkpoint");
-                self.must_renew = false;
+                tracing::debug!(%upto, "wrote a checkpoint");
                 frame(&self.host.state).saved = [folded.model.applied(), folded.views.applied()];
             }
             Err(error) => {

@@ -24,6 +24,8 @@ use crate::alert_kinds::AlertKind;
 const MAX_ENDED_JOBS: usize = 5_000;
 /// So many of them stay whatever they are.
 const NEWEST_ENDED_JOBS: usize = 2_000;
+/// The most ended jobs of servers that are gone, beside those that have failed or were takeovers.
+const MAX_JOBS_OF_GONE_SERVERS: usize = 1_000;
 /// The most runs that the state keeps for each schedule.
 const MAX_RUNS: usize = 50;
 /// The most former server addresses that the state keeps.
@@ -548,6 +550,7 @@ impl Compute {
         self.service_facts.remove(&id);
         self.drains.values_mut().for_each(|drain| drain.forget_server(id));
         let gone = self.servers.remove(&id);
+        self.forget_jobs_of_gone_servers();
         gone.iter().for_each(|vps| self.forget_certificate(vps));
         gone.iter().for_each(|vps| self.pass_image_on(id, &vps.place));
         gone.iter().for_each(|vps| self.forget_server_in_sites(id, vps.epoch));
@@ -665,9 +668,25 @@ impl Compute {
         }
     }
 
+    /// Servers that come and go would otherwise fill the list, and the memory of every host.
+    fn forget_jobs_of_gone_servers(&mut self) {
+        let is_spare = |job: &&Job| {
+            job.vps().is_some_and(|id| !self.servers.contains_key(&id))
+                && !matches!(job.work, JobKind::Takeover { .. })
+                && !matches!(job.end, Some((_, JobOutcome::Failed(_))))
+        };
+        let ended = self.ended.iter().rev().filter_map(|id| self.jobs.get(id));
+        let spare = Vec::from_iter(ended.filter(is_spare).skip(MAX_JOBS_OF_GONE_SERVERS).map(|job| job.id));
+        if self.has(Feature::Expiry) && !spare.is_empty() {
+            spare.iter().for_each(|id| drop(self.jobs.remove(id)));
+            self.ended.retain(|id| self.jobs.contains_key(id));
+        }
+    }
+
     fn apply_job_ended(&mut self, JobEnded { job: id, subject: _, ending }: &JobEnded, at: Timestamp) {
         let Some(job) = self.jobs.get_mut(id) else { return };
         job.end = Some((at, ending.clone()));
+        job.done.shrink_to_fit();
         let job = job.clone();
         self.note_job_in_repository(&job);
         self.note_test_boot(&job, at);
