@@ -83,7 +83,7 @@ struct Range {
 enum ClassName {
     /// Changes of settings, users, tokens and authorities; sign-ins; erasures and recoveries
     Audit,
-    /// Blocks, unblocks and allowances of people; tasks; hosts; chapters
+    /// Blocks, unblocks and allowances with their authors; tasks; hosts; chapters
     Control,
     /// Attacks, automatic blocks and routine, until they are erased
     Attack,

@@ -63,6 +63,12 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
             verified.expired
         );
     }
+    if verified.unproven != 0 {
+        println!(
+            "{} automatic blocks and routine events are listed WITHOUT proof: the class attack has theirs",
+            verified.unproven
+        );
+    }
     println!("{witnessed} signatures");
     for (host, keys) in &verified.keys {
         println!("host {host} signed with {}", keys.join(" and "));
@@ -106,6 +112,7 @@ struct Verdict<'a> {
     chapters: u64,
     erased: u64,
     expired: u64,
+    unproven: u64,
     events: u64,
     records: u64,
     sealed_index: u64,
@@ -145,6 +152,7 @@ fn verdict(verified: &Verified) -> Verdict<'_> {
         chapters,
         erased,
         expired: verified.expired,
+        unproven: verified.unproven,
         events: events + recent.map_or(0, |recent| recent.events),
         records,
         sealed_index: verified.sealed,

@@ -126,20 +126,24 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
         Ok(())
     }
 
-    /// Writes a chapter's events of the wanted class.
+    /// Writes a chapter's events of the wanted class. Control events that expire are sealed with the
+    /// attacks, and are listed without proof.
     fn class(&mut self, mut reader: ChapterReader<D>) -> anyhow::Result<()> {
         let class = self.wanted.class;
         while let Some(split) = reader.next_split()? {
             let events = Split::events(&split.record).unwrap_or_default();
-            for (event, payload) in
-                events.iter().zip(&split.payloads).filter(|(event, _)| event.class == class)
-            {
-                match payload {
-                    Some(payload) => self.event(EventLine::new(event, payload)?)?,
-                    None if class.is_erasable() => {
+            for (event, payload) in events.iter().zip(&split.payloads) {
+                let is_of_kind = event.kind().is_some_and(|kind| kind.class() == class);
+                match (payload, event.class == class) {
+                    (Some(payload), true) => self.event(EventLine::new(event, payload)?)?,
+                    (None, true) if class.is_erasable() => {
                         return self.line(&Line::Erased { chapter: reader.seal().chapter.get() });
                     }
-                    None => self.expired(split.subtree_at(event.ordinal))?,
+                    (None, true) => self.expired(split.subtree_at(event.ordinal))?,
+                    (Some(payload), false) if is_of_kind && class == Class::Control => {
+                        self.event(EventLine::unproven(event, payload)?)?;
+                    }
+                    (_, false) => {}
                 }
             }
         }
@@ -169,7 +173,7 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
     }
 
     fn event(&mut self, mut line: EventLine) -> anyhow::Result<()> {
-        line.sealed = (self.totals.sealed.get() < line.index).then_some(false);
+        line.sealed = line.sealed.or((self.totals.sealed.get() < line.index).then_some(false));
         self.totals.events += 1;
         self.line(&Line::Event(Box::new(line)))
     }

@@ -94,7 +94,7 @@ pub(super) struct EventLine {
     payload: String,
     /// The payload as text.
     text: String,
-    /// `false` behind the last seal.
+    /// `false` if no seal in the file proves it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) sealed: Option<bool>,
 }
@@ -127,6 +127,12 @@ impl EventLine {
         let (line, _) = Self::of(event.header, event.accepted_at, payload)
             .with_context(|| format!("decode event {}.{}", event.index, event.ordinal))?;
         Ok(Self { index: event.index.get(), ordinal: event.ordinal, ..line })
+    }
+
+    /// The line of an event that expires, as if it were stored in the class of its kind.
+    pub(super) fn unproven(event: &EventPart<'_>, payload: &[u8]) -> anyhow::Result<Self> {
+        let unsalted = hex(payload.get(SALT..).unwrap_or_default());
+        Ok(Self { payload: unsalted, sealed: Some(false), ..Self::new(event, payload)? })
     }
 
     /// Decodes a header and a payload. The caller sets index and ordinal.

@@ -81,6 +81,20 @@ fn erased_attack_data_is_marked_and_the_audit_export_stays_valid() {
 }
 
 #[test]
+fn the_control_export_lists_automatic_blocks_without_proof_until_they_are_erased() {
+    let ended = AddressReleased { source: [192, 0, 2, 7].into(), cause: ReleaseCause::Expired };
+    let disk = disk_of([OURS, OURS], ended.into());
+    let file = String::from_utf8(exported(&disk, Class::Control, 1)).unwrap();
+    let verified = verify(file.as_bytes(), &witness::is_signed).unwrap();
+    assert_eq!((verified.events, verified.unproven), (0, 1));
+    assert!(file.contains("192.0.2.7"), "{file}");
+    assert!(verify(file.replace(r#","sealed":false"#, "").as_bytes(), &witness::is_signed).is_err());
+    chapter::erase(&disk, Path::new(DATA), ChapterNumber::new(2)).unwrap();
+    let verified = verify(exported(&disk, Class::Control, 1).as_slice(), &witness::is_signed).unwrap();
+    assert_eq!(verified.unproven, 0);
+}
+
+#[test]
 fn another_cluster_continues_only_after_a_forced_recovery() {
     let other = ClusterId::new([8; 16]);
     let ordered = |previous| {
@@ -179,7 +193,8 @@ fn append(wal: &mut Wal<MemoryDisk>, entries: &[LogEntry]) {
 }
 
 fn entry(index: u64, event: Event) -> LogEntry {
-    let salt = if event.kind().class().is_erasable() { Salt::new([5; 16]) } else { Salt::default() };
+    let is_erasable = event.kind().class().is_erasable() || event.expires();
+    let salt = if is_erasable { Salt::new([5; 16]) } else { Salt::default() };
     let envelope = Envelope {
         command: CommandId::new([1; 16]),
         origin: Origin { host: HOST, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) },

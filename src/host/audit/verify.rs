@@ -39,6 +39,8 @@ pub struct Verified {
     pub erased: u64,
     /// Events of class `Control` of which the file has only hashes.
     pub expired: u64,
+    /// Events that expire, which an export of class `Control` lists without proof.
+    pub unproven: u64,
     /// Valid signatures.
     pub witnessed: u64,
     /// The keys that signed, in hexadecimal digits, by host as the file claims.
@@ -299,7 +301,11 @@ impl<'a> Reader<'a> {
     fn take_event(&mut self, line: &EventLine) -> Result<(), &'static str> {
         let (range, mark) = match (self.verified.recent, &self.seal) {
             (Some(recent), _) => (self.verified.sealed.saturating_add(1)..=recent.upto, Some(false)),
-            (None, Some(seal)) => (seal.first.index.get()..=seal.last.index.get(), None),
+            (None, Some(seal)) => {
+                let lists_unproven = self.wanted.is_some_and(|wanted| wanted.class == Class::Control);
+                let mark = line.sealed.filter(|is_sealed| lists_unproven && !is_sealed);
+                (seal.first.index.get()..=seal.last.index.get(), mark)
+            }
             (None, None) => return Err("an event before the first seal"),
         };
         let place = (line.index, line.ordinal);
@@ -314,6 +320,9 @@ impl<'a> Reader<'a> {
         let tree = self.trees.get_mut(&class).ok_or("the event is of another class")?;
         if let Some(recent) = &mut self.verified.recent {
             recent.events += 1;
+        } else if mark.is_some() {
+            event.expires().then_some(()).ok_or("only an event that expires can be without proof")?;
+            self.verified.unproven += 1;
         } else {
             tree.push(leaf);
             self.verified.events += 1;
@@ -408,7 +417,8 @@ impl<'a> Reader<'a> {
             return Err("the digest is missing: the end was cut off");
         }
         self.is_ended = true;
-        let counted = self.verified.events + self.verified.recent.map_or(0, |recent| recent.events);
+        let Verified { events: proven, unproven, recent, .. } = self.verified;
+        let counted = proven + unproven + recent.map_or(0, |recent| recent.events);
         if (self.verified.chapters, counted) != (chapters, events) {
             return Err("the totals do not match: lines are missing or added");
         }
