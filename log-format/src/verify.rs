@@ -209,6 +209,8 @@ struct Claims<'a> {
     keys: BTreeMap<HostId, [u8; 32]>,
     /// The last chapter with an order to erase it.
     erased: ChapterNumber,
+    /// The same for an order that is known to be committed: no other must have been carried out.
+    due: ChapterNumber,
     /// Whether that order covers what earlier versions wrote.
     erases_old: bool,
     check: CheckSignature<'a>,
@@ -374,6 +376,7 @@ impl<D: Disk + Clone> LogView<D> {
             forced: BTreeSet::new(),
             keys: BTreeMap::new(),
             erased: ChapterNumber::default(),
+            due: ChapterNumber::default(),
             erases_old: false,
             check,
         };
@@ -384,6 +387,9 @@ impl<D: Disk + Clone> LogView<D> {
                     let envelope = report.count(&entry);
                     let events = envelope.iter().flat_map(|envelope| &envelope.events);
                     events.for_each(|recorded| claims.compare(&recorded.event, &mut report));
+                    if entry.index <= self.hard_state.commit.max(report.sealed) {
+                        claims.due = claims.erased;
+                    }
                 }
                 Err(source) => report.note(Problem::Unreadable { index: next, source }),
             }
@@ -403,7 +409,7 @@ impl<D: Disk + Clone> LogView<D> {
         for chapter in self.erased.iter().copied().filter(|chapter| claims.erased < *chapter) {
             report.note(Problem::ErasedUnordered { chapter });
         }
-        let ordered = claims.seals.keys().copied().take_while(|chapter| *chapter <= claims.erased);
+        let ordered = claims.seals.keys().copied().take_while(|chapter| *chapter <= claims.due);
         for chapter in ordered {
             if !chapter::is_noted_erased(&*self.disk, &self.data, chapter) {
                 report.note(Problem::NotErased { chapter });
