@@ -9,7 +9,7 @@ use std::time::Duration;
 use consensus::core::{Core, CoreConfig, CoreError};
 use log_format::chapter::ChapterError;
 use log_format::history::History;
-use log_format::ids::{ClusterId, HostId, Incarnation, LogIndex, OriginSequence};
+use log_format::ids::{ChapterNumber, ClusterId, HostId, Incarnation, LogIndex, OriginSequence};
 use log_format::recover::RecoverError;
 use log_format::spool::SpoolError;
 use log_format::wal::{ConfState, WalIdentity};
@@ -126,6 +126,8 @@ pub(crate) struct Host {
     pub(crate) is_spool_spoiled: bool,
     /// The applied index when this process first received a request to erase.
     pub(crate) erases_since: Option<LogIndex>,
+    /// The first chapter that the last start had to check.
+    pub(crate) first_checked: ChapterNumber,
 }
 
 /// Whether a host's disk can be trusted.
@@ -188,6 +190,7 @@ impl Host {
             is_spoiled: false,
             is_spool_spoiled: false,
             erases_since: None,
+            first_checked: ChapterNumber::default(),
         }
     }
 
@@ -247,7 +250,7 @@ impl Host {
         let sizes = (self.drive.identity(), self.setup.spool_bytes, self.life.0 + 1);
         let spooled = self.spool.open(self.drive.place(), sizes, prng.fork())?;
         self.life = Life(self.life.0 + 1);
-        self.erases_since = None;
+        (self.erases_since, self.first_checked) = (None, first);
         self.clock.restart(at);
         let config = CoreConfig {
             max_uncommitted_bytes: self.setup.max_uncommitted,

@@ -112,7 +112,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
             break;
         }
         if let Some(envelope) = envelope {
-            if envelope.events.iter().any(|recorded| recorded.event.is_lost()) {
+            if state::has_expired(&envelope) {
                 return Err(expired(log, until, (entry.index, last)));
             }
             folded.fold(entry.index, &envelope);

@@ -154,6 +154,12 @@ impl Peers {
         Some(self.peers.get(&host)?.said.status.disk)
     }
 
+    /// Whether another host lacks old chapters of the log; `None` if it does not answer.
+    pub(super) fn lacks_chapters(&self, host: HostId, now: Now) -> Option<bool> {
+        let peer = self.peers.get(&host).filter(|_| self.silence_of(host, now).is_none())?;
+        Some(peer.said.lacks_chapters)
+    }
+
     /// The last order at this host's own console.
     pub(super) fn panic_open(&self) -> Option<&Switch> {
         self.panic_open.as_ref()
@@ -253,8 +259,8 @@ impl Node {
         }
         self.peers.next_ping = now.monotonic + PING_EVERY;
         let (applied, commit) = (self.applied, self.core.status().commit);
-        let status = self.peers.own_status.clone();
-        let status = Bytes::from(wire::Ping { applied, commit, status }.encode());
+        let (lacks_chapters, status) = (self.lacks_chapters(), self.peers.own_status.clone());
+        let status = Bytes::from(wire::Ping { applied, commit, lacks_chapters, status }.encode());
         for &to in self.peers.peers.keys() {
             let message = PeerMessage::Ping { sent_at: now.wall, status: status.clone() };
             outputs.push(Output::Send { to, message });

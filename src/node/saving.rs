@@ -9,16 +9,18 @@
 use std::time::Duration;
 
 use log_format::event::{Feature, StateSaved};
-use log_format::ids::{ChapterNumber, LogIndex};
+use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::seal::Seal;
 use log_format::state::Header;
 use log_format::time::Timestamp;
+use projections::decide::CommandBody;
 use projections::plan::firewall;
 use projections::projection::Folded;
 
 use crate::seal::repair::Mended;
 use crate::state::{Chore, SaveOrder};
-use crate::{Node, Now, Output};
+use crate::submit::refuse;
+use crate::{Node, Now, Outcome, Output};
 
 /// Of the chapters that are cut within this time, hosts save the state of the first, and that of
 /// the last if no other follows. All hosts thus choose the same, however fast chapters fill.
@@ -78,6 +80,27 @@ impl Node {
     /// Whether all chapters are known to be whole on this host.
     pub fn has_whole_log(&self) -> bool {
         self.saving.lacking.as_ref().is_some_and(Vec::is_empty) && !self.saving.has_more_chapters
+    }
+
+    /// Whether the log has chapters that are not known to be whole on this host.
+    pub(super) fn lacks_chapters(&self) -> bool {
+        self.behind.is_some() || !(self.tracker.compared().is_empty() || self.has_whole_log())
+    }
+
+    /// Why a host cannot be removed yet: the others still fetch old chapters from it. One that does
+    /// not answer gives them none.
+    pub(super) fn holds_only_chapters(&self, body: &CommandBody, now: Now) -> Option<Outcome> {
+        let CommandBody::RemoveHost { host } = *body else { return None };
+        let lacks = |member: HostId| match member == self.identity.host {
+            true => Some(self.lacks_chapters()),
+            false => self.peers.lacks_chapters(member, now),
+        };
+        let others = self.model.members().map(|member| member.host).filter(|member| *member != host);
+        let heard = Vec::from_iter(others.filter_map(lacks));
+        let detail = "no other host that answers has all old chapters of the log yet; wait until one has fetched \
+                      them from this host, which its background task `log_upkeep` shows";
+        let is_needed = lacks(host) == Some(false) && !heard.is_empty() && !heard.contains(&false);
+        is_needed.then(|| refuse("host_lags", detail.to_owned()))
     }
 
     /// The last chapter that this host may erase: it must still be able to start afterwards.

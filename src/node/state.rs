@@ -9,6 +9,8 @@ mod start;
 mod tidy;
 mod verify;
 
+use std::path::Path;
+
 use anyhow::{Context, ensure};
 use log_format::disk::{Disk, DiskFile};
 use log_format::envelope::Envelope;
@@ -100,10 +102,15 @@ pub fn foldable(entry: &LogEntry) -> Result<Option<Envelope>, HaltReason> {
     let index = entry.index;
     let decoded =
         log_format::verify::decode(entry).map_err(|source| HaltReason::Undecodable { index, source })?;
-    if decoded.iter().flat_map(|envelope| &envelope.events).any(|recorded| recorded.event.is_lost()) {
+    if decoded.as_ref().is_some_and(has_expired) {
         return Err(HaltReason::Expired { index });
     }
     Ok(decoded)
+}
+
+/// Whether an entry lacks an event on which the state depends.
+pub fn has_expired(envelope: &Envelope) -> bool {
+    envelope.events.iter().any(|recorded| recorded.event.is_lost())
 }
 
 /// The entry at which a fold has failed because events have expired there.
@@ -144,8 +151,7 @@ pub(crate) fn load<F: DiskFile>(
 }
 
 /// The headers of a host's saved states, the oldest first, without those that cannot be read.
-pub fn headers<D: Disk>(history: &History<D>) -> Vec<Header> {
-    let (disk, data) = history.place();
+pub fn headers<D: Disk>((disk, data): (&D, &Path)) -> Vec<Header> {
     let names = state::list(disk, data).unwrap_or_default();
     names.into_iter().filter_map(|name| Header::read(disk, data, name).ok()).collect()
 }
@@ -157,7 +163,7 @@ pub fn newest<D: Disk>(
     fits: impl Fn(&Header) -> bool,
 ) -> Option<(Header, Folded)> {
     let (disk, data) = history.place();
-    let mut fitting = Vec::from_iter(headers(history).into_iter().filter(fits));
+    let mut fitting = Vec::from_iter(headers(history.place()).into_iter().filter(fits));
     fitting.sort_by_key(|header| (header.last, !header.name.is_past));
     fitting.into_iter().rev().find_map(|header| {
         let loaded = Reader::open(disk, data, header.name).and_then(|reader| load(reader, held));
@@ -181,7 +187,7 @@ pub fn ahead_of<D: Disk>(
 /// The entry nearest to `wanted` whose state is known. The fold up to `wanted` has failed at
 /// `expired`.
 pub fn nearest_known<D: Disk>(history: &History<D>, wanted: LogIndex, expired: LogIndex) -> LogIndex {
-    let later = headers(history).into_iter().map(|header| header.last).find(|last| wanted < *last);
+    let later = headers(history.place()).into_iter().map(|header| header.last).find(|last| wanted < *last);
     let earlier = LogIndex::new(expired.get().saturating_sub(1));
     later.filter(|later| later.get() - wanted.get() <= wanted.get() - earlier.get()).unwrap_or(earlier)
 }
@@ -241,7 +247,7 @@ fn save_own<D: Disk>(tools: &mut Tools<'_, D>, order: &SaveOrder) -> anyhow::Res
     let (disk, data) = history.place();
     let is_sound = |header: &Header| Reader::open(disk, data, header.name).and_then(Reader::check).is_ok();
     let will_do = |header: &Header| !header.name.is_past && (last..=durable).contains(&header.last);
-    if let Some(header) = headers(history).into_iter().rev().filter(will_do).find(is_sound) {
+    if let Some(header) = headers(history.place()).into_iter().rev().filter(will_do).find(is_sound) {
         return Ok(header);
     }
     let mut folded = ahead_of(history, &Folded::default(), last, tools.held).unwrap_or_default();

@@ -135,7 +135,7 @@ impl Node {
         let rests_on = speculation.model.applied();
         let decision = match decide::decide_at(&speculation.model, command, Times { log: now.wall, clock }) {
             // What is in the log already needs no room.
-            Ok(Decision::Events(events)) if !events.is_empty() => self.gate(command, events),
+            Ok(Decision::Events(events)) if !events.is_empty() => self.gate(command, events, now),
             decided => decided.map_err(|rejection| Outcome::Rejected((&rejection).into())),
         };
         match decision {
@@ -153,7 +153,7 @@ impl Node {
     }
 
     /// What the leader itself has against writing it.
-    fn gate(&self, command: &Command, events: Vec<Event>) -> Result<Decision, Outcome> {
+    fn gate(&self, command: &Command, events: Vec<Event>, now: Now) -> Result<Decision, Outcome> {
         match (self.peers.disk(), command.body.priority()) {
             (DiskState::Ample, _) | (DiskState::Low, CommandPriority::Necessary) => {}
             // It waits in the spool of the host that saw it, which has a bound.
@@ -165,7 +165,8 @@ impl Node {
                 return Err(refuse("disk_low", detail));
             }
         }
-        if let Some(refused) = self.authority_in_use(&command.body) {
+        let body = &command.body;
+        if let Some(refused) = self.authority_in_use(body).or_else(|| self.holds_only_chapters(body, now)) {
             return Err(refused);
         }
         let model = self.speculation.as_ref().map(|speculation| &speculation.model);

@@ -38,12 +38,15 @@ pub struct TaskView {
     pub last_run: Option<Timestamp>,
     /// What went wrong in the last run.
     pub problem: Option<String>,
+    /// What long work remains.
+    pub progress: Option<String>,
 }
 
 impl TaskView {
     /// A task that has not run yet.
     pub fn new(name: &'static str, runs_on: RunsOn) -> Self {
-        Self { name, runs_on, activity: TaskActivity::Waits, runs: 0, last_run: None, problem: None }
+        let activity = TaskActivity::Waits;
+        Self { name, runs_on, activity, runs: 0, last_run: None, problem: None, progress: None }
     }
 
     /// A run ended at this time.

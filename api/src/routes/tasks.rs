@@ -23,7 +23,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&List::whole(items, reads.cluster().applied, context.now()))
 }
 
-fn task(TaskView { name, runs_on, activity, runs, last_run, problem }: TaskView) -> Task {
+fn task(TaskView { name, runs_on, activity, runs, last_run, problem, progress }: TaskView) -> Task {
     Task {
         name: name.to_owned(),
         runs_on: match runs_on {
@@ -38,5 +38,6 @@ fn task(TaskView { name, runs_on, activity, runs, last_run, problem }: TaskView)
         runs,
         last_run: last_run.map(Time::from),
         problem,
+        progress,
     }
 }

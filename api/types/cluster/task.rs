@@ -29,4 +29,6 @@ pub struct Task {
     pub last_run: Option<Time>,
     /// What went wrong in the last run; null if nothing did.
     pub problem: Option<String>,
+    /// What long work remains, such as the old chapters that a new host fetches; null if none does.
+    pub progress: Option<String>,
 }

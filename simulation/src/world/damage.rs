@@ -216,10 +216,15 @@ impl World {
 }
 
 impl Host {
-    /// The host has checked its log and runs. Old chapters and saved states are checked afterwards.
+    /// The host has checked its log and its newest chapters, and runs. The rest is checked afterwards.
     pub(crate) fn note_booted(&mut self) -> Result<(), Violation> {
-        let wal = self.drive.place().1.join("wal");
-        let passed_over = self.rot_left().into_iter().find(|(path, _)| path.starts_with(&wal));
+        let data = self.drive.place().1;
+        let (wal, first) = (data.join("wal"), chapter::directory_of(data, self.first_checked));
+        // The names of the chapters' folders sort as their numbers do.
+        let is_checked = |path: &PathBuf| {
+            path.starts_with(&wal) || (path.starts_with(chapter::directory(data)) && first <= *path)
+        };
+        let passed_over = self.rot_left().into_iter().find(|(path, _)| is_checked(path));
         ensure(passed_over.is_none(), Checker::Chapters, || format!("a start passes over {passed_over:?}"))?;
         self.note_health();
         Ok(())

@@ -226,6 +226,11 @@ impl World {
         if let (CommandBody::JoinHost { token, .. }, Outcome::Rejected(_)) = (&wish.body, outcome) {
             self.administrator.given_up.insert(*token);
         }
+        if let (CommandBody::RemoveHost { host }, Outcome::Rejected(refusal)) = (&wish.body, outcome)
+            && refusal.code == "host_lags"
+        {
+            self.administrator.leaving.remove(host);
+        }
         if !matches!(outcome, Outcome::Committed { .. }) {
             return Ok(());
         }

@@ -178,7 +178,7 @@ impl World {
             let may_go = since..host.drive.may_go_below();
             let behind = chapters.iter().filter(|(_, held)| may_go.contains(&held.last)).count();
             // The two newest saved states are never rewritten.
-            let saved = || host.workshop.history().map(node::state::headers).unwrap_or_default();
+            let saved = || node::state::headers(host.drive.place());
             let is_saved =
                 || 2 <= saved().iter().filter(|state| self.checks.erased_at() <= state.last).count();
             !is_due && (erased.is_none() || (2 <= behind && is_saved()))

@@ -171,7 +171,7 @@ impl Making<'_> {
     fn make(&self, old: &Wal<StdDisk>, found: &Recovered) -> anyhow::Result<(LogIndex, Vec<HostId>)> {
         StdDisk.create_dir(self.data)?;
         self.link_chapters(found.last.index)?;
-        self.link_states(old, found.last.index)?;
+        self.link_states(found.last.index)?;
         let (_, founders) = wal::beginning(&StdDisk, self.old)?.context("the log has no beginning")?;
         let mut wal = Wal::create(Arc::new(StdDisk), self.data, past::setup(self.identity.1), founders)?;
         self.leave_to_chapters(&mut wal, found)?;
@@ -221,13 +221,12 @@ impl Making<'_> {
     }
 
     /// Links the saved states, because their files never change either.
-    fn link_states(&self, old: &Wal<StdDisk>, last: LogIndex) -> anyhow::Result<()> {
-        let (states, history) = (
-            log_format::state::directory(self.data),
-            History::new(Arc::new(StdDisk), self.old, old.reader()),
-        );
+    fn link_states(&self, last: LogIndex) -> anyhow::Result<()> {
+        let states = log_format::state::directory(self.data);
         StdDisk.create_dir(&states)?;
-        for header in node::state::headers(&history).into_iter().filter(|header| header.last <= last) {
+        for header in
+            node::state::headers((&StdDisk, self.old)).into_iter().filter(|header| header.last <= last)
+        {
             link_or_copy(&header.name.path(self.old), &header.name.path(self.data))?;
         }
         Ok(StdDisk.sync_dir(&states)?)

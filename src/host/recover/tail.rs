@@ -82,8 +82,7 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
     };
     let (mut wal, found) = Wal::open(Arc::new(StdDisk), data, past::setup(identity))?;
     let (kept, host) = (found.last.index, identity.host);
-    let history = log_format::history::History::new(Arc::new(StdDisk), data, wal.reader());
-    for header in node::state::headers(&history).into_iter().filter(|header| kept < header.last) {
+    for header in node::state::headers((&StdDisk, data)).into_iter().filter(|header| kept < header.last) {
         log_format::state::remove(&StdDisk, data, header.name)?;
     }
     let event = TailLossAccepted { host, last: kept, bytes, by: past::operator() };

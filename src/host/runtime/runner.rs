@@ -55,17 +55,23 @@ impl Next {
 pub(crate) struct TaskOutcome {
     next: Next,
     problem: Option<String>,
+    progress: Option<String>,
 }
 
 impl TaskOutcome {
     /// Everything that was due is done.
     pub(crate) fn ok(next: Next) -> Self {
-        Self { next, problem: None }
+        Self { next, problem: None, progress: None }
     }
 
     /// Something could not be done; the text is for people.
     pub(crate) fn failed(next: Next, problem: String) -> Self {
-        Self { next, problem: Some(problem) }
+        Self { next, problem: Some(problem), progress: None }
+    }
+
+    /// The same, while long work goes on; the text is for people.
+    pub(crate) fn with_progress(self, progress: Option<String>) -> Self {
+        Self { progress, ..self }
     }
 }
 
@@ -96,9 +102,12 @@ pub(crate) async fn run<T: BackgroundTask>(mut task: T, host: Arc<HostHandle>) {
             Next::After(LEADER_LOOK)
         } else {
             note(&|view| view.activity = TaskActivity::Runs);
-            let TaskOutcome { next, problem } = task.run_once().await;
+            let TaskOutcome { next, problem, progress } = task.run_once().await;
             let ended = host.clocks.now().wall;
-            note(&|view| view.end_run(ended, problem.clone()));
+            note(&|view| {
+                view.end_run(ended, problem.clone());
+                view.progress.clone_from(&progress);
+            });
             next
         };
         let pause = next.after().map_or(T::PAUSE, |after| after.min(T::PAUSE));

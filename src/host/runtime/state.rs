@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -55,6 +55,8 @@ pub(crate) struct SharedState {
     pub(crate) log_troubles: Mutex<BTreeMap<&'static str, String>>,
     /// How background tasks are doing, by name.
     pub(crate) tasks: Mutex<BTreeMap<&'static str, TaskView>>,
+    /// The old chapters of which this host has only the seals.
+    pub(crate) awaited_chapters: AtomicUsize,
     /// Dangers that this host has noticed.
     pub(crate) dangers: watch::Sender<Vec<Danger>>,
     /// From when this host misses the renewals of its leases, by the boot clock.
@@ -87,6 +89,7 @@ impl SharedState {
             registered_from: watch::Sender::default(),
             frame: Mutex::default(),
             log_troubles: Mutex::default(),
+            awaited_chapters: AtomicUsize::default(),
             tasks: Mutex::default(),
             dangers: watch::Sender::default(),
             misses_renewals_from: Mutex::default(),

@@ -42,13 +42,10 @@ pub(super) fn first_needed(state: ChapterNumber) -> ChapterNumber {
 }
 
 /// The first chapter that a start checks, if the log is committed up to this entry.
-pub fn first_checked<D: Disk>((disk, data): (&D, &Path), commit: LogIndex) -> ChapterNumber {
-    let whole = state::list(disk, data).unwrap_or_default().into_iter().rev().filter(|name| !name.is_past);
-    let mut headers = whole.filter_map(|name| Header::read(disk, data, name).ok());
-    headers
-        .find(|header| header.last <= commit)
-        .map(|header| first_needed(header.name.chapter))
-        .unwrap_or_default()
+pub fn first_checked<D: Disk>(place: (&D, &Path), commit: LogIndex) -> ChapterNumber {
+    let fits = |header: &Header| !header.name.is_past && header.last <= commit;
+    let newest = crate::state::headers(place).into_iter().rfind(fits);
+    newest.map(|header| first_needed(header.name.chapter)).unwrap_or_default()
 }
 
 /// What a check in the background has led to.

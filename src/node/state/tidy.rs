@@ -56,7 +56,7 @@ pub fn tidy<D: Disk>(
         }
     }
     let mut past = Vec::new();
-    for header in super::headers(history).into_iter().filter(|header| header.name.is_past) {
+    for header in super::headers(history.place()).into_iter().filter(|header| header.name.is_past) {
         past.push((header.last, disk.open(&header.name.path(data), Access::Read)?.length()?, header.name));
     }
     Ok(surplus(past).into_iter().try_for_each(|name| state::remove(disk, data, name))?)

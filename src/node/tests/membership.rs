@@ -19,6 +19,21 @@ fn a_leader_that_is_removed_gives_way_though_a_host_that_is_called_active_is_dea
 }
 
 #[test]
+fn the_only_host_with_the_old_chapters_stays_until_another_has_them() {
+    let mut cluster = Cluster::led([ONE, TWO]);
+    let old = cluster.leader();
+    let new = if old == ONE { TWO } else { ONE };
+    let status = wire::Ping { lacks_chapters: true, ..wire::Ping::default() }.encode().into();
+    let message = PeerMessage::Ping { sent_at: at(cluster.now).wall, status };
+    cluster.give(old, Input::Peer { from: new, message });
+    let outcome = cluster.submit(old, id(1), CommandBody::RemoveHost { host: old });
+    assert!(matches!(&outcome, Outcome::Rejected(refusal) if refusal.code == "host_lags"), "{outcome:?}");
+    cluster.pass(Duration::from_secs(2));
+    let outcome = cluster.submit(old, id(2), CommandBody::RemoveHost { host: old });
+    assert!(matches!(outcome, Outcome::Committed { .. }), "{outcome:?}");
+}
+
+#[test]
 fn a_refusal_waits_for_what_it_rests_on_also_behind_a_change_of_members() {
     let mut cluster = Cluster::led([ONE]);
     let now = at(cluster.now + TICK);

@@ -22,6 +22,8 @@ pub struct Ping {
     pub applied: LogIndex,
     /// What it knows to be committed.
     pub commit: LogIndex,
+    /// Whether it lacks old chapters of the log, or has yet to check them.
+    pub lacks_chapters: bool,
     /// The rest.
     pub status: HostStatus,
 }
@@ -29,7 +31,7 @@ pub struct Ping {
 impl Ping {
     /// As it travels.
     pub fn encode(self) -> Vec<u8> {
-        let Self { applied, commit, status } = self;
+        let Self { applied, commit, lacks_chapters, status } = self;
         let HostStatus {
             version,
             kernel,
@@ -50,6 +52,7 @@ impl Ping {
         let mut message = proto::HostStatus::new();
         message.set_applied(applied.get());
         message.set_commit(commit.get());
+        message.set_lacks_chapters(lacks_chapters);
         message.set_version(version);
         message.set_kernel(kernel);
         message.set_enforced(enforced.get());
@@ -129,7 +132,7 @@ impl Ping {
             dangers: message.take_alerts().into_iter().take(Danger::MOST).filter_map(danger).collect(),
         };
         let (applied, commit) = (LogIndex::new(message.get_applied()), LogIndex::new(message.get_commit()));
-        Some(Self { applied, commit, status })
+        Some(Self { applied, commit, lacks_chapters: message.get_lacks_chapters(), status })
     }
 }
 
@@ -239,7 +242,7 @@ mod tests {
                 remedy: "Do".to_owned(),
             }],
         };
-        let ping = Ping { applied: LogIndex::new(8), commit: LogIndex::new(9), status };
+        let ping = Ping { applied: LogIndex::new(8), commit: LogIndex::new(9), lacks_chapters: true, status };
         assert_eq!(Ping::decode(&ping.clone().encode()), Some(ping));
         assert_eq!(Ping::decode(&Ping::default().encode()), Some(Ping::default()));
     }

@@ -8,6 +8,7 @@
 pub mod fetch;
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
@@ -157,12 +158,15 @@ impl ChapterWorker {
     /// The node orders a chore again if it fails.
     fn do_chore(&self, chore: &Chore) {
         if matches!(chore, Chore::Mend(None)) {
-            self.host.state.note_log_trouble("mend", self.catching_up());
+            self.count_awaited();
         }
         let held = self.host.views().attacks.parts();
         let donors = &mut Others { worker: self, first: None };
         let Done { answer, result } =
             chore.work(&mut Tools { history: &self.history, donors, held: &held, pause: &mut gently() });
+        if matches!(chore, Chore::Mend(_)) {
+            self.count_awaited();
+        }
         let trouble = result.err().map(|error| format!("{error:#}"));
         match (&trouble, chore) {
             (Some(error), _) => tracing::warn!(error, "work on the log failed"),
@@ -182,16 +186,14 @@ impl ChapterWorker {
         answer.into_iter().for_each(|answer| self.host.inbox.answer(answer));
     }
 
-    /// Says how much history this host has yet to fetch, if it lacks any.
-    fn catching_up(&self) -> Option<String> {
+    /// Notes how much history this host has yet to fetch.
+    fn count_awaited(&self) {
         let is_awaited =
             |seal: &&Seal| matches!(chapter::is_awaited(&StdDisk, &self.host.data, seal.chapter), Ok(true));
-        let chapters =
-            Some(self.history.seals().ok()?.iter().filter(is_awaited).count()).filter(|count| *count != 0)?;
-        tracing::info!(chapters, "fetching old chapters in the background");
-        Some(format!(
-            "it still fetches {chapters} old chapters of the log, and cannot show their time; keep the other hosts until then"
-        ))
+        let chapters = self.history.seals().unwrap_or_default().iter().filter(is_awaited).count();
+        if self.host.state.awaited_chapters.swap(chapters, Ordering::Relaxed) < chapters {
+            tracing::info!(chapters, "fetching old chapters in the background");
+        }
     }
 
     /// Fetches a snapshot from the first host that has it.

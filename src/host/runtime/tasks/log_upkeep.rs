@@ -1,6 +1,7 @@
-//! Shows what fails on saved states and old chapters as a task, and so as an alert. The work itself
-//! is that of the chapters' thread.
+//! Shows the work on saved states and old chapters as a task, and so its failure as an alert. The work
+//! itself is that of the chapters' thread.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -20,9 +21,15 @@ impl BackgroundTask for LogUpkeep {
     const NAME: &'static str = "log_upkeep";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let troubles = self.host.state.log_troubles.lock().unwrap_or_else(PoisonError::into_inner);
+        let state = &self.host.state;
+        let troubles = state.log_troubles.lock().unwrap_or_else(PoisonError::into_inner);
         let (text, next) = (Vec::from_iter(troubles.values().cloned()).join("; "), Next::After(LOOK_EVERY));
-        if text.is_empty() { TaskOutcome::ok(next) } else { TaskOutcome::failed(next, text) }
+        let progress =
+            Some(state.awaited_chapters.load(Ordering::Relaxed)).filter(|count| *count != 0).map(|count| {
+                format!("fetches {count} old chapters of the log, and cannot show their time until then")
+            });
+        let outcome = if text.is_empty() { TaskOutcome::ok(next) } else { TaskOutcome::failed(next, text) };
+        outcome.with_progress(progress)
     }
 }
 

@@ -57,6 +57,11 @@
       {failing.length > 0 ? say.tasksFailing(failing.length) : say.tasksFine(all.length)}
     </p>
     {#if failing.length > 0}{@render table(failing, say.tasksFailing(failing.length))}{/if}
+    {#each others as { name, progress } (name)}
+      {#if progress !== null}
+        <p>{say.taskNames[name] ?? name}: <HostText text={visible(progress)} /></p>
+      {/if}
+    {/each}
     <details>
       <summary>{say.allTasks}</summary>
       {@render table(others, say.allTasks)}
