@@ -77,8 +77,10 @@ enum Command {
     Attacks(attacks::Arguments),
     /// Show who attacks most, who is attacked most, and from where
     Top(top::Arguments),
-    /// Show everything that the log says of an address, the oldest first
+    /// Show what happened to an address, a server, a customer or a host, and why
     History(history::Arguments),
+    /// List when servers were down, for how long, and why
+    Outages(compute::outages::Arguments),
     /// Find attacks in capture files
     Capture(capture::Arguments),
     /// Read a host's log
@@ -290,6 +292,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Attacks(arguments) => attacks::run(&arguments),
         Command::Top(arguments) => top::run(&arguments),
         Command::History(arguments) => history::run(&arguments),
+        Command::Outages(arguments) => compute::outages::run(&arguments),
         Command::Capture(arguments) => capture::run(&arguments),
         Command::Log(command) => log::run(&command),
         Command::Replay(arguments) => replay::run(&arguments),

@@ -57,6 +57,7 @@ pub(crate) struct App {
     /// One file is imported at a time: each may need some 64 MiB.
     pub(crate) importing: Semaphore,
     pub(crate) searches: Searches,
+    pub(crate) orders: crate::pages::Orders,
     pub(crate) ids: RequestIds,
     pub(crate) keys: IdempotencyKeys,
     /// Whether a quorum has confirmed that this host is up to date, since its start or since it
@@ -108,6 +109,7 @@ impl App {
             streams: Streams::new(&limits),
             importing: Semaphore::new(1),
             searches: Searches::default(),
+            orders: Default::default(),
             keys: IdempotencyKeys::new(&ports.random)?,
             has_caught_up: AtomicBool::new(false),
             ids: RequestIds::new(u32::from_be_bytes(prefix)),

@@ -113,6 +113,8 @@ codes! {
     SiteUnreachable = "site_unreachable", BAD_GATEWAY, "The site does not answer";
     /// A list has no room for the new entries.
     ListFull = "list_full", CONFLICT, "The list is full";
+    /// The host no longer has the order of a list that `as_of` names.
+    ListChanged = "list_changed", CONFLICT, "The list has changed";
     /// `If-Match` names an older version.
     ChangedMeanwhile = "changed_meanwhile", PRECONDITION_FAILED, "It was changed in the meantime";
     /// `If-Match` is missing.

@@ -29,6 +29,7 @@ mod notes;
 pub mod offline;
 #[cfg(test)]
 mod openapi;
+mod pages;
 pub mod ports;
 mod proofs;
 mod rate_limit;
@@ -53,6 +54,7 @@ pub use auth::{LocalToken, NotALocalToken};
 pub use connections::{Place, Places};
 pub use console::{ConsoleFile, ConsoleFiles};
 pub use dto::compute::escape_for_display;
+pub use dto::entry::entry;
 pub use limits::Limits;
 pub use server::{CertificateSetter, Server, SessionSources, StartError, is_serving_a_connection};
 pub use sign_in_reporter::SignInReporter;

@@ -1,15 +1,47 @@
 //! What a caller sees of the log, the outbox and the tasks, which hold the people and servers of
 //! all partitions.
 
+use api_types::cluster::{Entry, EntrySubject, EntrySubjectKind};
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Alert, AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, JobKind, MailEvent, PoolChange,
-    Privilege, Selection, Subject, Topic,
+    Alert, AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, JobKind, Kind, MailEvent, PoolChange,
+    Privilege, Selection, Subject, SubjectKind, Topic, VpsOption,
 };
-use log_format::ids::{JobId, VpsId};
+use log_format::ids::{JobId, LogIndex, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{Job, Message, Rights, SYSTEM, is_account_mail};
-use projections::read::ReadModels;
+use projections::read::{EntryFilter, ReadModels};
+use projections::subjects::customers;
+
+/// The kinds of events that a customer sees of his own. A new kind is hidden until it is here.
+const FOR_CUSTOMERS: [Kind; 26] = [
+    Kind::VpsAdded,
+    Kind::VpsChanged,
+    Kind::VpsPowerSet,
+    Kind::VpsObserved,
+    Kind::VpsMoved,
+    Kind::VpsRemoved,
+    Kind::VpsKept,
+    Kind::VpsUndeleted,
+    Kind::VpsPurged,
+    Kind::JobStarted,
+    Kind::JobEnded,
+    Kind::OutageEnded,
+    Kind::PhonesCounted,
+    Kind::SnapshotRemoved,
+    Kind::ForwardSet,
+    Kind::CertificateChanged,
+    Kind::CertificateIssued,
+    Kind::AlertsRaised,
+    Kind::AlertsEnded,
+    Kind::PartitionCreated,
+    Kind::PartitionSuspended,
+    Kind::PartitionResumed,
+    Kind::QuotasSet,
+    Kind::PartitionListed,
+    Kind::PartitionDelisted,
+    Kind::PartitionUnblocked,
+];
 
 /// A caller who reads.
 #[derive(Clone, Copy)]
@@ -51,9 +83,79 @@ impl Viewer<'_> {
         }
     }
 
+    /// An entry as the caller sees it; `None` if nothing of it is left that fits the filter.
+    pub(crate) fn entry(
+        self,
+        index: LogIndex,
+        mut envelope: Envelope,
+        (filter, only_matching): (&EntryFilter, bool),
+    ) -> Option<Entry> {
+        let was_empty = envelope.events.is_empty();
+        self.hide_events(&mut envelope);
+        (filter.fits(&envelope)
+            && ((was_empty && self.rights.reaches(SYSTEM)) || !envelope.events.is_empty()))
+        .then_some(())?;
+        let mut shown = crate::entry(index, &envelope, self.views);
+        let mut fits =
+            envelope.events.iter().map(|recorded| !only_matching || filter.fits_event(&recorded.event));
+        for (event, recorded) in shown.events.iter_mut().zip(&envelope.events) {
+            event.subjects.retain(|subject| self.sees_subject(subject, &recorded.event));
+        }
+        shown.events.retain(|_| fits.next() == Some(true));
+        Some(shown)
+    }
+
+    /// An event that the caller sees may be about the servers of others too, as a run of a job is.
+    fn sees_subject(self, subject: &EntrySubject, event: &Event) -> bool {
+        let is_own = |partition: &str| self.rights.reaches(partition);
+        if self.rights.reaches_all() {
+            true
+        } else if subject.kind == EntrySubjectKind::Server {
+            let present = VpsId::parse(&subject.id).and_then(|id| self.views.compute.vps(id));
+            let named = || customers(event).next().is_some() && customers(event).all(is_own);
+            present.map_or_else(named, |vps| is_own(&vps.profile.partition))
+        } else {
+            subject.kind != EntrySubjectKind::Customer || is_own(&subject.id)
+        }
+    }
+
+    /// Whether a customer sees an event. Takes out what it says of others.
+    fn cut_for_customer(self, event: &mut Event, at: Timestamp) -> bool {
+        let is_own = |name: &str| self.sees_partition(name, at);
+        if let Event::Mail(event) = event
+            && let MailEvent::AlertsRaised(AlertsRaised { alerts, .. })
+            | MailEvent::AlertsEnded(AlertsEnded { alerts, .. }) = &mut **event
+        {
+            alerts.retain(|alert| {
+                alert.subject.kind == SubjectKind::Server
+                    && alert.servers.iter().all(|own| is_own(&own.partition))
+            });
+        }
+        if let Event::Compute(event) = event {
+            let specs = if let ComputeEvent::VpsAdded(added) = &mut **event {
+                vec![&mut added.profile]
+            } else if let ComputeEvent::VpsChanged(changed) = &mut **event {
+                vec![&mut changed.before, &mut changed.after]
+            } else {
+                Vec::new()
+            };
+            let names_others =
+                |option: &VpsOption| matches!(option, VpsOption::ApartFrom(_) | VpsOption::TogetherWith(_));
+            specs.into_iter().for_each(|spec| spec.options.retain(|option| !names_others(option)));
+        }
+        let mut named = customers(event).peekable();
+        FOR_CUSTOMERS.contains(&event.kind())
+            && self.rights.has(Privilege::VpsRead)
+            && named.peek().is_some()
+            && named.all(is_own)
+    }
+
     /// Removes the events of an entry that the caller may not see.
     pub(crate) fn hide_events(self, entry: &mut Envelope) {
         let at = entry.accepted_at;
+        if !self.rights.reaches(SYSTEM) {
+            return entry.events.retain_mut(|recorded| self.cut_for_customer(&mut recorded.event, at));
+        }
         let is_foreign = |event: &Event| !self.rights.reaches_all() && self.is_foreign(event, at);
         // The settings of such an entry name the server's addresses.
         if entry.events.iter().any(|recorded| is_foreign(&recorded.event)) {
@@ -82,7 +184,7 @@ impl Viewer<'_> {
     }
 
     /// What is older than a partition belongs to a removed one of the same name.
-    fn sees_partition(self, name: &str, at: Timestamp) -> bool {
+    pub(crate) fn sees_partition(self, name: &str, at: Timestamp) -> bool {
         self.rights.reaches_all()
             || (self.rights.reaches(name) && self.views.accounts.partition_since(name) <= at)
     }
@@ -112,6 +214,7 @@ impl Viewer<'_> {
             | MailEvent::AlertSilenced(_)
             | MailEvent::AlertDismissed(_)
             | MailEvent::Tested(_)
+            | MailEvent::WebhookTested(_)
             | MailEvent::Retried(_) => false,
         }
     }
@@ -213,6 +316,8 @@ impl Viewer<'_> {
             E::LimitsImposed(imposed) => partition(&imposed.partition),
             E::VolumeMeasured(event) => subject(&event.subject),
             E::PhonesCounted(event) => subject(&event.subject),
+            E::OutageEnded(event) => subject(&event.outage.subject),
+            E::RepositoryLocated(_) => false,
             E::ServerRemembered(known) => partition(&known.profile.partition),
             E::JobCharged(_) => false,
             E::ImageDefined(defined) => offered(&defined.image.offer),

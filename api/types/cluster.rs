@@ -16,7 +16,9 @@ mod summary;
 mod task;
 
 pub use self::alert::{AffectedServer, AlertSubject, ClusterAlert, Fate, PutSilence};
-pub use self::entry::{Entry, EntryEvent, EntryField, EntryList, EventClass, FieldValue};
+pub use self::entry::{
+    Entry, EntryEvent, EntryField, EntryList, EntrySubject, EntrySubjectKind, EventClass, FieldValue,
+};
 pub use self::host::{
     Alert, Behind, Cluster, ConsensusRole, DropDelay, Excluded, FirewallMode, Host, HostFirewall, HostGeo,
     HostName, OpenedHere, Presence, PutHostMode, Reports, Sensor, StateHash,

@@ -67,3 +67,11 @@ impl From<Timestamp> for Time {
         Self(at.to_string())
     }
 }
+
+impl<T> List<T> {
+    /// The same list with other rows.
+    pub fn map<R>(self, row: impl FnMut(T) -> R) -> List<R> {
+        let Self { items, total, as_of, now } = self;
+        List { items: items.into_iter().map(row).collect(), total, as_of, now }
+    }
+}

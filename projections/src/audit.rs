@@ -3,7 +3,6 @@
 //! It is no store and no fold. [`Record::of`] makes a record of one entry, from its events of the
 //! classes `Audit` and `Control`, so erasing attacks changes no record. [`Index`] finds records.
 
-mod action;
 mod change;
 mod filter;
 mod record;
@@ -14,7 +13,7 @@ mod tests;
 mod values;
 mod who;
 
-pub use action::Target;
+pub use crate::action::Target;
 pub use change::Change;
 pub use filter::{Filter, Reader, Sought, kept_since};
 pub use record::{Outcome, Record, Request};

@@ -21,6 +21,7 @@
 //! - a restored checkpoint equals the saved state, and damaged bytes are refused;
 //! - a command takes effect once, however often it is submitted.
 
+mod action;
 mod address;
 mod alert_kinds;
 pub mod alerts;
@@ -49,6 +50,7 @@ pub mod readiness;
 mod samples;
 pub mod saved;
 pub mod spans;
+pub mod subjects;
 pub mod times;
 pub mod url;
 

@@ -66,6 +66,8 @@ pub enum GapKind {
     NoRecipient,
     /// The mail server has accepted no mail yet, or has failed since.
     MailUnproven,
+    /// The webhook has taken no message yet, or has failed since.
+    WebhookUnproven,
 }
 
 impl GapKind {
@@ -96,6 +98,7 @@ impl GapKind {
             Self::NoMailServer => "no_mail_server",
             Self::NoRecipient => "no_recipient",
             Self::MailUnproven => "mail_unproven",
+            Self::WebhookUnproven => "webhook_unproven",
         }
     }
 }
@@ -138,7 +141,7 @@ pub struct BackedUp<'a> {
     pub vps: &'a Vps,
     /// Whether they are fresh.
     pub state: BackupState,
-    /// Whether a repository or a site has a copy, and gets the next ones.
+    /// Whether a site or a repository on another machine has a copy, and gets the next ones.
     pub is_outside: bool,
     /// What is wrong with their proofs.
     pub proof_gap: Option<GapKind>,
@@ -155,6 +158,8 @@ pub struct AlertReach {
     pub accepted_at: Option<Timestamp>,
     /// Whether a webhook is set.
     pub has_webhook: bool,
+    /// When it last took a message, unless one has failed since.
+    pub webhook_accepted_at: Option<Timestamp>,
 }
 
 impl AlertReach {
@@ -166,17 +171,21 @@ impl AlertReach {
             has_mail_server: mail.server.is_some(),
             accepted_at: mail.proven_at(),
             has_webhook: !views.settings.current().webhook.is_empty(),
+            webhook_accepted_at: mail.webhook_proven_at(),
         }
     }
 
     /// Why they reach no person.
     pub const fn gap(&self) -> Option<GapKind> {
         match self {
-            Self { has_webhook: true, .. } => None,
+            Self { has_webhook: true, webhook_accepted_at: Some(_), .. } => None,
+            Self { has_mail_server: true, accepted_at: Some(_), addresses, .. } if !addresses.is_empty() => {
+                None
+            }
+            Self { has_webhook: true, .. } => Some(GapKind::WebhookUnproven),
             Self { has_mail_server: false, .. } => Some(GapKind::NoMailServer),
             Self { addresses, .. } if addresses.is_empty() => Some(GapKind::NoRecipient),
-            Self { accepted_at: None, .. } => Some(GapKind::MailUnproven),
-            Self { .. } => None,
+            Self { .. } => Some(GapKind::MailUnproven),
         }
     }
 }
@@ -358,7 +367,9 @@ pub fn backup_state(shown: Hosting<'_>, vps: &Vps) -> BackupState {
 fn backed_up<'a>(shown: Hosting<'a>, vps: &'a Vps) -> BackedUp<'a> {
     let state = backup_state(shown, vps);
     let is_outside = |point: &&Point| {
-        shown.compute.repository_of(point).is_some() || matches!(point.keeper, SnapshotPurpose::SentToSite(_))
+        let repository = shown.compute.repository_of(point).and_then(|name| shown.compute.repository(name));
+        repository.is_some_and(|own| own.is_outside_of(vps.place.host))
+            || matches!(point.keeper, SnapshotPurpose::SentToSite(_))
     };
     let is_kept_up = |point: &Point| {
         let mut plans = shown.compute.plans_of(vps).filter(|plan| plan.schedule.is_enabled);

@@ -54,6 +54,7 @@ impl Donor for Other {
 }
 
 /// Progress of the current work.
+#[expect(clippy::large_enum_variant, reason = "it is returned, and never stored")]
 pub(crate) enum Progress {
     /// There is more to do.
     Working,

@@ -26,6 +26,7 @@ mod limits;
 mod listing;
 mod logs;
 pub mod network;
+pub mod outages;
 pub mod own_protection;
 mod parting;
 mod power;

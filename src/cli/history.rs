@@ -1,24 +1,40 @@
-//! `palisade history`: everything that the log says of an address.
+//! `palisade history`: everything that the log says of an address, a server, a customer or a host.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it pauses between questions")]
+
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use api_types::cluster::Entry;
 use api_types::protection::Explanation;
 use clap::Args;
-use ipnet::IpNet;
 use serde::Deserialize;
 
-use super::client::escaped;
+use super::client::{escaped, named};
 use super::lists::network;
 use super::print::{or_never, plain};
 use super::when::{Period, exact};
 use super::{Failure, Format, Host, Received, ask, output};
 
+/// The pause between two questions of `--follow`.
+const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
+/// The most causes whose sentence is kept.
+const MAX_CAUSES: usize = 1_024;
+
 #[derive(Args)]
 pub struct Arguments {
-    /// Address or network. Entries of the lists for a network around it are shown, too
-    #[arg(value_parser = network)]
-    address: IpNet,
+    /// An address or network, or the name of a server, a customer, a host or a user. Write
+    /// server:NAME and so on if the name has several meanings, or the subject was removed
+    #[arg(value_name = "SUBJECT", value_parser = named)]
+    subject: String,
     #[command(flatten)]
     period: Period,
+    /// Go on, and show new entries as they come
+    #[arg(long, conflicts_with = "until")]
+    follow: bool,
+    /// Also show routine copies, measurements and bookkeeping
+    #[arg(long)]
+    routine: bool,
     /// Output format
     #[arg(long, default_value = "text")]
     format: Format,
@@ -26,19 +42,31 @@ pub struct Arguments {
     host: Host,
 }
 
-/// An `EntryList` whose entries can be printed as the host sent them.
+/// `EntryList`, with the entries as the host has sent them.
 #[derive(Deserialize)]
 struct Page {
     items: Vec<Received<Entry>>,
     next: Option<u64>,
+    as_of: u64,
 }
 
-pub fn run(Arguments { address, period, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { subject, period, follow, routine, format, host }: &Arguments) -> Result<(), Failure> {
     period.check()?;
-    let source = escaped(&address.to_string());
-    let mut path = format!("/log?source={source}&only_matching=true&sort=index&per=200");
+    // A name has a letter, so this was meant as an address.
+    let is_address =
+        subject.contains(['.', ':', '/']) && !subject.contains(|sign: char| sign.is_alphabetic());
+    let address = match network(subject.strip_prefix("address:").unwrap_or(subject)) {
+        Err(wrong) if is_address => return Err(Failure::Usage(format!("'{}' is {wrong}", plain(subject)))),
+        read => read.ok(),
+    };
+    let filter = match address {
+        Some(address) => format!("source={}", escaped(&address.to_string())),
+        None => format!("of={}&routine={routine}", escaped(subject)),
+    };
+    let mut path = format!("/log?{filter}&only_matching=true&sort=index&per=200");
     path.extend(period.until.map(|until| format!("&until={}", exact(until))));
     let (mut since, mut is_empty) = (period.since.map_or_else(|| "1".to_owned(), exact), true);
+    let mut causes = BTreeMap::new();
     loop {
         let page: Page = ask::get(host, &format!("{path}&since={since}"))?;
         for entry in &page.items {
@@ -49,29 +77,62 @@ pub fn run(Arguments { address, period, format, host }: &Arguments) -> Result<()
             if std::mem::take(&mut is_empty) {
                 println!("{}", columns("TIME", "ENTRY", "EVENT"));
             }
-            for event in &entry.events {
-                let sentence = plain(&event.sentence);
-                println!("{}", columns(&or_never(Some(&entry.at)), &entry.index.to_string(), &sentence));
-            }
+            print_entry(host, entry, &mut causes)?;
         }
-        let Some(next) = page.next else { break };
-        since = next.to_string();
+        match page.next {
+            None if *follow => std::thread::sleep(FOLLOW_PAUSE),
+            None => break,
+            Some(_) => {}
+        }
+        since = page.next.unwrap_or(page.as_of + 1).to_string();
     }
     if *format == Format::Json {
         return Ok(());
     }
-    let is_single = address.prefix_len() == address.max_prefix_len();
-    let name = if is_single { address.addr().to_string() } else { address.to_string() };
+    let single =
+        address.filter(|own| own.prefix_len() == own.max_prefix_len()).map(|own| own.addr().to_string());
     if is_empty {
+        let name = single.clone().or(address.map(|own| own.to_string())).unwrap_or_else(|| plain(subject));
         let period = period.words().map(|words| format!(" {words}")).unwrap_or_default();
         println!("the log says nothing of {name}{period}");
     }
-    if is_single {
+    if let Some(address) = single {
         // A feed or a country blocks without an event about the address.
-        let explanation: Explanation = ask::get(host, &format!("/ip/{name}"))?;
+        let explanation: Explanation = ask::get(host, &format!("/ip/{address}"))?;
         println!("Now: {}", plain(&explanation.sentence));
     }
     Ok(())
+}
+
+/// Prints an entry's events, and under the start of a task why the cluster has begun it.
+fn print_entry(host: &Host, entry: &Entry, causes: &mut BTreeMap<u64, String>) -> Result<(), Failure> {
+    for (place, event) in entry.events.iter().enumerate() {
+        let sentence = if place == 0 { with_author(&event.sentence, entry) } else { plain(&event.sentence) };
+        println!("{}", columns(&or_never(Some(&entry.at)), &entry.index.to_string(), &sentence));
+    }
+    let starts_task = entry.events.iter().any(|event| event.kind == "JobStarted");
+    let Some(cause) = entry.caused_by.filter(|_| starts_task) else { return Ok(()) };
+    if !causes.contains_key(&cause) {
+        let page: Page = ask::get(host, &format!("/log?since={cause}&until={cause}"))?;
+        let sentence =
+            page.items.first().and_then(|entry| Some(with_author(&entry.events.first()?.sentence, entry)));
+        if MAX_CAUSES <= causes.len() {
+            causes.pop_first();
+        }
+        causes.insert(cause, sentence.unwrap_or("It is not shown with your rights.".to_owned()));
+    }
+    causes
+        .get(&cause)
+        .iter()
+        .for_each(|why| println!("{}", columns("", "", &format!("  Because of entry {cause}: {why}"))));
+    Ok(())
+}
+
+fn with_author(sentence: &str, entry: &Entry) -> String {
+    match entry.by.as_ref().filter(|by| !sentence.contains(by.as_str())) {
+        Some(by) => plain(&format!("{sentence} Asked for by {by}.")),
+        None => plain(sentence),
+    }
 }
 
 fn columns(time: &str, entry: &str, event: &str) -> String {

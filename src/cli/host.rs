@@ -4,7 +4,9 @@
 
 use std::ffi::OsString;
 use std::io::ErrorKind;
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use clap::Args;
@@ -16,6 +18,8 @@ use super::{Failure, secret};
 pub const USUAL_CONFIG: &str = "/etc/palisade/palisade.toml";
 /// How long to wait for a sign that a host does not run.
 const LOOK_TIME: Duration = Duration::from_secs(1);
+/// How long one of several hosts may take to accept a connection.
+const CHOICE_TIME: Duration = Duration::from_secs(2);
 /// The heading of [`Remote`] in help texts.
 pub const REMOTE: &str = "From any machine";
 
@@ -33,7 +37,8 @@ pub struct Host {
 /// A host on any machine, and the API token for it.
 #[derive(Args, Clone)]
 pub struct Remote {
-    /// Address of a host's console, such as https://10.0.0.1:8443 [env: PALISADE_SERVER]
+    /// Address of a host's console, such as https://10.0.0.1:8443. Of several, with commas between
+    /// them, the first that answers is asked [env: PALISADE_SERVER]
     #[arg(long, value_name = "URL", help_heading = REMOTE)]
     #[expect(rustdoc::bare_urls, reason = "this is a help text")]
     server: Option<String>,
@@ -57,6 +62,25 @@ pub struct Files {
     /// Data directory of a host, or a copy, in place of a configuration
     #[arg(long, value_name = "DIR", conflicts_with = "config")]
     data: Option<PathBuf>,
+}
+
+/// One of the hosts that `--server` names. A command stays with a host for as long as that answers.
+fn first_that_answers(servers: &str, ca: Option<&Path>) -> Result<Endpoint, Failure> {
+    static CHOSEN: AtomicUsize = AtomicUsize::new(0);
+    let mut all = Vec::new();
+    for server in servers.split(',') {
+        match Endpoint::remote(server.trim(), ca) {
+            // A wrong form must not wait for the day on which the other hosts are down.
+            Err(wrong @ Failure::Usage(_)) => return Err(wrong),
+            endpoint => all.push(endpoint),
+        }
+    }
+    let answers = |endpoint: &Endpoint| TcpStream::connect_timeout(&endpoint.address(), CHOICE_TIME).is_ok();
+    let mut places = (0..all.len()).cycle().skip(CHOSEN.load(Ordering::Relaxed)).take(all.len());
+    let found = places
+        .find(|place| all.len() == 1 || all.get(*place).is_some_and(|own| own.as_ref().is_ok_and(answers)));
+    CHOSEN.store(found.unwrap_or(0), Ordering::Relaxed);
+    all.swap_remove(found.unwrap_or(0))
 }
 
 impl Files {
@@ -108,7 +132,7 @@ impl Host {
             return Ok(None);
         }
         let config = self.load()?;
-        let tried = std::net::TcpStream::connect_timeout(&Endpoint::local(&config)?.address(), LOOK_TIME);
+        let tried = TcpStream::connect_timeout(&Endpoint::local(&config)?.address(), LOOK_TIME);
         Ok(tried.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused).then_some(config.data))
     }
 
@@ -121,7 +145,7 @@ impl Host {
             });
         };
         let ca = self.remote.ca.clone().or_else(|| self.variable("PALISADE_CA").map(PathBuf::from));
-        let endpoint = Endpoint::remote(&server, ca.as_deref())?;
+        let endpoint = first_that_answers(&server, ca.as_deref())?;
         let advice = "give an API token with --token-file FILE or PALISADE_TOKEN; the console makes one, and so does \
                       `palisade token add NAME` on a host";
         Ok(Client::with_token(endpoint, self.token()?.ok_or_else(|| Failure::Usage(advice.to_owned()))?))

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context;
 use api_types::cluster::{BlockedNow, Cluster, ClusterAlert, FirewallMode, Host as ClusterHost, Summary};
-use api_types::compute::{HostStorage, Schedule, ScheduleKind, Service, ServiceState, Vps};
+use api_types::compute::{
+    HostStorage, Overview, OverviewAnswer, Schedule, ScheduleKind, Service, ServiceState, Vps,
+};
 use api_types::protection::{EnforcementMode, Feed, FirewallSettings, RuleMode};
 use api_types::{List, Time};
 use clap::Args;
@@ -42,6 +44,7 @@ struct Facts {
     jobs: Option<Vec<Schedule>>,
     storage: Option<Vec<HostStorage>>,
     alerts: Vec<ClusterAlert>,
+    overview: Option<Overview>,
 }
 
 /// The screen as JSON.
@@ -116,6 +119,7 @@ impl Facts {
             jobs: for_text(|| items(client, "/schedules"))?,
             storage: for_text(|| items(client, "/storage"))?,
             alerts: pages(|page| get(client, &format!("/alerts?{page}")))?,
+            overview: for_text(|| get(client, "/overview"))?,
         })
     }
 
@@ -163,6 +167,7 @@ impl Facts {
             format!("Countries  {}", countries_of(&self.settings.geo)),
             String::new(),
         ]);
+        lines.extend(self.answers());
         let needs = alerts::lines(&self.alerts);
         lines.push(if needs.is_empty() { "Nothing needs attention." } else { "Needs attention:" }.to_owned());
         lines.extend(needs.iter().take(MAX_SHOWN).map(|need| format!("- {}", plain(need))));
@@ -170,6 +175,24 @@ impl Facts {
             lines.push(format!("- {more} more: `palisade alerts` has all"));
         }
         lines
+    }
+
+    /// The host's answers to the questions of the console's overview, once there is something to judge.
+    fn answers(&self) -> Vec<String> {
+        let judged = |own: &&Overview| {
+            ![OverviewAnswer::Nothing, OverviewAnswer::default()].contains(&own.answers.phones)
+        };
+        let Some(Overview { answers, .. }) = self.overview.as_ref().filter(judged) else { return Vec::new() };
+        let all = [
+            ("Do the phones work?", &answers.phones),
+            ("Would we survive each host?", &answers.hosts),
+            ("Are the backups good?", &answers.backups),
+            ("Do alerts reach somebody?", &answers.alerts),
+        ];
+        let asked = all.into_iter().filter(|(_, answer)| **answer != OverviewAnswer::Nothing);
+        let lines = asked
+            .map(|(question, answer)| format!("{question:29}{}", plain(&answer.as_str().replace('_', " "))));
+        lines.chain([String::new()]).collect()
     }
 
     /// A silent host may drop or not, so it counts for neither.
@@ -296,6 +319,7 @@ mod tests {
             jobs: Some(Vec::new()),
             storage: Some(Vec::new()),
             alerts: Vec::new(),
+            overview: None,
         }
     }
 

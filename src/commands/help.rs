@@ -5,7 +5,10 @@ use clap::Command;
 /// The commands in the order of use.
 pub(super) const GROUPS: [(&str, &[&str]); 10] = [
     ("Getting started", &["demo", "setup", "check", "serve", "doctor"]),
-    ("Every day", &["status", "readiness", "alerts", "calls", "attacks", "top", "history", "explain"]),
+    (
+        "Every day",
+        &["status", "readiness", "alerts", "outages", "calls", "attacks", "top", "history", "explain"],
+    ),
     (
         "Blocking",
         &[

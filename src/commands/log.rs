@@ -5,6 +5,7 @@ use std::fmt;
 use std::path::Path;
 
 use anyhow::Context;
+use api_types::cluster::{Entry, EntryEvent};
 use clap::{Args, Subcommand, ValueEnum};
 use cli::host::Files;
 use cli::{Failure, Format, output, when};
@@ -19,6 +20,8 @@ use log_format::verify::{self, LogView, Report};
 use log_format::wal::LogEntry;
 use node::witness;
 use palisade::audit::{self, Wanted};
+use projections::read::{EntryFilter, ReadModels};
+use projections::subjects::WantedSubject;
 use serde::Serialize;
 
 #[derive(Subcommand)]
@@ -54,6 +57,14 @@ pub(super) struct Dump {
     /// Last entry: a log index, or a time such as yesterday, 2h (ago) or 2026-01-02T03:04:05Z
     #[arg(long, value_name = "N|TIME", value_parser = until)]
     until: Option<Until>,
+    /// Only entries about this subject: an address, server:NAME, customer:NAME, host:NUMBER,
+    /// user:EMAIL or task:ID
+    #[arg(long, value_name = "SUBJECT", value_parser = subject)]
+    of: Option<WantedSubject>,
+}
+
+fn subject(text: &str) -> Result<WantedSubject, &'static str> {
+    WantedSubject::parse(text).ok_or("not an address, or a kind and a name such as server:pbx1 or host:2")
 }
 
 #[derive(Args)]
@@ -287,15 +298,20 @@ fn dump(arguments: &Dump) -> Result<(), Failure> {
     let data = &arguments.which.files.data()?;
     let view =
         LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
+    let (filter, views) =
+        (EntryFilter { of: arguments.of.clone(), ..EntryFilter::default() }, ReadModels::default());
     for entry in view.entries(LogIndex::new(arguments.from.max(1))) {
         let entry = entry.context("read an entry")?;
         let envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
         if arguments.until.is_some_and(|until| until.is_before(&entry, envelope.as_ref())) {
             break;
         }
+        if filter.of.is_some() && !envelope.as_ref().is_some_and(|envelope| filter.fits(envelope)) {
+            continue;
+        }
         match arguments.which.format {
             Format::Text => render::entry_lines(&entry).iter().for_each(|line| println!("{line}")),
-            Format::Json => output::item(&dumped(&entry, envelope.as_ref())),
+            Format::Json => output::item(&dumped(&entry, envelope.as_ref(), &views)),
         }
     }
     Ok(())
@@ -343,36 +359,45 @@ struct DumpedEntry {
     command: Option<DumpedCommand>,
 }
 
+/// What `/log` has of an entry, as far as the log alone says it, and the released members.
 #[derive(Serialize)]
 struct DumpedCommand {
     command_id: String,
     origin_host: u64,
     origin_sequence: u64,
     accepted_at: String,
+    at: api_types::Time,
+    command: String,
+    host: api_types::cluster::HostName,
+    by: Option<String>,
     events: Vec<DumpedEvent>,
 }
 
 #[derive(Serialize)]
 struct DumpedEvent {
-    kind: &'static str,
-    observed_at: String,
+    #[serde(flatten)]
+    event: EntryEvent,
     skewed: bool,
     text: String,
 }
 
-fn dumped(entry: &LogEntry, envelope: Option<&Envelope>) -> DumpedEntry {
+fn dumped(entry: &LogEntry, envelope: Option<&Envelope>, views: &ReadModels) -> DumpedEntry {
     let command = envelope.map(|envelope| {
-        let events = envelope.events.iter().map(|recorded| DumpedEvent {
-            kind: recorded.event.kind().name(),
-            observed_at: recorded.observed_at.to_string(),
+        let Entry { at, command, host, by, events, .. } = api::entry(entry.index, envelope, views);
+        let events = events.into_iter().zip(&envelope.events).map(|(event, recorded)| DumpedEvent {
+            event,
             skewed: recorded.is_skewed(envelope.accepted_at),
             text: render::event_text(&recorded.event),
         });
         DumpedCommand {
-            command_id: envelope.command.to_string(),
+            command_id: command.clone(),
             origin_host: envelope.origin.host.get(),
             origin_sequence: envelope.origin.sequence.get(),
             accepted_at: envelope.accepted_at.to_string(),
+            at,
+            command,
+            host,
+            by,
             events: events.collect(),
         }
     });

@@ -76,6 +76,7 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
     message.by = actor_message(&by.actor);
     message.requested = requested_message(by).into();
     message.identified = request_message(by).into();
+    message.set_read_at(by.read_at.map_or(0, |index| index.get().saturating_add(1)));
     match body.event() {
         Some(event) => fill_event(&mut message, &event),
         None => fill_body(&mut message, body, &by.actor),
@@ -214,8 +215,12 @@ pub fn decode_command(bytes: &[u8]) -> Result<Command, WireError> {
     let (body, by) = decode_body(body, expected_version)?;
     let by = said_by.map_or(Ok(by), |actor| read_actor(&actor))?;
     let by = message.requested.take().map_or(Ok(by.into()), |fact| read_requested(&fact))?;
-    let by =
-        Caller { request: message.identified.take().map_or(Ok(None), |fact| read_request(&fact))?, ..by };
+    let request = message.identified.take().map_or(Ok(None), |fact| read_request(&fact))?;
+    let by = Caller {
+        request,
+        read_at: message.get_read_at().checked_sub(1).map(log_format::ids::LogIndex::new),
+        ..by
+    };
     Ok(Command { id: CommandId::new(id), origin, observed_at, by, body })
 }
 
@@ -367,7 +372,7 @@ fn read_actor(message: &proto::Actor) -> Result<Actor, WireError> {
     }
 }
 
-fn requested_message(Caller { actor, credential, request: _ }: &Caller) -> Option<proto::Fact> {
+fn requested_message(Caller { actor, credential, .. }: &Caller) -> Option<proto::Fact> {
     fact_of(&ChangeRequested { credential: (*credential)?, by: actor.clone() }.into())
 }
 
@@ -375,7 +380,7 @@ fn read_requested(fact: &proto::Fact) -> Result<Caller, WireError> {
     let Event::Access(AccessEvent::ChangeRequested(requested)) = decode_fact(fact)? else {
         return Err(WireError::Field("requested"));
     };
-    Ok(Caller { actor: requested.by, credential: Some(requested.credential), request: None })
+    Ok(Caller { credential: Some(requested.credential), ..requested.by.into() })
 }
 
 fn request_message(caller: &Caller) -> Option<proto::Fact> {
@@ -441,7 +446,11 @@ mod tests {
         let [method, route, path, user_agent] =
             ["PUT", "/a/{b}", "/a/1", "curl"].map(|text| Text::new(text.as_bytes()));
         let request = Some(Box::new(HttpRequest { id: Text::new(b"1"), method, route, path, user_agent }));
-        for by in [Caller::SYSTEM, actor.clone().into(), Caller { actor, credential, request }] {
+        for by in [
+            Caller::SYSTEM,
+            actor.clone().into(),
+            Caller { actor, credential, request, read_at: Some(log_format::ids::LogIndex::new(0)) },
+        ] {
             let body = body.clone();
             let command = Command { id, origin, observed_at: Timestamp::from_seconds(8), by, body };
             let decoded = decode_command(&encode_command(&command)).expect("it decodes");

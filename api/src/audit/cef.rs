@@ -9,6 +9,8 @@ use super::json::{changes_text, target_names};
 
 /// The characters that the field `msg` takes.
 const MAX_MESSAGE: usize = 1_023;
+/// The characters that the fields `cs1` to `cs6` take.
+const MAX_STRING: usize = 4_000;
 
 /// The header has only our own words, so nothing in it needs an escape.
 pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
@@ -50,7 +52,7 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
     ] {
         let Some(value) = value.filter(|value| !value.is_empty()) else { continue };
         line.extend(label.map(|label| format!(" {key}Label={label}")));
-        line.extend([" ", key, "=", &escaped(value)]);
+        line.extend([" ", key, "=", &escaped(&String::from_iter(value.chars().take(MAX_STRING)))]);
     }
     line
 }

@@ -71,6 +71,20 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> Value {
     }))
 }
 
+/// The ends of the actions that make something. Any other `POST`, such as a stop, is a change.
+const CREATING: [&str; 10] = [
+    "add",
+    "create",
+    "define",
+    "subscribe",
+    "import",
+    "snapshot",
+    "forward",
+    "order",
+    "undelete",
+    "issue-one-time",
+];
+
 fn class_and_activity(record: &Record) -> (u32, u32) {
     match (record.action, record.request.as_ref().map(|request| request.method.as_str())) {
         ("session.sign-in", _) => (AUTHENTICATION, 1),
@@ -85,9 +99,11 @@ fn class_and_activity(record: &Record) -> (u32, u32) {
         ("second-factor.remove", _) => (ACCOUNT_CHANGE, 11),
         ("user.change", _) => (ACCOUNT_CHANGE, OTHER),
         ("address.unblock" | "address.delist", _) | (_, Some("DELETE")) => (API_ACTIVITY, 4),
-        ("address.block" | "address.deny" | "address.allow", _) | (_, Some("POST")) => (API_ACTIVITY, 1),
-        (_, Some("GET")) => (API_ACTIVITY, 2),
-        (_, Some("PUT" | "PATCH")) => (API_ACTIVITY, 3),
+        ("address.block" | "address.deny" | "address.allow", _) => (API_ACTIVITY, 1),
+        (action, Some("POST")) if CREATING.iter().any(|verb| action.ends_with(verb)) => (API_ACTIVITY, 1),
+        ("calls.read", _) | (_, Some("GET")) => (API_ACTIVITY, 2),
+        (action, Some("POST")) if action.starts_with("request.") => (API_ACTIVITY, OTHER),
+        (_, Some("POST" | "PUT" | "PATCH")) => (API_ACTIVITY, 3),
         _ => (API_ACTIVITY, OTHER),
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use api_types::access::{self, PostApiToken, TokenUse};
 use log_format::event::Narrowing;
 use log_format::time::Timestamp;
-use projections::decide::{ApiToken, User, plain_name};
+use projections::decide::{ApiToken, User, short_name};
 
 use super::list_entry::parse_network;
 use super::shown;
@@ -21,7 +21,7 @@ pub(crate) fn narrowing(posted: &PostApiToken, now: Timestamp) -> Result<Narrowi
     }
     Ok(Narrowing {
         is_read_only: posted.read_only,
-        partitions: posted.partitions.iter().map(|name| plain_name(name)).collect(),
+        partitions: posted.partitions.iter().map(|name| short_name(name)).collect(),
         networks: posted
             .networks
             .iter()

@@ -1,5 +1,6 @@
 //! Builds the answers about virtual servers, their tasks and their copies from the read models.
 
+mod answers;
 mod batch;
 mod customer;
 mod deleted;

@@ -1,30 +1,65 @@
 //! An entry of the log.
 
-use api_types::cluster::{Entry, EntryEvent, EntryField, EventClass, FieldValue, HostName};
+use std::collections::BTreeSet;
+
+use api_types::cluster::{
+    Entry, EntryEvent, EntryField, EntrySubject, EntrySubjectKind, EventClass, FieldValue, HostName,
+};
 use log_format::envelope::{Envelope, Recorded};
-use log_format::event::{Class, Field, Value};
+use log_format::event::{AccessEvent, Class, Event, Field, Value};
 use log_format::ids::LogIndex;
-use projections::read::HostsView;
+use projections::read::{ReadModels, actor_name, escape_for_display};
+use projections::subjects::{EventSubject, subjects};
 
 use super::shown;
 
-/// Fields shown of one event: a report of strikes or the counts of a chapter may have thousands.
+/// Fields and subjects shown of one event: a report of strikes may have thousands.
 const MOST_FIELDS: usize = 256;
 
-/// An entry with the names that hosts have now.
-pub(crate) fn entry(index: LogIndex, envelope: &Envelope, hosts: &HostsView) -> Entry {
+/// An entry, with the names that hosts have now.
+pub fn entry(index: LogIndex, envelope: &Envelope, views: &ReadModels) -> Entry {
     let Envelope { command, origin, accepted_at, events } = envelope;
-    let name = hosts.get(origin.host).map(|row| shown(&row.name));
+    let name = views.hosts.get(origin.host).map(|row| shown(&row.name));
+    let author = |recorded: &Recorded| {
+        let Event::Access(AccessEvent::ChangeRequested(requested)) = &recorded.event else { return None };
+        Some(actor_name(&requested.by))
+    };
     Entry {
         index: index.get(),
         at: (*accepted_at).into(),
         command: command.to_string(),
         host: HostName { id: origin.host.to_string(), name: name.unwrap_or_default() },
-        events: events.iter().map(|recorded| event(recorded, hosts)).collect(),
+        by: events.iter().find_map(author),
+        caused_by: views.causes.of(index).map(LogIndex::get),
+        events: events.iter().map(|recorded| event(recorded, views)).collect(),
     }
 }
 
-fn event(Recorded { observed_at, salt: _, event }: &Recorded, hosts: &HostsView) -> EntryEvent {
+fn subject(subject: EventSubject<'_>, views: &ReadModels) -> EntrySubject {
+    use EntrySubjectKind as K;
+    let (kind, id, name) = match subject {
+        EventSubject::Server(id, name) => {
+            let present = || views.compute.vps(id).map(|vps| vps.profile.name.as_str());
+            (K::Server, id.to_string(), name.or_else(present).map(escape_for_display))
+        }
+        EventSubject::Customer(name) => {
+            (K::Customer, escape_for_display(name), Some(escape_for_display(name)))
+        }
+        EventSubject::Host(id) => (K::Host, id.to_string(), views.hosts.get(id).map(|row| shown(&row.name))),
+        EventSubject::User(id, email) => (K::User, id.to_string(), Some(escape_for_display(email))),
+        EventSubject::Address(network) => {
+            let is_single = network.prefix_len() == network.max_prefix_len();
+            let name = if is_single { network.addr().to_string() } else { network.to_string() };
+            (K::Address, name.clone(), Some(name))
+        }
+        EventSubject::Task(id) => (K::Task, id.to_string(), None),
+    };
+    EntrySubject { kind, id, name }
+}
+
+fn event(Recorded { observed_at, salt: _, event }: &Recorded, views: &ReadModels) -> EntryEvent {
+    let mut seen = BTreeSet::new();
+    let about = subjects(event).into_iter().filter(|own| seen.insert(*own));
     let fields = event.fields().into_iter();
     EntryEvent {
         kind: event.kind().name().to_owned(),
@@ -34,7 +69,8 @@ fn event(Recorded { observed_at, salt: _, event }: &Recorded, hosts: &HostsView)
             Class::Attack => EventClass::Attack,
         },
         observed_at: (*observed_at).into(),
-        sentence: hosts.describe(event),
+        sentence: views.hosts.describe(event),
+        subjects: about.take(MOST_FIELDS).map(|own| subject(own, views)).collect(),
         fields: fields
             .take(MOST_FIELDS)
             .map(|Field { name, value }| EntryField { name: name.to_owned(), value: field_value(value) })

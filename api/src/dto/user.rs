@@ -53,10 +53,9 @@ pub(crate) fn profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError
             )
         })?,
         role: form.role.as_deref().map_or(old.role, plain_name),
-        partitions: form
-            .partitions
-            .as_ref()
-            .map_or(old.partitions, |names| names.iter().map(|name| plain_name(name)).collect()),
+        partitions: form.partitions.as_ref().map_or(old.partitions, |names| {
+            names.iter().map(|name| projections::decide::short_name(name)).collect()
+        }),
         first_name: text(&form.first_name, old.first_name),
         last_name: text(&form.last_name, old.last_name),
         phone: text(&form.phone, old.phone),

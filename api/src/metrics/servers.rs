@@ -22,6 +22,8 @@ struct Server<'a> {
     copy_age: Option<u64>,
     backup_age: Option<u64>,
     is_copy_late: Option<bool>,
+    /// The outages of this month, and the time in which it has served.
+    month: (projections::decide::Downtime, std::time::Duration),
 }
 
 impl Server<'_> {
@@ -90,6 +92,14 @@ const GAUGES: &[Gauge] = &[
     ("palisade_vps_copy_late", "Whether that copy is older than its job allows.", |of| {
         of.is_copy_late.map(f64::from)
     }),
+    ("palisade_vps_month_down_seconds", "The time of a server's unplanned outages in this month.", |of| {
+        Some(of.month.0.unplanned.as_secs_f64())
+    }),
+    (
+        "palisade_vps_month_availability_ratio",
+        "The share of this month in which it served while it was meant to.",
+        |of| of.month.0.availability(of.month.1),
+    ),
     ("palisade_vps_backup_age_seconds", "The age of a server's newest backup.", |of| {
         Some(of.backup_age? as f64)
     }),
@@ -104,7 +114,11 @@ pub(super) fn exposition(app: &App) -> String {
     let own = Vec::from_iter(views.compute.servers().filter(|vps| vps.place.host == this).map(|vps| {
         let [name, partition] = [&vps.profile.name, &vps.profile.partition].map(|label| escaped(label));
         let copy = shown.recovery_status(vps).filter(|copy| copy.age_seconds.is_some());
+        let month = views.compute.usage().month_at(now);
+        let down = views.compute.downtime(month, (&vps.profile.partition, vps.id), now);
+        let all = views.compute.usage().part_in(month, vps.created_at, now);
         Server {
+            month: (down, all.saturating_sub(down.unplanned + down.planned + down.stopped + down.unknown)),
             labels: format!(r#"server="{name}",partition="{partition}""#),
             state: shown.true_state(vps),
             is_wanted: vps.is_on,

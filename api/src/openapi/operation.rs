@@ -91,6 +91,8 @@ impl Described {
         implied.extend((route.audit == Audit::Event).then_some("IdempotencyKey"));
         implied.extend(route.is_by_partition.then_some("OnlyPartition"));
         implied.extend(route.can_wait.then_some("Wait"));
+        implied.extend(route.is_paged.then_some("AsOf"));
+        implied.extend(route.takes_if_match().then_some("IfUnchanged"));
         implied.retain(|name| !self.without_parameters.iter().any(|ignored| ignored == name));
         in_path.chain(own).chain(implied.into_iter().map(|name| reference("parameters", name))).collect()
     }
@@ -114,6 +116,9 @@ impl Described {
             if self.reads.is_some() && status == "200" {
                 for (header, name) in READ_HEADERS {
                     response["headers"][header] = reference("headers", name);
+                }
+                if response["headers"]["ETag"].is_null() {
+                    response["headers"]["ETag"] = reference("headers", "ETag");
                 }
             }
             if route.can_wait && status == "202" {
@@ -151,6 +156,8 @@ impl Described {
         if route.audit == Audit::Event {
             errors.push(("507", "DiskLow"));
         }
+        errors.extend(route.takes_if_match().then_some(("412", "ChangedMeanwhile")));
+        errors.extend(route.is_paged.then_some(("409", "ListChanged")));
         if self.request_body.is_some() {
             errors.extend([
                 ("408", "IncompleteBody"),

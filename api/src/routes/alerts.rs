@@ -20,12 +20,12 @@ use super::respond;
 use super::route::Route;
 use crate::authorize::Permission::SignedIn;
 use crate::dto::compute::ComputeView;
-use crate::dto::page::{self, List};
+use crate::dto::page;
 use crate::error::ApiError;
 use crate::ports::TaskView;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/alerts", |call| Box::pin(list(call))).needs(SignedIn).by_partition(),
+    Route::get("/alerts", |call| Box::pin(list(call))).paged().needs(SignedIn).by_partition(),
     Route::put("/alerts/{alert}/silence", |call| Box::pin(silence(call))).may(Privilege::HostOperate),
     Route::delete("/alerts/{alert}/silence", |call| Box::pin(set_silence(call, 0)))
         .may(Privilege::HostOperate),
@@ -109,9 +109,10 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let over =
             views.mail.alerts.ended().rev().filter(|_| all || ended).map(|(alert, at)| (alert, Some(*at)));
         let found = Vec::from_iter(open.iter().map(|alert| (alert, None)).chain(over).filter(is_asked));
-        let asked = found.iter().skip(page.skip).take(page.take);
-        let items = asked.map(|&(alert, end)| shown.alert(alert, end, rights, is_named)).collect();
-        List { total: found.len(), ..List::whole(items, views.applied(), now) }
+        let list = call
+            .pages
+            .cut((views, now), (found, page), |(alert, end)| (alert.id.clone(), end.map(|end| end.nanos())));
+        list.map(|(alert, end)| shown.alert(alert, end, rights, is_named))
     }))
 }
 

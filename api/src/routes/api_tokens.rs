@@ -17,18 +17,20 @@ use super::route::Route;
 use crate::auth::api_token;
 use crate::authorize::Permission::SignedIn;
 use crate::dto;
-use crate::dto::page::{self, List};
+use crate::dto::page;
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/me/tokens", |call| Box::pin(list(call, Some(Call::own_user)))).needs(SignedIn),
+    Route::get("/me/tokens", |call| Box::pin(list(call, Some(Call::own_user)))).paged().needs(SignedIn),
     Route::post("/me/tokens", |call| Box::pin(create(call, Call::own_user))).needs(SignedIn),
     Route::delete("/me/tokens", |call| Box::pin(revoke_all(call, Call::own_user))).needs(SignedIn),
     Route::delete("/me/tokens/{token}", |call| Box::pin(revoke(call, Some(Call::own_user)))).needs(SignedIn),
-    Route::get("/users/{user}/tokens", |call| Box::pin(list(call, Some(Call::path_user)))).may(TokenAdmin),
+    Route::get("/users/{user}/tokens", |call| Box::pin(list(call, Some(Call::path_user))))
+        .paged()
+        .may(TokenAdmin),
     Route::post("/users/{user}/tokens", |call| Box::pin(create(call, Call::path_user))).may(TokenAdmin),
     Route::delete("/users/{user}/tokens", |call| Box::pin(revoke_all(call, Call::path_user))).may(TokenAdmin),
-    Route::get("/tokens", |call| Box::pin(list(call, None))).may(TokenAdmin),
+    Route::get("/tokens", |call| Box::pin(list(call, None))).paged().may(TokenAdmin),
     Route::delete("/tokens/{token}", |call| Box::pin(revoke(call, None))).may(TokenAdmin),
 ];
 
@@ -66,12 +68,8 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
             rights.token == Some(token.id) || rights.covers(&user.profile.partitions)
         });
         found.sort_by_key(|(token, _)| Reverse(token.created_at));
-        let items = found
-            .iter()
-            .skip(page.skip)
-            .take(page.take)
-            .map(|(token, user)| dto::api_token::token(token, user));
-        List { total: found.len(), ..List::whole(items.collect(), views.applied(), now) }
+        let list = call.pages.cut((views, now), (found, page), |(token, _)| token.id.to_string());
+        list.map(|(token, user)| dto::api_token::token(token, user))
     });
     context.json(&ApiTokenList { list, limit: MAX_API_TOKENS })
 }

@@ -9,7 +9,6 @@ use api_types::protection::{Block, BlockList, BlockedCountry};
 use ipnet::IpNet;
 use log_format::event::{AttackKind, Country, Privilege, Sanction};
 use log_format::ids::LogIndex;
-use log_format::time::Timestamp;
 use projections::read::{
     BlockKey, BlockSearch, DenylistQuery, DenylistSort, Found, Page, ReadModels, SortOrder, TextFilter,
     page_of,
@@ -26,7 +25,7 @@ use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/blocks", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::get("/blocks/countries", |call| Box::pin(countries(call))).may(Privilege::SipRead),
+    Route::get("/blocks/countries", |call| Box::pin(countries(call))).paged().may(Privilege::SipRead),
 ];
 
 const SORTS: [(&str, DenylistSort); 4] = [
@@ -168,9 +167,8 @@ async fn countries(mut call: Call) -> Result<Response, ApiError> {
     let count = move |context: &ReadContext| count(context, as_of);
     let question = as_of.to_string();
     let counts = context.search_for(COUNTED_FOR, |app| &app.searches.countries, question, count).await?;
-    let items = counts.iter().skip(page.skip).take(page.take).cloned().collect();
-    let now: Timestamp = context.now();
-    context.json(&List { items, total: counts.len(), as_of: as_of.get(), now: now.to_string() })
+    let (now, rows) = (context.now(), (counts.to_vec(), page));
+    context.json(&context.view(|views| call.pages.cut((views, now), rows, |own| own.country.clone())))
 }
 
 /// Counts each blocked address and network once.

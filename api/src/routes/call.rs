@@ -13,6 +13,7 @@ use crate::app::App;
 use crate::auth;
 use crate::authorize::{Principal, VerifiedCredential, cut_off};
 use crate::error::{ApiError, Code};
+use crate::pages::Pages;
 use crate::rate_limit::Act;
 use crate::request::Request;
 use crate::streams::{StreamOwner, StreamPlace};
@@ -35,6 +36,10 @@ pub(crate) struct Call {
     is_body_secret: bool,
     /// How long the answer may wait for its work, and the place that it takes meanwhile.
     wait: Option<(Duration, StreamPlace)>,
+    /// The list that it reads.
+    pub(super) pages: Pages,
+    /// The entry that its `If-Match` names.
+    read_at: Option<LogIndex>,
 }
 
 impl Call {
@@ -54,6 +59,8 @@ impl Call {
             body: Bytes::new(),
             is_body_secret: false,
             wait: None,
+            pages: Pages::default(),
+            read_at: None,
         }
     }
 
@@ -115,16 +122,61 @@ impl Call {
 
     /// The caller with the credential, for the leader's check and the log.
     pub(super) fn by(&self) -> Result<Caller, ApiError> {
-        Ok(Caller { request: Some(Box::new(HttpRequest::clone(&self.asked))), ..self.caller()?.caller() })
+        let request = Some(Box::new(HttpRequest::clone(&self.asked)));
+        Ok(Caller { request, read_at: self.read_at, ..self.caller()?.caller() })
+    }
+
+    /// Reads `If-Match`, and waits for what the caller has read: a change is made of the present state.
+    pub(super) async fn take_if_match(&mut self) -> Result<(), ApiError> {
+        let Some(tag) = self.request.header("if-match").map(str::trim).filter(|tag| *tag != "*") else {
+            return Ok(());
+        };
+        let index = tag
+            .trim_start_matches("W/")
+            .strip_prefix('"')
+            .and_then(|rest| rest.strip_suffix('"')?.parse().ok());
+        let advice = "send one ETag as it was read, in quotes, such as \"4711\"";
+        let index = LogIndex::new(index.ok_or_else(|| ApiError::invalid_parameter("if-match", advice))?);
+        let app = Arc::clone(&self.app);
+        let applied = || *app.ports.reads.subscribe().borrow();
+        if applied() < index && app.ports.reads.confirm().await.is_some() && applied() < index {
+            return Err(ApiError::new(
+                Code::ChangedMeanwhile,
+                "this cluster has never given that ETag; read again",
+            ));
+        }
+        super::consistency::catch_up(&app, index).await?;
+        self.read_at = Some(index);
+        Ok(())
+    }
+
+    fn open_pages(&mut self) -> Result<(), ApiError> {
+        let advice = "send the as_of of the first page";
+        let as_of = self.take_parameter("as_of").map(|typed| typed.parse().map(LogIndex::new)).transpose();
+        let as_of = as_of.map_err(|_| ApiError::invalid_parameter("as_of", advice))?;
+        let is_of_page = |pair: &&str| {
+            matches!(pair.split('=').next(), Some("" | "page" | "per" | "min_index" | "consistency"))
+        };
+        let mut parts =
+            Vec::from_iter(self.request.query.split('&').filter(|pair| !is_of_page(pair)).map(str::as_bytes));
+        parts.sort_unstable();
+        let reader = self.caller()?.pass.credential.id.to_string();
+        parts.extend([self.request.path.as_bytes(), reader.as_bytes()]);
+        let applied = *self.app.ports.reads.subscribe().borrow();
+        self.pages = self.app.orders.open(auth::digest(&parts), as_of, applied)?;
+        Ok(())
     }
 
     /// Takes the parameters out of the query that many routes share.
     pub(super) fn take_shared_parameters(&mut self, route: &super::Route) -> Result<(), ApiError> {
+        if route.is_paged {
+            self.open_pages()?;
+        }
         if let Some(typed) = route.can_wait.then(|| self.take_parameter("wait")).flatten() {
             self.wait = Some((super::waiting::parse(&typed)?, self.stream_place()?));
         }
         if let Some(typed) = route.is_by_partition.then(|| self.take_parameter("partition")).flatten() {
-            let name = projections::decide::plain_name(&typed);
+            let name = projections::decide::short_name(&typed);
             let exists = self.app.ports.reads.views().accounts.has_partition(&name);
             let rights = self.rights()?.within(&name).filter(|_| exists);
             let rights = rights.ok_or(projections::decide::Refused::NotFound("customer", name))?;
@@ -134,7 +186,7 @@ impl Call {
     }
 
     /// The last value of a parameter, which then is no part of the query.
-    fn take_parameter(&mut self, name: &str) -> Option<String> {
+    pub(super) fn take_parameter(&mut self, name: &str) -> Option<String> {
         let is_it = |pair: &&str| pair.split('=').next() == Some(name);
         let (own, rest): (Vec<&str>, Vec<&str>) = self.request.query.split('&').partition(is_it);
         let values: Vec<(String, String)> = serde_urlencoded::from_str(own.last()?).ok()?;

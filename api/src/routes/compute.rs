@@ -22,6 +22,7 @@ pub(super) mod images;
 pub(super) mod networks;
 pub(super) mod new_customer;
 mod options;
+pub(super) mod outages;
 pub(super) mod overview;
 pub(super) mod partition_protection;
 pub(super) mod phones;
@@ -82,10 +83,12 @@ fn requested_page(call: &Call) -> Result<Page, ApiError> {
     page::parse(page, per)
 }
 
-fn paginate<T, R>(shown: ComputeView<'_>, all: Vec<T>, page: Page, row: impl Fn(T) -> R) -> List<R> {
-    let total = all.len();
-    let items = all.into_iter().skip(page.skip).take(page.take).map(row).collect();
-    List { total, ..List::whole(items, shown.views.applied(), shown.now) }
+fn paginate<T, K: std::hash::Hash>(
+    (pages, shown): (&crate::pages::Pages, ComputeView<'_>),
+    rows: (Vec<T>, Page),
+    key: impl Fn(&T) -> K,
+) -> List<T> {
+    pages.cut((shown.views, shown.now), rows, key)
 }
 
 /// Finds a virtual server by id or name, within the partitions that the caller may access.

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use http::StatusCode;
-use http::header::AUTHORIZATION;
+use http::header::{AUTHORIZATION, ETAG};
 use log_format::event::{CallerIdentified, ChangeRequested, HttpRequest, RequestNoted, Text, TokenUse};
 use projections::decide::User;
 use warp::reply::Response;
 
 use super::call::{Call, PathValues};
+use super::consistency::LOG_INDEX;
 use super::route::{Audit, Route};
 use super::{session, table};
 use crate::app::App;
@@ -57,6 +58,7 @@ async fn answer(
     };
     let is_turned_away = has_credential && admitted.is_err();
     let answer = match admitted {
+        Ok(call) if route.method.is_safe() => (route.handler)(call).await.map(tagged),
         Ok(call) => (route.handler)(call).await,
         Err(error) => Err(error),
     };
@@ -79,6 +81,15 @@ async fn answer(
     answer
 }
 
+/// The tag of an answer from the read models is the entry that it contains at least.
+fn tagged(mut response: Response) -> Response {
+    let index = response.headers().get(LOG_INDEX).and_then(|index| index.to_str().ok());
+    if let Some(tag) = index.and_then(|index| format!("\"{index}\"").parse().ok()) {
+        response.headers_mut().entry(ETAG).or_insert(tag);
+    }
+    response
+}
+
 async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
     if call.caller().is_err() {
         return Ok(call); // The route is open.
@@ -97,6 +108,9 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
     call.take_shared_parameters(route)?;
     if is_write {
         call.rights()?.need_to_write()?;
+    }
+    if route.takes_if_match() {
+        call.take_if_match().await?;
     }
     if route.audit != Audit::Nothing && route.path != session::PATH {
         call.take_record()?;

@@ -18,7 +18,7 @@ use log_format::envelope::Envelope;
 use log_format::event::Privilege;
 use log_format::ids::{LogIndex, Position};
 use projections::decide::{Endpoints, Rights};
-use projections::read::Circumstances;
+use projections::read::{Circumstances, EntryFilter, SortOrder};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -26,6 +26,7 @@ use warp::reply::{Reply, Response};
 use warp::sse;
 
 use super::call::Call;
+use super::entry_filter;
 use super::route::Route;
 use crate::app::{App, stopped};
 use crate::authorize::VerifiedCredential;
@@ -35,14 +36,17 @@ use crate::dto::host;
 use crate::dto::live::{self, Message};
 use crate::dto::page::List;
 use crate::error::ApiError;
-use crate::ports::{ClusterView, Tail};
+use crate::ports::{At, ClusterView, EntryQuery, Tail};
+use crate::visibility::Viewer;
 
 /// Entries read from the log at once: few, so that a stream holds the host's locks only briefly.
 const ENTRIES_AT_ONCE: usize = 64;
+/// The same for entries that are read from the disk, where each search has to unpack a chapter.
+const STORED_AT_ONCE: usize = 2_048;
 const LAST_EVENT_ID: &str = "last-event-id";
 
 pub(super) const ROUTES: &[Route] =
-    &[Route::get("/events", |call| Box::pin(open(call))).may(Privilege::SipRead)];
+    &[Route::get("/events", |call| Box::pin(open(call))).may_in_own(Privilege::SipRead)];
 
 /// What a client can subscribe to, by the message's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,10 +59,12 @@ enum Topic {
     Delisted,
     Settings,
     Hosts,
+    /// Whole entries, as `/log` has them. The other topics are older views of some of their events.
+    Entry,
 }
 
 impl Topic {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Attack,
         Self::Block,
         Self::Release,
@@ -67,6 +73,7 @@ impl Topic {
         Self::Delisted,
         Self::Settings,
         Self::Hosts,
+        Self::Entry,
     ];
 
     const fn of(message: &Message) -> Self {
@@ -91,6 +98,7 @@ impl Topic {
             Self::Delisted => "delisted",
             Self::Settings => "settings",
             Self::Hosts => "hosts",
+            Self::Entry => "entry",
         }
     }
 }
@@ -101,14 +109,23 @@ struct Query {
     topics: Option<String>,
 }
 
-async fn open(call: Call) -> Result<Response, ApiError> {
+async fn open(mut call: Call) -> Result<Response, ApiError> {
+    let filter = entry_filter::take(&mut call)?;
     let Query { topics } = call.query()?;
-    let (app, topics) = (Arc::clone(&call.app), parse_topics(topics.as_deref())?);
+    let (app, mut topics) = (Arc::clone(&call.app), parse_topics(topics.as_deref())?);
+    if let Err(refusal) = call.rights()?.need(Privilege::SipRead) {
+        topics.retain(|topic| *topic == Topic::Entry);
+        topics.first().ok_or(refusal)?;
+    }
+    if topics == BTreeSet::from([Topic::Entry]) {
+        call.rights()?.need_in_own(Privilege::LogRead)?;
+    }
     let (pass, places) = (call.pass()?, call.stream_place()?);
     let (sender, mut messages) = mpsc::channel(app.limits.stream_messages);
     let stream = EventStream {
         pass,
         topics,
+        filter,
         messages: sender,
         applied: app.ports.reads.subscribe(),
         seen: None,
@@ -149,6 +166,8 @@ struct EventStream {
     app: Arc<App>,
     pass: VerifiedCredential,
     topics: BTreeSet<Topic>,
+    /// Chooses among the messages of the topic `entry`.
+    filter: EntryFilter,
     messages: mpsc::Sender<sse::Event>,
     applied: watch::Receiver<LogIndex>,
     /// The last event that the client saw, if it was not the last of its entry.
@@ -204,9 +223,10 @@ impl EventStream {
     async fn catch_up(&self, mut after: LogIndex) -> Result<LogIndex, Ended> {
         loop {
             match self.app.ports.reads.events_after(after, ENTRIES_AT_ONCE) {
+                Tail::TooOld if self.has_only_entries() => after = self.send_stored(after).await?,
                 Tail::TooOld => after = self.resync().await?,
                 Tail::Entries { entries, upto } => {
-                    self.check_rights()?;
+                    let rights = self.check_rights()?;
                     let view = self.app.ports.reads.cluster();
                     let (threshold, endpoints, then) = {
                         let views = self.app.ports.reads.views();
@@ -218,7 +238,8 @@ impl EventStream {
                     };
                     let around = Surroundings { threshold, view: &view };
                     for (index, envelope) in entries {
-                        self.send_entry(index, &envelope, (around, &endpoints), &then).await?;
+                        let whole = self.whole(&rights, index, &envelope);
+                        self.send_entry((index, &envelope, whole), (around, &endpoints), &then).await?;
                     }
                     if upto <= after {
                         return Ok(after);
@@ -239,8 +260,7 @@ impl EventStream {
 
     async fn send_entry(
         &self,
-        index: LogIndex,
-        envelope: &Envelope,
+        (index, envelope, whole): (LogIndex, &Envelope, Option<sse::Event>),
         around: (Surroundings<'_>, &Endpoints),
         then: &Circumstances,
     ) -> Result<(), Ended> {
@@ -250,11 +270,48 @@ impl EventStream {
             .peekable();
         while let Some((position, mut data)) = wanted.next() {
             data.locate(|address| self.app.ports.reads.country_of(address));
-            let is_last = wanted.peek().is_none();
+            let is_last = wanted.peek().is_none() && whole.is_none();
             let id = if is_last { index.to_string() } else { format!("{index}.{}", position.ordinal) };
             self.send(message(Topic::of(&data).name(), &data).id(id)).await?;
         }
-        Ok(())
+        match whole {
+            Some(whole) => self.send(whole).await,
+            None => Ok(()),
+        }
+    }
+
+    fn has_only_entries(&self) -> bool {
+        self.topics.iter().all(|topic| *topic == Topic::Entry)
+    }
+
+    /// The message of the topic `entry`, if the client wants it and may see something of it.
+    fn whole(&self, rights: &Rights, index: LogIndex, envelope: &Envelope) -> Option<sse::Event> {
+        let is_wanted = self.topics.contains(&Topic::Entry) && rights.need_in_own(Privilege::LogRead).is_ok();
+        let envelope = (is_wanted && self.filter.fits(envelope)).then(|| envelope.clone())?;
+        let entry = Viewer { rights, views: &self.app.ports.reads.views() }.entry(
+            index,
+            envelope,
+            (&self.filter, false),
+        )?;
+        Some(message(Topic::Entry.name(), &entry).id(index.to_string()))
+    }
+
+    /// Sends some entries that only the disk still has; returns the last one that was read.
+    async fn send_stored(&self, after: LogIndex) -> Result<LogIndex, Ended> {
+        let (since, order, filter) =
+            (Some(At::Index(after.next())), SortOrder::Ascending, self.filter.clone());
+        let query = EntryQuery { since, until: None, at: None, order, most: STORED_AT_ONCE, filter };
+        let found = self.app.ports.reads.entries(query).await.map_err(|_| Ended)?;
+        let rights = self.check_rights()?;
+        for (index, envelope) in found.entries {
+            if let Some(whole) = self.whole(&rights, index, &envelope) {
+                self.send(whole).await?;
+            }
+        }
+        let upto = found.next.map_or(found.as_of, |next| LogIndex::new(next.get().saturating_sub(1)));
+        // A search that finds nothing sends nothing, and would not notice that the client has left.
+        self.send(sse::Event::default().comment("").id(upto.to_string())).await?;
+        Ok(upto)
     }
 
     async fn send_hosts(&self, seen: &mut Option<ClusterView>) -> Result<(), Ended> {
@@ -271,7 +328,11 @@ impl EventStream {
 
     /// A stream ends with its credential, or with the right to read.
     fn check_rights(&self) -> Result<Rights, Ended> {
-        self.pass.rights(&self.app).filter(|rights| rights.has(Privilege::SipRead)).ok_or(Ended)
+        let may_read = |rights: &Rights| match self.has_only_entries() {
+            true => rights.need_in_own(Privilege::LogRead).is_ok(),
+            false => rights.has(Privilege::SipRead),
+        };
+        self.pass.rights(&self.app).filter(may_read).ok_or(Ended)
     }
 
     /// Waits for room in the channel. A client that reads too slowly is disconnected; it can resume

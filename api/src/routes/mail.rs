@@ -173,7 +173,12 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
 
 async fn test_webhook(mut call: Call) -> Result<Response, ApiError> {
     call.confirm_caller().await?;
-    let trial = call.app.ports.post.try_webhook().await;
+    let app = call.app.clone();
+    let trial = app.ports.post.try_webhook().await;
+    if app.ports.reads.views().compute.takes_observations() {
+        let tested = log_format::event::WebhookTested { is_accepted: trial.error.is_none() };
+        drop(proofs::report(&app, CommandBody::mail(tested)).await);
+    }
     delivery_test_response("the webhook", &call.app.host_name, trial)
 }
 

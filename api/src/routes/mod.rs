@@ -16,6 +16,7 @@ mod compute;
 mod consistency;
 mod dispatch;
 mod endpoints;
+mod entry_filter;
 mod events;
 mod explain;
 mod feeds;
@@ -75,7 +76,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 72] = [
+const RESOURCES: [&[Route]; 73] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -120,6 +121,7 @@ const RESOURCES: [&[Route]; 72] = [
     compute::overview::ROUTES,
     compute::batches::ROUTES,
     compute::tasks::ROUTES,
+    compute::outages::ROUTES,
     compute::storage::ROUTES,
     compute::quotas::ROUTES,
     compute::networks::ROUTES,

@@ -20,7 +20,7 @@ use crate::error::{ApiError, Code};
 use crate::visibility::Viewer;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/outbox", |call| Box::pin(list(call))).may(Privilege::LogRead),
+    Route::get("/outbox", |call| Box::pin(list(call))).paged().may(Privilege::LogRead),
     Route::post("/outbox/retry", |call| Box::pin(retry(call))).may(Privilege::SettingsEdit),
     Route::get("/outbox/{message}", |call| Box::pin(letter(call))).may(Privilege::LogRead),
 ];
@@ -56,13 +56,13 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let mut all: Vec<_> = Channel::ALL.into_iter().flat_map(of).collect();
         all.retain(|(.., message)| Viewer { rights, views }.sees_message(message));
         all.sort_by_key(|(_, state, message)| (*state, Reverse(message.number)));
-        let rows = all.iter().skip(page.skip).take(page.take);
-        let items = rows.map(|(channel, state, message)| row(views, *channel, *state, message)).collect();
+        let list = call.pages.cut((views, now), (all, page), |(.., message)| message.number);
+        let api_types::List { items, total, as_of, .. } =
+            list.map(|(channel, state, message)| row(views, channel, state, message));
         let [mail, webhook] = Channel::ALL.map(queue).map(|queue| {
             let error = queue.error().map(Text::visible);
             OutboxQueue { waiting: queue.waiting().len(), failed: queue.failed().len(), error }
         });
-        let (total, as_of) = (all.len(), views.applied().get());
         Outbox { items, total, mail, webhook, as_of, now: now.into() }
     }))
 }

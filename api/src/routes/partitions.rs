@@ -21,7 +21,7 @@ use crate::error::ApiError;
 use crate::ports::ClusterView;
 
 pub(super) const ROUTES: &[Route] =
-    &[Route::get("/partitions", |call| Box::pin(list(call))).needs(Permission::SignedIn)];
+    &[Route::get("/partitions", |call| Box::pin(list(call))).paged().needs(Permission::SignedIn)];
 
 type Filter = fn(&Health) -> bool;
 type Sort = fn(&mut [Partition], SortOrder);
@@ -100,8 +100,14 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             rows.sort_by_cached_key(|row| shown.sorting_name(&row.name));
             sort(&mut rows, order);
         }
-        let (total, items) = (rows.len(), rows.into_iter().skip(page.skip).take(page.take).collect());
-        PartitionList { items, total, as_of: shown.views.applied().get(), now: shown.now.into(), counts }
+        let list = call.pages.cut((shown.views, shown.now), (rows, page), |row| row.name.clone());
+        PartitionList {
+            items: list.items,
+            total: list.total,
+            as_of: list.as_of,
+            now: shown.now.into(),
+            counts,
+        }
     }))
 }
 

@@ -37,6 +37,8 @@ pub(crate) struct Route {
     pub(crate) is_by_partition: bool,
     /// Whether `?wait=` holds the answer back until the work is done.
     pub(crate) can_wait: bool,
+    /// Whether `?as_of=` keeps the order of an earlier page.
+    pub(crate) is_paged: bool,
 }
 
 /// Every constructor admits only the host's command line, until [`Route::may`] or [`Route::needs`].
@@ -72,6 +74,7 @@ impl Route {
             handler,
             is_by_partition: false,
             can_wait: false,
+            is_paged: false,
         }
     }
 
@@ -87,6 +90,17 @@ impl Route {
     pub(super) const fn by_partition(mut self) -> Self {
         self.is_by_partition = true;
         self
+    }
+
+    pub(super) const fn paged(mut self) -> Self {
+        self.is_paged = true;
+        self
+    }
+
+    /// Whether `If-Match` names the entry at which the caller has read. The firewall's settings have
+    /// versions of their own.
+    pub(crate) fn takes_if_match(&self) -> bool {
+        self.audit == Audit::Event && !self.path.starts_with("/settings/firewall")
     }
 
     pub(super) const fn waits(mut self) -> Self {

@@ -19,7 +19,7 @@ use super::route::Route;
 use crate::auth::digest;
 use crate::authorize::cut_off;
 use crate::dto;
-use crate::dto::page::{self, List};
+use crate::dto::page;
 use crate::error::{ApiError, Code};
 use crate::proofs;
 
@@ -29,7 +29,7 @@ pub(super) const INVITATION: Duration = Duration::from_secs(24 * 3_600);
 const RESET: Duration = Duration::from_secs(15 * 60);
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/users", |call| Box::pin(list(call))).may(Privilege::UserRead),
+    Route::get("/users", |call| Box::pin(list(call))).paged().may(Privilege::UserRead),
     Route::post("/users", |call| Box::pin(add(call))).may(Privilege::UserEdit),
     Route::get("/users/{user}", |call| Box::pin(show(call))).may(Privilege::UserRead),
     Route::put("/users/{user}", |call| Box::pin(change(call))).may(Privilege::UserEdit),
@@ -71,9 +71,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     };
     context.json(&context.view(|views| {
         let found: Vec<&User> = views.accounts.users().filter(fits).collect();
-        let rows = found.iter().skip(page.skip).take(page.take);
-        let items = rows.map(|user| dto::user::user(user, rights, &views.accounts, now)).collect();
-        List { total: found.len(), ..List::whole(items, views.applied(), now) }
+        let list = call.pages.cut((views, now), (found, page), |user| user.id);
+        list.map(|user| dto::user::user(user, rights, &views.accounts, now))
     }))
 }
 

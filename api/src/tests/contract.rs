@@ -84,7 +84,8 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 79] = [
+const READS: [(&str, &str); 80] = [
+    ("/outages", "OutageList"),
     ("/vps", "VpsList"),
     ("/vps-names", "VpsNameList"),
     ("/vps-batches", "BatchList"),

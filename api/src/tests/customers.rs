@@ -44,6 +44,12 @@ async fn a_new_customer_is_made_whole_or_not_at_all_and_once() {
     assert!(again["admin"]["link"].is_null());
     assert_eq!(read(&host, "vps?partition=acme").await["total"], 1);
     assert_eq!(read(&host, "partitions/acme").await["quota"]["servers"], 2);
+
+    work(&host);
+    host.local().delete("/api/v1/partitions/acme?contents=true").await.ok();
+    (0..12).for_each(|_| work(&host));
+    script.post("/api/v1/partitions", &order("asterisk")).await;
+    assert!(!read(&host, "partitions").await.to_string().contains("acme"), "an order takes effect once");
 }
 
 #[tokio::test]

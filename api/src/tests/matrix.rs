@@ -29,7 +29,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "session" | "sessions" | "password" | "me" | "openapi.json" | "access" => (ALL, false),
         "one-time-passwords" => ("", false),
         "alerts" => (by_method(ALL, OPERATE), !is_read),
-        "phones" | "vps-names" => (VIEW, false),
+        "phones" | "vps-names" | "outages" | "log" | "events" => (VIEW, false),
         // The action in the body says which further privilege a batch needs: see `batches.rs`.
         "vps-batches" => (VIEW, false),
         "calls" if route.path.ends_with("/settings") => (by_method(VIEW, "A"), true),
@@ -70,7 +70,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
             (by_method(VIEW, OPERATE), true)
         }
         "summary" | "endpoints" | "ip" | "feeds" | "feed.txt" | "hosts" | "tasks" | "processes"
-        | "settings" | "geo" | "log" | "events" | "mail" | "notifications" | "outbox" | "webhook" => {
+        | "settings" | "geo" | "mail" | "notifications" | "outbox" | "webhook" => {
             (by_method(VIEW, "A"), true)
         }
         other => panic!("say who may call /{other}"),

@@ -21,6 +21,7 @@ mod fencing;
 mod figures;
 mod files;
 mod geo;
+mod guarantees;
 mod guests;
 mod host;
 mod hostile;

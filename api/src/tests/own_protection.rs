@@ -70,7 +70,8 @@ async fn add_neighbour(host: &Host) {
 
 /// Every path that can be read, with the caller's own objects or with the neighbour's.
 fn readable(partition: &str, server: &str, address: &str) -> Vec<String> {
-    let reads = routes().filter(|route| route.method.is_safe() && route.path != "/openapi.json");
+    let reads = routes()
+        .filter(|route| route.method.is_safe() && !["/openapi.json", "/events"].contains(&route.path));
     let filled = reads.map(|route| {
         let path = route.path.replace("{partition}", partition).replace("{vps}", server);
         [PREFIX, &path.replace("{address}", address)].concat()

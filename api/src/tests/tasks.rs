@@ -13,7 +13,7 @@ async fn tasks_show_their_last_run() {
     assert_eq!(list["total"], 2);
     let expected = json!({
         "name": "feed_downloads", "runs_on": "leader", "activity": "standby",
-        "runs": 0, "last_run": null, "problem": null,
+        "runs": 0, "last_run": null, "problem": null, "progress": null,
     });
     assert_eq!(*downloads, expected);
     assert_eq!((&webhook["activity"], &webhook["runs"]), (&json!("waiting"), &json!(1)));

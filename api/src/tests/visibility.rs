@@ -1,6 +1,6 @@
 //! The people and servers of a partition stay hidden from the readers of other partitions.
 
-use log_format::event::{Event, NetworkPolicy, NetworkPolicySet, PacketsFiltered, QuotasSet};
+use log_format::event::{Event, Kind, NetworkPolicy, NetworkPolicySet, PacketsFiltered, QuotasSet};
 use serde_json::json;
 
 use super::compute::{set_up, work};
@@ -94,4 +94,32 @@ async fn a_new_partition_sees_no_task_of_a_removed_one_of_its_name() {
     }
     let task = format!("/api/v1/vps-tasks/{}", made["task"].as_str().unwrap());
     assert_eq!([heir.get(&task).await.status, local.get(&task).await.status], [404, 200]);
+}
+
+/// The golden files have every kind of event, and many of them are about the customer `city-bank`.
+#[tokio::test]
+#[expect(clippy::disallowed_methods, reason = "reads golden files")]
+async fn no_kind_of_event_shows_a_customer_anything_of_another() {
+    let host = Host::with_partitions().await;
+    host.local().post("/api/v1/partitions", &json!({ "name": "city-bank" })).await.ok();
+    for (email, partition) in [("own@a.net", "city-bank"), ("other@a.net", "shop")] {
+        host.user(email, "partition-admin", &[partition]).await;
+    }
+    let (views, entry) = (host.world.views(), host.world.last_entry());
+    let shown = |email: &str, event: &Event| {
+        let rights = views.accounts.rights_of(views.accounts.user_by_email(email).unwrap(), None);
+        let mut entry = entry.clone();
+        entry.events.truncate(1);
+        entry.events[0].event = event.clone();
+        Viewer { rights: &rights, views: &views }.entry(views.applied(), entry, (&Default::default(), false))
+    };
+    let mut own = 0;
+    for kind in Kind::ALL {
+        let (folder, schema) = (env!("CARGO_MANIFEST_DIR"), kind.schema());
+        let bytes = std::fs::read(format!("{folder}/../log-format/golden/{}-{schema}.bin", kind.name()));
+        let event = log_format::codec::decode(kind, schema, &bytes.unwrap()).unwrap();
+        assert_eq!(shown("other@a.net", &event), None, "{kind:?}");
+        own += usize::from(shown("own@a.net", &event).is_some());
+    }
+    assert!(15 <= own, "a customer sees only {own} kinds of his own");
 }

@@ -20,6 +20,7 @@ words! {
         VersionRequired = "version_required",
         InvalidField = "invalid_field",
         IdempotencyKeyReused = "idempotency_key_reused",
+        ListChanged = "list_changed",
         TooManyAttempts = "too_many_attempts",
         TooManyStreams = "too_many_streams",
         NoLeader = "no_leader",

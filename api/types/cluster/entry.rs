@@ -9,6 +9,12 @@ words! {
     EventClass { Audit = "audit", Control = "control", Attack = "attack" }
 }
 
+words! {
+    EntrySubjectKind {
+        Server = "server", Customer = "customer", Host = "host", User = "user", Address = "address", Task = "task",
+    }
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -36,6 +42,10 @@ pub struct Entry {
     /// The command: 32 hexadecimal digits.
     pub command: String,
     pub host: HostName,
+    /// The person who asked for it; null if the cluster acted by itself, or the reader may not know.
+    pub by: Option<String>,
+    /// The entry that made the cluster do this by itself, such as a drain or the loss of a host.
+    pub caused_by: Option<u64>,
     pub events: Vec<EntryEvent>,
 }
 
@@ -43,7 +53,7 @@ pub struct Entry {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct EntryEvent {
-    /// The kinds of the parameter kind; later versions may add some.
+    /// One of the schema EventKind; later versions may add some.
     pub kind: String,
     /// Events of the class attack are erased when their retention ends, and then have no fields.
     pub class: EventClass,
@@ -51,8 +61,22 @@ pub struct EntryEvent {
     pub observed_at: Time,
     /// The event as a sentence.
     pub sentence: String,
+    /// What it is about, the main subject first: 256 at most.
+    pub subjects: Vec<EntrySubject>,
     /// The event's data without secrets: 256 fields at most.
     pub fields: Vec<EntryField>,
+}
+
+/// Something that an event is about.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct EntrySubject {
+    pub kind: EntrySubjectKind,
+    /// Of a customer and an address, this is the name.
+    pub id: String,
+    /// The name at the time of the event, or else the present one; null if there is neither.
+    pub name: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

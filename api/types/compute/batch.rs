@@ -47,6 +47,8 @@ pub struct Batch {
     /// One page of its servers: failed, running, waiting, cancelled, done. Empty in a list of
     /// batches.
     pub rows: Vec<BatchRow>,
+    /// Position in the cluster's log.
+    pub as_of: u64,
 }
 
 /// One server of a batch.

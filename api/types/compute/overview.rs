@@ -35,6 +35,8 @@ pub struct Health {
     pub failed_calls: u64,
     /// The calls of the last hour that sounded bad.
     pub bad_calls: u64,
+    /// The calls that ended in the last hour.
+    pub recent_calls: u64,
     /// The servers of which no other host and no site has the data.
     pub no_copy: usize,
     /// The servers without a backup, but for those that are always left out.
@@ -53,6 +55,7 @@ pub struct Health {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Overview {
+    pub answers: OverviewAnswers,
     pub health: Health,
     pub customers: usize,
     /// The customers with a server that is down.
@@ -132,4 +135,24 @@ pub struct HostUsage {
 words! {
     /// How some servers are, the worst first.
     HealthState { Down = "down", Failing = "failing", Ok = "ok", Stopped = "stopped", Empty = "empty" }
+}
+
+words! {
+    /// yes needs evidence; without it the answer is unknown. nothing: there is nothing to judge.
+    OverviewAnswer { Yes = "yes", No = "no", NotAll = "not_all", NotYet = "not_yet", Unknown = "unknown", Nothing = "nothing" }
+}
+
+/// The host's answers to the four questions of the overview.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct OverviewAnswers {
+    /// Do the phones work?
+    pub phones: OverviewAnswer,
+    /// Would all servers survive the death of each host?
+    pub hosts: OverviewAnswer,
+    /// Are the backups good?
+    pub backups: OverviewAnswer,
+    /// Do alerts reach somebody?
+    pub alerts: OverviewAnswer,
 }

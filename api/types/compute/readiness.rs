@@ -20,6 +20,9 @@ pub struct Readiness {
     /// The running servers that leave the network when their host loses the majority and its
     /// standbys. That is no gap.
     pub left_to_majority: Vec<LeftToMajority>,
+    /// The servers that grant long registrations. After a failover, a phone that has registered since
+    /// the last copy may not ring until it registers again. That is no gap.
+    pub long_registrations: Vec<String>,
     pub defaults: SafetyDefaults,
 }
 
@@ -116,6 +119,8 @@ pub struct AlertReadiness {
     /// When the mail server last accepted a mail, unless one has failed since.
     pub mail_accepted_at: Option<Time>,
     pub has_webhook: bool,
+    /// When the webhook last took a message; null if it never did, or one has failed since.
+    pub webhook_accepted_at: Option<Time>,
 }
 
 /// One reason why the answer is not "yes".
@@ -301,6 +306,7 @@ words! {
         NoMailServer = "no_mail_server",
         NoRecipient = "no_recipient",
         MailUnproven = "mail_unproven",
+        WebhookUnproven = "webhook_unproven",
     }
 }
 

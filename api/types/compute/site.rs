@@ -85,6 +85,8 @@ pub struct SitePoints {
     /// The bytes that count against the quota.
     pub used_bytes: u64,
     pub items: Vec<SitePoint>,
+    /// Position in the cluster's log.
+    pub as_of: u64,
     /// The number of recovery points on all pages.
     pub total: usize,
 }

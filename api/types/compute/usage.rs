@@ -28,7 +28,7 @@ impl MonthUsage {
     pub fn to_csv(&self) -> String {
         let mut text = "month,closed,partition,server,server_id,running_hours,cpu_seconds,memory_gib_hours,\
             memory_limit_gib_hours,disk_gib_hours,backup_gib_hours,received_bytes,sent_bytes,most_phones,most_calls,\
-            partition_id\n"
+            partition_id,down_seconds,planned_down_seconds,unknown_seconds,availability_percent\n"
             .to_owned();
         for row in &self.servers {
             text.push_str(&format!("{},{}", self.month, self.closed));
@@ -49,8 +49,11 @@ impl MonthUsage {
             let [phones, calls] = [row.most_phones, row.most_calls]
                 .map(|most| most.map(|most| most.to_string()).unwrap_or_default());
             text.push_str(&format!(
-                ",{running_hours},{cpu_seconds},{memory},{limit},{disk},{backup},{received_bytes},{sent_bytes},{phones},{calls},{}\n", row.partition_id
+                ",{running_hours},{cpu_seconds},{memory},{limit},{disk},{backup},{received_bytes},{sent_bytes},{phones},{calls},{}", row.partition_id
             ));
+            let UsageRow { down_seconds, planned_down_seconds, unknown_seconds, .. } = row;
+            let share = row.availability_percent.map(|share| share.to_string()).unwrap_or_default();
+            text.push_str(&format!(",{down_seconds},{planned_down_seconds},{unknown_seconds},{share}\n"));
         }
         text
     }
@@ -86,6 +89,14 @@ pub struct UsageRow {
     pub most_phones: Option<u32>,
     /// The most calls at once; null if they were never counted.
     pub most_calls: Option<u32>,
+    /// The time of outages that nobody had planned.
+    pub down_seconds: u64,
+    /// The time of moves, restarts and other planned outages, without the time of being switched off.
+    pub planned_down_seconds: u64,
+    /// The time in which nobody saw the server. It counts neither as up nor as down.
+    pub unknown_seconds: u64,
+    /// The share of the time in which it served while it was meant to; null if it never was.
+    pub availability_percent: Option<f64>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

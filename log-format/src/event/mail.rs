@@ -267,6 +267,19 @@ impl MailTested {
     }
 }
 
+/// A test of the webhook has had another result than the log knew.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WebhookTested {
+    /// Whether it has taken the message.
+    pub is_accepted: bool,
+}
+
+impl WebhookTested {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("accepted", self.is_accepted);
+    }
+}
+
 /// An administrator asked for log-in details to be mailed to a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoginMailOrdered {

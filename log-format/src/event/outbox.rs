@@ -130,8 +130,8 @@ pub enum Topic {
         /// The mail names the accounts whose first note of a day came at this time or later.
         since: Timestamp,
     },
-    /// Those alerts of the entry's first event that concern a customer's servers. This variant needs
-    /// log format level 16.
+    /// The entry's first event, for a customer: those of its alerts that concern his servers, or the
+    /// end of an outage. This variant needs log format level 16.
     PartitionAlerts {
         /// The customer's partition.
         partition: String,

@@ -186,3 +186,22 @@ impl VpsAdopted {
         out.word("epoch", self.epoch);
     }
 }
+
+/// A host has found the folder of a repository on a network file system, or no longer does.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RepositoryLocated {
+    /// The repository's dataset.
+    pub dataset: String,
+    /// The host.
+    pub host: crate::ids::HostId,
+    /// Whether another machine holds the folder.
+    pub is_remote: bool,
+}
+
+impl RepositoryLocated {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("name", &self.dataset);
+        out.word("host", self.host);
+        out.word("remote", self.is_remote);
+    }
+}

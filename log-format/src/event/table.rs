@@ -361,6 +361,8 @@ events! {
         0x0a0f AlertMailsChosen(AlertMailsChosen), schema 1, Audit, level 16;
         /// The mail server has accepted a test mail.
         0x0a10 Tested(MailTested), schema 1, Control, level 16;
+        /// The webhook has taken a test message, or has failed to.
+        0x0a11 WebhookTested(WebhookTested), schema 1, Control, level 17;
     }
     /// The cluster's licence.
     License(LicenseEvent) in Box {
@@ -599,5 +601,9 @@ events! {
         0x0c71 PartitionPurged(PartitionPurged), schema 1, Audit, level 17;
         /// A reinstalled machine has taken the place of the host that it was.
         0x0c72 HostReplaced(HostReplaced), schema 1, Audit, level 17;
+        /// A server serves again after an outage.
+        0x0c73 OutageEnded(OutageEnded), schema 1, Control, level 17;
+        /// The folder of a repository is on another machine, as a host sees it, or is no longer.
+        0x0c74 RepositoryLocated(RepositoryLocated), schema 1, Control, level 17;
     }
 }

@@ -67,6 +67,9 @@ pub enum Feature {
     Returns,
     /// Hosts agree on saved states; routine and automatic blocks expire.
     Expiry,
+    /// Hosts report the ends of outages, later counts of phones, and what proves a webhook or a
+    /// repository's place.
+    Observations,
 }
 
 impl Feature {
@@ -88,7 +91,7 @@ impl Feature {
             | Self::PhonesBack
             | Self::MovesToPools
             | Self::Defaults => 16,
-            Self::GatewayFencing | Self::Returns | Self::Expiry => 17,
+            Self::GatewayFencing | Self::Returns | Self::Expiry | Self::Observations => 17,
         };
         Level::new(first) <= level
     }

@@ -76,7 +76,7 @@ pub(super) fn find(
 fn left_behind(shown: Hosting<'_>, point: &Point) -> Alert {
     let (subject, id) = (shown.compute.subject_of(point), format!("{:.8}", point.id.to_string()));
     let (name, host) = (&subject.name, shown.host_name(point.place.host));
-    let text = format!("{name} has left data behind on {host}, which may hold its last writes there");
+    let text = format!("{host} still has the old disk of {name}, which may hold its last writes there");
     let removal = match shown.compute.vps(point.vps) {
         Some(_) => format!("server points {name} --remove {id}"),
         None => format!("backup remove {id}"),

@@ -40,7 +40,7 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
         GapKind::ProofFailed => return None,
         GapKind::NoMailServer | GapKind::NoRecipient => AlertKind::AlertsReachNobody,
         // The first mail of any kind proves the server, and one that fails has an alert.
-        GapKind::MailUnproven => return None,
+        GapKind::MailUnproven | GapKind::WebhookUnproven => return None,
     })
 }
 

@@ -53,7 +53,7 @@ fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Al
         ));
     }
     if let Some(problem) = &state.problem {
-        let text = format!("dataset {name}: its repository cannot be tidied");
+        let text = format!("dataset {name}: old backups cannot be pruned from its repository");
         let remedy = format!("`palisade backup dataset set {name}` tries again, and takes new keys");
         return Some(with_error(about.alert(AlertKind::RepositoryFailing, &text, &remedy), &problem.detail));
     }

@@ -4,7 +4,7 @@ use log_format::event::{
     AccountEvent, Event, FeedEvent, Field, Kind, MailEvent, SettingChange, SettingsEvent, Text,
 };
 
-use super::action::{account, audited, mail, texts};
+use crate::action::{account, audited, mail, texts};
 
 /// Stands for a secret.
 const HIDDEN: &str = "***";

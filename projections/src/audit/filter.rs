@@ -6,14 +6,15 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
-use log_format::event::{AccessEvent, Event, SettingsEvent};
+use log_format::event::{AccessEvent, Event, Kind, SettingsEvent};
 use log_format::time::Timestamp;
 
-use super::action::{events, main_event, network};
 use super::record::{Outcome, Record, partitions};
 use super::who::{Author, Who, WhoKind};
+use crate::action::{events, main_event, network};
 use crate::address::canonical_network;
 use crate::decide::{Accounts, Rights, SYSTEM, composed, plain_email};
+use crate::subjects::{WantedSubject, customers};
 
 /// The conditions for a record; without any, every record matches.
 #[derive(Clone, Default)]
@@ -24,6 +25,8 @@ pub struct Filter {
     pub user: Option<String>,
     /// What it mentions.
     pub sought: Option<Sought>,
+    /// What it is about. The records of a customer name no other customer.
+    pub of: Option<WantedSubject>,
     /// How it ended.
     pub result: Option<Outcome>,
     /// Whether what the cluster did by itself is left out.
@@ -90,7 +93,19 @@ impl Filter {
             }
             Some(Sought::Text(_)) | None => true,
         };
+        let is_about = |of: &WantedSubject| {
+            let WantedSubject::Customer(name) = of else {
+                return events(envelope).any(|event| of.is_in(event));
+            };
+            // They may be handed to him, and he does not learn that the provider keeps a note.
+            let mut named = customers(main).peekable();
+            partitions(main, &author) == [name.as_str()]
+                || (main.kind() != Kind::PartitionDescribed
+                    && named.peek().is_some()
+                    && named.all(|own| own == name))
+        };
         is_mentioned
+            && self.of.as_ref().is_none_or(is_about)
             && (author.kind != WhoKind::System || self.wants_automatic())
             && self.reader.as_ref().is_none_or(|reader| reader.sees(&partitions(main, &author), at))
             && self.result.is_none_or(|result| result == Outcome::of(main))

@@ -11,12 +11,13 @@ use log_format::event::{
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
 
-use super::action::{
-    Target, account, action, events, is_audited, mail, main_event, partition_of_vps, targets,
-};
 use super::change::{Change, without_keys};
 use super::values::Values;
 use super::who::{Author, Who};
+use crate::action::{
+    ONE_TIME_PASSWORD, Target, account, action, events, is_audited, mail, main_event, partition_of_vps,
+    targets,
+};
 use crate::decide::SYSTEM;
 use crate::read::HostsView;
 
@@ -154,6 +155,20 @@ impl Record {
             record.add_answer(noted);
         }
         Some(record)
+    }
+
+    /// The record as 0.2.0 and earlier versions wrote it into their exports.
+    #[must_use]
+    pub fn of_earlier_version(mut self) -> Self {
+        match self.action {
+            ONE_TIME_PASSWORD => self.action = "request.run",
+            "vps.forward" => self.partitions = vec![SYSTEM.to_owned()],
+            "partition.set-quotas" | "readiness.set-defaults" => {
+                self.changes.iter_mut().for_each(|change| change.before = None);
+            }
+            _ => {}
+        }
+        self
     }
 
     fn add_answer(&mut self, noted: &RequestNoted) {

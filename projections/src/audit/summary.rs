@@ -7,10 +7,10 @@ use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::time::Timestamp;
 
-use super::action::main_event;
 use super::filter::{Filter, Sought, names, networks};
 use super::record::{Outcome, partitions};
 use super::who::{Author, WhoKind};
+use crate::action::main_event;
 
 /// With these two, about one chapter in a hundred is read in vain.
 const BITS_PER_KEY: usize = 10;

@@ -6,8 +6,8 @@ use log_format::envelope::Envelope;
 use log_format::event::{Actor, Event, Kind, Rule, SettingChange, SettingsChanged};
 use log_format::ids::LogIndex;
 
-use super::action::{Target, events, targets};
 use super::change::{Change, changes};
+use crate::action::{Target, events, main_target};
 use crate::decide::Settings;
 
 /// Changes that are remembered, of some 400 bytes each. Later ones have no value before.
@@ -50,11 +50,14 @@ impl Values {
 
     /// Remembers what an entry sets. Entries may come in any order, and again.
     pub fn note(&mut self, index: LogIndex, envelope: &Envelope) {
-        events(envelope).filter(|event| is_followed(event)).for_each(|event| self.note_event(index, event));
+        // A removal ends the quotas of a customer.
+        let noted =
+            events(envelope).filter(|event| is_followed(event) || event.kind() == Kind::PartitionRemoved);
+        noted.for_each(|event| self.note_event(index, event));
     }
 
     fn note_event(&mut self, index: LogIndex, event: &Event) {
-        let Some(target) = targets(event).into_iter().next() else { return };
+        let Some(target) = main_target(event) else { return };
         if MAX_CHANGES <= self.states.len() {
             self.full_at = Some(self.full_at.map_or(index, |full| full.min(index)));
             return;
@@ -75,7 +78,7 @@ impl Values {
         if !is_followed(event) || self.full_at.is_some_and(|full| full < index) {
             return changes;
         }
-        let Some(target) = targets(event).into_iter().next() else { return changes };
+        let Some(target) = main_target(event) else { return changes };
         let earlier = self.states.range((target.clone(), LogIndex::new(0))..(target, index));
         // A removal sets no field, and ends all values.
         let earlier = earlier.rev().map(|(_, state)| state).take_while(|state| !state.is_empty());
@@ -102,5 +105,7 @@ fn is_followed(event: &Event) -> bool {
             | Kind::LicenseApplied
             | Kind::LicenseRemoved
             | Kind::HostModeSet
+            | Kind::QuotasSet
+            | Kind::DefaultsSet
     )
 }

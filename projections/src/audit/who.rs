@@ -9,7 +9,7 @@ use log_format::event::{
     Text, Value,
 };
 
-use super::action::{account, events};
+use crate::action::{account, events};
 
 /// How the author is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -27,6 +27,7 @@ mod cluster;
 mod command;
 mod compute;
 mod dedupe;
+mod edits;
 mod mail;
 mod model;
 mod protection;
@@ -48,7 +49,7 @@ pub use access::roles::{ADMINISTRATOR, GLOBAL_ROLES, OF_OWN_SYSTEMS, SYSTEM, is_
 pub use access::sessions::{MAX_SESSIONS, Sessions};
 pub use access::sign_in::totp_step;
 pub use access::suspension::Suspension;
-pub use access::values::{composed, plain_email, plain_name, unicode_forms};
+pub use access::values::{composed, plain_email, plain_name, short_name, unicode_forms};
 pub use cluster::authorities::{Authority, MAX_AUTHORITIES, MAX_AUTHORITIES_EVER, MAX_CERTIFICATE_BYTES};
 pub use cluster::chapters::{self, Chapter, ChapterLimits, Chapters, LogStats, MAX_CHAPTERS};
 pub use cluster::hosts::{Exclusion, HostState, MAX_ADDRESSES_OF_HOST, MAX_HOSTS, MAX_MEMBERS, Member};
@@ -72,7 +73,6 @@ pub use rejection::{Refusal, Rejection};
 
 pub(crate) use cluster::join_tokens::JoinTokens;
 pub(crate) use cluster::log_time::LogTime;
-pub(crate) use mail::concerns_customer;
 pub(crate) use protection::addresses::DeniedBy;
 
 use self::protection::denylist;
@@ -105,6 +105,7 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     let rights = access::rights::check(model, command, now.clock)?;
     let now = Times { log: model.next_accepted_at(now.log), ..now };
     let mut events = command.decide(model, now)?;
+    model.edits.check(&command.by, &events)?;
     protection::unblocks::end_with_blocks(model, &mut events);
     model.log_time.fit(&mut events, &command.body, now);
     mail::queue_messages(model, &command.body, &mut events, now.log);

@@ -17,6 +17,7 @@ use super::cluster::chapters::Chapters;
 use super::cluster::hosts::{Circumstances, Exclusion, HostState, Hosts, Member};
 use super::cluster::join_tokens::{JoinToken, JoinTokens};
 use super::dedupe::Dedupe;
+use super::edits::Edits;
 use super::protection::addresses::{Addresses, DeniedBy};
 use super::protection::denylist;
 use super::protection::endpoints::Endpoints;
@@ -41,6 +42,7 @@ pub struct Model {
     pub(crate) authorities: Authorities,
     pub(crate) chapters: Chapters,
     pub(crate) dedupe: Dedupe,
+    pub(crate) edits: Edits,
     pub(crate) feeds: Feeds,
     pub(crate) license: Licensing,
     pub(crate) endpoints: Endpoints,
@@ -110,7 +112,7 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 42;
+    pub(crate) const STATE_VERSION: u32 = 43;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -157,6 +159,7 @@ impl Model {
             }
         }
         self.dedupe.evolve(index, envelope);
+        self.edits.evolve(index, envelope);
         self.applied = index;
         self.last_accepted_at = self.last_accepted_at.max(at);
     }
@@ -452,6 +455,7 @@ impl Model {
             authorities,
             chapters,
             dedupe,
+            edits,
             feeds,
             license,
             endpoints,
@@ -473,6 +477,7 @@ impl Model {
         authorities.put(out);
         chapters.put(out);
         dedupe.put(out);
+        edits.put(out);
         feeds.put(out);
         license.put(out);
         endpoints.put(out);

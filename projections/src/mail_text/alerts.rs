@@ -1,11 +1,10 @@
 //! The mail about alerts that have begun or ended.
 
-use log_format::event::{Alert, Event, MailEvent, SubjectKind};
+use log_format::event::{Alert, ComputeEvent, Event, MailEvent, SubjectKind};
 use log_format::time::{Timestamp, seconds_in_words};
 
 use super::{RenderedMail, Writer, visible};
 use crate::alerts::{Affected, AlertKind, Fate, affected, headline, sentence};
-use crate::decide::concerns_customer;
 use crate::read::Hosting;
 
 /// The most alerts that a mail spells out.
@@ -28,17 +27,23 @@ impl Writer<'_> {
         partition: &str,
         at: Timestamp,
     ) -> Option<RenderedMail> {
+        if let Event::Compute(event) = event {
+            let ComputeEvent::OutageEnded(ended) = &**event else { return None };
+            return Some(self.server_back(ended, at));
+        }
         let (alerts, is_over) = alerts_in(event)?;
-        let own = |alert: &Alert| {
-            let mut own = alert.clone();
-            own.servers.retain(|server| server.partition == partition);
-            if alert.subject.kind != SubjectKind::Server {
-                (own.error, own.remedy) = (String::new(), "your provider has to fix this".to_owned());
-            }
-            own
-        };
-        let alerts = alerts.iter().filter(|alert| concerns_customer(alert, partition));
-        self.alerts(&Vec::from_iter(alerts.map(own)), is_over, at)
+        let own = alerts.iter().cloned().filter_map(|mut alert| {
+            alert.servers.retain(|server| server.partition == partition);
+            (!alert.servers.is_empty()).then_some(alert)
+        });
+        let (of_servers, of_hosts): (Vec<_>, Vec<_>) =
+            own.partition(|alert| alert.subject.kind == SubjectKind::Server);
+        let outages = self.views.compute.outages();
+        let is_down = |alert: &&Alert| alert.servers.iter().any(|own| outages.open_of(own.id).is_some());
+        match of_hosts.iter().find(is_down).or(of_hosts.first().filter(|_| of_servers.is_empty())) {
+            Some(alert) if !is_over => self.servers_down(&Vec::from_iter(&alert.servers), alert.since, at),
+            Some(_) | None => self.alerts(&of_servers, is_over, at),
+        }
     }
 
     /// The mail about alerts. The gravest gives the mail its subject, and the others follow it.

@@ -5,18 +5,19 @@ use std::time::Duration;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     AddressBlocked, Alert, ApiTokenCreated, ApiTokenId, AttackKind, AttackObserved, BlockReason, Country,
-    Event, Evidence, MissingOffice, Narrowing, Person, PhonesBack, Rule, Sanction, Scope, Subject,
-    SubjectKind, Text, TotpRemoved,
+    Event, Evidence, MissingOffice, Narrowing, OutageCause, OutageEnded, Person, PhonesBack, Rule, Sanction,
+    Scope, ServerOutage, Subject, SubjectKind, Text, TotpRemoved,
 };
 use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId, VpsId};
 use log_format::time::Timestamp;
 
 use super::{DayOfAttacks, RenderedMail, Writer};
 use crate::alerts::{About, AlertKind};
+use crate::decide::OutageRecord;
 use crate::samples::{ATTACKER, VICTIM, attack_from, fraud};
 
 /// The names of the examples.
-pub const EXAMPLES: [&str; 16] = [
+pub const EXAMPLES: [&str; 17] = [
     "test",
     "sip-attack",
     "tftp-attack",
@@ -33,9 +34,24 @@ pub const EXAMPLES: [&str; 16] = [
     "alert",
     "alert-ended",
     "phones-back",
+    "server-back",
 ];
 
 const HOUR: Duration = Duration::from_secs(3_600);
+
+/// A failover that has just ended.
+fn outage(now: Timestamp) -> OutageRecord {
+    let subject = Subject { id: VpsId::default(), name: "pbx1".to_owned(), partition: "acme".to_owned() };
+    let [from, copied] = [28, 106].map(|seconds| now.before(Duration::from_secs(seconds)));
+    let (host, cause, lost_since) = (Default::default(), OutageCause::HostDown, Some(copied));
+    let offices = vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 8 }];
+    OutageRecord {
+        outage: ServerOutage { subject, host, cause, is_observed: true, from, job: None, lost_since },
+        until: Some(now),
+        calls_cut: Some(2),
+        phones: Some(PhonesBack { phones: 420, back: 412, unheard: 0, offices }),
+    }
+}
 
 impl Writer<'_> {
     /// The example with one of the names in [`EXAMPLES`].
@@ -72,15 +88,10 @@ impl Writer<'_> {
             "replication-failed" => self.replication([&server, &target], Some(&reason), now),
             "replication-recovered" => self.replication([&server, &target], None, now),
             "alert" | "alert-ended" => self.alerts(&[dead_host(now)], name == "alert-ended", now)?,
-            "phones-back" => {
-                let server =
-                    Subject { id: VpsId::default(), name: "pbx1".to_owned(), partition: "acme".to_owned() };
-                let offices = vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 8 }];
-                self.phones_back(
-                    "host1",
-                    vec![(&server, &PhonesBack { phones: 420, back: 412, unheard: 0, offices })],
-                    now,
-                )
+            "phones-back" => self.takeovers("host1", vec![&outage(now)], now),
+            "server-back" => {
+                let OutageRecord { outage, calls_cut, .. } = outage(now);
+                self.server_back(&OutageEnded { outage, until: now, calls_cut }, now)
             }
             _ => return None,
         };

@@ -10,7 +10,7 @@ mod attack;
 mod examples;
 mod layout;
 mod lines;
-mod phones;
+mod outages;
 mod replication;
 mod summary;
 #[cfg(test)]

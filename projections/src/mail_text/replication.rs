@@ -30,7 +30,7 @@ impl Writer<'_> {
     }
 
     /// The mail about a slow network link, a test boot, a lost snapshot, a failed rollback or the
-    /// phones after a takeover; `None` for other events.
+    /// servers after a takeover; `None` for other events.
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "the other events have topics of their own, or no mail"
@@ -47,7 +47,8 @@ impl Writer<'_> {
             ComputeEvent::PoolJudged(judged) => Some(self.full_pool_mail(judged, at)),
             ComputeEvent::PointChecked(checked) => Some(self.check_result_mail(checked, at)),
             ComputeEvent::PointLost(lost) => Some(self.lost_snapshot_mail(entry, lost, at)),
-            ComputeEvent::PhonesCounted(counted) => self.phones_back_mail(counted, at),
+            ComputeEvent::PhonesCounted(counted) => self.takeovers_mail(counted.job, at),
+            ComputeEvent::OutageEnded(ended) => self.takeovers_mail(ended.outage.job?, at),
             ComputeEvent::JobEnded(JobEnded {
                 subject: Some(subject),
                 ending: JobOutcome::Failed(problem),

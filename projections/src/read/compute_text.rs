@@ -3,10 +3,11 @@
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     Absence, BridgeState, CertificateChange, ComputeEvent, Condition, FaultObserved, GuestAccess, HostFault,
-    ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, PoolChange, PurgeCause, Resource, RunClaimed,
-    Site, SiteRole, SnapshotPurpose, Stop, Subject, VpsChanged, VpsEntered, Whereabouts,
+    ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, OutageEnded, PoolChange, PurgeCause, Resource,
+    RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, VpsChanged, VpsEntered, Whereabouts,
 };
 use log_format::ids::{HostId, JobId};
+use log_format::time::seconds_in_words;
 
 use super::account_text::named;
 use super::event_text::{counted, did};
@@ -18,6 +19,21 @@ const fn why(cause: PurgeCause) -> &'static str {
         PurgeCause::Expired => "since its time is over",
         PurgeCause::Asked => "on request",
         PurgeCause::Room => "since room is short",
+    }
+}
+
+fn outage(OutageEnded { outage, until, .. }: &OutageEnded) -> String {
+    let (name, length) =
+        (named(&outage.subject.name), seconds_in_words(until.since(outage.from).as_secs().max(1)));
+    let lost = outage.lost_since.map(|since| format!("; its changes after {} are missing", moment(since)));
+    match outage.is_observed {
+        _ if *until <= outage.from => format!("{name} has served all along."),
+        true => format!(
+            "{name} was down for {length}, because {}{}.",
+            outage.cause.in_words(),
+            lost.unwrap_or_default()
+        ),
+        false => format!("Nobody saw {name} for {length}, so it is not known whether it served."),
     }
 }
 
@@ -187,6 +203,13 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::PhonesCounted(counted) => {
             format!("At {}, {}.", named(&counted.subject.name), counted.count)
         }
+        ComputeEvent::OutageEnded(ended) => outage(ended),
+        ComputeEvent::RepositoryLocated(found) => format!(
+            "At {}, the folder of the repository {} is on {}.",
+            host(found.host),
+            named(&found.dataset),
+            if found.is_remote { "another machine" } else { "the host itself" }
+        ),
         ComputeEvent::VolumeMeasured(measured) => {
             format!("The volume of {} has {}.", named(&measured.subject.name), bytes_in_words(measured.bytes))
         }
@@ -522,14 +545,17 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("Hosts have to remove {}.", counted(noted.leftovers.len() as u64, "leftover"))
         }
         ComputeEvent::LeftoverRemoved(removed) => {
-            format!("A leftover was removed from {}.", host(removed.leftover.place.host))
+            format!(
+                "Data that no server needs any more was removed from {}.",
+                host(removed.leftover.place.host)
+            )
         }
         ComputeEvent::PointKept(kept) => {
-            let (name, keeper) = (named(&kept.point.profile.name), kept.point.keeper.name());
+            let (name, keeper) = (named(&kept.point.profile.name), purpose(&kept.point.keeper));
             format!("A snapshot of {name} is kept on {} as {keeper}.", host(kept.point.place.host))
         }
         ComputeEvent::PointLost(lost) => {
-            let (name, keeper) = (named(&lost.subject.name), lost.keeper.name());
+            let (name, keeper) = (named(&lost.subject.name), purpose(&lost.keeper));
             format!("A snapshot of {name} that was kept as {keeper} is gone from {}.", host(lost.place.host))
         }
         ComputeEvent::PointMeasured(measured) => {
@@ -726,5 +752,17 @@ fn describe_fault(host: &str, FaultObserved { fault, seconds, .. }: &FaultObserv
             format!("{host} uses port {port} itself, and does not forward it.")
         }
         (HostFault::Port(_, port), None) => format!("{host} no longer holds back port {port}."),
+    }
+}
+
+/// Why a snapshot is kept.
+const fn purpose(keeper: &log_format::event::SnapshotPurpose) -> &'static str {
+    use log_format::event::SnapshotPurpose as P;
+    match keeper {
+        P::Diverged => "the data from before its takeover",
+        P::SentToSite(_) => "the base of a site's copy",
+        P::FromSite(_) => "a source's recovery point",
+        P::Deleted => "the data of a deleted server",
+        P::Replica(_) | P::Backup(_) | P::Base(_) | P::Labelled(_) => keeper.name(),
     }
 }

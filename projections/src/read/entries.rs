@@ -1,16 +1,33 @@
 //! Filters entries of the log.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
-use log_format::event::{
-    AccessEvent, AttackEvent, ChapterEvent, DenylistEvent, Event, Kind, MembershipEvent, SettingsEvent,
-    StrikesCounted,
-};
-use log_format::ids::{CommandId, HostId};
+use log_format::event::{Event, Kind};
+use log_format::ids::{CommandId, HostId, JobId, VpsId};
 
-use crate::block_table::network_of;
+use crate::decide::{plain_email, short_name};
+use crate::subjects::WantedSubject;
+
+impl WantedSubject {
+    /// Reads an address, or a kind and a name such as `server:pbx1`. The subject may be gone.
+    pub fn parse(text: &str) -> Option<Self> {
+        let address = |text: &str| text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).ok();
+        match text.split_once(':') {
+            Some(("server", name)) => {
+                Some(VpsId::parse(name).map_or_else(|| Self::ServerNamed(name.to_owned()), Self::Server))
+            }
+            Some(("customer", name)) => Some(Self::Customer(short_name(name))),
+            Some(("host", id)) => id.parse().ok().map(HostId::new).map(Self::Host),
+            Some(("user", email)) => Some(Self::UserNamed(plain_email(email))),
+            Some(("task", id)) => JobId::parse(id).map(Self::Task),
+            Some(("address", text)) => address(text).map(Self::Address),
+            Some(_) | None => address(text).map(Self::Address),
+        }
+    }
+}
 
 /// The conditions for an entry; without any, every entry matches.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -23,92 +40,57 @@ pub struct EntryFilter {
     pub host: Option<HostId>,
     /// This command caused it.
     pub command: Option<CommandId>,
+    /// It has an event about this subject.
+    pub of: Option<WantedSubject>,
+    /// Whether the events are left out that the cluster writes again and again while all is well.
+    pub is_without_routine: bool,
 }
+
+/// Bookkeeping that says nothing of what happened to its subjects.
+const BOOKKEEPING: [Kind; 12] = [
+    Kind::UsageRecorded,
+    Kind::RunClaimed,
+    Kind::PointKept,
+    Kind::LeftoversNoted,
+    Kind::BatchAdvanced,
+    Kind::FenceStageSet,
+    Kind::LeasesWaived,
+    Kind::SitePointExpected,
+    Kind::SitePointReceived,
+    Kind::SourceServerSet,
+    Kind::SealWitnessed,
+    Kind::StateSaved,
+];
 
 impl EntryFilter {
-    /// Whether an entry meets all conditions. One event must match both kind and source.
+    /// Whether an entry meets all conditions. One event must match kind, source and subject.
     pub fn fits(&self, envelope: &Envelope) -> bool {
-        let Self { kinds, source, host, command } = self;
-        let is_free = kinds.is_empty() && source.is_none();
+        let Self { kinds, source, host, command, of, is_without_routine } = self;
+        let is_free = kinds.is_empty() && source.is_none() && of.is_none() && !is_without_routine;
+        let events = || envelope.events.iter().map(|recorded| &recorded.event);
         command.is_none_or(|command| command == envelope.command)
             && host.is_none_or(|host| {
-                host == envelope.origin.host
-                    || envelope.events.iter().any(|recorded| host_of(&recorded.event) == Some(host))
+                host == envelope.origin.host || events().any(|event| WantedSubject::Host(host).is_in(event))
             })
-            && (is_free || envelope.events.iter().any(|recorded| self.fits_event(&recorded.event)))
+            && (is_free || events().any(|event| self.fits_event(event)))
     }
 
-    /// Whether an event matches both kind and source.
+    /// Whether an event matches kind, source and subject.
     pub fn fits_event(&self, event: &Event) -> bool {
-        (self.kinds.is_empty() || self.kinds.contains(&event.kind()))
-            && self.source.is_none_or(|source| is_about(event, source))
+        self.fits_kind(event.kind())
+            && self.source.is_none_or(|source| WantedSubject::Address(source).is_in(event))
+            && self.of.as_ref().is_none_or(|of| of.is_in(event))
     }
-}
 
-fn is_about(event: &Event, asked: IpNet) -> bool {
-    let meets = |network: IpNet| asked.contains(&network) || network.contains(&asked);
-    match event {
-        Event::Attack(AttackEvent::Observed(event)) => asked.contains(&event.source),
-        Event::Attack(AttackEvent::Noted(event)) => asked.contains(&event.source),
-        Event::Attack(AttackEvent::StrikesCounted(StrikesCounted { deltas })) => {
-            deltas.iter().any(|delta| asked.contains(&delta.source))
-        }
-        Event::Attack(AttackEvent::StandingSeen(seen)) => {
-            seen.pairs.iter().any(|pair| asked.contains(&pair.source))
-        }
-        Event::Attack(AttackEvent::PhonesSpared(spared)) => {
-            meets(network_of(spared.source, log_format::event::Scope::AroundPhones))
-        }
-        Event::Settings(SettingsEvent::StandingRemoved(event)) => asked.contains(&event.source),
-        Event::Denylist(DenylistEvent::AddressBlocked(event)) => meets(network_of(event.source, event.scope)),
-        Event::Denylist(DenylistEvent::AddressReleased(event)) => asked.contains(&event.source),
-        Event::Denylist(DenylistEvent::AddressDenied(event)) => meets(event.network),
-        Event::Denylist(DenylistEvent::AddressAllowed(event)) => meets(event.network),
-        Event::Denylist(DenylistEvent::AddressDelisted(event)) => meets(event.network),
-        Event::Settings(_) | Event::Host(_) | Event::Membership(_) | Event::Chapter(_) => false,
-        Event::Access(AccessEvent::SignedIn(event)) => asked.contains(&event.address),
-        Event::Access(AccessEvent::SignInsFailed(event)) => {
-            event.addresses.iter().any(|address| asked.contains(address))
-        }
-        Event::Access(AccessEvent::SessionsEnded(_) | AccessEvent::ChangeRequested(_)) => false,
-        Event::Account(_)
-        | Event::Mail(_)
-        | Event::Feed(_)
-        | Event::License(_)
-        | Event::Compute(_)
-        | Event::Erased(_) => false,
+    /// Whether an event of this kind can match.
+    pub fn fits_kind(&self, kind: Kind) -> bool {
+        (self.kinds.is_empty() || self.kinds.contains(&kind))
+            && !(self.is_without_routine && (kind.is_routine() || BOOKKEEPING.contains(&kind)))
     }
-}
 
-fn host_of(event: &Event) -> Option<HostId> {
-    match event {
-        Event::Host(event) => Some(event.host()),
-        Event::Membership(MembershipEvent::ClusterForced(event)) => Some(event.host),
-        Event::Membership(MembershipEvent::TailLossAccepted(event)) => Some(event.host),
-        Event::Membership(
-            MembershipEvent::JoinTokenIssued(_)
-            | MembershipEvent::JoinTokenRevoked(_)
-            | MembershipEvent::AuthorityAdded(_)
-            | MembershipEvent::AuthorityRetired(_)
-            | MembershipEvent::LevelRaised(_)
-            | MembershipEvent::LogRanAhead(_),
-        ) => None,
-        Event::Chapter(ChapterEvent::Witnessed(event)) => Some(event.host),
-        Event::Chapter(ChapterEvent::StateSaved(event)) => Some(event.host),
-        Event::Chapter(
-            ChapterEvent::Cut(_)
-            | ChapterEvent::Sealed(_)
-            | ChapterEvent::Erased(_)
-            | ChapterEvent::RolledUp(_),
-        ) => None,
-        Event::Attack(_) | Event::Denylist(_) | Event::Settings(_) => None,
-        Event::Access(_)
-        | Event::Account(_)
-        | Event::Mail(_)
-        | Event::Feed(_)
-        | Event::License(_)
-        | Event::Compute(_)
-        | Event::Erased(_) => None,
+    /// Whether only events that never expire can match, so that a search need not read the others.
+    pub fn wants_only_lasting(&self) -> bool {
+        self.is_without_routine && self.of.as_ref().is_some_and(|of| !matches!(of, WantedSubject::Address(_)))
     }
 }
 
@@ -120,6 +102,7 @@ mod tests {
     use log_format::time::Timestamp;
 
     use super::*;
+    use crate::block_table::network_of;
 
     fn entry(event: Event) -> Envelope {
         let (observed_at, salt) = (Timestamp::default(), Salt::default());

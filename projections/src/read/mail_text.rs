@@ -45,6 +45,10 @@ pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> S
         MailEvent::Tested(tested) => {
             format!("The mail server {} accepted a test mail.", named(&tested.server))
         }
+        MailEvent::WebhookTested(tested) if tested.is_accepted => {
+            "The webhook took a test message.".to_owned()
+        }
+        MailEvent::WebhookTested(_) => "The webhook did not take a test message.".to_owned(),
         MailEvent::AlertsRaised(raised) => describe_alerts(&raised.alerts, "begun"),
         MailEvent::AlertsEnded(ended) => describe_alerts(&ended.alerts, "ended"),
         MailEvent::AlertDismissed(dismissed) => {

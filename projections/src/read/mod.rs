@@ -2,6 +2,7 @@
 //! disappear before their end is in the log.
 
 mod account_text;
+mod causes;
 mod cluster;
 mod compute_text;
 mod entries;
@@ -27,6 +28,7 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::erasure::Erasure;
 pub use crate::moment::moment;
+pub use causes::Causes;
 pub use cluster::hosts::{HostRow, HostsView, MAX_TESTED_SYSTEMS, SystemTest};
 pub use cluster::join_tokens::JoinTokensView;
 pub use entries::EntryFilter;
@@ -108,6 +110,8 @@ pub struct ReadModels {
     pub mail: Mail,
     /// The virtual servers.
     pub compute: Compute,
+    /// Why the cluster has acted by itself.
+    pub causes: Causes,
     log_time: LogTime,
     level: Level,
     summary: SummaryView,
@@ -117,11 +121,12 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 41;
+    pub(crate) const STATE_VERSION: u32 = 42;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
         let at = envelope.accepted_at;
+        self.causes.evolve(index, envelope, &self.compute);
         #[cfg(bug = "hash_order")]
         if log_format::planted::is_on("hash_order") {
             let unordered: std::collections::HashMap<u16, &Recorded> =
@@ -336,6 +341,7 @@ impl ReadModels {
             accounts,
             mail,
             compute,
+            causes,
             log_time,
             level,
             summary,
@@ -358,6 +364,7 @@ impl ReadModels {
         accounts.put(out);
         mail.put(out);
         compute.put(out);
+        causes.put(out);
         log_time.put(out);
         level.put(out);
         summary.put(out);

@@ -40,6 +40,7 @@ impl GapKind {
             Self::NoMailServer => "alerts reach nobody: there is no mail server and no webhook",
             Self::NoRecipient => "alerts reach nobody: mails are off or have no recipient",
             Self::MailUnproven => "no mail has got through the mail server yet, or since one failed",
+            Self::WebhookUnproven => "the webhook has taken no message yet, or none since one failed",
         }
     }
 }
@@ -64,7 +65,11 @@ impl Gap<'_> {
             (compute.defaults().cloned().unwrap_or_default(), |is_so: &dyn Fn(&Vps) -> bool| {
                 self.servers.iter().all(|vps| is_so(vps))
             });
-        let outside = compute.repositories().find(|(_, state)| state.is_open).map(|(name, _)| name);
+        let outside = compute
+            .repositories()
+            .find(|(_, state)| state.is_open && all(&|vps| state.is_outside_of(vps.place.host)))
+            .map(|(name, _)| name);
+        let any_dataset = outside.or_else(|| compute.datasets().next().map(|own| &own.name));
         let paused = |is_backup: bool| {
             let mut plans = compute.plans().filter(|plan| {
                 !plan.schedule.is_enabled
@@ -111,11 +116,7 @@ impl Gap<'_> {
             GapKind::AddressStays => self.make_follow(compute),
             GapKind::ForwardAtHost => "network add PUBLIC ADDRESS/32 --routed --on-move HOOK".to_owned(),
             GapKind::Held => format!("tasks --servers {name}"),
-            GapKind::NotBackedUp => self.back_up_in(
-                compute,
-                name,
-                outside.or_else(|| compute.datasets().next().map(|own| &own.name)),
-            ),
+            GapKind::NotBackedUp => self.back_up_in(compute, name, any_dataset),
             GapKind::NoFreshBackup => format!("server backup {name}"),
             GapKind::BackupInside => self.back_up_in(compute, name, outside),
             GapKind::NotProven => "readiness defaults --prove-every 30d".to_owned(),
@@ -123,6 +124,7 @@ impl Gap<'_> {
             GapKind::NoMailServer => "mail set --host SERVER --from ADDRESS".to_owned(),
             GapKind::NoRecipient => "notifications set --enabled on --recipients ADDRESS".to_owned(),
             GapKind::MailUnproven => "mail test".to_owned(),
+            GapKind::WebhookUnproven => "settings webhook --test".to_owned(),
         };
         format!("palisade {line}")
     }

@@ -22,6 +22,7 @@ mod live;
 mod moves;
 mod neighbours;
 mod newcomers;
+mod outages;
 mod phones_back;
 mod points;
 mod quotas;

@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use log_format::event::PhonesBack;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +44,10 @@ struct Binding {
     is_connected: bool,
     /// The system has restarted, and has not heard of it since.
     is_awaited: bool,
+    /// The system has started from data that lacks its last registration, and will lose it before
+    /// the next one.
+    #[serde(skip)]
+    is_lost: bool,
     presence: Presence,
 }
 
@@ -310,10 +315,20 @@ impl Phones {
         let until = now.after(Duration::from_secs(seconds.min(MAX_SECONDS).into()));
         let user = ids::user(account.as_bytes());
         let phone = Phone { account, address, user_agent, until, is_unreachable: false };
-        let (is_connected, is_awaited) = (connection.is_some(), false);
+        let (is_connected, is_awaited, is_lost) = (connection.is_some(), false, false);
         self.insert(
             key,
-            Binding { phone, user, device, refreshed_at: now, period, is_connected, is_awaited, presence },
+            Binding {
+                phone,
+                user,
+                device,
+                refreshed_at: now,
+                period,
+                is_connected,
+                is_awaited,
+                is_lost,
+                presence,
+            },
         );
     }
 
@@ -338,6 +353,25 @@ impl Phones {
         phones
     }
 
+    /// The system has started from the data of an earlier time. A long registration that it granted
+    /// since then ends when the one before did, and a first one is gone. Short ones are soon renewed.
+    pub(super) fn go_back_to(&mut self, data_at: Timestamp, began: Timestamp) {
+        let is_unknown = |held: &&mut Binding| {
+            held.is_awaited
+                && data_at < held.refreshed_at
+                && PhonesBack::WAIT < held.phone.until.since(held.refreshed_at)
+        };
+        for held in self.bindings.values_mut().filter(is_unknown) {
+            let period = Duration::from_secs(held.period.into());
+            // A phone renews in the second half of its time, so the former registration had at
+            // most one more period left.
+            let next = held.refreshed_at.after(period);
+            held.phone.until = held.phone.until.before(period).min(next);
+            held.is_lost = held.phone.until.after(JITTER) < next || held.phone.until <= began;
+            held.presence.is_excused = true;
+        }
+    }
+
     pub(super) fn await_none(&mut self) {
         self.bindings.values_mut().for_each(|held| held.is_awaited = false);
     }
@@ -352,7 +386,7 @@ impl Phones {
 
     /// This address has responded to a request of the system, so it can be called.
     pub(super) fn responded(&mut self, address: SocketAddr) {
-        self.change_at(address.ip(), Some(address.port()), |held, _| held.is_awaited = false);
+        self.change_at(address.ip(), Some(address.port()), |held, _| held.is_awaited &= held.is_lost);
     }
 
     /// The system has sent OPTIONS to this address.

@@ -58,6 +58,9 @@ pub(super) struct System {
     pub(super) judged_at: Timestamp,
     #[serde(skip)]
     pub(super) counted: Counted,
+    /// The calls that the end of its last run has cut.
+    #[serde(skip)]
+    pub(super) calls_cut: Option<u32>,
 }
 
 impl System {
@@ -70,6 +73,7 @@ impl System {
             connections: Connections::default(),
             run: Run::default(),
             unwatched_from: None,
+            calls_cut: None,
             trunks: Trunks::default(),
             served: None,
             responses: Responses::default(),
@@ -196,6 +200,12 @@ impl System {
 
     /// Its run has ended by this time.
     pub(super) fn restarted(&mut self, now: Timestamp) {
+        // A run may be told to have ended twice.
+        if !self.is_stopped {
+            let mut tally = super::calls::Tally::default();
+            self.calls.add_to(&mut tally, now);
+            self.calls_cut = self.sight.knows_calls(now).then(|| tally.calls());
+        }
         self.end_run(now, now);
         self.sight.restarted();
         self.calls.end_all();
@@ -209,6 +219,7 @@ impl System {
     pub(super) fn merge(&mut self, former: Self, room: usize, now: Timestamp) {
         let (before, is_same_run) = (self.len(), !matches!(former.run, Run::Ended { .. }));
         self.run = former.run;
+        self.calls_cut = former.calls_cut;
         self.calls.merge(former.calls, room.min(MAX_LEGS.saturating_sub(self.calls.len())));
         let room = room - (self.len() - before);
         let present = Vec::from_iter(self.phones.present(now));

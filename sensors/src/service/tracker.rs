@@ -227,9 +227,28 @@ impl Tracker {
 
     /// Its present run began at this time. A repeated call changes nothing.
     pub fn started(&mut self, addresses: &[IpAddr], began: Timestamp) {
+        self.started_from(addresses, began, None);
+    }
+
+    /// The same for a run that may have begun with the data of an earlier time.
+    pub fn started_from(&mut self, addresses: &[IpAddr], began: Timestamp, data_at: Option<Timestamp>) {
         for address in addresses {
-            self.has_changed |= self.systems.get_mut(address).is_some_and(|system| system.begin_run(began));
+            let Some(system) = self.systems.get_mut(address) else { continue };
+            if system.begin_run(began) {
+                data_at.into_iter().for_each(|data_at| system.phones.go_back_to(data_at, began));
+                self.has_changed = true;
+            }
         }
+    }
+
+    /// The calls that the end of its last run has cut; `None` if they were not known.
+    pub fn calls_cut(&self, addresses: &[IpAddr]) -> Option<u32> {
+        self.systems_at(addresses).filter_map(|system| system.calls_cut).reduce(u32::saturating_add)
+    }
+
+    /// When the sensors last watched it before a break.
+    pub fn unwatched_from(&self, addresses: &[IpAddr]) -> Option<Timestamp> {
+        self.systems_at(addresses).filter_map(|system| system.unwatched_from).max()
     }
 
     /// Its ports with TCP connections, the busiest first.

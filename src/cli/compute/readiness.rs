@@ -103,6 +103,12 @@ fn print_answer(answer: &Readiness) {
         println!("  {}: {}", named(&left.servers), plain(&left.detail));
         left.command.iter().for_each(|command| println!("    {}", plain(command)));
     }
+    if !answer.long_registrations.is_empty() {
+        println!(
+            "\nthese servers grant long registrations, so some phones would not ring for a while after a failover:"
+        );
+        println!("  {}\n    let them grant 120 s at most", named(&answer.long_registrations));
+    }
     if answer.ok {
         println!("\nno gaps");
         return;
@@ -144,8 +150,10 @@ fn alerts_in_words(alerts: &AlertReadiness) -> String {
         .map_or("not proven".to_owned(), |at| format!("last accepted {}", format_time(at)));
     let mail = (alerts.has_mail_server && !alerts.addresses.is_empty())
         .then(|| format!("mailed to {} ({proof})", named(&alerts.addresses)));
-    let ways =
-        Vec::from_iter(mail.into_iter().chain(alerts.has_webhook.then(|| "sent to the webhook".to_owned())));
+    let proof = if alerts.webhook_accepted_at.is_some() { "" } else { " (not proven)" };
+    let ways = Vec::from_iter(
+        mail.into_iter().chain(alerts.has_webhook.then(|| format!("sent to the webhook{proof}"))),
+    );
     match (ways.is_empty(), alerts.ok) {
         (true, true) => "mailed".to_owned(),
         (true, false) => "reach nobody".to_owned(),

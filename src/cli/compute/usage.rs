@@ -12,7 +12,7 @@ use crate::print::plain;
 use crate::table::Table;
 use crate::{Failure, Host, output};
 
-const TABLE: Table<UsageRow, 11> = Table {
+const TABLE: Table<UsageRow, 12> = Table {
     headings: [
         "CUSTOMER",
         "SERVER",
@@ -25,6 +25,7 @@ const TABLE: Table<UsageRow, 11> = Table {
         "SENT",
         "PHONES",
         "CALLS",
+        "AVAILABLE",
     ],
     row: |row| {
         let most = |most: Option<u32>| most.map(|most| most.to_string()).unwrap_or_default();
@@ -40,6 +41,9 @@ const TABLE: Table<UsageRow, 11> = Table {
             bytes_in_words(row.sent_bytes),
             most(row.most_phones),
             most(row.most_calls),
+            row.availability_percent
+                .map(|share| format!("{:.3} %", (share * 1e3).floor() / 1e3))
+                .unwrap_or_default(),
         ]
     },
     empty: "no server has used anything",

@@ -5,6 +5,8 @@ use clap::builder::PossibleValuesParser;
 use cli::client::escaped;
 use log_format::ids::LogIndex;
 use projections::audit::{Filter, Outcome, Query, Sought};
+use projections::decide::short_name;
+use projections::subjects::WantedSubject;
 
 use crate::commands::log::{self, Until};
 
@@ -16,6 +18,9 @@ pub(super) struct Search {
     /// Only what this user did, also with tokens: an e-mail address or a name
     #[arg(long, value_name = "EMAIL")]
     user: Option<String>,
+    /// Only the records of this customer, who may have been removed
+    #[arg(long, alias = "partition", value_name = "NAME", value_parser = cli::client::named)]
+    customer: Option<String>,
     /// From then on: yesterday, 2h or 7d ago, a day in UTC (2026-01-02), a time as Palisade prints
     /// it, or a log index
     #[arg(long, value_name = "T", value_parser = log::since)]
@@ -34,7 +39,8 @@ pub(super) struct Search {
 impl Search {
     /// Whether it leaves out records within its times.
     pub(super) fn is_filtered(&self) -> bool {
-        self.sought.is_some() || self.user.is_some() || self.result.is_some() || self.no_automatic
+        [&self.sought, &self.user, &self.customer, &self.result].iter().any(|own| own.is_some())
+            || self.no_automatic
     }
 
     /// Whether it names its beginning.
@@ -49,6 +55,7 @@ impl Search {
         for (name, value) in [
             ("q", &self.sought),
             ("user", &self.user),
+            ("customer", &self.customer),
             ("result", &self.result),
             ("since", &since),
             ("until", &until),
@@ -63,6 +70,7 @@ impl Search {
         let filter = Filter {
             user: self.user.as_deref().map(str::to_lowercase),
             sought: self.sought.as_deref().map(Sought::parse),
+            of: self.customer.as_deref().map(short_name).map(WantedSubject::Customer),
             result: Outcome::ALL.into_iter().find(|result| self.result.as_deref() == Some(result.name())),
             is_without_automatic: self.no_automatic,
             ..Filter::default()

@@ -72,7 +72,10 @@ impl Entries {
         let text = |pointer| given.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
         let host = HostId::new(text("/host/id").parse().unwrap_or_default());
         let record = Record { host, host_name: text("/host/name").to_owned(), ..record };
-        if Line::record(&record, sealed) != Line::Record(given) {
+        let given = Line::Record(given);
+        if Line::record(&record, sealed) != given
+            && Line::record(&record.of_earlier_version(), sealed) != given
+        {
             return Err("the record does not say what its events say");
         }
         Ok(())

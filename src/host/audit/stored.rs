@@ -114,6 +114,22 @@ impl<D: Disk> StoredLog<'_, D> {
         })
     }
 
+    /// The whole log.
+    pub const fn history(&self) -> &History<D> {
+        self.history
+    }
+
+    /// The entries of a span, with only their events that never expire.
+    pub fn lasting(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
+        let mut entries = Vec::new();
+        self.each((span, Wish::Kinds(|_| true)), |_, (index, mut envelope)| {
+            envelope.events.retain(|recorded| !matches!(recorded.event, log_format::event::Event::Erased(_)));
+            entries.push((index, envelope));
+            Ok(())
+        })?;
+        Ok(entries)
+    }
+
     /// Passes on the entries of a span that have wished events, as bytes and decoded.
     pub(super) fn each(
         &self,

@@ -152,5 +152,5 @@ async function letAllBlock(page: Page): Promise<void> {
     await route.fulfill({ response, json: { ...cluster, hosts } });
   });
   // The stream would bring the true state of the firewalls: it never begins.
-  await page.route('**/api/v1/events', () => {});
+  await page.route('**/api/v1/events?*', () => {});
 }

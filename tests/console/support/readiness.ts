@@ -13,9 +13,17 @@ export async function withReadiness(page: Page, change: object): Promise<void> {
     ok: false,
     hosts: [],
     backups: { ok: true, fresh: [], late: [], no_backup: [], outside: [], proofs: [] },
-    alerts: { ok: false, addresses: [], has_mail_server: false, mail_accepted_at: null, has_webhook: false },
+    alerts: {
+      ok: false,
+      addresses: [],
+      has_mail_server: false,
+      mail_accepted_at: null,
+      has_webhook: false,
+      webhook_accepted_at: null,
+    },
     gaps: [],
     left_to_majority: [],
+    long_registrations: [],
     defaults: { chosen: true, copy_every: '5m', failover: 'automatic', backup: null, prove_every: '30d' },
   };
   await page.route('**/api/v1/readiness', (route) => route.fulfill({ json: { ...empty, ...change } }));

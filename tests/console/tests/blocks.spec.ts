@@ -226,7 +226,7 @@ test(
     await expect(first.getByText('Live', { exact: true })).toBeVisible();
     const streams: string[] = [];
     first.context().on('request', (request) => {
-      if (request.url().endsWith('/api/v1/events')) streams.push(request.url());
+      if (request.url().includes('/api/v1/events?')) streams.push(request.url());
     });
     const second = await first.context().newPage();
     await second.goto('/blocks?q=198.51.100.27');
@@ -249,7 +249,7 @@ test(
   async ({ watch }) => {
     watch.expectError(/Failed to load resource|ERR_FAILED/);
     const page = await watch.open('/blocks');
-    await page.route('**/api/v1/events', (route) => route.abort());
+    await page.route('**/api/v1/events?*', (route) => route.abort());
     await page.reload();
     await expect(page.getByText(/^Last updated .* reconnecting\.$/)).toBeVisible();
     const add = page.getByRole('button', { name: 'Block an address' });
@@ -258,7 +258,7 @@ test(
     await add.dispatchEvent('click');
     await expect(page.getByRole('dialog')).toBeHidden();
     await picture(page, 'reconnecting');
-    await page.unroute('**/api/v1/events');
+    await page.unroute('**/api/v1/events?*');
     await expect(page.getByText('Live', { exact: true })).toBeVisible({ timeout: 20_000 });
     await expect(add).toHaveAttribute('aria-disabled', 'false');
   },

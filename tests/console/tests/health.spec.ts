@@ -44,7 +44,7 @@ test('a rebuild confirms what the host derived from the log', EXTRA, async ({ wa
 test('without a leader the page says what still works', EXTRA, async ({ watch }) => {
   const page = await watch.open('about:blank');
   // The stream would bring the real hosts back.
-  await page.route('**/api/v1/events', (route) =>
+  await page.route('**/api/v1/events?*', (route) =>
     route.fulfill({ contentType: 'text/event-stream', body: ': nothing\n\n' }),
   );
   await page.route('**/api/v1/cluster', async (route) => {

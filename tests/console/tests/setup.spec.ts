@@ -84,6 +84,7 @@ test(
       has_mail_server: true,
       mail_accepted_at: null,
       has_webhook: false,
+      webhook_accepted_at: null,
     };
     const answer = { ok: false, alerts, gaps: [aGap('no_recipient', [])] };
     await withReadiness(page, answer);

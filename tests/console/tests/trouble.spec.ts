@@ -113,7 +113,7 @@ test('a console whose host is silent turns grey, links to the other hosts, and r
   await withOtherHost(page, { id: '99', name: 'h9', address: '192.0.2.9:7400' });
   // The stream of a dead machine neither ends nor says anything.
   let streams = 0;
-  await page.route('**/api/v1/events', () => void (streams += 1));
+  await page.route('**/api/v1/events?*', () => void (streams += 1));
   await page.goto('/?range=1h');
   await expect(page.getByRole('list', { name: 'Hosts' })).toContainText('h9');
   await loaded(page);
@@ -148,7 +148,7 @@ test('on other pages, the notice of a dead host speaks of its servers', EXTRA, a
   await withAlerts(page, [DEAD_HOST]);
   await withOtherHost(page, { id: '2', name: 'h2', status: 'inactive' });
   // The stream would bring the real hosts back.
-  await page.route('**/api/v1/events', () => {});
+  await page.route('**/api/v1/events?*', () => {});
   await page.goto('/blocks');
   await expect(page.getByRole('status').filter({ hasText: 'h2 does not answer.' })).toContainText(
     '1 server is back, 2 wait for you, 197 have no copy.',

@@ -10,7 +10,8 @@ const PREFIX = '/api/v1';
 export const download = (path: string, params: Params) =>
   PREFIX + path + query({ at: hooks.at(path), ...params });
 
-export const EVENTS_URL = `${PREFIX}/events`;
+/** Without the topic `entry`, which would bring the whole log. */
+export const EVENTS_URL = `${PREFIX}/events?topics=attack,block,release,denied,allowed,delisted,settings,hosts`;
 
 export const socketUrl = (path: string) => location.origin.replace(/^http/, 'ws') + PREFIX + path;
 

@@ -36,13 +36,19 @@ export function searches(q: string, signal: AbortSignal): Promise<Target[]>[] {
   }
 
   async function accounts(): Promise<Target[]> {
-    const phones =
-      may('vps.read') && q.length > 1
-        ? await api.get<PhoneList>('/phones', { q, per: MAX_PHONES }, signal)
+    // In "Park 103", the words before the account name its server or its customer.
+    const parts = wanted.split(/\s+/);
+    const [account, whose] = [parts.pop() ?? '', parts];
+    const all =
+      may('vps.read') && account.length > 1
+        ? await api.get<PhoneList>('/phones', { q: account, per: MAX_PHONES }, signal)
         : { items: [], failing: [] };
+    const isMeant = ({ server, partition = '' }: { server: { name: string } | null; partition?: string }) =>
+      whose.every((word) => `${server?.name ?? ''} ${partition}`.toLowerCase().includes(word));
+    const phones = { items: all.items.filter(isMeant), failing: all.failing.filter(isMeant) };
     return [
-      ...[...failingFound(phones.failing, wanted), ...phonesFound(phones.items, wanted)].slice(0, MOST),
-      ...(may('calls.read') ? callsFound(phones, wanted) : []),
+      ...[...failingFound(phones.failing, account), ...phonesFound(phones.items, account)].slice(0, MOST),
+      ...(may('calls.read') ? callsFound(phones, account) : []),
     ];
   }
 

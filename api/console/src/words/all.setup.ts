@@ -18,6 +18,7 @@ const PARTS: readonly Part[] = [
   'jobs',
   'limits',
   'lists',
+  'outages',
   'overview',
   'partitions',
   'readiness',

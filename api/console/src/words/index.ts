@@ -19,6 +19,7 @@ export type Part =
   | 'lists'
   | 'notifications'
   | 'overview'
+  | 'outages'
   | 'partners'
   | 'sessions'
   | 'setup'

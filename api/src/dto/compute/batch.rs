@@ -33,12 +33,13 @@ fn row(batch: &decide::Batch, (state, subject): (BatchRowState, &Subject)) -> Ba
 }
 
 impl ComputeView<'_> {
-    pub(crate) fn batch(self, batch: &decide::Batch, page: Page) -> Batch {
+    pub(crate) fn batch(self, batch: &decide::Batch, (pages, page): (&crate::pages::Pages, Page)) -> Batch {
         let mut all =
             Vec::from_iter(batch.subjects.iter().map(|subject| (state_of(batch, subject), subject)));
         all.sort_by(|(one, _), (other, _)| one.cmp(other));
         let count = |wanted| all.iter().filter(|(state, _)| *state == wanted).count();
         let (failed, cancelled) = (count(BatchRowState::Failed), count(BatchRowState::Cancelled));
+        let rows = pages.cut((self.views, self.now), (all.clone(), page), |(_, subject)| subject.id);
         Batch {
             id: batch.order.batch.to_string(),
             action: batch.order.work.action.name().into(),
@@ -58,7 +59,8 @@ impl ComputeView<'_> {
             done: count(BatchRowState::Done),
             failed,
             cancelled,
-            rows: all.into_iter().skip(page.skip).take(page.take).map(|own| row(batch, own)).collect(),
+            as_of: rows.as_of,
+            rows: rows.map(|own| row(batch, own)).items,
         }
     }
 }

@@ -148,6 +148,7 @@ pub(crate) fn health_of_rows<'a>(
         sum.failing_accounts += u64::from(service.failing_accounts);
         sum.failed_calls += service.recent_calls.as_ref().map_or(0, |recent| u64::from(recent.failed));
         sum.bad_calls += service.recent_calls.as_ref().map_or(0, |recent| u64::from(recent.bad));
+        sum.recent_calls += service.recent_calls.as_ref().map_or(0, |recent| u64::from(recent.calls));
     }
     let state = match sum {
         Health { down: 1.., .. } => HealthState::Down,

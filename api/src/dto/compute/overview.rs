@@ -38,7 +38,8 @@ impl ComputeView<'_> {
         let rows = self.rows(self.compute.servers().filter(|vps| sees(rights, vps)));
         let down =
             rows.iter().filter(|row| row.has(&ServerTrouble::Down)).map(|row| &row.vps.profile.partition);
-        Overview {
+        let overview = Overview {
+            answers: Default::default(),
             health: health_of_rows(&rows, &failing_over),
             customers: self
                 .views
@@ -63,7 +64,8 @@ impl ComputeView<'_> {
                 .map(|gap| GapCount { kind: gap.kind, servers: gap.servers.len() })
                 .collect(),
             defaults,
-        }
+        };
+        Overview { answers: self.answers(&overview, rights), ..overview }
     }
 
     pub(crate) fn host_usage(

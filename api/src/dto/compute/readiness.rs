@@ -5,7 +5,7 @@ use api_types::compute::{
     AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, LeftToMajority, Readiness, ReadinessGap,
     SafetyDefaults, ServerProof, ServerSurvival, SurvivalFate, VpsSafety,
 };
-use log_format::event::{BackupExclusion, Defaults, Destination, FailoverMode, Privilege};
+use log_format::event::{BackupExclusion, Defaults, Destination, FailoverMode, PhonesBack, Privilege};
 use log_format::ids::VpsId;
 use projections::cluster_view::ClusterView;
 use projections::decide::{DefaultsChange, Rights, Safety, Survival, Vps};
@@ -44,7 +44,18 @@ impl ComputeView<'_> {
             detail: reason.detail,
             command: reason.command,
         });
-        Readiness { left_to_majority: left.collect(), ..self.shown_readiness(found, cluster, rights) }
+        let suffers = |vps: &&Vps| {
+            let longest = self.health_of(vps).and_then(|health| health.service.longest_registration_seconds);
+            sees(rights, vps)
+                && longest.is_some_and(|seconds| PhonesBack::WAIT.as_secs() < seconds.into())
+                && self.compute.replicas(vps).next().is_some()
+        };
+        let long_registrations = names(self.compute.servers().filter(suffers));
+        Readiness {
+            left_to_majority: left.collect(),
+            long_registrations,
+            ..self.shown_readiness(found, cluster, rights)
+        }
     }
 
     pub(super) fn shown_readiness(
@@ -90,10 +101,12 @@ impl ComputeView<'_> {
                 has_mail_server: alerts.has_mail_server,
                 mail_accepted_at: alerts.accepted_at.map(Time::from),
                 has_webhook: alerts.has_webhook,
+                webhook_accepted_at: alerts.webhook_accepted_at.map(Time::from),
                 addresses: if rights.has(Privilege::SipRead) { alerts.addresses } else { Vec::new() },
             },
             gaps: gaps.iter().map(gap).collect(),
             left_to_majority: Vec::new(),
+            long_registrations: Vec::new(),
             defaults: self.defaults(),
         }
     }

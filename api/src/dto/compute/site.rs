@@ -137,7 +137,7 @@ impl<'a> ComputeView<'a> {
             check: self.point_check(point).map(|check| check.state),
         });
         let (quota_bytes, used_bytes) = (terms.quota_bytes, self.compute.bytes_of_source(source));
-        SitePoints { quota_bytes, used_bytes, items: items.collect(), total: held.len() }
+        SitePoints { quota_bytes, used_bytes, items: items.collect(), total: held.len(), as_of: 0 }
     }
 
     /// The recovery points that a target says it keeps of this cluster.
@@ -159,6 +159,6 @@ impl<'a> ComputeView<'a> {
                 .has_passed
                 .map(|has_passed| if has_passed { CheckState::Passed } else { CheckState::Failed }),
         });
-        SitePoints { quota_bytes, used_bytes, items: items.collect(), total: points.len() }
+        SitePoints { quota_bytes, used_bytes, items: items.collect(), total: points.len(), as_of: 0 }
     }
 }

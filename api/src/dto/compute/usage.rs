@@ -1,12 +1,16 @@
 //! What the servers of partitions have used in a month.
 
+use std::time::Duration;
+
 use api_types::compute::{MonthUsage, UsageRow};
 use log_format::event::{ServerUsage, Subject, Usage};
-use projections::decide::UsageBook;
+use log_format::time::Timestamp;
+use projections::decide::{Compute, Downtime, Month, UsageBook};
 
 const KIB_SECONDS_A_GIB_HOUR: f64 = 1_048_576.0 * 3_600.0;
 
-fn usage_row(book: &UsageBook, of: &Subject, usage: Usage) -> UsageRow {
+fn usage_row(book: &UsageBook, of: &Subject, usage: Usage, down: Downtime) -> UsageRow {
+    let served = Duration::from_millis(usage.running_millis).saturating_sub(down.while_running);
     let customer = book.customer_of(of);
     // Nine decimals keep the seconds of a small server, and spare a spreadsheet the rest.
     let rounded = |amount: u64, unit: f64| (amount as f64 / unit * 1e9).round() / 1e9;
@@ -26,15 +30,24 @@ fn usage_row(book: &UsageBook, of: &Subject, usage: Usage) -> UsageRow {
         sent_bytes: usage.sent_bytes,
         most_phones: usage.most_phones,
         most_calls: usage.most_calls,
+        down_seconds: down.unplanned.as_secs(),
+        planned_down_seconds: down.planned.as_secs(),
+        unknown_seconds: down.unknown.as_secs(),
+        // Rounding up would turn a short outage into 100.
+        availability_percent: down.availability(served).map(|share| (share * 1e6).floor() / 1e4),
     }
 }
 
-fn row_of_server(book: &UsageBook, ServerUsage { subject, usage, .. }: &ServerUsage) -> UsageRow {
+fn row_of_server(
+    book: &UsageBook,
+    ServerUsage { subject, usage, .. }: &ServerUsage,
+    down: Downtime,
+) -> UsageRow {
     let (server, server_id) = (Some(subject.name.clone()), Some(subject.id.to_string()));
-    UsageRow { server, server_id, ..usage_row(book, subject, *usage) }
+    UsageRow { server, server_id, ..usage_row(book, subject, *usage, down) }
 }
 
-fn row_of_partition(book: &UsageBook, rows: &[ServerUsage]) -> Option<UsageRow> {
+fn row_of_partition(book: &UsageBook, rows: &[ServerUsage], down: Downtime) -> Option<UsageRow> {
     let sum = |most: fn(&Usage) -> Option<u32>| {
         rows.iter().filter_map(|row| most(&row.usage)).reduce(u32::saturating_add)
     };
@@ -44,19 +57,27 @@ fn row_of_partition(book: &UsageBook, rows: &[ServerUsage]) -> Option<UsageRow> 
         most_calls: sum(|usage| usage.most_calls),
         ..usage
     };
-    Some(usage_row(book, &rows.first()?.subject, usage))
+    Some(usage_row(book, &rows.first()?.subject, usage, down))
 }
 
 /// Takes rows in the order of their customers.
-pub(crate) fn with_rows(book: &UsageBook, month: MonthUsage, rows: &[ServerUsage]) -> MonthUsage {
+pub(crate) fn with_rows(
+    compute: &Compute,
+    (of, now): (Month, Timestamp),
+    month: MonthUsage,
+    rows: &[ServerUsage],
+) -> MonthUsage {
+    let book = compute.usage();
+    let down = |row: &ServerUsage| compute.downtime(of, (&row.subject.partition, row.subject.id), now);
+    let sum = |rows: &[ServerUsage]| rows.iter().map(down).fold(Downtime::default(), Downtime::and);
     let id_of = |row: &ServerUsage| book.customer_of(&row.subject).map(|customer| customer.id);
     let by_customer = rows.chunk_by(|one, other| {
         one.subject.partition == other.subject.partition && id_of(one) == id_of(other)
     });
     MonthUsage {
         time_zone: book.calendar().name().to_owned(),
-        partitions: by_customer.filter_map(|rows| row_of_partition(book, rows)).collect(),
-        servers: rows.iter().map(|row| row_of_server(book, row)).collect(),
+        partitions: by_customer.filter_map(|rows| row_of_partition(book, rows, sum(rows))).collect(),
+        servers: rows.iter().map(|row| row_of_server(book, row, down(row))).collect(),
         ..month
     }
 }

@@ -46,11 +46,20 @@ pub(super) const REQUESTS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<PostLoginMail>,
     SchemaGenerator::subschema_for::<PutNotifications>,
     mail_example,
+    event_kind,
 ];
 
 /// A path parameter: the names of the examples belong to the code that writes mails.
 fn mail_example(generator: &mut SchemaGenerator) -> Schema {
     let schema = json_schema!({ "type": "string", "enum": EXAMPLES });
     generator.definitions_mut().insert("MailExample".to_owned(), schema.clone().into());
+    schema
+}
+
+/// Part of a parameter. An event's kind stays text, so that a generated client reads newer kinds.
+fn event_kind(generator: &mut SchemaGenerator) -> Schema {
+    let kinds = Vec::from(log_format::event::Kind::ALL.map(log_format::event::Kind::name));
+    let schema = json_schema!({ "type": "string", "enum": kinds });
+    generator.definitions_mut().insert("EventKind".to_owned(), schema.clone().into());
     schema
 }

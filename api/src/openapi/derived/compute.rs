@@ -13,6 +13,7 @@ pub(super) const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<List<compute::HostUsage>>,
     SchemaGenerator::subschema_for::<compute::VpsWithUsage>,
     SchemaGenerator::subschema_for::<List<compute::VpsTask>>,
+    SchemaGenerator::subschema_for::<List<compute::Outage>>,
     SchemaGenerator::subschema_for::<compute::VpsTaskStarted>,
     SchemaGenerator::subschema_for::<compute::VpsCreated>,
     SchemaGenerator::subschema_for::<compute::PartitionAdded>,

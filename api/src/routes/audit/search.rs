@@ -8,6 +8,7 @@ use serde::Deserialize;
 use crate::error::ApiError;
 use crate::ports::At;
 use crate::routes::call::Call;
+use crate::routes::entry_filter::find_subject;
 use crate::routes::past::parse_at;
 use crate::routes::read_context::ReadContext;
 
@@ -28,6 +29,10 @@ struct Shared {
 /// may see.
 pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiError> {
     let context = ReadContext::of_present(call, "send until for the records up to a time").await?;
+    let of = call
+        .take_parameter("customer")
+        .map(|name| format!("customer:{name}"))
+        .or_else(|| call.take_parameter("of"));
     let Shared { user, q, since, until, result, automatic } = call.query()?;
     let is_other = |pair: &&str| !NAMES.contains(&pair.split('=').next().unwrap_or_default());
     call.request.query = call.request.query.split('&').filter(is_other).collect::<Vec<_>>().join("&");
@@ -38,6 +43,7 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
         reader: context.view(|views| Reader::of(rights, &views.accounts)),
         user: given(user).as_deref().map(plain_email),
         sought: given(q).as_deref().map(Sought::parse),
+        of: of.map(|typed| context.view(|views| find_subject(views, rights, &typed))).transpose()?,
         result: result.as_deref().map(parse_result).transpose()?,
         is_without_automatic: automatic == Some(false),
         since: kept_since(context.view(|views| views.accounts.audit_days()), context.now()),

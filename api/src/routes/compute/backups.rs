@@ -28,7 +28,10 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/datasets", |call| Box::pin(add_dataset(call))).may(Privilege::ReplicationEdit),
     Route::delete("/datasets/{dataset}", |call| Box::pin(remove_dataset(call)))
         .may(Privilege::ReplicationEdit),
-    Route::get("/backups", |call| Box::pin(list_backups(call))).may(Privilege::VpsRead).by_partition(),
+    Route::get("/backups", |call| Box::pin(list_backups(call)))
+        .paged()
+        .may(Privilege::VpsRead)
+        .by_partition(),
     Route::post("/points/{point}/restore", |call| Box::pin(restore_point(call)))
         .may(Privilege::VpsEdit)
         .waits(),
@@ -143,7 +146,7 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
         all.retain(|point| vps.as_ref().is_none_or(|typed| is_meant(point, typed)));
         all.sort_by_cached_key(|point| Reverse((views.compute.facts(point).map(|facts| facts.order), point.taken_at)));
         let shown = ComputeView::new(views, now);
-        Ok(paginate(shown, all, page, |point| shown.point(point)))
+        Ok(paginate((&call.pages, shown), (all, page), |point| (point.vps, point.id, point.place.host, point.place.pool.clone())).map(|point| shown.point(point)))
     })?)
 }
 

@@ -27,7 +27,7 @@ use crate::routes::users::present;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps-batches", |call| Box::pin(list(call))).may(Privilege::VpsRead),
     Route::post("/vps-batches", |call| Box::pin(order(call))).may(Privilege::VpsRead),
-    Route::get("/vps-batches/{id}", |call| Box::pin(show(call))).may(Privilege::VpsRead),
+    Route::get("/vps-batches/{id}", |call| Box::pin(show(call))).paged().may(Privilege::VpsRead),
     Route::post("/vps-batches/{id}/cancel", |call| Box::pin(cancel(call))).may(Privilege::VpsRead),
 ];
 
@@ -74,7 +74,10 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
     let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
     let batch = views.compute.batches().rfind(|batch| batch.command == write.id);
     let batch = batch.ok_or_else(|| Refused::NotFound("batch of the request", write.id.to_string()))?;
-    respond::json(StatusCode::ACCEPTED, &ComputeView::new(&views, now).batch(batch, page::parse(None, None)?))
+    respond::json(
+        StatusCode::ACCEPTED,
+        &ComputeView::new(&views, now).batch(batch, (&Default::default(), page::parse(None, None)?)),
+    )
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
@@ -82,7 +85,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (rights, now) = (call.rights()?, context.now());
     context.json(&context.view(|views| {
         let own = views.compute.batches().rev().filter(|batch| batch.is_shown_to(rights));
-        let rows = own.map(|batch| ComputeView::new(views, now).batch(batch, Page { skip: 0, take: 0 }));
+        let rows = own.map(|batch| {
+            ComputeView::new(views, now).batch(batch, (&Default::default(), Page { skip: 0, take: 0 }))
+        });
         List::whole(rows.collect(), views.applied(), now)
     }))
 }
@@ -98,7 +103,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let (page, now) = (requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
         let batch = views.compute.batch(batch_from_path(&call, views)?);
-        Ok::<_, ApiError>(batch.map(|batch| ComputeView::new(views, now).batch(batch, page)))
+        Ok::<_, ApiError>(batch.map(|batch| ComputeView::new(views, now).batch(batch, (&call.pages, page))))
     })?)
 }
 

@@ -8,7 +8,7 @@ use log_format::event::{AcmeSet, AcmeSettings, CredentialKind, Privilege};
 use log_format::time::Timestamp;
 use projections::decide::{
     Certificate, CertificateCommand, ComputeCommand, Refused, Rights, SYSTEM, check_acme, plain_dns_name,
-    plain_email, plain_name,
+    plain_email, short_name,
 };
 use serde::Deserialize;
 use warp::reply::Response;
@@ -24,7 +24,7 @@ use crate::routes::users::present;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/acme", |call| Box::pin(show_acme(call))).may(Privilege::HostRead),
     Route::put("/acme", |call| Box::pin(set_acme(call))).may(Privilege::SettingsEdit),
-    Route::get("/certificates", |call| Box::pin(list(call))).may(Privilege::VpsRead),
+    Route::get("/certificates", |call| Box::pin(list(call))).paged().may(Privilege::VpsRead),
     Route::post("/certificates", |call| Box::pin(add(call))).may(Privilege::VpsEdit),
     Route::get("/certificates/{name}", |call| Box::pin(show(call))).may(Privilege::VpsRead),
     Route::delete("/certificates/{name}", |call| Box::pin(change(call, CertificateCommand::Remove)))
@@ -91,7 +91,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             own.names.iter().chain(&own.vps).chain([&own.partition]).any(|name| name.contains(&part))
         });
         rows.sort_by_cached_key(|own| (own.problem.is_none(), own.vps.clone()));
-        paginate(ComputeView::new(views, now), rows, page, |own| own)
+        paginate((&call.pages, ComputeView::new(views, now)), (rows, page), |own| own.vps.clone())
     }))
 }
 
@@ -151,7 +151,7 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
 
 async fn show_names(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (partition, rights) = (plain_name(call.path_value("partition")), call.rights()?);
+    let (partition, rights) = (short_name(call.path_value("partition")), call.rights()?);
     let names = context.view(|views| {
         let is_seen = views.accounts.has_partition(&partition) && rights.reaches(&partition);
         is_seen.then(|| views.compute.certificate_names(&partition).to_vec())
@@ -161,6 +161,6 @@ async fn show_names(mut call: Call) -> Result<Response, ApiError> {
 
 async fn set_names(mut call: Call) -> Result<Response, ApiError> {
     let (PutCertificateNames { names }, partition) =
-        (call.json().await?, plain_name(call.path_value("partition")));
+        (call.json().await?, short_name(call.path_value("partition")));
     submit(call, CertificateCommand::GiveNames(partition, names)).await
 }

@@ -3,7 +3,7 @@
 use api_types::compute::{PartitionChanged, PostSuspension};
 use http::StatusCode;
 use log_format::event::{PartitionRemoved, Privilege};
-use projections::decide::{CommandBody, ComputeCommand, PartitionCommand, Vps, VpsState, plain_name};
+use projections::decide::{CommandBody, ComputeCommand, PartitionCommand, Vps, VpsState, short_name};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -61,12 +61,12 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
         }
         Some(_) | None => {}
     }
-    let removed = PartitionRemoved { partition: plain_name(call.path_value("partition")) };
+    let removed = PartitionRemoved { partition: short_name(call.path_value("partition")) };
     respond::written(StatusCode::OK, call.submit(CommandBody::account(removed)).await?)
 }
 
 async fn change(call: Call, command: PartitionCommand) -> Result<Response, ApiError> {
-    let (name, app, within) = (plain_name(call.path_value("partition")), call.app.clone(), call.wait());
+    let (name, app, within) = (short_name(call.path_value("partition")), call.app.clone(), call.wait());
     let is_removal = matches!(command, PartitionCommand::Remove | PartitionCommand::Purge(_));
     let index = call.submit(CommandBody::compute(ComputeCommand::Partition(name.clone(), command))).await?;
     let is_done = |views: &ReadModels| match is_removal {

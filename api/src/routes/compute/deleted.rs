@@ -7,7 +7,7 @@ use http::StatusCode;
 use log_format::event::Privilege;
 use log_format::ids::VpsId;
 use projections::decide::{
-    CommandBody, ComputeCommand, CustomerStage, KeptCustomer, PartitionCommand, Refused, Rights, plain_name,
+    CommandBody, ComputeCommand, CustomerStage, KeptCustomer, PartitionCommand, Refused, Rights, short_name,
 };
 use projections::read::ReadModels;
 use serde::Deserialize;
@@ -22,12 +22,14 @@ use crate::routes::route::Route;
 use crate::routes::{respond, waiting};
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/deleted-vps", |call| Box::pin(list_servers(call))).may(Privilege::VpsRead),
+    Route::get("/deleted-vps", |call| Box::pin(list_servers(call))).paged().may(Privilege::VpsRead),
     Route::post("/deleted-vps/{vps}/undelete", |call| Box::pin(undelete_server(call)))
         .may(Privilege::VpsEdit)
         .waits(),
     Route::delete("/deleted-vps/{vps}", |call| Box::pin(purge_server(call))).may(Privilege::VpsEdit),
-    Route::get("/removed-partitions", |call| Box::pin(list_customers(call))).may(Privilege::PartitionEdit),
+    Route::get("/removed-partitions", |call| Box::pin(list_customers(call)))
+        .paged()
+        .may(Privilege::PartitionEdit),
     Route::post("/removed-partitions/{partition}/undelete", |call| Box::pin(undelete_customer(call)))
         .may(Privilege::PartitionEdit)
         .waits(),
@@ -65,7 +67,10 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
         let own = views.compute.kept_servers().filter(|kept| rights.reaches(&kept.vps.profile.partition));
         let (mut all, shown) = (Vec::from_iter(own), ComputeView::new(views, now));
         all.sort_by_key(|kept| Reverse(kept.deleted_at));
-        Ok::<_, ApiError>(paginate(shown, all, page, |kept| shown.deleted_vps(kept)))
+        Ok::<_, ApiError>(
+            paginate((&call.pages, shown), (all, page), |kept| kept.vps.id)
+                .map(|kept| shown.deleted_vps(kept)),
+        )
     })?)
 }
 
@@ -87,7 +92,7 @@ fn removed_customers(views: &ReadModels) -> impl Iterator<Item = &KeptCustomer> 
 
 /// Finds the last removed customer of a name, or else one by his id.
 pub(super) fn find_customer(views: &ReadModels, typed: &str) -> Option<KeptCustomer> {
-    let name = plain_name(typed);
+    let name = short_name(typed);
     let by_id = || removed_customers(views).find(|own| own.removed_at.nanos().to_string() == typed);
     removed_customers(views).find(|own| own.name == name).or_else(by_id).cloned()
 }
@@ -106,14 +111,17 @@ async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let all = removed_customers(views).filter(|_| rights.reaches_all()).collect();
         let shown = ComputeView::new(views, now);
-        Ok::<_, ApiError>(paginate(shown, all, page, |own| shown.removed_partition(own)))
+        Ok::<_, ApiError>(
+            paginate((&call.pages, shown), (all, page), |own: &&KeptCustomer| own.removed_at.nanos())
+                .map(|own| shown.removed_partition(own)),
+        )
     })?)
 }
 
 async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     let kept = customer_in_path(&mut call).await?;
     let PostUndelete { name } = call.optional_json().await?;
-    let name = name.map_or_else(|| kept.name.clone(), |typed| plain_name(&typed));
+    let name = name.map_or_else(|| kept.name.clone(), |typed| short_name(&typed));
     let (app, within) = (call.app.clone(), call.wait());
     let undelete = PartitionCommand::Undelete(kept.removed_at, Some(name.clone()));
     let index = call.submit(CommandBody::compute(ComputeCommand::Partition(kept.name, undelete))).await?;

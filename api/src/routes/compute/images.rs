@@ -3,7 +3,7 @@
 use api_types::compute::{PatchImage, PostImage};
 use http::StatusCode;
 use log_format::event::{ImageOffer, Privilege, Source};
-use projections::decide::{AddedImage, ComputeCommand, NewImage, Refused, Rights, SYSTEM, plain_name};
+use projections::decide::{AddedImage, ComputeCommand, NewImage, Refused, Rights, SYSTEM, short_name};
 use projections::read::ReadModels;
 use warp::reply::Response;
 
@@ -15,7 +15,7 @@ use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/images", |call| Box::pin(list_images(call))).may(Privilege::VpsRead),
+    Route::get("/images", |call| Box::pin(list_images(call))).paged().may(Privilege::VpsRead),
     Route::post("/images", |call| Box::pin(add_image(call))).may(Privilege::StorageEdit).waits(),
     Route::patch("/images/{image}", |call| Box::pin(offer_image(call))).may(Privilege::StorageEdit),
     Route::delete("/images/{image}", |call| Box::pin(remove_image(call))).may(Privilege::StorageEdit),
@@ -46,7 +46,8 @@ async fn list_images(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let visible = views.compute.images().filter(|added| is_visible(added, rights));
         let shown = ComputeView::new(views, now);
-        paginate(shown, visible.collect(), page, |added| shown.image(added, rights))
+        paginate((&call.pages, shown), (Vec::from_iter(visible), page), |added| added.image.id)
+            .map(|added| shown.image(added, rights))
     }))
 }
 
@@ -56,7 +57,7 @@ fn parse_offer(is_for_all: bool, partitions: Vec<String>) -> Result<ImageOffer, 
         (true, false) => {
             Err(ApiError::invalid_field("offered_to", "name customers or offer it to all, not both"))
         }
-        (false, _) => Ok(ImageOffer::Partitions(partitions.iter().map(|name| plain_name(name)).collect())),
+        (false, _) => Ok(ImageOffer::Partitions(partitions.iter().map(|name| short_name(name)).collect())),
     }
 }
 

@@ -9,7 +9,7 @@ use log_format::event::ImageOffer;
 use log_format::event::{AddressSpan, NetworkFence, NetworkPolicy, NetworkServices, Privilege, VpsNetwork};
 use projections::decide::{
     CommandBody, ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand,
-    SYSTEM, plain_name, quoted,
+    SYSTEM, quoted, short_name,
 };
 use warp::reply::Response;
 
@@ -21,7 +21,10 @@ use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/networks", |call| Box::pin(list_networks(call))).may(Privilege::VpsRead).by_partition(),
+    Route::get("/networks", |call| Box::pin(list_networks(call)))
+        .paged()
+        .may(Privilege::VpsRead)
+        .by_partition(),
     Route::post("/networks", |call| Box::pin(add_network(call))).may(Privilege::StorageEdit),
     Route::patch("/networks/{name}", |call| Box::pin(change_network(call))).may(Privilege::StorageEdit),
     Route::delete("/networks/{name}", |call| Box::pin(remove_network(call))).may(Privilege::StorageEdit),
@@ -43,15 +46,17 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
             .networks()
             .filter(|network| rights.reaches(&network.partition) || is_offered(network));
         let shown = ComputeView::new(views, now);
-        paginate(shown, own.collect(), page, |network| match rights.reaches(&network.partition) {
-            true if rights.reaches(SYSTEM) => api_types::compute::VpsNetwork {
-                hook_errors: shown.hook_errors(network),
-                paths: shown.paths(network),
-                ..shown.network(network)
+        paginate((&call.pages, shown), (Vec::from_iter(own), page), |network| network.name.clone()).map(
+            |network| match rights.reaches(&network.partition) {
+                true if rights.reaches(SYSTEM) => api_types::compute::VpsNetwork {
+                    hook_errors: shown.hook_errors(network),
+                    paths: shown.paths(network),
+                    ..shown.network(network)
+                },
+                true => shown.network(network),
+                false => shown.offered_network(network, rights),
             },
-            true => shown.network(network),
-            false => shown.offered_network(network, rights),
-        })
+        )
     }))
 }
 
@@ -68,7 +73,7 @@ fn parse_given_addresses(typed: &str) -> Result<Option<AddressSpan>, ApiError> {
 }
 
 fn partition_names(typed: Vec<String>) -> Vec<String> {
-    typed.iter().map(|name| plain_name(name)).collect()
+    typed.iter().map(|name| short_name(name)).collect()
 }
 
 fn parse_name_servers(typed: Vec<String>) -> Result<Vec<IpAddr>, ApiError> {
@@ -135,7 +140,7 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     let network = VpsNetwork {
         bridge: bridge.unwrap_or_else(|| VpsNetwork::default_bridge(&name)),
         gateway: gateway.unwrap_or_else(|| usual_gateway(range, routing.is_routed)),
-        partition: plain_name(partition.as_deref().unwrap_or(SYSTEM)),
+        partition: short_name(partition.as_deref().unwrap_or(SYSTEM)),
         name,
         range,
         has_decoys: decoys,

@@ -15,12 +15,13 @@ use log_format::event::{
     BackupTo, CopyEvery, Defaults, Destination, LoginMailOrdered, PartitionCreated, PartitionRemoved,
     Privilege, Profile, Schedule, Selection, Source, UserCreated, UserRemoved, VpsOption,
 };
-use log_format::ids::{LogIndex, UserId, VpsId};
+use log_format::ids::{CommandId, LogIndex, UserId, VpsId};
+use log_format::time::Timestamp;
 use projections::decide::{
     Calendar, CommandBody, Compute, ComputeCommand, DEFAULT_POINTS_KEPT, NewVps, NicRequest,
-    PartitionCommand, SYSTEM, ScheduleState, Vps, plain_email, plain_name,
+    PartitionCommand, SYSTEM, ScheduleState, Vps, plain_email, plain_name, short_name,
 };
-use projections::read::ReadModels;
+use projections::read::{EntryFilter, ReadModels, SortOrder};
 use warp::reply::Response;
 
 use super::deleted;
@@ -30,8 +31,8 @@ use super::setup::{new_accounts, seal_setup};
 use super::{LONGEST_NAME, anywhere, await_task, find_host, is_auto, start_task};
 use crate::app::App;
 use crate::dto::compute::{ComputeView, vps_created};
-use crate::error::ApiError;
-use crate::ports::MAILED_LINK;
+use crate::error::{ApiError, Code};
+use crate::ports::{At, EntryQuery, MAILED_LINK};
 use crate::proofs;
 use crate::routes::call::Call;
 use crate::routes::respond;
@@ -45,6 +46,11 @@ pub(in crate::routes) const ROUTES: &[Route] =
 /// The minutes between the runs of a new customer's replication job and backup job, in a cluster
 /// without defaults.
 const CYCLES: [u16; 2] = [60, 1_440];
+
+/// How often one order may be refused, and tried again.
+const MAX_ATTEMPTS: usize = 32;
+/// A refused order is taken back within so many entries.
+const UNDONE_WITHIN: u64 = 50_000;
 
 /// The commands of one request.
 struct Steps {
@@ -63,27 +69,68 @@ impl Steps {
     async fn submit(&self, name: &str, command: CommandBody) -> Result<LogIndex, ApiError> {
         self.part(name).submit(&self.app.ports, command).await
     }
+
+    /// The command that takes back the customer of this entry.
+    fn undoing(&self, created: LogIndex) -> IdempotentWrite {
+        self.write.part_named(format!("no customer {created}").as_bytes())
+    }
+
+    /// Adds the customer, unless this order has done so before. Returns that entry, and whether he is
+    /// still there. Only an order that has taken him back itself adds him again.
+    async fn create(&self) -> Result<(LogIndex, bool), ApiError> {
+        let (mut write, reads) = (self.write.clone(), &self.app.ports.reads);
+        for _ in 0..MAX_ATTEMPTS {
+            let before = reads.views().applied();
+            let created = CommandBody::account(PartitionCreated { partition: self.partition.clone() });
+            let index = write.submit(&self.app.ports, created).await?;
+            if before < index && reads.views().accounts.has_partition(&self.partition) {
+                return Ok((index, true));
+            }
+            let made_at = self.find(write.id, index).await?;
+            let is_own = |views: &ReadModels| {
+                views.accounts.has_partition(&self.partition)
+                    && made_at == Some(views.accounts.partition_since(&self.partition))
+            };
+            let is_there = is_own(&reads.views());
+            if is_there || self.find(self.undoing(index).id, index).await?.is_none() {
+                return Ok((index, is_there));
+            }
+            write = self.write.part_named(format!("again {index}").as_bytes());
+        }
+        Err(ApiError::new(
+            Code::KeyReused,
+            "this order was refused too often; send it with a new Idempotency-Key",
+        ))
+    }
+
+    /// When a command took effect, if that was soon after this entry.
+    async fn find(&self, command: CommandId, from: LogIndex) -> Result<Option<Timestamp>, ApiError> {
+        let [since, until] =
+            [0, UNDONE_WITHIN].map(|later| Some(At::Index(LogIndex::new(from.get() + later))));
+        let filter = EntryFilter { command: Some(command), ..EntryFilter::default() };
+        let query = EntryQuery { since, until, at: None, order: SortOrder::Ascending, most: 1, filter };
+        let found = self.app.ports.reads.entries(query).await.map_err(crate::routes::past::problem)?;
+        Ok(found.entries.first().map(|(_, envelope)| envelope.accepted_at))
+    }
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
     let PostPartition { name, display_name, contact, note, quota, admin, server } = call.json().await?;
-    let mut form = quota.unwrap_or_default();
+    let (mut form, short) = (quota.unwrap_or_default(), short_name(&name));
+    let typed = (short != plain_name(&name)).then(|| name.clone());
     (form.display_name, form.contact, form.note) =
-        (display_name.or(form.display_name), contact.or(form.contact), note.or(form.note));
-    let (texts, limits) =
-        (description_command(&plain_name(&name), &form)?, limits_command(&plain_name(&name), &form));
+        (display_name.or(form.display_name).or(typed), contact.or(form.contact), note.or(form.note));
+    let (texts, limits) = (description_command(&short, &form)?, limits_command(&short, &form));
     let quotas = parse_quotas(form)?;
-    let steps = Steps { app: call.app.clone(), write: call.write()?, partition: plain_name(&name) };
-    let created = || CommandBody::account(PartitionCreated { partition: steps.partition.clone() });
-    let mut index = steps.write.submit(&steps.app.ports, created()).await?;
+    let steps = Steps { app: call.app.clone(), write: call.write()?, partition: short };
+    let (index, is_there) = steps.create().await?;
     let is_more =
         !quotas.is_empty() || limits.is_some() || texts.is_some() || admin.is_some() || server.is_some();
-    if is_more && !steps.app.ports.reads.views().accounts.has_partition(&steps.partition) {
-        let applied = steps.app.ports.reads.views().applied();
-        index = steps.submit(&format!("again {applied}"), created()).await?;
-    }
     let mut added =
         PartitionAdded { log_index: index.get(), name: steps.partition.clone(), ..Default::default() };
+    if !is_there {
+        return respond::json(StatusCode::CREATED, &added);
+    }
     let wants_jobs = server.as_ref().is_some_and(|server| server.jobs != Some(false));
     let made = async {
         if !quotas.is_empty() {
@@ -111,7 +158,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     };
     if let Err(error) = made.await {
         if error.status().is_client_error() {
-            take_back(&steps).await;
+            take_back(&steps, index).await;
         }
         return Err(error);
     }
@@ -151,6 +198,7 @@ async fn add_user(
 
 async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Result<VpsCreated, ApiError> {
     let PostFirstServer { template, name, network, host, memory_bytes, jobs } = form;
+    check_template(&steps.app.ports.reads.views(), &template)?;
     let host = host.filter(|typed| !is_auto(&steps.app, typed));
     let (source, write) = (Source::Template(template), steps.part("server"));
     let setup = GuestSetup { accounts: new_accounts(call, &source)?, ..GuestSetup::default() };
@@ -170,15 +218,26 @@ async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Re
     Ok(vps_created(started, if is_repeated { Vec::new() } else { setup.accounts }))
 }
 
+/// A name that no host knows is the caller's mistake, and no fault of a host.
+fn check_template(views: &ReadModels, name: &str) -> Result<(), ApiError> {
+    let surveys = views.hosts.rows().filter_map(|row| views.compute.survey_of(row.host).ok());
+    let mut known = surveys.flat_map(|survey| &survey.templates).map(|own| own.name.as_str()).peekable();
+    if known.peek().is_none() || known.any(|own| own == name) {
+        return Ok(());
+    }
+    let advice = format!("{} is no template; GET /templates lists them", projections::decide::quoted(name));
+    Err(ApiError::invalid_field("template", advice))
+}
+
 /// Removes what the request has made. A partition that has got a server meanwhile stays.
-async fn take_back(steps: &Steps) {
+async fn take_back(steps: &Steps, created: LogIndex) {
     let id = UserId::new(steps.part("user").id.get());
     let user = steps.app.ports.reads.views().accounts.user(id).map(|user| user.person());
     if let Some(user) = user {
         drop(steps.submit("no user", CommandBody::account(UserRemoved { user })).await);
     }
     let removal = CommandBody::account(PartitionRemoved { partition: steps.partition.clone() });
-    let is_removed = steps.submit("no customer", removal).await.is_ok();
+    let is_removed = steps.undoing(created).submit(&steps.app.ports, removal).await.is_ok();
     // He would hide an earlier customer of that name from `customer undelete`.
     let kept = deleted::find_customer(&steps.app.ports.reads.views(), &steps.partition);
     if let Some(kept) = kept.filter(|kept| is_removed && kept.servers.is_empty()) {

@@ -22,7 +22,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 async fn show_overview(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, cluster) = (call.rights()?, context.cluster());
-    let seen = Seen::of(&call.app, &context, |vps| sees(rights, vps)).await;
+    let seen = Seen::of_all(&call.app).await;
     context.json(&seen.view(&context, |shown| shown.overview(&cluster, rights)))
 }
 

@@ -5,7 +5,7 @@ use api_types::compute::{
 };
 use http::StatusCode;
 use log_format::event::{AddressList, GeoPolicy, GeoProtection, Privilege, Text};
-use projections::decide::{ComputeCommand, PartitionCommand, Refused, SYSTEM, plain_name, quoted};
+use projections::decide::{ComputeCommand, PartitionCommand, Refused, SYSTEM, quoted, short_name};
 use projections::read::PartitionView;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -24,14 +24,17 @@ use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/partitions/{partition}/blocks", |call| Box::pin(list_blocks(call)))
+        .paged()
         .may_in_own(Privilege::SipRead),
     Route::post("/partitions/{partition}/blocks/remove", |call| Box::pin(unblock(call)))
         .may_in_own(Privilege::SipBlock),
     Route::get("/partitions/{partition}/forgotten-lines", |call| Box::pin(list_forgotten_lines(call)))
+        .paged()
         .may_in_own(Privilege::SipRead),
     Route::get("/partitions/{partition}/ip/{address}", |call| Box::pin(explain(call)))
         .may_in_own(Privilege::SipRead),
     Route::get("/partitions/{partition}/lists/{list}", |call| Box::pin(show_list(call)))
+        .paged()
         .may_in_own(Privilege::SipRead),
     Route::post("/partitions/{partition}/lists/{list}", |call| Box::pin(add_entries(call)))
         .may_in_own(Privilege::SipLists),
@@ -47,7 +50,7 @@ const AN_ADDRESS: &str = "an address such as 203.0.113.7";
 
 /// The customer's partition that the path names.
 fn partition_of(call: &Call) -> Result<String, ApiError> {
-    let name = plain_name(call.path_value("partition"));
+    let name = short_name(call.path_value("partition"));
     if !call.rights()?.reaches(&name) || !call.app.ports.reads.views().accounts.has_partition(&name) {
         return Err(Refused::NotFound("customer", name).into());
     }
@@ -94,8 +97,11 @@ async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let mut blocks = PartitionView::new(views, &partition, now).blocks();
         blocks.retain(|block| offices.is_none_or(|wanted| block.has_phones == wanted));
-        let show = |block| partition_block(&block, context.country_of(block.row.address));
-        paginate(ComputeView::new(views, now), blocks, page, show)
+        let show = |block: projections::read::PartitionBlock<'_>| {
+            partition_block(&block, context.country_of(block.row.address))
+        };
+        paginate((&call.pages, ComputeView::new(views, now)), (blocks, page), |block| block.row.address)
+            .map(show)
     }))
 }
 
@@ -103,7 +109,12 @@ async fn list_forgotten_lines(mut call: Call) -> Result<Response, ApiError> {
     let (context, partition) = begin_read(&mut call).await?;
     let (page, now) = (requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
-        paginate(ComputeView::new(views, now), views.forgotten_lines(&partition, now), page, forgotten_line)
+        paginate(
+            (&call.pages, ComputeView::new(views, now)),
+            (views.forgotten_lines(&partition, now), page),
+            |line| (line.account.as_bytes().to_vec(), line.source, line.system),
+        )
+        .map(forgotten_line)
     }))
 }
 
@@ -142,7 +153,12 @@ async fn show_list(mut call: Call) -> Result<Response, ApiError> {
     let (list, page, now) = (list_of(&call)?, requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
         let entries = views.compute.lists_of(&partition).entries(now).filter(|(_, entry)| entry.list == list);
-        paginate(ComputeView::new(views, now), entries.collect(), page, partition_list_entry)
+        paginate(
+            (&call.pages, ComputeView::new(views, now)),
+            (Vec::from_iter(entries), page),
+            |(network, _)| network.to_string(),
+        )
+        .map(partition_list_entry)
     }))
 }
 

@@ -62,6 +62,11 @@ pub(in crate::routes) struct Seen {
 }
 
 impl Seen {
+    /// Asks all hosts: any of them may watch a telephone system that is no server.
+    pub(in crate::routes) async fn of_all(app: &App) -> Self {
+        Self { health: fetch_health(app, |_| true).await, staleness: app.ports.reads.cluster().staleness }
+    }
+
     pub(in crate::routes) async fn of(
         app: &App,
         context: &ReadContext,

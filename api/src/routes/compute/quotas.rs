@@ -4,7 +4,7 @@ use api_types::compute::{PartitionQuotas, PatchPartition, PutCapacity};
 use http::StatusCode;
 use log_format::event::{Privilege, Resource, Swap, VpsOption};
 use projections::decide::{
-    CommandBody, ComputeCommand, DescriptionChange, PartitionCommand, Refused, SYSTEM, Vps, plain_name,
+    CommandBody, ComputeCommand, DescriptionChange, PartitionCommand, Refused, SYSTEM, Vps, short_name,
 };
 use warp::reply::Response;
 
@@ -28,7 +28,7 @@ const MAX_CPUS: f64 = 1_000_000.0;
 async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let (rights, name, cluster) =
-        (call.rights()?, plain_name(call.path_value("partition")), context.cluster());
+        (call.rights()?, short_name(call.path_value("partition")), context.cluster());
     let is_own = |vps: &Vps| vps.profile.partition == name && rights.reaches(&name);
     let seen = Seen::of(&call.app, &context, is_own).await;
     let shown = seen.view(&context, |shown| {
@@ -67,7 +67,7 @@ pub(super) fn parse_quotas(form: PatchPartition) -> Result<Vec<(Resource, Option
 
 async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
     let (form, partition): (PatchPartition, _) =
-        (call.json().await?, plain_name(call.path_value("partition")));
+        (call.json().await?, short_name(call.path_value("partition")));
     let texts = description_command(&partition, &form)?;
     let (limits, quotas) = (limits_command(&partition, &form), parse_quotas(form)?);
     // The limits come first, since only they can still have a wrong value.

@@ -29,8 +29,10 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (rights, cluster, now) = (call.rights()?, context.cluster(), context.now());
-    context.json(&context.view(|views| ComputeView::new(views, now).readiness(&cluster, rights)))
+    let (rights, cluster) = (call.rights()?, context.cluster());
+    let seen =
+        super::phones::Seen::of(&call.app, &context, |vps| rights.reaches(&vps.profile.partition)).await;
+    context.json(&seen.view(&context, |shown| shown.readiness(&cluster, rights)))
 }
 
 fn parse_change(

@@ -14,7 +14,7 @@ use log_format::event::{Destination, FailoverMode, FailoverPolicy, Privilege, Ra
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{
     Calendar, CommandBody, ComputeCommand, DEFAULT_POINTS_KEPT, Job, MIN_CYCLE_WITH_START_TIME, Refused,
-    ScheduleDefinition, ScheduleState, link_mbps, plain_name,
+    ScheduleDefinition, ScheduleState, link_mbps, short_name,
 };
 use projections::read::ReadModels;
 use serde::{Deserialize, Serialize};
@@ -36,14 +36,16 @@ use crate::routes::route::{Audit, Route};
 use crate::visibility::Viewer;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/schedules", |call| Box::pin(list_schedules(call))).may(Privilege::HostRead),
+    Route::get("/schedules", |call| Box::pin(list_schedules(call))).paged().may(Privilege::HostRead),
     Route::post("/schedules", |call| Box::pin(add_schedule(call))).may(Privilege::ReplicationEdit),
     Route::get("/schedules/{schedule}", |call| Box::pin(show_schedule(call))).may(Privilege::HostRead),
     Route::patch("/schedules/{schedule}", |call| Box::pin(change_schedule(call)))
         .may(Privilege::ReplicationEdit),
     Route::delete("/schedules/{schedule}", |call| Box::pin(remove_schedule(call)))
         .may(Privilege::ReplicationEdit),
-    Route::get("/schedules/{schedule}/runs", |call| Box::pin(list_runs(call))).may(Privilege::HostRead),
+    Route::get("/schedules/{schedule}/runs", |call| Box::pin(list_runs(call)))
+        .paged()
+        .may(Privilege::HostRead),
     Route::post("/schedules/{schedule}/runs", |call| Box::pin(run_now(call))).may(Privilege::ReplicationEdit),
     Route::get("/schedules/{schedule}/runs/{run}", |call| Box::pin(show_run(call))).may(Privilege::HostRead),
     Route::post("/vps/{vps}/replicate", |call| Box::pin(copy_server(call, ComputeCommand::Replicate)))
@@ -105,9 +107,10 @@ async fn list_schedules(call: Call) -> Result<Response, ApiError> {
             kind.is_none_or(|kind| plan.is_replication() == (kind == "replication"))
                 && (search.finds(&plan.schedule.name) || of_servers.contains(&plan.schedule.name))
         });
-        Ok(paginate(shown, plans.collect(), page::parse_or_all(page, per)?, |plan| {
-            shown.schedule(plan, rights)
-        }))
+        Ok(paginate((&call.pages, shown), (Vec::from_iter(plans), page::parse_or_all(page, per)?), |plan| {
+            plan.schedule.name.clone()
+        })
+        .map(|plan| shown.schedule(plan, rights)))
     })
     .await
 }
@@ -121,8 +124,9 @@ async fn show_schedule(call: Call) -> Result<Response, ApiError> {
 
 async fn list_runs(call: Call) -> Result<Response, ApiError> {
     respond_with_progress(call, |shown, call| {
-        let runs = find_schedule(shown.views, call)?.runs.iter().rev().collect();
-        Ok(paginate(shown, runs, requested_page(call)?, |run| shown.run(run)))
+        let runs = Vec::from_iter(find_schedule(shown.views, call)?.runs.iter().rev());
+        Ok(paginate((&call.pages, shown), (runs, requested_page(call)?), |run| run.id)
+            .map(|run| shown.run(run)))
     })
     .await
 }
@@ -215,7 +219,7 @@ fn parse_server_selection(
     Ok(match (vps.as_deref(), partition) {
         (None, None) => None,
         (Some([]), None) => Some(Selection::All),
-        (None | Some([]), Some(partition)) => Some(Selection::Partition(plain_name(&partition))),
+        (None | Some([]), Some(partition)) => Some(Selection::Partition(short_name(&partition))),
         (Some(names), None) => Some(Selection::Listed(names.iter().map(find).collect::<Result<_, _>>()?)),
         (Some(_), Some(_)) => {
             return Err(ApiError::invalid_field("partition", "give servers or a customer, not both"));

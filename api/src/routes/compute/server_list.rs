@@ -20,13 +20,17 @@ use super::{find_host, paginate};
 use crate::dto::compute::{ComputeView, ServerRow};
 use crate::dto::page::{self, List, NameSearch, sort_rows};
 use crate::error::ApiError;
+use crate::pages::Pages;
 use crate::routes::alerts::check_kind;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps", |call| Box::pin(list(call, page_of_servers))).may(Privilege::VpsRead).by_partition(),
+    Route::get("/vps", |call| Box::pin(list(call, page_of_servers)))
+        .paged()
+        .may(Privilege::VpsRead)
+        .by_partition(),
     Route::get("/vps-names", |call| Box::pin(list(call, all_names))).may(Privilege::VpsRead).by_partition(),
 ];
 
@@ -85,6 +89,7 @@ struct Found<'a> {
     rows: Vec<ServerRow<'a>>,
     counts: ServerCounts,
     page: Page,
+    pages: &'a Pages,
 }
 
 async fn list<T: Serialize>(
@@ -117,7 +122,7 @@ async fn list<T: Serialize>(
         FILTERS.iter().filter(|(name, _)| only == Some(*name)).for_each(|(_, keeps)| rows.retain(keeps));
         rows.sort_by_key(|row| &row.vps.profile.name);
         sort(shown, &mut rows, order);
-        answer(Found { shown, rows, counts, page }, rights)
+        answer(Found { shown, rows, counts, page, pages: &call.pages }, rights)
     }))
 }
 
@@ -142,15 +147,17 @@ fn with_alert(context: &ReadContext, rights: &Rights, kind: &str) -> Result<BTre
     }))
 }
 
-fn page_of_servers(Found { shown, rows, counts, page }: Found<'_>, rights: &Rights) -> VpsList {
-    let List { items, total, as_of, .. } = paginate(shown, rows, page, |ServerRow { vps, .. }| dto::Vps {
-        check: check_for(rights, vps),
-        safety: shown.safety(vps, rights.reaches_all()),
-        ..shown.vps(vps)
-    });
+fn page_of_servers(Found { shown, rows, counts, page, pages }: Found<'_>, rights: &Rights) -> VpsList {
+    let List { items, total, as_of, .. } =
+        paginate((pages, shown), (rows, page), |row| row.vps.id).map(|ServerRow { vps, .. }| dto::Vps {
+            check: check_for(rights, vps),
+            safety: shown.safety(vps, rights.reaches_all()),
+            ..shown.vps(vps)
+        });
     VpsList { items, total, as_of, now: shown.now.into(), counts }
 }
 
 fn all_names(Found { shown, rows, .. }: Found<'_>, _: &Rights) -> List<VpsName> {
-    paginate(shown, rows, page::ALL, |row| VpsName::new(row.vps.id, &row.vps.profile.name))
+    let names = rows.iter().map(|row| VpsName::new(row.vps.id, &row.vps.profile.name));
+    List::whole(names.collect(), shown.views.applied(), shown.now)
 }

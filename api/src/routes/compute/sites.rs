@@ -34,7 +34,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/sites/{site}", |call| Box::pin(show_site(call))).may(Privilege::HostRead),
     Route::patch("/sites/{site}", |call| Box::pin(change_source(call))).may(Privilege::HostMembers),
     Route::delete("/sites/{site}", |call| Box::pin(remove_site(call))).may(Privilege::HostMembers),
-    Route::get("/sites/{site}/points", |call| Box::pin(list_points(call))).may(Privilege::HostRead),
+    Route::get("/sites/{site}/points", |call| Box::pin(list_points(call))).paged().may(Privilege::HostRead),
     Route::put("/sites/{site}/networks/{network}", |call| Box::pin(map_network(call)))
         .may(Privilege::ReplicationEdit),
     Route::delete("/sites/{site}/networks/{network}", |call| Box::pin(unmap_network(call)))
@@ -90,7 +90,9 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
             context.view(|views| ComputeView::new(views, now).points_at_target(&name, inventory))
         }
     };
-    points.items = points.items.into_iter().skip(page.skip).take(page.take).collect();
+    let rows = (std::mem::take(&mut points.items), page);
+    let list = context.view(|views| call.pages.cut((views, now), rows, |point| point.id.clone()));
+    (points.items, points.total, points.as_of) = (list.items, list.total, list.as_of);
     context.json(&points)
 }
 

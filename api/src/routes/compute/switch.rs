@@ -15,7 +15,7 @@ use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/points", |call| Box::pin(list_points(call))).may(Privilege::VpsRead),
+    Route::get("/vps/{vps}/points", |call| Box::pin(list_points(call))).paged().may(Privilege::VpsRead),
     Route::post("/vps/{vps}/move", |call| Box::pin(move_to_host(call))).may(Privilege::VpsTakeover).waits(),
     Route::post("/vps/{vps}/failback", |call| Box::pin(fail_back(call))).may(Privilege::VpsTakeover).waits(),
     Route::post("/vps/{vps}/takeover", |call| Box::pin(take_over(call))).may(Privilege::VpsTakeover).waits(),
@@ -44,7 +44,12 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
             .rev()
             .chain(views.compute.points().filter(is_inherited))
             .collect();
-        Ok::<_, ApiError>(paginate(shown, points, page, |point| shown.point(point)))
+        Ok::<_, ApiError>(
+            paginate((&call.pages, shown), (points, page), |point: &&log_format::event::Point| {
+                (point.vps, point.id, point.place.host, point.place.pool.clone())
+            })
+            .map(|point| shown.point(point)),
+        )
     })?)
 }
 

@@ -21,7 +21,10 @@ use crate::routes::route::Route;
 use crate::visibility::Viewer;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps-tasks", |call| Box::pin(list_tasks(call))).may(Privilege::VpsRead).by_partition(),
+    Route::get("/vps-tasks", |call| Box::pin(list_tasks(call)))
+        .paged()
+        .may(Privilege::VpsRead)
+        .by_partition(),
     Route::get("/vps-tasks/{task}", |call| Box::pin(show_task(call))).may(Privilege::VpsRead).waits(),
     // The cancel command also checks for the privilege that was needed to start the task.
     Route::post("/vps-tasks/{task}/cancel", |call| Box::pin(cancel_task(call))).may(Privilege::VpsOperate),
@@ -71,7 +74,7 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
             .compute
             .jobs()
             .filter(|job| is_asked(job) && viewer.sees_job(job) && has_state(job) && is_found(job));
-        paginate(shown, jobs.collect(), page, |job| shown.task(job))
+        paginate((&call.pages, shown), (Vec::from_iter(jobs), page), |job| job.id).map(|job| shown.task(job))
     }))
 }
 

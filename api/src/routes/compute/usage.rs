@@ -58,7 +58,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     }
     let is_open = context.view(|views| views.compute.usage().first_open(now) <= month);
     let open = if is_open { fetch_open_days(&app).await } else { BTreeMap::new() };
-    let partition = partition.as_deref().map(projections::decide::plain_name);
+    let partition = partition.as_deref().map(projections::decide::short_name);
     let shown = context.view(|views| {
         let (book, accounts) = (views.compute.usage(), &views.accounts);
         if book.has_forgotten(month) {
@@ -97,7 +97,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
             .map(|vps| vps.place.host);
         let complete = closed || hosts.all(|host| open.contains_key(&host));
         Ok(with_rows(
-            book,
+            &views.compute,
+            (month, now),
             MonthUsage { month: month.to_string(), closed, complete, ..MonthUsage::default() },
             &rows,
         ))

@@ -10,8 +10,8 @@ use log_format::event::{
 };
 use log_format::ids::{LogIndex, VpsId};
 use projections::decide::{
-    ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, Refused, Rights, SYSTEM, Vps, VpsChange,
-    plain_name, quoted,
+    ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, Refused, Rights, SYSTEM, Vps, VpsChange, quoted,
+    short_name,
 };
 use serde::Deserialize;
 use warp::reply::Response;
@@ -180,7 +180,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
     let (ssh_keys, environment, user_data) = (form.ssh_keys, form.env, form.user_data);
     let setup = GuestSetup { ssh_keys, environment, accounts, user_data, ..GuestSetup::default() };
     let new = NewVps {
-        partition: form.partition.as_deref().map(plain_name),
+        partition: form.partition.as_deref().map(short_name),
         host: typed_host.map(|typed| find_host(&call.app, "host", typed)).transpose()?,
         pool: form.pool,
         engine: engine
@@ -285,7 +285,7 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         write.part(1).submit(&app.ports, projections::decide::CommandBody::compute(changed)).await?;
     }
     let moved = ComputeCommand::Partition(
-        plain_name(&partition),
+        short_name(&partition),
         projections::decide::PartitionCommand::TakeServer(vps),
     );
     call.submit_compute(StatusCode::OK, moved).await

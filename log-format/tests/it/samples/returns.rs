@@ -1,7 +1,7 @@
 //! The events about what comes back: servers, customers and hosts.
 
 use log_format::event::*;
-use log_format::ids::{ChapterNumber, Epoch, HostId, PointId, UserId};
+use log_format::ids::{ChapterNumber, Epoch, HostId, JobId, PointId, UserId};
 use log_format::time::Timestamp;
 
 use super::compute::{place, profile, subject};
@@ -27,6 +27,15 @@ pub(super) fn events() -> Vec<Event> {
         HostReplaced { former: HostId::new(1), host }.into(),
         StateSaved { chapter: ChapterNumber::new(2), host, form: 1, hash: [0x57; 32] }.into(),
         HostRenumbered { host, addresses: vec![new], peer, changed }.into(),
+        RepositoryLocated { dataset: "vault".to_owned(), host, is_remote: true }.into(),
+        WebhookTested { is_accepted: true }.into(),
     ];
-    [&others[..], &PurgeCause::ALL.map(|cause| VpsPurged { subject: subject(), cause }.into())].concat()
+    let purges = PurgeCause::ALL.map(|cause| VpsPurged { subject: subject(), cause }.into());
+    let outages = OutageCause::ALL.map(|cause| {
+        let (job, lost_since) = (Some(JobId::new([0xe2; 16])), Some(Timestamp::from_seconds(1_767_322_967)));
+        let outage =
+            ServerOutage { subject: subject(), host, cause, is_observed: true, from: AT, job, lost_since };
+        OutageEnded { outage, until: Timestamp::from_seconds(1_767_323_073), calls_cut: Some(2) }.into()
+    });
+    [&others[..], &purges, &outages].concat()
 }

@@ -21,16 +21,18 @@ pub struct Caller {
     pub credential: Option<Credential>,
     /// The request, for the audit log.
     pub request: Option<Box<HttpRequest>>,
+    /// The entry at which the caller has read what he changes; `None`: he overwrites any change.
+    pub read_at: Option<log_format::ids::LogIndex>,
 }
 
 impl Caller {
     /// The cluster itself.
-    pub const SYSTEM: Self = Self { actor: Actor::System, credential: None, request: None };
+    pub const SYSTEM: Self = Self { actor: Actor::System, credential: None, request: None, read_at: None };
 }
 
 impl From<Actor> for Caller {
     fn from(actor: Actor) -> Self {
-        Self { actor, credential: None, request: None }
+        Self { actor, credential: None, request: None, read_at: None }
     }
 }
 
@@ -100,7 +102,7 @@ pub(in crate::decide) fn name_caller(
     rights: &Rights,
     events: &mut Vec<Event>,
 ) {
-    let Caller { actor, credential: Some(credential), request } = command.by.clone() else { return };
+    let Caller { actor, credential: Some(credential), request, .. } = command.by.clone() else { return };
     // A write that changes nothing has a record too. Handing over the leadership writes no entry.
     let is_transfer = matches!(command.body, CommandBody::TransferLeadership { .. });
     if events.is_empty() && is_transfer {

@@ -1,9 +1,12 @@
 //! The forms of names, e-mail addresses and free text.
 
 use log_format::event::Text;
+use log_format::seal::hex;
 use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::char::is_combining_mark;
 
 use super::refused::Refused;
+use crate::digest::{Canonical, CanonicalHasher};
 
 /// Bytes of a role's or partition's name, as of a DNS label.
 const LONGEST_NAME: usize = 63;
@@ -12,9 +15,48 @@ const LONGEST_TEXT: usize = 127;
 /// Bytes of an e-mail address (RFC 5321).
 const LONGEST_EMAIL: usize = 254;
 
+/// The Latin letters that Unicode does not take apart.
+const SPELLINGS: [(char, &str); 9] = [
+    ('ß', "ss"),
+    ('æ', "ae"),
+    ('œ', "oe"),
+    ('ø', "o"),
+    ('ł', "l"),
+    ('đ', "d"),
+    ('ð', "d"),
+    ('þ', "th"),
+    ('ı', "i"),
+];
+
 /// A role's or partition's name as it is stored: `Partition Admin` is `partition-admin`.
 pub fn plain_name(typed: &str) -> String {
     typed.trim().to_ascii_lowercase().replace(char::is_whitespace, "-")
+}
+
+/// The short name for a company's name: `Bäckerei Süd` gets `backerei-sud`. What is a name already
+/// stays as [`plain_name`] makes it. A name without Latin letters gets one from its hash.
+pub fn short_name(typed: &str) -> String {
+    let plain = plain_name(typed);
+    if check_name(&plain).is_ok() || !typed.contains(char::is_alphanumeric) || !is_visible_line(typed.trim())
+    {
+        return plain;
+    }
+    let mut spelt = String::new();
+    for letter in
+        typed.to_lowercase().nfkd().filter(|letter| !is_combining_mark(*letter) && !"'’.".contains(*letter))
+    {
+        match SPELLINGS.iter().find(|(own, _)| *own == letter) {
+            Some((_, latin)) => spelt.push_str(latin),
+            None => spelt.push(if letter.is_ascii_alphanumeric() { letter } else { ' ' }),
+        }
+    }
+    let mut name = Vec::from_iter(spelt.split_whitespace()).join("-");
+    name.truncate(LONGEST_NAME);
+    if name.is_empty() {
+        let hash = CanonicalHasher::of(|out| composed(&typed.trim().to_lowercase()).into_bytes().put(out));
+        return format!("customer-{:.8}", hex(&hash));
+    }
+    name.trim_end_matches('-').to_owned()
 }
 
 /// An e-mail address as it is stored.
@@ -93,6 +135,24 @@ fn is_visible(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_company_gets_a_short_name() {
+        for (typed, short) in [
+            ("City Bank", "city-bank"),
+            ("a_b.c", "a_b.c"),
+            ("Acme, Inc.", "acme-inc"),
+            (" Law & Tax ", "law-tax"),
+            ("Captain's Table", "captains-table"),
+            ("Bäckerei Süd", "backerei-sud"),
+            ("Ørsted Straße", "orsted-strasse"),
+        ] {
+            assert_eq!(short_name(typed), short);
+        }
+        let others = ["株式会社", "Рога и копыта", &"Long & ".repeat(30)].map(short_name);
+        assert!(others.iter().all(|name| check_name(name).is_ok()) && others[0] != others[1], "{others:?}");
+        assert!(["", "?!", "a\u{202e}b"].iter().all(|typed| check_name(&short_name(typed)).is_err()));
+    }
 
     #[test]
     fn joiners_are_taken_only_where_they_shape_a_word() {

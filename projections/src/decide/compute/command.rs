@@ -317,6 +317,10 @@ pub enum Report {
     Hook(engine_protocol::HookResult),
     /// A report about fencing by gateways.
     Fencing(FencingReport),
+    /// A server of the reporting host serves, after an outage that the log has or lacks.
+    Serves(VpsId, super::ServiceReport),
+    /// Whether the reporting host has the folder of this dataset's repository from another machine.
+    Mounted(String, bool),
 }
 
 /// A command about virtual servers.

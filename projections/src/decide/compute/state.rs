@@ -12,6 +12,7 @@ mod fold;
 pub(super) mod job;
 pub(super) mod kept;
 pub(super) mod networks;
+pub(super) mod outages;
 pub(super) mod partition_lists;
 pub(super) mod routine;
 pub(super) mod servers;
@@ -323,6 +324,7 @@ pub struct Compute {
     /// The partitions that are being removed.
     pub(super) removals: BTreeSet<String>,
     pub(super) usage: UsageBook,
+    outages: outages::Outages,
     pub(super) terms: Terms,
     /// What the provider has written about customers.
     pub(super) descriptions: BTreeMap<String, PartitionDescribed>,

@@ -3,23 +3,44 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    Addressees, Alert, MailTested, MessagesQueued, Privilege, Severity, SubjectKind, Topic,
+    Addressees, Alert, Event, MailTested, MessagesQueued, OutageCause, OutageEnded, Privilege, Severity,
+    SubjectKind, Topic, WebhookTested,
 };
 use log_format::time::Timestamp;
 
 use super::outbox::{Channel, MAX_WAITING};
 use super::state::Mail;
 use super::{customers, rules};
-use crate::decide::{ADMINISTRATOR, Accounts, Compute, Model, User, customer_partitions, plain_email};
+use crate::alert_kinds::AlertKind;
+use crate::decide::{ADMINISTRATOR, Accounts, Compute, Model, User, Vps, customer_partitions, plain_email};
 
 /// The most customers who are mailed about one change of alerts; an entry holds 1,024 events.
 const MAX_CUSTOMERS: usize = 512;
 
-/// Whether a customer is told of an alert: it is about a server of his, or it is critical and
-/// concerns one, as that of a dead host does.
-pub(crate) fn concerns_customer(alert: &Alert, partition: &str) -> bool {
-    (alert.subject.kind == SubjectKind::Server || alert.severity == Severity::Critical)
-        && alert.servers.iter().any(|server| server.partition == partition)
+/// Whether a customer is told that an alert has begun or ended. He hears of the troubles of his own
+/// servers, and of a host's only if that leaves a server of his down.
+fn concerns_customer(
+    compute: &Compute,
+    (alert, is_beginning): (&Alert, bool),
+    partition: &str,
+    now: Timestamp,
+) -> bool {
+    let mut own = alert.servers.iter().filter(|server| server.partition == partition);
+    if alert.subject.kind == SubjectKind::Server {
+        // The end of an outage has a mail of its own.
+        let is_outage =
+            compute.takes_observations() && AlertKind::of(alert).and_then(AlertKind::outage).is_some();
+        return own.next().is_some() && (is_beginning || !is_outage);
+    }
+    let stays_down = |vps: &Vps| {
+        vps.is_on
+            && compute.outages().open_of(vps.id).is_some()
+            && compute.takeover_of(vps).is_none()
+            && !matches!(compute.failover_of(vps, now), Some(Ok(_)))
+    };
+    is_beginning
+        && alert.severity == Severity::Critical
+        && own.filter_map(|server| compute.vps(server.id)).any(stays_down)
 }
 
 /// Whether a user may get mails about alerts: about all of them, or about those of own servers.
@@ -36,6 +57,16 @@ impl Mail {
         let failed = self.outbox.queue(Channel::Mail).failed().filter(|message| !message.is_for_customer);
         let failed_at = failed.map(|message| message.due).max();
         self.accepted_at.filter(|at| failed_at < Some(*at))
+    }
+
+    /// When the webhook last took a message, unless one has failed since.
+    pub const fn webhook_proven_at(&self) -> Option<Timestamp> {
+        self.webhook_accepted_at
+    }
+
+    /// The result of a test of the webhook, if the log has another.
+    pub(super) fn webhook_news(&self, tested: WebhookTested) -> Option<Event> {
+        (self.webhook_proven_at().is_some() != tested.is_accepted).then(|| tested.into())
     }
 
     /// Whether a test mail proves what the log does not know yet.
@@ -77,12 +108,12 @@ impl Mail {
         all.into_values().filter(|_| self.notifications.is_enabled).cloned().collect()
     }
 
-    /// One mail for each customer that one of these alerts concerns, if its users have chosen them.
-    /// An address gets them only once its user has signed in, since it may be a stranger's.
-    pub(super) fn alert_mails_for_customers(
+    /// One mail about the entry's first event for each customer that it concerns, if his users have
+    /// chosen alerts. An address gets them only once its user has signed in, since it may be a stranger's.
+    fn mails_for_customers(
         &self,
         accounts: &Accounts,
-        alerts: &[Alert],
+        concerns: impl Fn(&str) -> bool,
     ) -> Vec<MessagesQueued> {
         if !self.is_notifying() || MAX_WAITING / 2 <= self.outbox.queue(Channel::Mail).waiting().len() {
             return Vec::new();
@@ -94,7 +125,7 @@ impl Mail {
             .filter(|user| user.is_active() && user.has_used_address);
         for user in users {
             let may_know = |partition: &&String| {
-                alerts.iter().any(|alert| concerns_customer(alert, partition))
+                concerns(partition)
                     && accounts.rights_of(user, None).need_in(partition, Privilege::VpsRead).is_ok()
             };
             for partition in customer_partitions(&user.profile.partitions).iter().filter(may_know) {
@@ -110,6 +141,32 @@ impl Mail {
 }
 
 impl Model {
+    /// Mails to the customers who are to hear of the beginning or the end of these alerts.
+    pub(super) fn alert_mails_for_customers(
+        &self,
+        alerts: &[Alert],
+        is_beginning: bool,
+    ) -> Vec<MessagesQueued> {
+        let now = self.last_accepted_at();
+        self.mail.mails_for_customers(&self.accounts, |partition| {
+            alerts.iter().any(|alert| concerns_customer(&self.compute, (alert, is_beginning), partition, now))
+        })
+    }
+
+    /// The mail that tells a customer of an outage that nobody had planned.
+    pub(in crate::decide) fn outage_mail_for_customer(
+        &self,
+        ended: &OutageEnded,
+        now: Timestamp,
+    ) -> Option<MessagesQueued> {
+        let (outage, partition) = (&ended.outage, ended.outage.subject.partition.as_str());
+        let is_told = outage.is_observed && !outage.cause.is_planned() && outage.from < ended.until;
+        let is_held_back =
+            outage.cause != OutageCause::HostDown && self.mail.alerts.is_rationed(partition, now);
+        (is_told && !is_held_back)
+            .then(|| self.mail.mails_for_customers(&self.accounts, |own| own == partition).pop())?
+    }
+
     /// Mails to those of the provider who get alerts, if there are any.
     pub(in crate::decide) fn mail_to_provider(&self, topics: Vec<Topic>) -> Option<MessagesQueued> {
         let addresses = self.mail.alert_addresses(&self.accounts, &self.compute);

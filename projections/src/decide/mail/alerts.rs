@@ -106,7 +106,7 @@ impl Alerts {
         self.told.keys().filter(move |customer| self.is_rationed(customer, now))
     }
 
-    fn is_rationed(&self, customer: &str, now: Timestamp) -> bool {
+    pub(super) fn is_rationed(&self, customer: &str, now: Timestamp) -> bool {
         let told = self.told.get(customer).filter(|told| ALERT_MAILS_PER_CUSTOMER <= told.len());
         told.and_then(VecDeque::front)
             .is_some_and(|oldest| *oldest <= now && now.since(*oldest) < RATION_TIME)
@@ -120,9 +120,9 @@ impl Alerts {
             || customer_of(alert).is_some_and(|own| self.is_rationed(own, now))
     }
 
-    fn count_mail(&mut self, alerts: &[Alert], at: Timestamp) {
+    pub(super) fn count_mail<'a>(&mut self, customers: impl Iterator<Item = &'a str>, at: Timestamp) {
         self.told.retain(|_, told| told.back().is_some_and(|last| at.since(*last) < RATION_TIME));
-        for customer in BTreeSet::from_iter(alerts.iter().filter_map(customer_of)) {
+        for customer in BTreeSet::from_iter(customers) {
             let told = self.told.entry(customer.to_owned()).or_default();
             told.push_back(at);
             told.drain(..told.len().saturating_sub(ALERT_MAILS_PER_CUSTOMER));
@@ -134,14 +134,14 @@ impl Alerts {
         AlertsRaised { alerts, is_silenced }: &AlertsRaised,
         at: Timestamp,
     ) {
-        self.count_mail(if *is_silenced { &[] } else { alerts }, at);
+        self.count_mail(alerts.iter().filter(|_| !is_silenced).filter_map(customer_of), at);
         for alert in alerts {
             self.open.insert(alert.id.clone(), OpenAlert { alert: alert.clone(), is_untold: *is_silenced });
         }
     }
 
     pub(super) fn apply_ended(&mut self, ended: &AlertsEnded, at: Timestamp) {
-        self.count_mail(if ended.is_silenced { &[] } else { &ended.alerts }, at);
+        self.count_mail(ended.alerts.iter().filter(|_| !ended.is_silenced).filter_map(customer_of), at);
         let closed = ended.alerts.iter().filter_map(|alert| self.open.remove(&alert.id));
         self.ended.extend(closed.map(|open| (open.alert, at)));
         self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_ALERTS));
@@ -264,7 +264,7 @@ fn messages_about(model: &Model, alerts: &[Alert], is_beginning: bool) -> Vec<Me
     let mut queued = Vec::new();
     if !alerts.is_empty() {
         queued.extend(model.mail_to_provider(vec![Topic::Alerts { ordinal: 0, place: None }]));
-        queued.extend(model.mail.alert_mails_for_customers(&model.accounts, alerts));
+        queued.extend(model.alert_mails_for_customers(alerts, is_beginning));
     }
     // Each failed self-test is an incident of its own, which the webhook has got already.
     let is_posted = |alert: &Alert| !is_beginning || AlertKind::of(alert) != Some(AlertKind::Unprotected);

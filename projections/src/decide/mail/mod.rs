@@ -15,7 +15,6 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use addressees::concerns_customer;
 pub use addressees::may_get_alerts;
 pub use alerts::{ALERT_MAILS_PER_CUSTOMER, Alerts, MAX_SILENCE_SECONDS, OpenAlert};
 pub use calendar::{Calendar, Day};

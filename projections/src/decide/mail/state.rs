@@ -50,6 +50,8 @@ pub struct Mail {
     pub(super) alert_choices: BTreeMap<UserId, bool>,
     /// When the mail server last accepted a mail, or first a test mail, since it was set.
     pub(super) accepted_at: Option<Timestamp>,
+    /// When the webhook last took a message, unless one has failed since.
+    pub(super) webhook_accepted_at: Option<Timestamp>,
     /// The last [`MAX_ATTACK_MAILS_A_DAY`] attacks that were mailed.
     attacks: VecDeque<(Timestamp, IpAddr)>,
     /// The mails about abuse of the last day: time, kind and telephone system. It is pruned when
@@ -174,12 +176,21 @@ impl Mail {
         } else if let Event::Settings(SettingsEvent::Changed(changed)) = event {
             for change in &changed.changes {
                 let SettingChange::Webhook(url) = change else { continue };
+                self.webhook_accepted_at = None;
                 if url.is_empty() {
                     self.outbox.drop_webhook()
                 } else {
                     self.outbox.end_retry_delays(Channel::Webhook, at)
                 }
             }
+        } else if let Event::Compute(event) = event
+            && let log_format::event::ComputeEvent::OutageEnded(ended) = &**event
+        {
+            // A guest can crash at will, and too briefly for an alert.
+            let is_crash = ended.outage.cause == log_format::event::OutageCause::Crash;
+            let customer = Some(ended.outage.subject.partition.as_str());
+            self.alerts
+                .count_mail(customer.filter(|own| is_crash && *own != crate::decide::SYSTEM).into_iter(), at);
         } else if let Event::Chapter(_) = event {
             self.outbox.forget_old_failures(at); // A chapter is cut every day.
         } else if let Event::Account(event) = event
@@ -226,16 +237,24 @@ impl Mail {
             }
             MailEvent::Claimed(claimed) => self.outbox.claim(claimed.attempt, at),
             MailEvent::Sent(sent) => {
-                let is_mail =
-                    self.outbox.waiting(sent.attempt.message).is_some_and(|message| message.to.is_some());
-                self.accepted_at = is_mail.then_some(at).or(self.accepted_at);
+                match self.outbox.waiting(sent.attempt.message).map(|message| message.to.is_some()) {
+                    Some(true) => self.accepted_at = Some(at),
+                    Some(false) => self.webhook_accepted_at = Some(at),
+                    None => {}
+                }
                 self.outbox.finish(sent.attempt.message, at);
             }
             MailEvent::Tested(_) => self.accepted_at = Some(at),
+            MailEvent::WebhookTested(tested) => self.webhook_accepted_at = tested.is_accepted.then_some(at),
             MailEvent::AlertMailsChosen(chosen) => {
                 _ = self.alert_choices.insert(chosen.user.id, chosen.is_wanted)
             }
-            MailEvent::Failed(failed) => self.outbox.record_failure(failed, at),
+            MailEvent::Failed(failed) => {
+                if self.outbox.waiting(failed.attempt.message).is_some_and(|message| message.to.is_none()) {
+                    self.webhook_accepted_at = None;
+                }
+                self.outbox.record_failure(failed, at);
+            }
             MailEvent::Deferred(deferred) => self.outbox.record_deferral(deferred, at),
             MailEvent::Retried(_) => self.outbox.retry(at),
             MailEvent::AlertsRaised(raised) => self.alerts.apply_raised(raised, at),

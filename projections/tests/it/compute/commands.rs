@@ -4,7 +4,7 @@
 
 use log_format::codec::{decode_command, encode_command};
 use log_format::event::{MissingOffice, PhonesBack};
-use projections::decide::{NetworkOffer, PartitionCommand, UsageReport};
+use projections::decide::{NetworkOffer, PartitionCommand, ServiceReport, UsageReport};
 
 use super::*;
 
@@ -18,6 +18,11 @@ fn text(text: &str) -> String {
 
 fn card() -> NicRequest {
     NicRequest { network: Some(text("lan")), address: Some([10, 1, 0, 9].into()), mac: Some(mac(9)) }
+}
+
+fn service() -> ServiceReport {
+    let [from, run_began, since] = [1, 2, 3].map(Timestamp::from_seconds);
+    ServiceReport { since, run_began, down: Some((from, OutageCause::Crash)), calls_cut: Some(4) }
 }
 
 fn reports() -> Vec<Report> {
@@ -85,6 +90,8 @@ fn reports() -> Vec<Report> {
         Report::LastCopies,
         Report::Hook(engine_protocol::HookResult { address: routing::PUBLIC, turn: 7, problem: None }),
         Report::Fencing(FencingReport::Key(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] })),
+        Report::Serves(VPS, service()),
+        Report::Mounted(text("vault"), true),
     ]
 }
 

@@ -75,15 +75,19 @@ fn resets_are_hidden_during_a_move_and_not_when_a_server_is_deleted() {
 }
 
 #[test]
-fn only_the_server_s_host_counts_its_phones_and_only_once() {
+fn only_the_server_s_host_counts_its_phones_and_the_count_follows_them() {
     let mut cluster = telephone_system();
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     let job = cluster.job().id;
     assert!(cluster.awaits_phones(job));
     assert_eq!(cluster.report(ONE, Report::PhonesBack(job, count(420, &[]))), []);
     assert_eq!(cluster.report(TWO, Report::PhonesBack(job, count(412, &[8]))).len(), 1);
-    assert_eq!(cluster.report(TWO, Report::PhonesBack(job, count(420, &[]))), []);
     assert_eq!((cluster.awaits_phones(job), cluster.job().phones), (false, Some(count(412, &[8]))));
+    cluster.world.pass(1);
+    cluster.serves("pbx");
+    assert_eq!(cluster.report(TWO, Report::PhonesBack(job, count(413, &[7]))), [], "too small a change");
+    assert_eq!(cluster.report(TWO, Report::PhonesBack(job, count(420, &[]))).len(), 1);
+    assert_eq!(cluster.job().phones, Some(count(420, &[])));
 }
 
 #[test]
@@ -102,6 +106,7 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
     let mut cluster = telephone_system();
     let second = cluster.create(NewVps { host: Some(ONE), ..new("second") });
     cluster.report(ONE, Report::SipAnswered(second, 5060));
+    cluster.observe("second", Condition::Running(None));
     cluster.run("geo");
     cluster.mail_to_noc();
     cluster.fail_over();
@@ -112,12 +117,17 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
     cluster.work_until(Some(Step::Stop));
     cluster.report(THREE, Report::Lapsed(last));
     cluster.work_until(None);
+    cluster.world.pass(1);
+    cluster.serves("pbx");
+    cluster.serves("second");
     assert_eq!(cluster.report(TWO, Report::PhonesBack(last, count(12, &[5, 3]))).len(), 2);
     let (views, entry) = (&cluster.world.views, cluster.world.log.last().map(|(_, entry)| entry.clone()));
     let message = views.mail.outbox.queue(Channel::Mail).waiting().next_back().unwrap();
     let context = RenderContext { entry, ..RenderContext::default() };
     let text = Writer::new(views, "https://h").render(message, &context).unwrap().text();
-    for words in ["412 of 420 phones are back after the takeover", "5 at 203.0.113.7, 3 at 203.0.113.8"] {
+    for words in
+        ["2 of 2 servers of", "second: 12 of 20 phones are back", "5 at 203.0.113.7, 3 at 203.0.113.8"]
+    {
         assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains(words), "{text}");
     }
 }

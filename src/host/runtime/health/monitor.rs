@@ -11,12 +11,13 @@ use api::ports::{HostHealth, ServerCondition, ServerHealth, TaskView};
 use api_types::compute::{EndingCode, ServiceState, VpsEndings};
 use config::Config;
 use engine_protocol::{
-    Ask, EndingCause, EngineRequest, EngineResponse, PoolVitals, Question, Reply, ServerVitals, Vitals,
+    Ask, Connection, EndingCause, EngineRequest, EngineResponse, PoolVitals, Question, Reply, ServerVitals,
+    Vitals,
 };
 use engines::Client;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use log_format::event::{HostFault, PhonesBack, ServiceCheck, SubjectKind, VpsOption};
+use log_format::event::{HostFault, OutageCause, PhonesBack, ServiceCheck, SubjectKind, VpsOption};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 use node::Now;
@@ -24,21 +25,23 @@ use projections::alerts::{
     About, AlertKind, Findings, OwnFacts, PhoneFacts, ServerFacts, SystemFacts, Tracker, own_findings,
 };
 use projections::decide::{
-    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, Vps, VpsState,
+    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, ServiceReport, Vps,
+    VpsState,
 };
 use projections::plan::servers::run_config;
-use projections::read::Hosting;
+use projections::read::{Hosting, ReadModels};
 use sensors::service::{Arrival, Summary};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::alerts::record;
-use super::call_facts;
 use super::handover::{Exported, Handover};
 use super::phones::{Blocks, addresses_in, addresses_of};
 use super::reports::HealthReports;
+use super::uptime::{Sign, Uptime};
 use super::wake::Waking;
 use super::watch::Watch;
+use super::{call_facts, mounts};
 use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::sensor::SensorState;
@@ -66,6 +69,9 @@ struct Watched {
     /// Whether a run has ended on this host, so that the present one has not come by a live move.
     has_restarted: bool,
     waking: Waking,
+    uptime: Uptime,
+    /// Whether a run of it has been seen on this host, or it was switched off here.
+    is_known: bool,
 }
 
 impl Watched {
@@ -217,6 +223,7 @@ impl ServiceMonitor {
         look.facts.uplink_audio = call_facts::of_uplink(blocks, &self.sensors.calls);
         look.reports
             .extend(vitals.into_iter().flat_map(|vitals| pool_news(compute, cluster.this, &vitals.pools)));
+        look.reports.extend(mounts::news(compute, cluster.this));
         look.facts.authority_ends = host.state.certificates.borrow().ends;
         look.findings = own_findings(Hosting::new(blocks.views, now.wall), &cluster, &look.facts);
         look
@@ -250,10 +257,11 @@ impl ServiceMonitor {
         let (compute, addresses, about) = (&blocks.views.compute, addresses_of(vps), About::server(vps));
         let own = vitals.and_then(|vitals| vitals.servers.iter().find(|own| own.vps == vps.id));
         let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
-        let is_young = vitals.is_some() && self.follow_run(compute, sighting, run);
+        let is_young = vitals.is_some() && self.follow_run(blocks.views, sighting, own);
         let summary = self.summary(blocks, &about, &addresses);
         let watched = self.servers.entry(vps.id).or_default();
         if !vps.is_on {
+            watched.is_known = true;
             return;
         }
         let check = compute.required_check(vps);
@@ -267,8 +275,8 @@ impl ServiceMonitor {
             let due = watched.due_check(heard_on, now.monotonic);
             look.questions.extend(due.and_then(|check| question(blocks, vps, check)));
         }
-        let limit = vps.boot_limit();
-        let condition = vitals.map(|_| watched.watch.condition(own, check.as_ref().map(|_| limit)));
+        let condition =
+            vitals.map(|_| watched.watch.condition(own, check.as_ref().map(|_| vps.boot_limit())));
         let is_out = matches!(condition, Some(ServerCondition::Silent | ServerCondition::Paused))
             || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
         let state = match is_out {
@@ -306,19 +314,88 @@ impl ServiceMonitor {
         let health =
             ServerHealth { log_since, condition, service, endings, connection: gauges.connection, peers };
         look.health.servers.insert(vps.id.to_string(), health);
-        if let Some(run) = run.filter(|_| is_young && is_in_service && log_since == vps.condition.1) {
-            look.reports.extend(self.bring_phones_back(compute, sighting, run, back.unwrap_or_default()));
-        }
+        let Some(run) = run.filter(|_| is_in_service && log_since == vps.condition.1) else { return };
+        look.reports.extend(self.follow_service(blocks, sighting, run, condition));
+        let back = back.unwrap_or_default();
+        let recounted = compute.task_with_older_count(vps, &back, now.wall);
+        look.reports.extend(recounted.map(|job| Report::PhonesBack(job.id, back.clone())));
+        look.reports.extend(is_young.then(|| self.bring_phones_back(compute, sighting, run, back)).flatten());
+    }
+
+    /// Follows whether a running server serves. Returns the report that ends its outage.
+    fn follow_service(
+        &mut self,
+        blocks: Blocks<'_>,
+        Sighting { vps, vitals, now, .. }: Sighting<'_>,
+        run: Duration,
+        condition: Option<ServerCondition>,
+    ) -> Option<Report> {
+        let connection = vitals?.servers.iter().find(|own| own.vps == vps.id)?.gauges.connection;
+        let (compute, watched) = (&blocks.views.compute, self.servers.get_mut(&vps.id)?);
+        let log_now = blocks.views.log_time(now.wall);
+        let in_log = |at: Duration| log_now.before(now.monotonic.saturating_sub(at));
+        let is_off = connection.is_some_and(|own| own != Connection::Connected)
+            || compute.unreachable(vps).is_some()
+            || compute.lost_uplink(vps.place.host, &vps.profile.nics).is_some();
+        let sign = match (condition?, watched.watch.proven_at(now.monotonic)) {
+            (ServerCondition::Silent, _) => {
+                Sign::Down(watched.watch.silent_since().map_or(log_now, in_log), OutageCause::Silent)
+            }
+            (ServerCondition::Paused, _) => Sign::Down(log_now, OutageCause::Silent),
+            _ if is_off && watched.uptime.has_served() => Sign::Down(log_now, OutageCause::Network),
+            _ if is_off => Sign::Unclear,
+            (_, Some(at)) => Sign::Serves(in_log(at)),
+            // Nothing more can be known of a server without a check, or that the host cannot ask.
+            (ServerCondition::Running, None)
+                if watched.check.is_none() || watched.watch.is_beyond_reach() =>
+            {
+                Sign::Serves(log_now.before(run))
+            }
+            (_, None) => Sign::Unclear,
+        };
+        watched.uptime.see(sign, log_now);
+        let outages = compute.outages();
+        let (is_open, last_end) = (outages.open_of(vps.id).is_some(), outages.last_end(vps.id));
+        let is_due = condition == Some(ServerCondition::Running) && compute.takes_observations();
+        let report = watched.uptime.report(is_open, last_end, log_now.before(run)).filter(|_| is_due)?;
+        Some(Report::Serves(
+            vps.id,
+            ServiceReport { calls_cut: self.sensors.calls_cut(&addresses_of(vps)), ..report },
+        ))
     }
 
     /// Tells the tracker of the end and the beginning of a server's runs. Returns whether the present
     /// run has begun lately, on this host.
-    fn follow_run(&mut self, compute: &Compute, sighting: Sighting<'_>, run: Option<Duration>) -> bool {
-        let Sighting { vps, now, .. } = sighting;
+    fn follow_run(&mut self, views: &ReadModels, sighting: Sighting<'_>, own: Option<&ServerVitals>) -> bool {
+        let (Sighting { vps, now, .. }, compute) = (sighting, &views.compute);
+        let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
         let (addresses, began) = (addresses_of(vps), now.wall.before(run.unwrap_or_default()));
-        let watched = self.servers.entry(vps.id).or_default();
+        let (watched, log_now) = (self.servers.entry(vps.id).or_default(), views.log_time(now.wall));
+        // A power cut may have been over before the other hosts missed this one, or they had it too.
+        if run.is_some()
+            && !std::mem::replace(&mut watched.is_known, true)
+            && let Some(seen) =
+                self.sensors.unwatched_from(&addresses).filter(|seen| vps.created_at < *seen && *seen < began)
+        {
+            watched
+                .uptime
+                .see(Sign::Down(views.log_time(seen), OutageCause::HostDown), views.log_time(began));
+        }
+        let last_look = watched.watch.seen_running_at();
         if watched.watch.follow_run(run, now.monotonic) {
             (watched.has_restarted, watched.waking) = (true, Waking::default());
+            watched.uptime.end_run();
+            // The engine service lists only the endings that nobody has asked for.
+            let ending = own
+                .and_then(|own| own.endings.last())
+                .map(|own| (Duration::from_millis(own.ago_millis), own.cause));
+            if let Some((ago, cause)) =
+                ending.filter(|(ago, _)| *ago <= now.monotonic.saturating_sub(last_look) + LOOK_INTERVAL)
+            {
+                let cause =
+                    if cause == EndingCause::Reboot { OutageCause::Restart } else { OutageCause::Crash };
+                watched.uptime.see(Sign::Down(log_now.before(ago), cause), log_now.before(ago));
+            }
             self.sensors.system_ended(&addresses, began);
             self.sensors
                 .calls
@@ -331,7 +408,15 @@ impl ServiceMonitor {
             && !self.handover.awaits(vps.id)
             && (watched.has_restarted || !has_come_live(compute, vps.id, now.wall));
         if is_young {
-            self.sensors.system_started(&addresses, began);
+            let last =
+                compute.last_interruption(vps, now.wall).and_then(|job| compute.outages().of_job(job.id));
+            // A later run has its own data.
+            let last = last.filter(|record| {
+                record
+                    .until
+                    .is_none_or(|until| log_now.before(run.unwrap_or_default()) <= until.after(LOOK_INTERVAL))
+            });
+            self.sensors.system_started(&addresses, began, last.and_then(|record| record.outage.lost_since));
         }
         is_young
     }

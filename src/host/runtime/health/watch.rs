@@ -109,6 +109,26 @@ impl Watch {
         self.answered_at.is_some_and(|at| now < at + ANSWER_LASTS)
     }
 
+    /// When it last answered, unless it has missed a question since.
+    pub(super) fn proven_at(&self, now: Duration) -> Option<Duration> {
+        self.answered_at.filter(|_| self.is_proven(now))
+    }
+
+    /// Whether the last question could not be asked.
+    pub(super) const fn is_beyond_reach(&self) -> bool {
+        self.is_unreachable
+    }
+
+    /// The time of the last look at its run.
+    pub(super) fn seen_running_at(&self) -> Duration {
+        self.run.map(|(_, at)| at).unwrap_or_default()
+    }
+
+    /// When the first question without an answer was asked.
+    pub(super) fn silent_since(&self) -> Option<Duration> {
+        self.misses.map(|(first, _)| first)
+    }
+
     /// Whether a silent server has had its time to come back by itself.
     pub(super) fn is_restart_due(&self) -> bool {
         self.misses.is_some_and(|(first, last)| first + SILENT_AFTER + RESTART_AFTER <= last)

@@ -160,9 +160,19 @@ impl SensorState {
         self.service.tracker().restarted(addresses, at);
     }
 
-    /// Its present run began at this time.
-    pub(crate) fn system_started(&self, addresses: &[IpAddr], at: Timestamp) {
-        self.service.tracker().started(addresses, at);
+    /// Its present run began at this time, perhaps with the data of an earlier one.
+    pub(crate) fn system_started(&self, addresses: &[IpAddr], at: Timestamp, data_at: Option<Timestamp>) {
+        self.service.tracker().started_from(addresses, at, data_at);
+    }
+
+    /// The calls that the end of its last run has cut, if they were known.
+    pub(crate) fn calls_cut(&self, addresses: &[IpAddr]) -> Option<u32> {
+        self.service.tracker().calls_cut(addresses)
+    }
+
+    /// When the sensors last watched it before a break.
+    pub(crate) fn unwatched_from(&self, addresses: &[IpAddr]) -> Option<Timestamp> {
+        self.service.tracker().unwatched_from(addresses)
     }
 
     /// Its ports with TCP connections, the busiest first.

@@ -12,11 +12,13 @@ use log_format::history::History;
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use log_format::verify;
+use projections::audit::{Log, Span};
 use projections::backtest::Backtest;
 use projections::read::SortOrder;
 use tokio::sync::Semaphore;
 
 use super::history::{accepted_by, check_reached};
+use crate::audit::StoredLog;
 use crate::runtime::handle::HostHandle;
 
 /// Entries read at once: as many as a chapter has.
@@ -74,7 +76,11 @@ impl LogSearch {
 }
 
 /// Finds entries among those up to `last`.
-fn search<D: Disk>(history: &History<D>, query: &EntryQuery, last: LogIndex) -> anyhow::Result<EntriesFound> {
+fn search<D: Disk + Clone>(
+    history: &History<D>,
+    query: &EntryQuery,
+    last: LogIndex,
+) -> anyhow::Result<EntriesFound> {
     let upto = |at: Option<At>| match at {
         None => Ok(last),
         Some(At::Index(index)) => Ok(index.min(last)),
@@ -83,9 +89,11 @@ fn search<D: Disk>(history: &History<D>, query: &EntryQuery, last: LogIndex) -> 
     let as_of = upto(query.at)?;
     let end = upto(query.until)?.min(as_of);
     let begin = query.since.map_or(Ok(LogIndex::new(1)), |since| first_since(history, since, last))?;
+    let (disk, data) = history.place();
+    let log = StoredLog::applied(disk, data, history, Default::default(), last)?;
     let (entries, next) = match query.order {
-        SortOrder::Ascending => oldest(history, query, begin, end)?,
-        SortOrder::Descending => newest(history, query, begin, end)?,
+        SortOrder::Ascending => oldest(&log, query, begin, end)?,
+        SortOrder::Descending => newest(&log, query, begin, end)?,
     };
     Ok(EntriesFound { entries, next, as_of })
 }
@@ -123,14 +131,14 @@ fn judge<D: Disk>(
 type Entries = (Vec<(LogIndex, Envelope)>, Option<LogIndex>);
 
 fn oldest<D: Disk>(
-    history: &History<D>,
+    log: &StoredLog<'_, D>,
     query: &EntryQuery,
     begin: LogIndex,
     end: LogIndex,
 ) -> anyhow::Result<Entries> {
     let upto = end.min(LogIndex::new(begin.get().saturating_add(MOST_READ - 1)));
     let mut found = Vec::new();
-    for entry in fitting(history, query, begin, upto) {
+    for entry in fitting(log, query, begin, upto) {
         found.push(entry?);
         if found.len() == query.most {
             break;
@@ -142,12 +150,12 @@ fn oldest<D: Disk>(
 }
 
 fn newest<D: Disk>(
-    history: &History<D>,
+    log: &StoredLog<'_, D>,
     query: &EntryQuery,
     begin: LogIndex,
     end: LogIndex,
 ) -> anyhow::Result<Entries> {
-    let seals = history.seals().context("read the seals of the chapters")?;
+    let seals = log.seals();
     let mut found = Vec::new();
     let (mut upto, least) = (end, end.get().saturating_sub(MOST_READ));
     while begin <= upto && least < upto.get() && found.len() < query.most {
@@ -158,7 +166,7 @@ fn newest<D: Disk>(
         let from = first.unwrap_or(part).max(begin).max(LogIndex::new(1));
         let room = query.most - found.len();
         let mut last = VecDeque::new();
-        for entry in fitting(history, query, from, upto) {
+        for entry in fitting(log, query, from, upto) {
             if last.len() == room {
                 last.pop_front();
             }
@@ -173,13 +181,24 @@ fn newest<D: Disk>(
 }
 
 fn fitting<'a, D: Disk>(
-    history: &'a History<D>,
+    log: &'a StoredLog<'_, D>,
     query: &'a EntryQuery,
     from: LogIndex,
     upto: LogIndex,
 ) -> impl Iterator<Item = anyhow::Result<(LogIndex, Envelope)>> + 'a {
-    decoded(history, from, upto)
-        .filter(|entry| entry.as_ref().map_or(true, |(_, envelope)| query.filter.fits(envelope)))
+    // Attacks and routine are most of the log, and have files of their own.
+    let is_lasting = query.filter.wants_only_lasting();
+    let spans = if is_lasting { Span::all(log, from, upto) } else { Vec::new() };
+    let lasting = spans.into_iter().flat_map(|span| match log.lasting(&span) {
+        Ok(entries) => entries.into_iter().map(Ok).collect(),
+        Err(error) => vec![Err(error)],
+    });
+    let all = (!is_lasting).then(|| decoded(log.history(), from, upto)).into_iter().flatten();
+    lasting.chain(all).filter(move |entry| {
+        entry
+            .as_ref()
+            .map_or(true, |(index, envelope)| (from..=upto).contains(index) && query.filter.fits(envelope))
+    })
 }
 
 /// The decoded entries that have events.

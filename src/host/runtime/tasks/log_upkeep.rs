@@ -1,5 +1,5 @@
-//! Shows the work on saved states and old chapters as a task, and so its failure as an alert. The work
-//! itself is that of the chapters' thread.
+//! Shows the work on saved states and old chapters as a task, and so its failure as an alert. The
+//! work itself is that of the chapters' thread.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import source from '../../../../../projections/src/audit/action.rs?raw';
+import source from '../../../../../projections/src/action.rs?raw';
 import type { AuditRecord } from '../../lib/dto';
 import { audit as german } from '../../words/de/audit';
 import { told } from './told';

@@ -7,6 +7,7 @@
   import Section from '../../components/Section.svelte';
   import Nothing from '../compute/Nothing.svelte';
   import { Later } from '../dashboard/later.svelte';
+  import { laterWithTexts } from '../guest/later';
   import { polledPhones } from '../service/phones';
 
   const { partition }: { partition: string } = $props();
@@ -20,12 +21,14 @@
   const attacks = new Later(() => import('../protection/Attacks.svelte'));
   const backups = new Later(() => import('../compute/BackupList.svelte'));
   const users = new Later(() => import('./Users.svelte'));
-  $effect(() => [servers, list, attacks, backups, users].forEach((part) => void part.load()));
+  const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
+  $effect(() => [servers, outages, list, attacks, backups, users].forEach((part) => void part.load()));
 </script>
 
 <Section title={words.titles.servers}>
   {#if servers.Component !== null}<servers.Component {partition} />{/if}
 </Section>
+{#if outages.Component !== null && !showsPast()}<outages.Component {partition} isLastDay />{/if}
 {#if !showsPast()}
   <Section title={words.vps.phones} about={phones.value?.total ? String(phones.value.total) : ''}>
     <Loading of={phones} />

@@ -9,7 +9,7 @@
   import Message from '../../components/Message.svelte';
   import Search from '../../components/Search.svelte';
   import TimeRange from '../../components/TimeRange.svelte';
-  import { GROUPS, isSource, matching, readGroup } from './entries';
+  import { GROUPS, isName, isSource, matching, readGroup } from './entries';
   import EntryRow from './EntryRow.svelte';
   import { LogPage } from './log.svelte';
   import Moments from './Moments.svelte';
@@ -49,7 +49,7 @@
   <Choice name="host" label={say.host} choices={places} />
   <TimeRange usual="all" />
 </div>
-{#if source !== '' && !isSource(source)}<p class="dim">{say.sourceWrong(source)}</p>{/if}
+{#if source !== '' && !isSource(source) && !isName(source)}<p class="dim">{say.sourceWrong(source)}</p>{/if}
 
 <Fresh count={log.fresh} onshow={() => log.load()} />
 

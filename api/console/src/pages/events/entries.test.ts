@@ -8,12 +8,21 @@ function event(kind: string, sentence: string, fields: Record<string, string>): 
     class: 'control',
     observed_at: '2026-01-02T03:00:00Z',
     sentence,
+    subjects: [],
     fields: Object.entries(fields).map(([name, value]) => ({ name, value })),
   };
 }
 
 function entry(...events: EntryEvent[]): Entry {
-  return { index: 7, at: '2026-01-02T03:00:00Z', command: '00', host: { id: '2', name: 'proc2' }, events };
+  return {
+    index: 7,
+    at: '2026-01-02T03:00:00Z',
+    command: '00',
+    by: null,
+    caused_by: null,
+    host: { id: '2', name: 'proc2' },
+    events,
+  };
 }
 
 const DENIED = event('AddressDenied', 'Administrator "ana" denied 198.51.100.7 ("fraud").', {

@@ -136,6 +136,8 @@ export const KINDS = {
     'SnapshotRemoved',
     'SipAnswered',
     'PhonesCounted',
+    'OutageEnded',
+    'RepositoryLocated',
     'FailoverSet',
     'LeaseTermsSet',
     'LeasesWaived',
@@ -176,6 +178,7 @@ export const KINDS = {
     'MailChosen',
     'AlertMailsChosen',
     'MailTested',
+    'WebhookTested',
     'LoginMailOrdered',
     'MessagesQueued',
     'MessageClaimed',
@@ -207,6 +210,9 @@ export function matching(entry: Entry, group: Group | null): EntryEvent[] {
   const kinds: readonly string[] | null = group === null ? null : KINDS[group];
   return kinds === null ? entry.events : entry.events.filter(({ kind }) => kinds.includes(kind));
 }
+
+/** Whether it is meant as the name of a server, a customer, a host or a user. */
+export const isName = (text: string): boolean => /[a-z]/i.test(text) && !/^[\da-f]*:[\da-f:./]*$/i.test(text);
 
 /** Whether the API understands it as an address or network; while typing it does not yet. */
 export function isSource(text: string): boolean {

@@ -6,7 +6,7 @@ import { between } from '../../lib/range';
 import { clock } from '../../state/clock.svelte';
 import { live } from '../../state/live.svelte';
 import { route } from '../../state/route.svelte';
-import { isSource, KINDS, readGroup, type Entry } from './entries';
+import { isName, isSource, KINDS, readGroup, type Entry } from './entries';
 
 const ROWS = 50;
 /** The API ends a page early if it had to read much of the log: so many pages are fetched for one view. */
@@ -101,6 +101,7 @@ export class LogPage {
     return {
       kind: group === null ? null : KINDS[group].join(','),
       source: isSource(source) ? source : null,
+      of: isName(source) ? source : null,
       host: route.params.get('host'),
     };
   }

@@ -6,12 +6,15 @@ function entry(index: number, ...events: [kind: string, field: string, value: st
     index,
     at: '2026-01-02T03:00:00Z',
     command: '00',
+    by: null,
+    caused_by: null,
     host: { id: '1', name: 'zagreb' },
     events: events.map(([kind, name, value]) => ({
       kind,
       class: 'control',
       observed_at: '2026-01-02T03:00:00Z',
       sentence: '',
+      subjects: [],
       fields: [{ name, value }],
     })),
   };

@@ -33,6 +33,10 @@
   $effect(() => external.follow());
   $effect(() => (hasAlerts ? void attention.load() : undefined));
 
+  const hasOutages = $derived(isNow && may('vps.read'));
+  const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
+  $effect(() => (hasOutages ? void outages.load() : undefined));
+
   const value = $derived(counts.value);
   const answers = $derived(
     value === null || external.value === null || (open.value === null && open.problem === null)
@@ -69,6 +73,9 @@
     : say.size(value.health.servers, value.customers, hosts.cluster.hosts.length)}
 >
   {#if maySetUp && value?.health.servers === 0}<a href="/setup">{say.firstRun}</a>{/if}
+  {#if isNow && may('partition.edit') && value?.customers === 0}<a href="/partitions">
+      {say.firstCustomer}
+    </a>{/if}
 </Head>
 
 {#if hasAlerts && attention.Component !== null}<attention.Component
@@ -76,6 +83,7 @@
     {hasAnswers}
     {cards}
   />{:else}{@render cards(false)}{/if}
+{#if hasOutages && outages.Component !== null}<outages.Component isLastDay />{/if}
 <AttackLine />
 {#if isYoung && invitation.Component !== null}<invitation.Component />{/if}
 

@@ -16,6 +16,7 @@ const HEALTH = {
 };
 const HOST = { keeps_majority: true, fail_over: 3, need_a_person: 0, no_copy: 0, loss_seconds: 0 };
 const FINE = {
+  answers: { phones: 'yes', hosts: 'yes', backups: 'yes', alerts: 'yes' },
   health: HEALTH,
   hosts: [HOST],
   survives: true,
@@ -31,40 +32,37 @@ const answers = (change: object, systems: Service[] = [], open: Alert[] = []) =>
 function phones(health: object, ...systems: Service[]): string[] {
   return answers({ health: { ...HEALTH, ...health } }, systems)
     .filter(({ question }) => question === 'phones')
-    .flatMap(({ verdict, troubles, facts }) => [
-      verdict[1],
-      ...[...troubles, ...facts].map(([text]) => text),
-    ]);
+    .flatMap(({ troubles, facts }) => [...troubles, ...facts].map(([text]) => text));
 }
 
-test('trouble comes first, with the list that proves it', () => {
+test('each answer is that of the host, and has the list that proves it', () => {
   const all = answers({
+    answers: { ...FINE.answers, hosts: 'no', alerts: 'unknown' },
     survives: false,
     hosts: [{ ...HOST, no_copy: 2 }],
     alerts: { ok: false, has_mail_server: true },
     gaps: [{ kind: 'mail_unproven' }],
   });
   expect(all.map(({ question, verdict }) => `${question} ${verdict[1]}`)).toEqual([
-    'hosts No',
-    'alerts Not known',
     'phones Yes',
+    'hosts No',
     'backups Yes',
+    'alerts Not known',
   ]);
-  expect(all[0]?.troubles).toEqual([['2 servers have no copy', '/vps?only=no_copy']]);
+  expect(all[1]?.troubles).toEqual([['2 servers have no copy', '/vps?only=no_copy']]);
 });
 
-test('a blocked office spoils the answer, although its server answers', () => {
+test('a blocked office is a trouble, although its server answers', () => {
   const [first] = answers({}, [], [{ kind: 'phones-blocked', subject: { id: 'v1' } } as Alert]);
-  expect(first?.verdict).toEqual(['warn', 'Not all']);
+  expect(first?.troubles).toEqual([['Some phones of 1 system are cut off', '/alerts']]);
 });
 
 test('servers that nobody has checked are not said to work', () => {
-  expect(phones({ answering: 0, unknown: 3, phones: 0 })).toEqual(['Not known', '3 not checked']);
+  expect(phones({ answering: 0, unknown: 3, phones: 0 })).toEqual(['3 not checked']);
 });
 
 test('a server that is down makes the phones a lower bound, and a stopped one does not count', () => {
   expect(phones({ answering: 1, down: 1, stopped: 1, unknown: 1 })).toEqual([
-    'Not all',
     '1 server is down',
     '1 of 2 servers answer',
     'At least 9 phones, 1 call now',
@@ -74,10 +72,5 @@ test('a server that is down makes the phones a lower bound, and a stopped one do
 test('external systems add their phones, and one that is silent is trouble', () => {
   expect(
     phones({}, service(), service({ state: 'silent', phones: null, at_least_phones: 6, calls: null })),
-  ).toEqual([
-    'Not all',
-    '1 of 2 external systems answer',
-    '3 of 3 servers answer',
-    'At least 57 phones, 6 calls now',
-  ]);
+  ).toEqual(['1 of 2 external systems answer', '3 of 3 servers answer', 'At least 57 phones, 6 calls now']);
 });

@@ -1,4 +1,4 @@
-/** The four answers, from the cluster's counts. Pure. */
+/** The host's four answers in words, with the counts behind them. Pure. */
 
 import type { components } from '$openapi';
 import { words } from '../../words';
@@ -28,8 +28,22 @@ const sum = (counts: readonly (number | null)[]) => counts.reduce<number>((a, b)
 const when = (isSo: boolean, ...line: Line): Line[] => (isSo ? [line] : []);
 const counted = (n: number, text: (n: number) => string, ...href: [string?]) => when(n > 0, text(n), ...href);
 
+/** `nothing`: what to say if there is nothing to judge. */
+function verdictOf(answer: Overview['answers']['phones'], nothing: string): Answer['verdict'] {
+  const say = words.overview;
+  const verdicts: Record<typeof answer, Answer['verdict']> = {
+    yes: ['good', say.yes],
+    no: ['bad', say.no],
+    not_all: ['warn', say.notAll],
+    not_yet: ['warn', say.notYet],
+    unknown: ['plain', say.unknown],
+    nothing: ['plain', nothing],
+  };
+  return verdicts[answer];
+}
+
 function phones(
-  { health, customers_down: customers }: Overview,
+  { answers, health, customers_down: customers }: Overview,
   systems: readonly Service[],
   open: readonly Alert[],
 ): Answer {
@@ -51,14 +65,8 @@ function phones(
     ...counted(cutOff.size, say.cutOff, '/alerts'),
     ...counted(health.bad_calls, say.badCalls, '/calls?show=bad'),
   ];
-  const isAnyWorking = health.answering + working > 0;
   const isEmpty = on + systems.length === 0;
-  const verdict = (): Answer['verdict'] => {
-    if (broken > 0 || working < checked) return ['bad', isAnyWorking || unchecked > 0 ? say.notAll : say.no];
-    if (troubles.length > 0) return ['warn', say.notAll];
-    if (isEmpty) return ['plain', health.servers === 0 ? say.noServer : say.noneRuns];
-    return isAnyWorking ? ['good', say.yes] : ['plain', say.unknown];
-  };
+  const [tone, text] = verdictOf(answers.phones, health.servers === 0 ? say.noServer : say.noneRuns);
   const next = (): Answer['next'] => {
     if (broken + health.bad_calls > 0) return [say.seeTrouble, '/vps?only=trouble'];
     return working < checked || (on === 0 && !isEmpty) ? [say.seeSystems, SYSTEMS] : [say.seeServers, '/vps'];
@@ -68,22 +76,23 @@ function phones(
     ...when(health.answering + broken > 0, say.answering(health.answering, health.answering + broken)),
     ...when(checked > 0 && working === checked, say.systems(working, checked)),
     ...counted(unchecked, say.unchecked),
-    ...when(registered > 0 || unknown < on + systems.length, say.phones(registered, calls, unknown > 0)),
+    ...when(registered > 0 || (unknown === 0 && !isEmpty), say.phones(registered, calls, unknown > 0)),
     ...counted(health.failing_accounts, say.refused),
   ];
-  return { question: 'phones', verdict: verdict(), troubles, facts, next: next() };
+  return {
+    question: 'phones',
+    verdict: [health.down > 0 ? 'bad' : tone, text],
+    troubles,
+    facts,
+    next: next(),
+  };
 }
 
-function hosts({ hosts, health, survives, defaults }: Overview): Answer {
+function hosts({ answers, hosts, health, survives, defaults }: Overview): Answer {
   const say = words.overview;
   const all = (fate: 'no_copy' | 'need_a_person' | 'fail_over') => sum(hosts.map((host) => host[fate]));
   const loss = Math.max(0, ...hosts.map((host) => host.loss_seconds ?? 0));
   const isEmpty = health.servers === 0;
-  const verdict = (): Answer['verdict'] => {
-    if (isEmpty) return ['plain', say.noServer];
-    if (survives) return ['good', say.yes];
-    return all('no_copy') > 0 ? ['bad', say.no] : ['warn', say.notYet];
-  };
   const troubles = [
     ...counted(all('no_copy'), say.noCopy, '/vps?only=no_copy'),
     ...counted(all('need_a_person'), say.needPerson, '/recovery'),
@@ -92,29 +101,23 @@ function hosts({ hosts, health, survives, defaults }: Overview): Answer {
   ];
   return {
     question: 'hosts',
-    verdict: verdict(),
+    verdict: verdictOf(answers.hosts, say.noServer),
     troubles,
     facts: [...counted(all('fail_over'), say.failOver), ...when(loss > 0, say.loss(duration(loss * 1000)))],
     next: [survives || isEmpty ? say.seeFailover : say.seeGaps, '/recovery'],
   };
 }
 
-function backups({ backups, health, gaps }: Overview): Answer {
+function backups({ answers, backups, health, gaps }: Overview): Answer {
   const say = words.overview;
   const troubles = [
     ...counted(backups.no_backup, say.noBackup, '/vps?only=no_backup'),
     ...counted(backups.late, say.late, '/vps?sort=-backup'),
     ...counted(gaps.find(({ kind }) => kind === 'proof_failed')?.servers ?? 0, say.proofFailed, '/recovery'),
   ];
-  const verdict = (): Answer['verdict'] => {
-    if (health.servers === 0) return ['plain', say.noServer];
-    if (backups.ok) return backups.fresh > 0 ? ['good', say.yes] : ['plain', say.noneNeeded];
-    if (troubles.length === 0) return ['warn', say.notYet];
-    return backups.fresh > 0 ? ['warn', say.notAll] : ['bad', say.no];
-  };
   return {
     question: 'backups',
-    verdict: verdict(),
+    verdict: verdictOf(answers.backups, health.servers === 0 ? say.noServer : say.noneNeeded),
     troubles,
     facts:
       backups.fresh === 0
@@ -124,33 +127,36 @@ function backups({ backups, health, gaps }: Overview): Answer {
   };
 }
 
-function alerts({ alerts, gaps }: Overview): Answer {
+function alerts({ answers, alerts, gaps }: Overview): Answer {
   const say = words.overview;
-  const answer = (verdict: Answer['verdict'], facts: Line[], ...next: Answer['next']): Answer => ({
+  const [tone, text] = verdictOf(answers.alerts, '');
+  const answer = (facts: Line[], ...next: Answer['next']): Answer => ({
     question: 'alerts',
-    verdict,
+    // One test settles this, so it is worth a look.
+    verdict: [tone === 'plain' ? 'warn' : tone, text],
     troubles: [],
     facts,
     next,
   });
+  const has = (gap: string) => gaps.some(({ kind }) => kind === gap);
   if (alerts.ok) {
     // Beside a webhook, the mail server may be missing or unproven.
     const [first, ...more] =
       alerts.has_mail_server && alerts.mail_accepted_at !== null ? alerts.addresses : [];
     const mail = when(first !== undefined, say.mailTo(visible(first ?? ''), more.length));
-    return answer(['good', say.yes], [...mail, ...when(alerts.has_webhook, say.webhook)], say.seeMail, MAIL);
+    return answer([...mail, ...when(alerts.webhook_accepted_at !== null, say.webhook)], say.seeMail, MAIL);
   }
-  if (!alerts.has_mail_server) return answer(['bad', say.no], [[say.noMailServer]], say.setMail, MAIL);
-  return gaps.some(({ kind }) => kind === 'mail_unproven')
-    ? answer(['warn', say.unknown], [[say.unproven]], say.testMail, MAIL)
-    : answer(['bad', say.no], [[say.noRecipient]], say.setRecipients, `${MAIL}?part=reports`);
+  if (has('webhook_unproven'))
+    return answer([[say.webhookUnproven]], say.testWebhook, `${MAIL}?part=webhook`);
+  if (!alerts.has_mail_server) return answer([[say.noMailServer]], say.setMail, MAIL);
+  return has('mail_unproven')
+    ? answer([[say.unproven]], say.testMail, MAIL)
+    : answer([[say.noRecipient]], say.setRecipients, `${MAIL}?part=reports`);
 }
 
 export const isTrouble = ({ verdict: [tone] }: Answer): boolean => tone === 'bad' || tone === 'warn';
 
-/** Trouble comes first. `systems`: the service of the external ones. */
+/** Each answer keeps its place. `systems`: the service of the external ones. */
 export function answersOf(overview: Overview, systems: readonly Service[], open: readonly Alert[]): Answer[] {
-  return [phones(overview, systems, open), hosts(overview), backups(overview), alerts(overview)].sort(
-    (a, b) => Number(isTrouble(b)) - Number(isTrouble(a)),
-  );
+  return [phones(overview, systems, open), hosts(overview), backups(overview), alerts(overview)];
 }

@@ -32,15 +32,21 @@
 
   const isCustomer = $derived(typed !== 'system');
   const parts = $derived(
-    (['overview', 'calls', 'protection', 'usage'] as const).filter(
+    (['overview', 'calls', 'protection', 'timeline', 'usage'] as const).filter(
       (name) =>
         (name === 'protection' ? isCustomer && mayInOwn('sip.read') : true) &&
         (name !== 'calls' || may('calls.read')) &&
-        (isProvider() || name === 'usage' || (name === 'calls' && route.params.get('part') === name)) &&
+        (name !== 'timeline' || may('vps.read')) &&
+        (isProvider() ||
+          name === 'usage' ||
+          name === 'timeline' ||
+          (name === 'calls' && route.params.get('part') === name)) &&
         (name === 'overview' || name === 'usage' || !showsPast()),
     ),
   );
-  const part = $derived(parts.find((name) => name === route.params.get('part')) ?? parts[0]);
+  const part = $derived(
+    parts.find((name) => name === route.params.get('part')) ?? (isProvider() ? parts[0] : 'usage'),
+  );
   const tabs = $derived(
     parts.map((name) => ({
       text: say.parts[name],
@@ -56,7 +62,8 @@
   const protection = laterWithTexts(() => import('../protection/Parts.svelte'), 'own-protection');
   const calls = laterWithTexts(() => import('../calls/Views.svelte'), 'calls');
   const retention = laterWithTexts(() => import('../calls/Retention.svelte'), 'calls');
-  $effect(() => void { overview, calls, protection, usage: retention }[part ?? 'usage'].load());
+  const timeline = laterWithTexts(() => import('../outages/Timeline.svelte'), ['events', 'outages']);
+  $effect(() => void { overview, calls, protection, timeline, usage: retention }[part ?? 'usage'].load());
   const names = laterWithTexts(() => import('../certificates/GivenNames.svelte'), 'certificates');
   $effect(() => ((part ?? 'usage') === 'usage' ? void names.load() : undefined));
   const title = $derived(
@@ -87,6 +94,8 @@
       {#if overview.Component !== null}<overview.Component partition={name} />{/if}
     {:else if part === 'calls'}
       {#if calls.Component !== null}<calls.Component scope={{ partition: name }} />{/if}
+    {:else if part === 'timeline'}
+      {#if timeline.Component !== null}<timeline.Component partition={name} />{/if}
     {:else if part === 'protection'}
       {#if protection.Component !== null}<protection.Component partition={name} />{/if}
     {:else}

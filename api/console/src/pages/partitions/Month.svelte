@@ -3,6 +3,7 @@
   import { untrack } from 'svelte';
   import { words } from '../../words';
   import * as api from '../../lib/api';
+  import { duration } from '../../lib/countdown';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
@@ -20,6 +21,7 @@
   const say = words.partitions;
   const named = new Intl.DateTimeFormat(words.locale, { month: 'long', year: 'numeric', timeZone: 'UTC' });
   const number = new Intl.NumberFormat(words.locale, { maximumFractionDigits: 2 });
+  const share = new Intl.NumberFormat(words.locale, { maximumFractionDigits: 4 });
   const today = new Date(untrack(() => clock.now));
   const choices = Array.from(
     { length: MONTHS },
@@ -44,6 +46,8 @@
       ...[row.most_phones, row.most_calls].map((most) =>
         most === null ? say.notCounted : number.format(most),
       ),
+      duration((row.down_seconds + row.planned_down_seconds) * 1000),
+      row.availability_percent === null ? say.notCounted : `${share.format(row.availability_percent)}\u00a0%`,
     ];
   }
 </script>

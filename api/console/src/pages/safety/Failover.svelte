@@ -61,6 +61,12 @@
         <Names names={servers} />
       </Remark>
     {/each}
+    {#if value.long_registrations.length > 0}
+      <Remark tone="plain">
+        <p>{say.longRegistrations}</p>
+        <Names names={value.long_registrations} />
+      </Remark>
+    {/if}
     <div class="parts">
       {#if isHosting}<ByHost hosts={value.hosts} />{/if}
       <dl>

@@ -88,16 +88,20 @@ test('alerts name only the places that they are known to reach', () => {
     has_mail_server: true,
     mail_accepted_at: '2026-01-02T03:04:05Z',
     has_webhook: false,
+    webhook_accepted_at: null,
   };
   expect([
     alertsInWords(alerts, []),
-    alertsInWords({ ...alerts, has_webhook: true, mail_accepted_at: null }, []),
+    alertsInWords(
+      { ...alerts, has_webhook: true, webhook_accepted_at: '2026-01-02T03:00:00Z', mail_accepted_at: null },
+      [],
+    ),
     alertsInWords({ ...alerts, ok: false }, [{ kind: 'mail_unproven' }]),
     alertsInWords({ ...alerts, ok: false }, [{ kind: 'no_recipient' }]),
   ]).toEqual([
     'They go to a@example.net, b@example.net, c@example.net and 1 more',
     'They go to the webhook',
-    'No mail is known to have arrived',
+    'No message is known to have arrived',
     'They reach nobody',
   ]);
 });

@@ -120,6 +120,8 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
       return link('mail', '/settings/notifications');
     case 'no_recipient':
       return link('recipients', '/settings/notifications?part=reports');
+    case 'webhook_unproven':
+      return link('mail', '/settings/notifications?part=webhook');
     case 'mail_unproven':
       return { is: 'test-mail', text: say.testMail };
     default:
@@ -140,11 +142,11 @@ export function backupsInWords(backups: Readiness['backups']): string {
 export function alertsInWords(alerts: Readiness['alerts'], gaps: readonly Pick<Gap, 'kind'>[]): string {
   const say = words.safety;
   if (!alerts.ok)
-    return gaps.some(({ kind }) => kind === 'mail_unproven') ? say.alertsUnproven : say.alertsLost;
+    return gaps.some(({ kind }) => kind.endsWith('_unproven')) ? say.alertsUnproven : say.alertsLost;
   // Beside a webhook, the mail server may be missing or unproven.
   const mailed = alerts.has_mail_server && alerts.mail_accepted_at !== null ? alerts.addresses : [];
   const places = [
-    ...(alerts.has_webhook ? [say.webhook] : []),
+    ...(alerts.webhook_accepted_at === null ? [] : [say.webhook]),
     ...mailed.slice(0, MAX_ADDRESSES).map(visible),
   ];
   const rest = mailed.length > MAX_ADDRESSES ? ` ${say.more(mailed.length - MAX_ADDRESSES)}` : '';

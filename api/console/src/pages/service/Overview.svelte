@@ -8,6 +8,7 @@
   import type { Vps, VpsWithUsage } from '../compute/dto';
   import { missingOf, phonesBack } from '../compute/phones-back';
   import { Later } from '../dashboard/later.svelte';
+  import { laterWithTexts } from '../guest/later';
   import Power from '../vps/Power.svelte';
   import { polledPhones } from './phones';
   import Recent from './Recent.svelte';
@@ -30,8 +31,10 @@
   const phones = polledPhones(() => (showsPast() ? null : `/vps/${reported.id}/phones`));
   const troubles = new Later(() => import('./Troubles.svelte'));
   const figures = new Later(() => import('./Figures.svelte'));
+  const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
   $effect(() => phones.follow());
   $effect(() => void troubles.load());
+  $effect(() => void outages.load());
   $effect(() => (showsPast() ? undefined : void figures.load()));
 
   /** The list of phones shows an unblocking at once; the host's report takes some seconds. */
@@ -66,6 +69,7 @@
 </section>
 {#if troubles.Component !== null}<troubles.Component {vps} {alerts} phones={phones.value?.items ?? []} />{/if}
 
+{#if outages.Component !== null}<outages.Component vps={reported.id} isLastDay />{/if}
 {#if figures.Component !== null && !showsPast()}<figures.Component
     {vps}
     failing={phones.value?.failing ?? []}

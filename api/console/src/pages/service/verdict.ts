@@ -17,7 +17,7 @@ export function counts({ phones, at_least_phones: least, addresses, calls }: Ser
   const many =
     phones !== null
       ? say.phoneCount(phones)
-      : least !== null
+      : least !== null && least > 0
         ? say.atLeast(say.phoneCount(least))
         : say.phonesUnknown;
   return `${phones && addresses ? say.phonesAt(many, addresses) : many}, ${calls === null ? say.callsUnknown : say.callCount(calls)}.`;

@@ -81,6 +81,7 @@
   const safety = laterWithTexts(() => import('../safety/OfServer.svelte'), 'safety');
   const attacks = new Later(() => import('./Attacks.svelte'));
   const tasks = laterWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
+  const timeline = laterWithTexts(() => import('../outages/Timeline.svelte'), ['events', 'outages']);
   const fetchedLater: Record<string, { load: () => Promise<void> }> = {
     overview,
     phones,
@@ -95,6 +96,7 @@
     recovery,
     attacks,
     tasks,
+    timeline,
   };
   /** The server whose terminal was opened. Its shell goes on while another tab of that server shows. */
   let entered = $state<string | null>(null);
@@ -157,6 +159,7 @@
         hasFiles={mayEnter}
         refused={isHeld(vps) ? say.busy : null}
       />{/if}
+  {:else if part === 'timeline'}{#if timeline.Component !== null}<timeline.Component vps={vps.id} />{/if}
   {:else if part === 'network'}{#if network.Component !== null}<network.Component {vps} />{/if}
   {:else if part === 'limits'}{#if limits.Component !== null}<limits.Component {vps} />{/if}
   {:else if part === 'phones'}{#if phones.Component !== null}<phones.Component {vps} />{/if}

@@ -63,6 +63,8 @@
   const stranded = new Later(() => import('./Stranded.svelte'));
   const deleted = laterWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
   const rows = laterWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
+  const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
+  $effect(() => (isProvider() || partition ? undefined : void outages.load()));
   $effect(() => {
     if (list !== null && !partition && isProvider()) void tasks.load();
     if (list !== null && !isPlain && !isEmpty) void batches.load();
@@ -115,6 +117,7 @@
   </div>
 {/if}
 
+{#if outages.Component !== null}<outages.Component isLastDay />{/if}
 {#if deleted.Component !== null}<deleted.Component kind="servers" {partition} />{/if}
 {#if tasks.Component !== null}<tasks.Component per={5} />{/if}
 <OpenForm />

@@ -1,7 +1,7 @@
 /** The five tabs of a server's page, and their parts. The address bar names the part. Pure. */
 
 const TABS = {
-  overview: ['overview', 'attacks', 'tasks'],
+  overview: ['overview', 'timeline', 'attacks', 'tasks'],
   phones: ['phones', 'calls'],
   recovery: ['recovery', 'snapshots'],
   terminal: ['screen', 'terminal', 'output'],

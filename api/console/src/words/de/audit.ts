@@ -118,6 +118,7 @@ export const audit: Words['audit'] = {
     'user.suspend': 'Benutzer ausgesetzt',
     'user.remove': 'Benutzer entfernt',
     'password.issue-link': 'Link für ein Passwort ausgegeben',
+    'password.issue-one-time': 'Einmalpasswort ausgegeben',
     'password.set': 'Passwort gesetzt',
     'second-factor.add': 'Zweiter Faktor eingerichtet',
     'second-factor.remove': 'Zweiter Faktor entfernt',

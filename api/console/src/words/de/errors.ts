@@ -15,7 +15,7 @@ export const errors: Words['errors'] = {
     cross_site: 'Diese Anfrage kam nicht von der Konsole. Laden Sie die Seite neu.',
     local_only: 'Das geht nur an der Kommandozeile des Hosts.',
     incomplete_body: 'Die Daten kamen nicht vollständig an. Versuchen Sie es wieder.',
-    'changed_meanwhile version_conflict user_changed':
+    'changed_meanwhile version_conflict user_changed list_changed':
       'Das wurde inzwischen geändert. Laden Sie die Seite neu.',
     too_many_streams: 'Zu viele Fenster der Konsole sind offen. Schließen Sie einige.',
     'not_caught_up not_confirmed':

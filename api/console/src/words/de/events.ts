@@ -206,7 +206,7 @@ export const events: Words['events'] = {
     mail: 'E-Mail und Webhook',
     log: 'Pflege des Logs',
   },
-  source: 'Adresse oder Netz',
+  source: 'Adresse, Server, Kunde oder Host',
   sourceWrong: (text) => `„${text}“ ist noch keine ganze Adresse und kein Netz.`,
   host: 'Host',
   allHosts: 'Alle Hosts',
@@ -467,6 +467,16 @@ export const events: Words['events'] = {
       `Anrufe${of('partition') === '' ? '' : ` von ${of('partition')}`} werden ${kept(of('summary_days'))} aufbewahrt, ihre SIP-Nachrichten ${kept(of('message_days'))}${of('size_bytes') === '' ? '' : `; jeder Host hat dafür ${gibibytes(of('size_bytes'))}`}.`,
     CallsRead: ({ of }) =>
       `Die ${of('access') === 'messages' ? 'SIP-Nachrichten' : 'Anrufe'} von ${of('system')} wurden eingesehen.`,
+    OutageEnded: ({ of }) =>
+      of('from') === of('until')
+        ? `${of('vps')} war durchgehend erreichbar.`
+        : of('observed') === 'true'
+          ? `${of('vps')} war ${of('seconds')} s lang nicht erreichbar.`
+          : `${of('vps')} wurde ${of('seconds')} s lang nicht gesehen.`,
+    RepositoryLocated: ({ of }) =>
+      `Der Ordner des Repositorys ${of('name')} liegt ${of('remote') === 'true' ? 'auf einem anderen Rechner' : 'auf dem Host selbst'}.`,
+    WebhookTested: ({ of }) =>
+      `Der Webhook hat eine Testnachricht ${of('accepted') === 'true' ? '' : 'nicht '}angenommen.`,
     PhonesCounted: ({ of }) => `Bei ${of('vps')} sind ${of('back')} von ${of('phones')} Telefonen zurück.`,
     VolumeMeasured: ({ of }) => `Das Volume von ${of('vps')} wurde gemessen.`,
     ServerRemembered: ({ of }) => `Der wiederhergestellte Zustand kannte den Server ${of('vps')}.`,

@@ -22,6 +22,7 @@ export const overview: Words['overview'] = {
   noServer: 'Noch kein Server',
   noneRuns: 'Kein Server läuft',
   firstRun: 'Einrichtung öffnen',
+  firstCustomer: 'Ersten Kunden anlegen',
 
   down: (n) => `${many(n, 'Server ist', 'Server sind')} ausgefallen`,
   customersDown: (n) => `${many(n, 'Kunde ist', 'Kunden sind')} betroffen`,
@@ -64,6 +65,8 @@ export const overview: Words['overview'] = {
   noMailServer: 'Es gibt weder Mailserver noch Webhook',
   noRecipient: 'E-Mails sind ausgeschaltet oder haben keinen Empfänger',
   unproven: 'Der Mailserver hat noch keine E-Mail angenommen, oder keine seit einem Fehler',
+  webhookUnproven: 'Der Webhook hat noch keine Nachricht angenommen, oder keine seit einem Fehler',
+  testWebhook: 'Webhook testen',
   setMail: 'Mailserver eintragen',
   setRecipients: 'Empfänger wählen',
   testMail: 'Test-E-Mail senden',

@@ -67,7 +67,13 @@ export const partitions: Words['partitions'] = {
     no_dataset: 'Es wurde kein Sicherungsauftrag angelegt. Es gibt noch kein Dataset.',
   },
 
-  parts: { overview: 'Übersicht', calls: 'Anrufe', protection: 'Schutz', usage: 'Kontingent und Nutzung' },
+  parts: {
+    timeline: 'Verlauf',
+    overview: 'Übersicht',
+    calls: 'Anrufe',
+    protection: 'Schutz',
+    usage: 'Kontingent und Nutzung',
+  },
   usage: 'Nutzung',
   noPhones: 'Kein Telefon hat sich registriert.',
   phonesUnknown: 'Die Telefone sind derzeit unbekannt.',
@@ -114,6 +120,8 @@ export const partitions: Words['partitions'] = {
     'Gesendet',
     'Meiste Telefone',
     'Meiste Gespräche',
+    'Ausfall',
+    'Verfügbar',
   ],
   notCounted: 'unbekannt',
   sum: 'Summe',

@@ -41,7 +41,9 @@ export const safety: Words['safety'] = {
   alertsGoTo: (places) => `Sie gehen an ${places}`,
   webhook: 'den Webhook',
   alertsArrive: 'Sie werden per E-Mail gesendet',
-  alertsUnproven: 'Ob E-Mails ankommen, ist unbekannt',
+  alertsUnproven: 'Ob Nachrichten ankommen, ist unbekannt',
+  longRegistrations:
+    'Diese Server gewähren lange Registrierungen; nach einem Failover klingeln manche Telefone daher eine Weile nicht. Lassen Sie sie höchstens 120 s gewähren.',
   alertsLost: 'Sie erreichen niemanden',
 
   gapList: 'Lücken',
@@ -126,6 +128,10 @@ export const safety: Words['safety'] = {
     mail_unproven: [
       () => 'Alarme kommen vielleicht nicht an.',
       'Der Mailserver hat noch keine E-Mail angenommen, oder keine seit dem letzten Fehler.',
+    ],
+    webhook_unproven: [
+      () => 'Alarme kommen vielleicht nicht an.',
+      'Der Webhook hat noch keine Nachricht angenommen, oder keine seit dem letzten Fehler.',
     ],
   },
   see: {

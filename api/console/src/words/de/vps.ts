@@ -104,6 +104,7 @@ export const vps: Words['vps'] = {
     recovery: 'Kopien und Sicherungen',
     attacks: 'Angriffe',
     tasks: 'Aufgaben',
+    timeline: 'Verlauf',
   },
   filesAndSnapshots: 'Dateien und Snapshots',
 

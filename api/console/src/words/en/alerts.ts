@@ -288,7 +288,7 @@ const kinds = {
   ],
   'left-behind': [
     (names, n) =>
-      `${names} ${verb(n, 'has', 'have')} left data behind, which may hold ${verb(n, 'its', 'their')} last writes.`,
+      `${names} ${verb(n, 'has', 'have')} an old disk from before a takeover, which may hold ${verb(n, 'its', 'their')} last writes.`,
     'Restore that data without a network to look at it, or remove it.',
   ],
   'pool-awaited': [
@@ -329,7 +329,7 @@ const kinds = {
   ],
   'repository-failing': [
     (datasets) => `The repository of ${datasets} fails.`,
-    'It is damaged, or cannot be opened or tidied. Its dataset shows the cause.',
+    'It is damaged, or cannot be opened or pruned. Its dataset shows the cause.',
   ],
   'alerts-rationed': [
     (customers) => `The servers of ${customers} cause too many alert mails.`,

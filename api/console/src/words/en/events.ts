@@ -36,7 +36,7 @@ export const events = {
     mail: 'Mail and webhook',
     log: 'Upkeep of the log',
   },
-  source: 'Address or network',
+  source: 'Address, server, customer or host',
   sourceWrong: (text: string) => `“${text}” is not a whole address or network yet.`,
   host: 'Host',
   allHosts: 'All hosts',

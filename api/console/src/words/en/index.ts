@@ -28,6 +28,7 @@ import type { jobs } from './jobs';
 import type { limits } from './limits';
 import type { lists } from './lists';
 import type { notifications } from './notifications';
+import type { outages } from './outages';
 import type { overview } from './overview';
 import type { ownProtection } from './own-protection';
 import type { partitions } from './partitions';
@@ -52,6 +53,7 @@ import type { vps } from './vps';
 
 export type Words = typeof common & {
   dashboard: typeof dashboard;
+  outages: typeof outages;
   overview: typeof overview;
   attackLog: typeof attackLog;
   lists: typeof lists;

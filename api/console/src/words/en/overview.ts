@@ -20,6 +20,7 @@ export const overview = {
   noServer: 'No server yet',
   noneRuns: 'No server runs',
   firstRun: 'Open the first run',
+  firstCustomer: 'Add the first customer',
 
   down: (n: number) => `${many(n, 'server is', 'servers are')} down`,
   customersDown: (n: number) => `${many(n, 'customer is', 'customers are')} affected`,
@@ -63,6 +64,8 @@ export const overview = {
   noMailServer: 'There is no mail server and no webhook',
   noRecipient: 'Mails are switched off, or have no recipient',
   unproven: 'The mail server has accepted no mail yet, or none since one failed',
+  webhookUnproven: 'The webhook has taken no message yet, or none since one failed',
+  testWebhook: 'Test the webhook',
   setMail: 'Set a mail server',
   setRecipients: 'Choose recipients',
   testMail: 'Send a test mail',

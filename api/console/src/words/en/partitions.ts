@@ -65,7 +65,13 @@ export const partitions = {
     no_dataset: 'No backup job was added. There is no dataset yet.',
   } as Record<string, string | undefined>,
 
-  parts: { overview: 'Overview', calls: 'Calls', protection: 'Protection', usage: 'Quota and usage' },
+  parts: {
+    timeline: 'Timeline',
+    overview: 'Overview',
+    calls: 'Calls',
+    protection: 'Protection',
+    usage: 'Quota and usage',
+  },
   usage: 'Usage',
   noPhones: 'No phone has registered.',
   phonesUnknown: 'The phones are unknown at present.',
@@ -112,6 +118,8 @@ export const partitions = {
     'Sent',
     'Most phones',
     'Most calls',
+    'Down',
+    'Available',
   ],
   notCounted: 'unknown',
   sum: 'Sum',

@@ -44,7 +44,9 @@ export const safety = {
   alertsGoTo: (places: string) => `They go to ${places}`,
   webhook: 'the webhook',
   alertsArrive: 'They are mailed',
-  alertsUnproven: 'No mail is known to have arrived',
+  alertsUnproven: 'No message is known to have arrived',
+  longRegistrations:
+    'These servers grant long registrations, so some phones would not ring for a while after a failover. Let them grant 120 s at most.',
   alertsLost: 'They reach nobody',
 
   gapList: 'Gaps',
@@ -117,6 +119,10 @@ export const safety = {
     mail_unproven: [
       () => 'Alerts may not arrive.',
       'The mail server has accepted no mail yet, or none since one failed.',
+    ],
+    webhook_unproven: [
+      () => 'Alerts may not arrive.',
+      'The webhook has taken no message yet, or none since one failed.',
     ],
   } as Record<GapKind, Worded>,
   see: {

@@ -101,6 +101,7 @@ export const vps = {
     recovery: 'Copies and backups',
     attacks: 'Attacks',
     tasks: 'Tasks',
+    timeline: 'Timeline',
   },
   filesAndSnapshots: 'Files and snapshots',
 

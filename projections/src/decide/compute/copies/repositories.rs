@@ -118,6 +118,7 @@ impl Compute {
             never_deletes: false,
             refuses_removal: false,
             checks: Default::default(),
+            mounted_at: Vec::new(),
         });
         (state.repository, state.refuses_removal) = (repository.clone(), false);
         self.list_backups_at_dataset(dataset);

@@ -50,6 +50,8 @@ impl Rules<'_> {
             Report::Hook(result) => self.record_hook(result),
             Report::Fencing(report) => self.record_fencing(report),
             Report::PhonesBack(job, count) => self.record_phones_back(job, count),
+            Report::Serves(vps, report) => self.record_service(vps, report),
+            Report::Mounted(dataset, is_remote) => self.record_mount(dataset, is_remote),
             Report::Usage(report) => self.record_usage(report),
             Report::VolumeSize(vps, bytes) => self.record_volume_size(vps, bytes),
             Report::FirstDefaults => self.set_first_defaults(),

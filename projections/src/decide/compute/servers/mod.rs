@@ -8,6 +8,7 @@ mod heirs;
 mod images;
 pub(super) mod lifecycle;
 pub(super) mod options;
+pub(super) mod outages;
 mod phones_back;
 pub(super) mod placement;
 mod pools;

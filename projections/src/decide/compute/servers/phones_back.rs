@@ -14,6 +14,8 @@ use crate::decide::compute::state::{Compute, Vps, VpsState};
 const LONGEST_WAIT: Duration = Duration::from_secs(150);
 /// How long after that end a start of its server still belongs to the task.
 const RECENT: Duration = Duration::from_secs(900);
+/// How long after that end its count follows the phones. By then most registrations have run out.
+const RECOUNTED_FOR: Duration = Duration::from_secs(2 * 3_600);
 
 impl Compute {
     /// The open tasks, and then those that have ended lately, the newest first.
@@ -31,6 +33,18 @@ impl Compute {
     pub fn task_without_count(&self, vps: &Vps, now: Timestamp) -> Option<&Job> {
         let job = self.last_interruption(vps, now).filter(|_| vps.is_on && self.has(Feature::PhonesBack))?;
         (job.end.is_some() && job.arrival().is_none() && job.phones.is_none()).then_some(job)
+    }
+
+    /// The task whose count this one is to replace: all phones are back now, or a quarter of those
+    /// that were away. So a count is replaced a few times, however many phones there are.
+    pub fn task_with_older_count(&self, vps: &Vps, count: &PhonesBack, now: Timestamp) -> Option<&Job> {
+        let is_recent = |job: &&Job| job.end.as_ref().is_none_or(|(at, _)| now.since(*at) < RECOUNTED_FOR);
+        let mut own = self.jobs().take_while(is_recent).filter(|job| job.vps() == Some(vps.id));
+        let job = own.find(|job| job.result_of(Step::Stop).is_some())?;
+        let old = job.phones.as_ref().filter(|old| old.phones == count.phones && old.back < count.back)?;
+        let is_last = self.outages().of_job(job.id)?.until == Some(self.outages().last_end(vps.id));
+        let is_news = old.phones.saturating_sub(old.back) / 4 <= count.back - old.back;
+        (is_last && is_news && self.takes_observations()).then_some(job)
     }
 
     /// Whether the phones are still worth a wait after this task.
@@ -68,23 +82,36 @@ impl Rules<'_> {
         mut count: PhonesBack,
     ) -> Option<Vec<Event>> {
         let vps = self.server_of_reporter(self.compute.job(id)?.vps()?)?;
-        let job = self.compute.task_without_count(vps, self.now.log).filter(|job| job.id == id)?;
+        let first = self.compute.task_without_count(vps, self.now.log);
+        first
+            .or_else(|| self.compute.task_with_older_count(vps, &count, self.now.log))
+            .filter(|job| job.id == id)?;
         count.offices.truncate(PhonesBack::MAX_OFFICES);
-        let mail =
-            self.ends_takeovers(job, &count).then(|| self.queue_mails(vec![Topic::Incident { ordinal: 0 }]));
+        // The end of the outage brings the mail about any other server.
+        let mail = first
+            .filter(|_| self.compute.is_telephone_system(vps))
+            .and_then(|job| self.mail_after_takeovers(job));
         let counted = PhonesCounted { subject: vps.subject(), job: id, count };
-        Some([counted.into()].into_iter().chain(mail.flatten()).collect())
+        Some([counted.into()].into_iter().chain(mail).collect())
     }
 
-    /// Whether this is the last count of the servers that were taken over from one host, and any of
-    /// them has phones. They share one mail.
-    fn ends_takeovers(&self, job: &Job, count: &PhonesBack) -> bool {
-        let all = self.compute.takeovers_from(job.at.host, self.now.log);
-        let others = || all.iter().filter(|other| other.id != job.id);
-        let is_awaited =
-            |other: &&Job| other.end.is_none() || self.compute.awaits_phones(other, self.now.log);
-        all.iter().any(|own| own.id == job.id)
-            && !others().any(is_awaited)
-            && others().filter_map(|other| other.phones.as_ref()).chain([count]).any(|count| 0 < count.phones)
+    /// The provider's mail about all servers that were taken over from one host, if this is the last
+    /// of them to be back.
+    pub(super) fn mail_after_takeovers(&self, job: &Job) -> Option<Event> {
+        let (compute, now) = (self.compute, self.now.log);
+        let all = compute.takeovers_from(job.at.host, now);
+        let is_starting = |other: &Job| {
+            let is_fresh = other.end.as_ref().is_none_or(|(at, _)| now.since(*at) < LONGEST_WAIT);
+            let vps = other.vps().and_then(|id| compute.vps(id)).filter(|vps| vps.is_on && is_fresh);
+            vps.is_some_and(|vps| {
+                !compute.is_telephone_system(vps) && compute.outages().open_of(vps.id).is_some()
+            })
+        };
+        let is_awaited = |other: &&Job| {
+            other.id != job.id
+                && (other.end.is_none() || compute.awaits_phones(other, now) || is_starting(other))
+        };
+        let is_last = all.iter().any(|own| own.id == job.id) && !all.iter().any(is_awaited);
+        is_last.then(|| self.queue_mails(vec![Topic::Incident { ordinal: 0 }]))?
     }
 }

@@ -108,6 +108,8 @@ pub struct RepositoryState {
     pub refuses_removal: bool,
     /// Its checks.
     pub checks: RepositoryChecks,
+    /// The hosts that have its folder from another machine.
+    pub mounted_at: Vec<log_format::ids::HostId>,
 }
 
 impl RepositoryState {
@@ -152,5 +154,17 @@ impl RepositoryChecks {
     /// The damage that is known.
     pub fn damage(&self) -> Option<&Problem> {
         self.integrity.as_ref()?.problem()
+    }
+}
+
+impl RepositoryState {
+    /// Its folder, unless it is reached over the network.
+    pub fn folder(&self) -> Option<&str> {
+        Some(self.repository.location.as_str()).filter(|location| location.starts_with('/'))
+    }
+
+    /// Whether what a host writes into it leaves that host.
+    pub fn is_outside_of(&self, host: log_format::ids::HostId) -> bool {
+        self.folder().is_none() || self.mounted_at.contains(&host)
     }
 }

@@ -38,7 +38,9 @@ impl Compute {
             // Entering a server must not make every host plan its actions again.
             self.revision +=
                 u64::from(!matches!(**event, ComputeEvent::VpsEntered(_) | ComputeEvent::CallsRead(_)));
+            self.follow_outages(event, at);
             self.evolve_compute_event(event, command, at);
+            self.follow_faults(event, at);
             self.follow_change(event);
             self.follow_holders(event);
         } else if let Event::Host(HostEvent::Enrolled(enrolled)) = event {
@@ -57,9 +59,11 @@ impl Compute {
         } else if let Event::Host(HostEvent::Inactive(inactive)) = event {
             self.revision += 1;
             self.silent.insert(inactive.host, inactive.last_heard);
+            self.follow_host(inactive.host, at);
         } else if let Event::Host(HostEvent::Active(active)) = event {
             self.revision += 1;
             self.silent.remove(&active.host);
+            self.follow_host(active.host, at);
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
             let (had_terms, had_returns) = (self.has(Feature::CustomerTerms), self.knows_returns());
@@ -83,6 +87,10 @@ impl Compute {
             && let MailEvent::AlertDismissed(dismissed) = &**event
         {
             self.apply_dismissal(AlertKind::from_name(&dismissed.kind));
+        } else if let Event::Mail(event) = event
+            && let MailEvent::AlertsRaised(raised) = &**event
+        {
+            raised.alerts.iter().for_each(|alert| _ = self.follow_alert(alert));
         }
         self.derived = Derived::default();
     }
@@ -156,6 +164,10 @@ impl Compute {
             ComputeEvent::RepositoryCheckBegun(begun) => {
                 self.change_repository(&begun.dataset, |state| state.checks.begin(begun.share, at))
             }
+            ComputeEvent::RepositoryLocated(found) => self.change_repository(&found.dataset, |state| {
+                state.mounted_at.retain(|host| *host != found.host);
+                state.mounted_at.extend(found.is_remote.then_some(found.host));
+            }),
             ComputeEvent::RepositoryExamined(found) => self.apply_repository_examined(found, at),
             ComputeEvent::StateRestored(_) => self.apply_state_restored(),
             ComputeEvent::VpsAdopted(adopted) => {
@@ -320,7 +332,7 @@ impl Compute {
             ComputeEvent::CertificateIssued(issued) => self.certificates.apply_issued(issued),
             ComputeEvent::CertificateFailed(failed) => self.certificates.apply_failed(failed),
             ComputeEvent::CertificateInstalled(installed) => self.certificates.apply_installed(installed),
-            ComputeEvent::CallsRead(_) => {}
+            ComputeEvent::CallsRead(_) | ComputeEvent::OutageEnded(_) => {}
             ComputeEvent::PartitionDescribed(new) if new.is_masked() => {}
             ComputeEvent::PartitionDescribed(new) => {
                 self.descriptions.insert(new.partition.clone(), new.clone());

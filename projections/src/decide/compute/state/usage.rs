@@ -15,7 +15,7 @@ use crate::decide::{Calendar, Day};
 /// How long a month stays open after its end, for hosts that are late.
 const CLOSES_AFTER: Duration = Duration::from_secs(2 * 3_600);
 /// The most months that the state keeps. The log has all of them.
-const MAX_MONTHS: usize = 37;
+pub(super) const MAX_MONTHS: usize = 37;
 
 /// A month, counted from January of the year 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -98,6 +98,12 @@ impl UsageBook {
     /// The month of a moment.
     pub fn month_at(&self, now: Timestamp) -> Month {
         Month(self.calendar().day_of(now).month())
+    }
+
+    /// The part of a span that lies within a month.
+    pub fn part_in(&self, month: Month, from: Timestamp, until: Timestamp) -> Duration {
+        let start = |month: Month| self.calendar().start_of(Calendar::UTC.day_of(month.start()));
+        until.min(start(month.next())).since(from.max(start(month)))
     }
 
     /// The first month that can still change.

@@ -21,12 +21,15 @@ pub struct Target {
 
 /// How a kind of event is audited.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Audited {
+pub(crate) struct Audited {
     /// `resource.verb`. Exports hold these names, so they never change.
     action: &'static str,
     /// The fields that name targets, each with the target's kind.
-    pub(super) targets: &'static [(&'static str, &'static str)],
+    pub(crate) targets: &'static [(&'static str, &'static str)],
 }
+
+/// The action of a request for a one-time password.
+pub(crate) const ONE_TIME_PASSWORD: &str = "password.issue-one-time";
 
 const HOST: &[(&str, &str)] = &[("host", "host")];
 const USER: &[(&str, &str)] = &[("email", "user")];
@@ -40,7 +43,7 @@ const TOKENS: &[(&str, &str)] = &[("token", "token"), ("tokens", "token"), ("ema
 
 /// `None`: the kind is an observation or bookkeeping, and no action.
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
-pub(super) const fn audited(kind: Kind) -> Option<Audited> {
+pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
     let (action, targets): (_, &[_]) = match kind {
         Kind::AddressBlocked => ("address.block", ADDRESS),
         Kind::AddressReleased => ("address.unblock", ADDRESS),
@@ -140,6 +143,7 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::BatchAdvanced => return None,
         Kind::CallsRead => ("calls.read", &[("system", "system")]),
         Kind::DefaultsFollowed | Kind::RoundClaimed | Kind::MailTested => return None,
+        Kind::OutageEnded | Kind::RepositoryLocated | Kind::WebhookTested => return None,
         Kind::RoutinesBegun | Kind::RoutinesAdvanced | Kind::SpentPointsRemoved => return None,
         Kind::BillingZoneSet => ("usage.set-time-zone", &[]),
         Kind::CapacityMeasured | Kind::PoolJudged | Kind::PacketsFiltered => return None,
@@ -216,7 +220,7 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
 }
 
 /// The events of an entry.
-pub(super) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
+pub(crate) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
     // A description whose texts expire has a lasting copy beside it.
     let is_copied =
         |own: &&Recorded| own.event.kind() == Kind::PartitionDescribed && own.class().is_erasable();
@@ -224,7 +228,7 @@ pub(super) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
 }
 
 /// Whether an event is an action. What a job leaves behind is bookkeeping.
-pub(super) fn is_audited(event: &Event) -> bool {
+pub(crate) fn is_audited(event: &Event) -> bool {
     let is_of_job = matches!(event, Event::Compute(event)
         if matches!(&**event, ComputeEvent::LeftoversNoted(noted) if noted.job.is_some()));
     !is_of_job && !matches!(event, Event::Erased(_)) && audited(event.kind()).is_some()
@@ -232,7 +236,7 @@ pub(super) fn is_audited(event: &Event) -> bool {
 
 /// The event that names an entry's record; `None` if it has no record. Some events also follow from
 /// others, as a suspension revokes tokens and ends sessions.
-pub(super) fn main_event(envelope: &Envelope) -> Option<&Event> {
+pub(crate) fn main_event(envelope: &Envelope) -> Option<&Event> {
     const FOLLOWING: [Kind; 8] = [
         Kind::JobEnded,
         Kind::LeftoversNoted,
@@ -251,18 +255,18 @@ pub(super) fn main_event(envelope: &Envelope) -> Option<&Event> {
 }
 
 /// The event, if it is about users and their rights.
-pub(super) fn account(event: &Event) -> Option<&AccountEvent> {
+pub(crate) fn account(event: &Event) -> Option<&AccountEvent> {
     if let Event::Account(event) = event { Some(event) } else { None }
 }
 
 /// The event, if it is about mail.
-pub(super) fn mail(event: &Event) -> Option<&MailEvent> {
+pub(crate) fn mail(event: &Event) -> Option<&MailEvent> {
     if let Event::Mail(event) = event { Some(event) } else { None }
 }
 
 /// The partition of the virtual server or the quota that an event is about.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the others belong to the partition system")]
-pub(super) fn partition_of_vps(event: &Event) -> Option<&String> {
+pub(crate) fn partition_of_vps(event: &Event) -> Option<&String> {
     let Event::Compute(event) = event else { return None };
     match &**event {
         ComputeEvent::VpsAdded(added) => Some(&added.profile.partition),
@@ -278,6 +282,7 @@ pub(super) fn partition_of_vps(event: &Event) -> Option<&String> {
         ComputeEvent::VpsMoved(moved) => Some(&moved.subject.partition),
         ComputeEvent::VpsRemoved(removed) => Some(&removed.subject.partition),
         ComputeEvent::VpsEntered(entered) => Some(&entered.subject.partition),
+        ComputeEvent::ForwardSet(set) => Some(&set.subject.partition),
         ComputeEvent::PacketsFiltered(filtered) => Some(&filtered.subject.partition),
         ComputeEvent::SnapshotRemoved(removed) => Some(&removed.subject.partition),
         ComputeEvent::QuotasSet(set) => Some(&set.partition),
@@ -328,7 +333,7 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
 }
 
 /// The name of an audited event's action.
-pub(super) fn action(event: &Event) -> &'static str {
+pub(crate) fn action(event: &Event) -> &'static str {
     let usual = audited(event.kind()).map_or("", |audited| audited.action);
     match (event, account(event)) {
         (Event::Compute(event), _) => compute_action(event).unwrap_or(usual),
@@ -355,6 +360,7 @@ pub(super) fn action(event: &Event) -> &'static str {
                 Some((b"SSH", b"support/sign-in")) => "support.sign-in",
                 Some((b"SSH", b"support/close")) => "support.close",
                 _ if 400 <= noted.status => "request.refuse",
+                Some((b"POST", b"/one-time-passwords")) => ONE_TIME_PASSWORD,
                 _ => usual,
             }
         }
@@ -363,7 +369,7 @@ pub(super) fn action(event: &Event) -> &'static str {
 }
 
 /// The address or network that an event blocks or lists.
-pub(super) fn network(event: &Event) -> Option<IpNet> {
+pub(crate) fn network(event: &Event) -> Option<IpNet> {
     let Event::Denylist(event) = event else { return None };
     Some(match event {
         DenylistEvent::AddressBlocked(event) => network_of(event.source, event.scope),
@@ -375,7 +381,7 @@ pub(super) fn network(event: &Event) -> Option<IpNet> {
 }
 
 /// What an event is about, the main target first.
-pub(super) fn targets(event: &Event) -> Vec<Target> {
+pub(crate) fn targets(event: &Event) -> Vec<Target> {
     if let Some(network) = network(event) {
         return vec![Target { kind: "address", name: shown(&network) }];
     }
@@ -398,8 +404,14 @@ pub(super) fn targets(event: &Event) -> Vec<Target> {
     targets
 }
 
+/// The first target of an action, or else its kind; `None` for an event that is no action.
+pub(crate) fn main_target(event: &Event) -> Option<Target> {
+    let by_kind = || Target { kind: "settings", name: event.kind().name().to_owned() };
+    is_audited(event).then(|| targets(event).into_iter().next().unwrap_or_else(by_kind))
+}
+
 /// A value as texts that are safe to show: one, or those of a list.
-pub(super) fn texts(value: &Value) -> Vec<String> {
+pub(crate) fn texts(value: &Value) -> Vec<String> {
     match value {
         Value::Word(word) => vec![word.clone()],
         Value::Text(text) => vec![text.visible()],

@@ -1,0 +1,41 @@
+/** Outages and timelines, in German. */
+import type { Words } from '../en';
+import { count, many } from './counts';
+
+export const outages: Words['outages'] = {
+  title: 'Ausfälle',
+  lastDay: 'Ausfälle der letzten 24 Stunden',
+  none: 'Es ist kein Ausfall verzeichnet.',
+  from: 'Ab',
+  length: 'Dauer',
+  cause: 'Ursache',
+  cost: 'Folgen',
+  servers: 'Server',
+  lasts: (time) => `bisher ${time}`,
+  upTo: (time) => `bis zu ${time}`,
+  planned: 'geplant',
+  causes: {
+    host_down: 'Host ausgefallen',
+    pool_failed: 'Speicher ausgefallen',
+    network: 'Nicht im Netz',
+    crash: 'Absturz',
+    silent: 'Keine Antwort',
+    site_takeover: 'Cluster verloren',
+    move: 'Umzug',
+    takeover: 'Übernahme',
+    restart: 'Neustart',
+    rollback: 'Zurückgesetzt',
+    stopped: 'Ausgeschaltet',
+    unknown: 'Nicht gesehen; vielleicht lief er',
+  },
+  lost: (time) => `Änderungen von bis zu ${time} fehlen.`,
+  lostSince: (time) => `Änderungen nach ${time} fehlen.`,
+  callsCut: (n) => `${many(n, 'Gespräch wurde', 'Gespräche wurden')} unterbrochen.`,
+  phonesMissing: (n) => `${many(n, 'Telefon fehlt', 'Telefone fehlen')}.`,
+  phonesBack: (n) => (n === 1 ? 'Das Telefon ist zurück.' : `Alle ${count.format(n)} Telefone sind zurück.`),
+  more: (n) => `und ${count.format(n)} weitere`,
+  timeline: 'Verlauf',
+  nothingHappened: 'Das Protokoll enthält nichts Neues.',
+  because: (entry) => `Wegen Eintrag ${count.format(entry)}`,
+  older: 'Ältere Einträge',
+};

@@ -1,0 +1,145 @@
+//! The answers to the overview's four questions. A yes needs evidence. Troubles are weighed as
+//! shares, since a large provider always has a customer with a wrong password or a bad line.
+
+use std::collections::BTreeSet;
+
+use api_types::compute::{
+    GapKind as Gap, Health, Overview, OverviewAnswer as Answer, OverviewAnswers, Service, ServiceState,
+};
+use log_format::event::Privilege;
+use projections::alerts::AlertKind;
+use projections::decide::Rights;
+
+use super::ComputeView;
+
+/// So many systems in a hundred may have failing trunks or cut-off phones.
+const TROUBLED_PERCENT: u64 = 1;
+/// So many calls in a hundred may sound bad.
+const BAD_CALLS_PERCENT: u64 = 2;
+/// For a hundred registered phones, so many accounts may be refused.
+const REFUSED_PERCENT: u64 = 5;
+
+/// Alerts about phones that do not work, although their telephone system answers.
+const CUT_OFF: [AlertKind; 5] = [
+    AlertKind::PhonesBlocked,
+    AlertKind::PhonesGone,
+    AlertKind::PhonesNotBack,
+    AlertKind::AddressUnreachable,
+    AlertKind::SystemSilent,
+];
+
+impl ComputeView<'_> {
+    pub(super) fn answers(self, overview: &Overview, rights: &Rights) -> OverviewAnswers {
+        let mut external = self.views.endpoints.iter().map(|(network, _)| network).collect::<Vec<_>>();
+        external.retain(|own| rights.has(Privilege::SipRead) && self.compute.sender_of(own.addr()).is_none());
+        let unseen = Service::default();
+        let systems = external.iter().map(|network| {
+            let seen = self.health.iter().filter_map(|(_, report)| report.systems.get(network));
+            let rank = |own: &&Service| {
+                (own.state == ServiceState::Failing, own.state == ServiceState::Answering, own.phones)
+            };
+            seen.max_by_key(rank).unwrap_or(&unseen)
+        });
+        let open = self.views.mail.alerts.open().map(|open| &open.alert).filter(|alert| {
+            AlertKind::of(alert).is_some_and(|kind| CUT_OFF.contains(&kind))
+                && self.sees_alert(alert, None, rights)
+        });
+        let cut_off = BTreeSet::from_iter(open.map(|alert| &alert.subject.id)).len();
+        OverviewAnswers {
+            phones: phones(&overview.health, &Vec::from_iter(systems), cut_off),
+            hosts: hosts(overview),
+            backups: backups(overview),
+            alerts: alerts(overview),
+        }
+    }
+}
+
+const fn exceeds(part: u64, percent: u64, whole: u64) -> bool {
+    whole * percent < part * 100
+}
+
+fn phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
+    let count = |state: ServiceState| external.iter().filter(|own| own.state == state).count();
+    let sum = |figure: fn(&Service) -> u32| external.iter().map(|own| u64::from(figure(own))).sum::<u64>();
+    let systems = health.servers - health.stopped + external.len();
+    let down = health.down + count(ServiceState::Silent);
+    let failing = health.failing + count(ServiceState::Failing);
+    let registered = health.phones + sum(|own| own.phones.or(own.at_least_phones).unwrap_or(0));
+    let refused = health.failing_accounts + sum(|own| own.failing_accounts);
+    let answering = health.answering + count(ServiceState::Answering);
+    let unchecked = systems.saturating_sub(answering + down + failing);
+    let is_troubled = exceeds((failing + cut_off) as u64, TROUBLED_PERCENT, systems as u64)
+        || exceeds(health.bad_calls, BAD_CALLS_PERCENT, health.recent_calls)
+        || exceeds(refused, REFUSED_PERCENT, registered);
+    match () {
+        () if systems == 0 => Answer::Nothing,
+        () if (0 < down + failing && answering + unchecked == 0) || (0 < refused && registered == 0) => {
+            Answer::No
+        }
+        () if 0 < down || is_troubled => Answer::NotAll,
+        // Phones that are registered, or calls that they have made, are the evidence.
+        () if answering == 0 || registered + health.calls + health.recent_calls == 0 => Answer::Unknown,
+        () => Answer::Yes,
+    }
+}
+
+fn hosts(Overview { health, hosts, survives, .. }: &Overview) -> Answer {
+    match () {
+        () if health.servers == 0 => Answer::Nothing,
+        () if *survives => Answer::Yes,
+        () if hosts.iter().any(|host| 0 < host.no_copy) => Answer::No,
+        () => Answer::NotYet,
+    }
+}
+
+fn backups(Overview { backups, gaps, .. }: &Overview) -> Answer {
+    let has_failed = gaps.iter().any(|gap| gap.kind == Gap::ProofFailed);
+    match () {
+        () if backups.ok && backups.fresh == 0 => Answer::Nothing,
+        () if backups.ok && backups.proven == 0 => Answer::Unknown,
+        () if backups.ok => Answer::Yes,
+        () if backups.no_backup + backups.late == 0 && !has_failed => Answer::NotYet,
+        () if 0 < backups.fresh => Answer::NotAll,
+        () => Answer::No,
+    }
+}
+
+fn alerts(Overview { alerts, gaps, .. }: &Overview) -> Answer {
+    match () {
+        () if alerts.ok => Answer::Yes,
+        () if gaps.iter().any(|gap| matches!(gap.kind, Gap::MailUnproven | Gap::WebhookUnproven)) => {
+            Answer::Unknown
+        }
+        () => Answer::No,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn phones_need_evidence_and_troubles_count_as_shares() {
+        let all = |servers, phones| Health { servers, answering: servers, phones, ..Health::default() };
+        let large = Health {
+            answering: 995,
+            failing: 5,
+            bad_calls: 40,
+            recent_calls: 9_000,
+            failing_accounts: 70,
+            ..all(1_000, 20_000)
+        };
+        for (health, cut_off, answer) in [
+            (all(0, 0), 0, Answer::Nothing),
+            (all(1, 0), 0, Answer::Unknown),
+            (Health { failing_accounts: 3, ..all(1, 0) }, 0, Answer::No),
+            (all(3, 9), 0, Answer::Yes),
+            (all(3, 9), 1, Answer::NotAll),
+            (Health { bad_calls: 1, recent_calls: 10, ..all(3, 9) }, 0, Answer::NotAll),
+            (large.clone(), 4, Answer::Yes),
+            (Health { down: 1, ..large }, 0, Answer::NotAll),
+        ] {
+            assert_eq!(phones(&health, &[], cut_off), answer, "{health:?}");
+        }
+    }
+}

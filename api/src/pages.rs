@@ -1,0 +1,117 @@
+//! Pages that skip nothing. The host remembers the order in which it has shown a list. A reader who
+//! sends that answer's `as_of` gets his further pages in the same order, whatever has changed.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+use std::ops::RangeInclusive;
+use std::sync::{Arc, Mutex};
+
+use log_format::ids::LogIndex;
+use log_format::time::Timestamp;
+use projections::read::{Page, ReadModels};
+
+use crate::auth::lock;
+use crate::dto::page::List;
+use crate::error::{ApiError, Code};
+
+/// The most orders that a host remembers.
+const MAX_ORDERS: usize = 2_048;
+/// The most rows in all of them, of 8 bytes each.
+const MAX_ROWS: usize = 1 << 20;
+
+/// The hash of a reader, a path, and the query without its page.
+type ListId = [u8; 32];
+
+struct Order {
+    list: ListId,
+    /// The entries at which the list had it.
+    as_of: RangeInclusive<LogIndex>,
+    rows: Arc<[u64]>,
+}
+
+/// The orders that were shown, the one that was used last at the end.
+#[derive(Clone, Default)]
+pub(crate) struct Orders(Arc<Mutex<VecDeque<Order>>>);
+
+/// The list that one request reads.
+#[derive(Clone, Default)]
+pub(crate) struct Pages {
+    orders: Orders,
+    list: ListId,
+    /// The order that the reader has asked for.
+    held: Option<(LogIndex, Arc<[u64]>)>,
+}
+
+impl Orders {
+    /// Refuses an `as_of` whose order this host lacks, unless that is the present one.
+    pub(crate) fn open(
+        &self,
+        list: ListId,
+        as_of: Option<LogIndex>,
+        applied: LogIndex,
+    ) -> Result<Pages, ApiError> {
+        let mut orders = lock(&self.0);
+        let place = as_of
+            .and_then(|as_of| orders.iter().rposition(|own| own.list == list && own.as_of.contains(&as_of)));
+        let order = place.and_then(|place| orders.remove(place));
+        let held = as_of.zip(order.as_ref().map(|order| Arc::clone(&order.rows)));
+        orders.extend(order);
+        if held.is_none() && as_of.is_some_and(|as_of| as_of != applied) {
+            let advice =
+                "this host does not have the list as of that entry; read its first page again, without as_of";
+            return Err(ApiError::new(Code::ListChanged, advice));
+        }
+        Ok(Pages { orders: self.clone(), list, held })
+    }
+
+    fn remember(&self, list: ListId, as_of: LogIndex, rows: Vec<u64>) {
+        let mut orders = lock(&self.0);
+        let last = orders
+            .iter()
+            .enumerate()
+            .filter(|(_, own)| own.list == list)
+            .max_by_key(|(_, own)| *own.as_of.end());
+        let same = last.filter(|(_, own)| *own.rows == *rows).map(|(place, _)| place);
+        let order = match same.and_then(|place| orders.remove(place)) {
+            Some(same) => {
+                Order { as_of: as_of.min(*same.as_of.start())..=as_of.max(*same.as_of.end()), ..same }
+            }
+            None => Order { list, as_of: as_of..=as_of, rows: rows.into() },
+        };
+        orders.push_back(order);
+        let mut all: usize = orders.iter().map(|own| own.rows.len()).sum();
+        while MAX_ORDERS < orders.len() || MAX_ROWS < all {
+            all -= orders.pop_front().map_or(all, |gone| gone.rows.len());
+        }
+    }
+}
+
+impl Pages {
+    /// One page of these rows. `key` tells a row from the others. Under `as_of` a page lacks the rows
+    /// that have gone since, and new rows are on no page.
+    pub(crate) fn cut<T, K: Hash>(
+        &self,
+        (views, now): (&ReadModels, Timestamp),
+        (all, page): (Vec<T>, Page),
+        key: impl Fn(&T) -> K,
+    ) -> List<T> {
+        // Rows with the same key are told apart by their order.
+        let mut seen = BTreeMap::<u64, u64>::new();
+        let hashes = Vec::from_iter(all.iter().map(|row| {
+            let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(key(row));
+            hash.wrapping_add(*seen.entry(hash).and_modify(|earlier| *earlier += 1).or_default())
+        }));
+        let Some((as_of, order)) = &self.held else {
+            let total = all.len();
+            if page.take != usize::MAX {
+                self.orders.remember(self.list, views.applied(), hashes);
+            }
+            let items = all.into_iter().skip(page.skip).take(page.take).collect();
+            return List { total, ..List::whole(items, views.applied(), now) };
+        };
+        let mut rows = BTreeMap::from_iter(hashes.into_iter().zip(all));
+        let items =
+            order.iter().skip(page.skip).take(page.take).filter_map(|hash| rows.remove(hash)).collect();
+        List { total: order.len(), ..List::whole(items, *as_of, now) }
+    }
+}

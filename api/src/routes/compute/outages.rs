@@ -1,0 +1,97 @@
+//! The route that lists the outages of servers.
+
+use api_types::compute::{Outage, OutageCause};
+use log_format::event::Privilege;
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+use projections::decide::{OutageRecord, quoted};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::{find_vps, paginate};
+use crate::dto::compute::ComputeView;
+use crate::dto::page;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::read_context::ReadContext;
+use crate::routes::route::Route;
+use crate::visibility::Viewer;
+
+pub(in crate::routes) const ROUTES: &[Route] =
+    &[Route::get("/outages", |call| Box::pin(list(call))).paged().may(Privilege::VpsRead).by_partition()];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Query {
+    vps: Option<String>,
+    since: Option<String>,
+    until: Option<String>,
+    planned: Option<bool>,
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
+fn time(name: &str, typed: Option<String>) -> Result<Option<Timestamp>, ApiError> {
+    let advice = |typed| format!("{} is not a time such as 2026-01-02T03:04:05Z", quoted(typed));
+    let read =
+        |typed| Timestamp::parse(typed).ok_or_else(|| ApiError::invalid_parameter(name, advice(typed)));
+    typed.as_deref().map(read).transpose()
+}
+
+async fn list(mut call: Call) -> Result<Response, ApiError> {
+    let context = ReadContext::of_provider(&mut call).await?;
+    let Query { vps, since, until, planned, page, per } = call.query()?;
+    let (since, until, page) = (time("since", since)?, time("until", until)?, page::parse(page, per)?);
+    let (rights, now) = (call.rights()?, context.now());
+    context.json(&context.view(|views| {
+        let (viewer, shown) = (Viewer { rights, views }, ComputeView::new(views, now));
+        let living = vps
+            .as_deref()
+            .map(|typed| VpsId::parse(typed).map_or_else(|| find_vps(views, rights, typed), Ok));
+        let mut all =
+            Vec::from_iter(views.compute.outages().all().filter(|OutageRecord { outage, .. }| {
+                viewer.sees_partition(&outage.subject.partition, outage.from)
+                    && match &living {
+                        Some(Ok(id)) => outage.subject.id == *id,
+                        Some(Err(_)) => Some(&outage.subject.name) == vps.as_ref(),
+                        None => true,
+                    }
+            }));
+        // A removed server is known by its outages.
+        if all.is_empty() {
+            living.transpose()?;
+        }
+        all.retain(|record| {
+            since.is_none_or(|since| since <= record.until.unwrap_or(now))
+                && until.is_none_or(|until| record.outage.from <= until)
+                && planned.is_none_or(|planned| planned == record.outage.cause.is_planned())
+        });
+        all.sort_by_key(|record| std::cmp::Reverse(record.outage.from));
+        let list = paginate((&call.pages, shown), (all, page), |record| {
+            (record.outage.subject.id, record.outage.from.nanos())
+        });
+        Ok::<_, ApiError>(list.map(|record| row(shown, record)))
+    })?)
+}
+
+fn row(shown: ComputeView<'_>, record: &OutageRecord) -> Outage {
+    let OutageRecord { outage, until, calls_cut, phones } = record;
+    Outage {
+        server: outage.subject.name.clone(),
+        server_id: outage.subject.id.to_string(),
+        customer: outage.subject.partition.clone(),
+        host: shown.host(outage.host),
+        from: outage.from.into(),
+        until: until.map(Into::into),
+        seconds: (record.length(shown.now).as_secs_f64().round() as u64).max(1),
+        cause: if outage.is_observed { outage.cause.name().into() } else { OutageCause::Unknown },
+        planned: outage.cause.is_planned(),
+        task: outage.job.map(|job| job.to_string()),
+        lost_since: outage.lost_since.map(Into::into),
+        lost_seconds: outage.lost_since.map(|since| outage.from.since(since).as_secs()),
+        calls_cut: *calls_cut,
+        phones: phones.as_ref().map(|count| count.phones),
+        phones_back: phones.as_ref().map(|count| count.back),
+        phones_missing: phones.as_ref().map(|count| count.missing()),
+    }
+}

@@ -1,0 +1,142 @@
+//! The parameters with which `/log`, the event stream and the audit log choose entries.
+
+use std::collections::BTreeSet;
+
+use ipnet::IpNet;
+use log_format::event::Kind;
+use log_format::ids::{CommandId, HostId, JobId, VpsId};
+use projections::decide::{Refused, Rights, SYSTEM, quoted, short_name};
+use projections::read::{EntryFilter, ReadModels};
+use projections::subjects::WantedSubject;
+
+use super::call::Call;
+use crate::dto::list_entry::read_network;
+use crate::error::{ApiError, Code};
+
+/// The kinds of subjects, as they stand before a colon.
+const KINDS: [&str; 6] = ["address", "server", "customer", "host", "user", "task"];
+
+/// Takes the filter out of a request.
+pub(super) fn take(call: &mut Call) -> Result<EntryFilter, ApiError> {
+    let [kind, source, host, command, of, routine] =
+        ["kind", "source", "host", "command", "of", "routine"].map(|name| call.take_parameter(name));
+    let rights = call.rights()?;
+    let is_customer = !rights.reaches(SYSTEM);
+    // Where a search stops would tell him what the log has of others.
+    if is_customer && source.iter().chain(&host).chain(&command).next().is_some() {
+        return Err(ApiError::new(Code::Forbidden, "a customer chooses entries by kind, or by of"));
+    }
+    let own = || match rights.customer_partitions().as_slice() {
+        [only] => Some(WantedSubject::Customer(only.clone())),
+        _ => None,
+    };
+    let routine = routine.map(|typed| typed.parse::<bool>()).transpose();
+    let routine = routine.map_err(|_| ApiError::invalid_parameter("routine", "send true or false"))?;
+    Ok(EntryFilter {
+        kinds: kind.as_deref().map(kinds).transpose()?.unwrap_or_default(),
+        source: source.as_deref().map(parse_source).transpose()?,
+        host: host.as_deref().map(parse_host).transpose()?,
+        command: command.as_deref().map(parse_command).transpose()?,
+        of: of
+            .map(|typed| find_subject(&call.app.ports.reads.views(), rights, &typed))
+            .transpose()?
+            .or_else(own),
+        is_without_routine: is_customer || routine == Some(false),
+    })
+}
+
+/// Reads the name of a subject, with its kind and a colon in front if that is needed.
+pub(crate) fn find_subject(
+    views: &ReadModels,
+    rights: &Rights,
+    typed: &str,
+) -> Result<WantedSubject, ApiError> {
+    let typed = typed.trim();
+    if let Some((kind, name)) = typed.split_once(':').filter(|(kind, _)| KINDS.contains(kind)) {
+        // Only the provider looks for a subject that is gone.
+        let found = present(views, rights, kind, name)
+            .or_else(|| WantedSubject::parse(typed).filter(|_| rights.reaches_all()));
+        return found.ok_or_else(|| Refused::NotFound("subject", typed.to_owned()).into());
+    }
+    let mut found = Vec::from_iter(
+        KINDS.into_iter().filter_map(|kind| Some((kind, present(views, rights, kind, typed)?))),
+    );
+    let kinds = Vec::from_iter(found.iter().map(|(kind, _)| format!("{kind}:{typed}"))).join(" or ");
+    match (found.pop(), found.is_empty()) {
+        (Some((_, only)), true) => Ok(only),
+        (Some(_), false) => Err(ApiError::invalid_parameter(
+            "of",
+            format!("{} has several meanings; write {kinds}", quoted(typed)),
+        )),
+        (None, _) => Err(ApiError::new(
+            Code::NotFound,
+            format!(
+                "{} is no address, server, customer, host or user; for a removed one write server:NAME, customer:NAME or user:EMAIL",
+                quoted(typed)
+            ),
+        )),
+    }
+}
+
+/// The subject of one kind that has this name now.
+fn present(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Option<WantedSubject> {
+    let compute = &views.compute;
+    match kind {
+        "server" => {
+            let vps = VpsId::parse(name).map_or_else(|| compute.named(name), |id| compute.vps(id));
+            vps.filter(|vps| rights.reaches(&vps.profile.partition)).map(|vps| WantedSubject::Server(vps.id))
+        }
+        "customer" => Some(short_name(name))
+            .filter(|name| views.accounts.has_partition(name) && rights.reaches(name))
+            .map(WantedSubject::Customer),
+        _ if !rights.reaches(SYSTEM) => None,
+        "address" => read_network(name).map(WantedSubject::Address),
+        "host" => {
+            let named = views
+                .hosts
+                .rows()
+                .filter(|row| row.name.as_bytes() == name.as_bytes() || row.host.to_string() == name);
+            named.last().map(|row| WantedSubject::Host(row.host))
+        }
+        "user" => views
+            .accounts
+            .user_by_email(name)
+            .filter(|user| rights.sees(user))
+            .map(|user| WantedSubject::User(user.id)),
+        _ => JobId::parse(name).and_then(|id| compute.job(id)).map(|job| WantedSubject::Task(job.id)),
+    }
+}
+
+fn kinds(text: &str) -> Result<BTreeSet<Kind>, ApiError> {
+    let known = |name: &str| Kind::ALL.into_iter().find(|kind| kind.name() == name);
+    let unknown = |name: &str| {
+        let names = Kind::ALL.map(Kind::name).join(", ");
+        let advice = format!("'{name}' is not a kind of event; use some of {names}, separated by commas");
+        ApiError::invalid_parameter("kind", advice)
+    };
+    text.split(',').map(|name| known(name).ok_or_else(|| unknown(name))).collect()
+}
+
+fn parse_source(text: &str) -> Result<IpNet, ApiError> {
+    read_network(text).ok_or_else(|| {
+        let advice = format!("'{text}' is not an IP address or network; use one such as 2001:db8::/32");
+        ApiError::invalid_parameter("source", advice)
+    })
+}
+
+fn parse_host(text: &str) -> Result<HostId, ApiError> {
+    text.parse().map(HostId::new).map_err(|_| {
+        let advice = format!("'{text}' is not the id of a host; GET /hosts lists them");
+        ApiError::invalid_parameter("host", advice)
+    })
+}
+
+fn parse_command(text: &str) -> Result<CommandId, ApiError> {
+    let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let number = u128::from_str_radix(text, 16).ok().filter(|_| is_hex);
+    number.map(|number| CommandId::new(number.to_be_bytes())).ok_or_else(|| {
+        let advice =
+            format!("'{text}' is not the id of a command; use the 32 hexadecimal digits of an entry");
+        ApiError::invalid_parameter("command", advice)
+    })
+}

@@ -1,0 +1,114 @@
+//! What holds for every resource: an edit undoes no other, and pages skip nothing.
+
+use http::{Method, StatusCode};
+use serde_json::{Value, json};
+
+use super::compute::{set_up, work};
+use super::contract::{document, operations};
+use super::host::Host;
+use crate::routes::{PREFIX, routes};
+
+/// The names of an operation's parameters, in lower case.
+fn parameters(document: &Value, operation: &Value) -> Vec<String> {
+    let name = |own: &Value| {
+        let own = own["$ref"].as_str().map_or(own, |path| document.pointer(&path[1..]).unwrap());
+        own["name"].as_str().unwrap().to_lowercase()
+    };
+    operation["parameters"].as_array().into_iter().flatten().map(name).collect()
+}
+
+#[tokio::test]
+async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
+    let (host, document) = (Host::with_partitions().await, document());
+    set_up(&host).await;
+    for (method, path, operation) in operations(&document) {
+        let has = |name: &str| parameters(&document, operation).contains(&name.to_owned());
+        let route = routes().find(|route| route.method.as_str() == method && route.path == path).unwrap();
+        let asked = [PREFIX, &path].concat().replace("{vps}", "pbx1").replace("{partition}", "bank");
+        let asked = asked.replace("{list}", "deny").replace("{schedule}", "nightly");
+        // The phones are measurements of the hosts, and no fold of the log.
+        if has("page") && !path.ends_with("/phones") {
+            assert!(has("as_of"), "{path}");
+            let answer = host.local().get(&format!("{asked}?as_of=soon")).await;
+            assert!(answer.status == 400 && answer.body.contains("as_of"), "{path}: {}", answer.body);
+        }
+        if has("idempotency-key") && route.takes_if_match() {
+            assert!(has("if-match"), "{method} {path}");
+            let client = host.signed_in().await.with("content-type", "application/json");
+            let answer = client.with("if-match", "\"99999\"").send(route.method.clone(), &asked, "{}").await;
+            // A session without a user has no `/me`, and some routes are the command line's alone.
+            assert!([412, 403].contains(&answer.status.as_u16()), "{method} {path}: {}", answer.body);
+        }
+    }
+}
+
+/// A route, and two bodies that both change something.
+fn edits() -> Vec<(Method, &'static str, [Value; 2])> {
+    let two = |member: &str, values: [Value; 2]| values.map(|value| json!({ member: value }));
+    let numbers = |member: &str, first: u64| two(member, [json!(first), json!(first + 1)]);
+    let texts = |member: &str, values: [&str; 2]| two(member, values.map(|text| json!(text)));
+    let lists = |member: &str, values: [&str; 2]| two(member, values.map(|text| json!([text])));
+    let mails = [true, false].map(|each| json!({ "each_attack": each, "daily_summary": !each }));
+    vec![
+        (Method::PATCH, "vps/pbx1", lists("allowed_addresses", ["10.1.0.77", "10.1.0.78"])),
+        (Method::PUT, "vps/pbx1/mac", texts("mac", ["02:00:00:00:00:08", "02:00:00:00:00:09"])),
+        (Method::PATCH, "partitions/bank", numbers("servers", 3)),
+        (Method::PATCH, "partitions/shop", texts("note", ["one", "two"])),
+        (Method::PUT, "partitions/bank/certificate-names", lists("names", ["a.bank.net", "b.bank.net"])),
+        (Method::PUT, "users/bo@a.net", texts("first_name", ["Bo", "Bob"])),
+        (Method::PUT, "users/bo@a.net/notifications", mails),
+        (Method::PUT, "roles/desk", lists("privileges", ["vps.read", "sip.read"])),
+        (Method::PUT, "usage/time-zone", texts("time_zone", ["Europe/Berlin", "Asia/Tokyo"])),
+        (Method::PUT, "audit/retention", numbers("days", 400)),
+        (Method::PUT, "lists/allow/192.0.2.7", texts("note", ["one", "two"])),
+        (Method::PUT, "endpoints/192.0.2.8", texts("name", ["one", "two"])),
+        (Method::PATCH, "calls/settings", numbers("message_days", 2)),
+        (Method::PATCH, "partitions/bank/calls", numbers("message_days", 1)),
+        (Method::PUT, "readiness/defaults", texts("failover", ["manual", "automatic"])),
+        (Method::PUT, "capacity", numbers("memory_percent", 120)),
+        (Method::PATCH, "networks/LAN", lists("dns", ["10.1.0.53", "10.1.0.54"])),
+        (Method::PATCH, "schedules/nightly", texts("at", ["04:00", "05:00"])),
+        (Method::PUT, "hosts/1/mode", texts("mode", ["open", "enforce"])),
+        (Method::PUT, "notifications", texts("daily_at", ["04:00", "05:00"])),
+    ]
+}
+
+#[tokio::test]
+async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    host.user("bo@a.net", "viewer", &["bank"]).await;
+    let local = host.local().with("content-type", "application/json");
+    local.post("/api/v1/roles", &json!({ "name": "desk", "privileges": ["log.read"] })).await.ok();
+    let mut wrong = Vec::new();
+    for (method, path, [first, second]) in edits() {
+        let read = async || local.clone().with("if-match", local.get("/api/v1/vps").await.header("etag"));
+        let (path, editor) = (format!("{PREFIX}/{path}"), read().await);
+        // What others change meanwhile is not in the way.
+        local.post("/api/v1/blocks", &json!({ "address": "192.0.2.9" })).await;
+        let answers = [
+            editor.send(method.clone(), &path, first.to_string()).await,
+            editor.send(method.clone(), &path, second.to_string()).await,
+            read().await.send(method, &path, second.to_string()).await,
+        ];
+        let [first, second, third] = answers.each_ref().map(|answer| answer.status);
+        if !first.is_success() || second != StatusCode::PRECONDITION_FAILED || !third.is_success() {
+            wrong.push((path, answers.map(|answer| format!("{} {:.200}", answer.status, answer.body))));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[tokio::test]
+async fn a_server_that_is_removed_between_two_pages_hides_no_other() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let local = host.local();
+    let first = local.get("/api/v1/vps?per=1").await.ok();
+    let name = first["items"][0]["name"].as_str().unwrap();
+    local.delete(&format!("/api/v1/vps/{name}")).await.ok();
+    work(&host);
+    let second = local.get(&format!("/api/v1/vps?per=1&page=2&as_of={}", first["as_of"])).await.ok();
+    assert_eq!([name, second["items"][0]["name"].as_str().unwrap()], ["bank1", "pbx1"]);
+    assert_eq!(local.get("/api/v1/vps?per=1&page=2&as_of=1").await.code(), "list_changed");
+}

@@ -1,0 +1,72 @@
+//! What only a server's host sees: that the server serves again, and where its backups go.
+
+use log_format::event::{Event, OutageCause, OutageEnded, RepositoryLocated, ServerOutage};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::decide::compute::rules::Rules;
+
+/// A server serves, as its host sees it. The times are those of the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceReport {
+    /// Since when it has served without a break.
+    pub since: Timestamp,
+    /// When its present run began.
+    pub run_began: Timestamp,
+    /// The beginning and the cause of the outage before, if the host has seen that itself.
+    pub down: Option<(Timestamp, OutageCause)>,
+    /// The calls that the end of its last run has cut.
+    pub calls_cut: Option<u32>,
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn record_service(
+        &self,
+        id: VpsId,
+        report: ServiceReport,
+    ) -> Option<Vec<Event>> {
+        let vps = self.server_of_reporter(id).filter(|vps| vps.is_on && self.compute.takes_observations())?;
+        let (outages, until) = (self.compute.outages(), report.since.min(self.now.log));
+        // A report that comes again begins before the end that it has brought.
+        let seen = report.down.filter(|(from, _)| outages.last_end(id) < *from && *from < until);
+        let mut outage = match (outages.open_of(id), seen) {
+            (Some(open), _) => open.clone(),
+            (None, Some((from, cause))) => {
+                let (subject, host) = (vps.subject(), vps.place.host);
+                ServerOutage { subject, host, cause, is_observed: true, from, job: None, lost_since: None }
+            }
+            (None, None) => return None,
+        };
+        // A takeover of a host that was not heard may be on its way.
+        if self.compute.open_jobs().any(|job| job.vps() == Some(id) && job.controls_start_and_stop()) {
+            return None;
+        }
+        let is_new_run = outage.from < report.run_began;
+        // The log knows better than a host when that host fell silent.
+        if let Some((from, _)) = seen.filter(|(_, cause)| *cause != OutageCause::HostDown)
+            && (from < outage.from || !is_new_run)
+        {
+            outage.from = from;
+        }
+        outage.is_observed |= is_new_run || seen.is_some();
+        let (until, calls_cut) = (until.max(outage.from), report.calls_cut.filter(|_| is_new_run));
+        let ended = OutageEnded { outage, until, calls_cut };
+        let to_customer = self.model.outage_mail_for_customer(&ended, self.now.log).map(Event::from);
+        // The mail about a telephone system waits for the count of its phones.
+        let job = ended.outage.job.and_then(|job| self.compute.job(job));
+        let job = job.filter(|job| job.phones.is_none() && !self.compute.is_telephone_system(vps));
+        let to_provider = job.and_then(|job| self.mail_after_takeovers(job));
+        Some([ended.into()].into_iter().chain(to_customer).chain(to_provider).collect())
+    }
+
+    pub(in crate::decide::compute) fn record_mount(
+        &self,
+        dataset: String,
+        is_remote: bool,
+    ) -> Option<Vec<Event>> {
+        let (host, state) = (self.command.origin.host, self.compute.repository(&dataset)?);
+        let is_news = self.compute.takes_observations() && state.mounted_at.contains(&host) != is_remote;
+        is_news.then(|| vec![RepositoryLocated { dataset, host, is_remote }.into()])
+    }
+}

@@ -1,0 +1,393 @@
+//! One record for each outage of a server, and the sums of each month.
+//!
+//! The log shows when most outages begin: a host falls silent, or a task stops a server. Only the
+//! server's host sees that it answers again, and reports that. See `docs/internals/outages.md`.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use log_format::event::{
+    Alert, ComputeEvent, Condition, Feature, JobKind, JobOutcome, JobStepDone, OutageCause, OutageEnded,
+    Output, PhonesBack, ServerOutage, Step, Whereabouts,
+};
+use log_format::ids::{HostId, JobId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::job::Job;
+use super::usage::{MAX_MONTHS, Month, UsageBook};
+use super::{Compute, Vps};
+use crate::alert_kinds::AlertKind;
+use crate::decide::compute::failover::faults::Outage;
+
+/// The most ended outages that the state keeps. The sums of the months count those that are gone.
+const MAX_ENDED_OUTAGES: usize = 20_000;
+/// The same for one server, so that a guest cannot push out the records of others.
+const MAX_OUTAGES_OF_A_SERVER: usize = 200;
+/// Phones do not notice a shorter pause of a live move.
+const NOTICED_PAUSE: Duration = Duration::from_secs(1);
+
+/// An outage, with what became known after its end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutageRecord {
+    /// The outage.
+    pub outage: ServerOutage,
+    /// Its end; `None`: it lasts.
+    pub until: Option<Timestamp>,
+    /// The calls that it has cut; `None`: not known.
+    pub calls_cut: Option<u32>,
+    /// The last count of the phones after it.
+    pub phones: Option<PhonesBack>,
+}
+
+impl OutageRecord {
+    /// How long it lasted, or has lasted until now.
+    pub fn length(&self, now: Timestamp) -> Duration {
+        self.until.unwrap_or(now).since(self.outage.from)
+    }
+}
+
+/// The outages of a month, by what they mean for availability.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Downtime {
+    /// Nobody had asked for these.
+    pub unplanned: Duration,
+    /// Moves, restarts and the like.
+    pub planned: Duration,
+    /// The server was switched off.
+    pub stopped: Duration,
+    /// Nobody saw the server.
+    pub unknown: Duration,
+    /// The part of `unplanned` in which the server ran.
+    pub while_running: Duration,
+}
+
+impl Downtime {
+    fn add(&mut self, outage: &ServerOutage, length: Duration) {
+        let ran = outage.is_observed && matches!(outage.cause, OutageCause::Silent | OutageCause::Network);
+        self.while_running += if ran { length } else { Duration::ZERO };
+        let sum = match (outage.is_observed, outage.cause.is_planned()) {
+            (false, _) => &mut self.unknown,
+            (true, true) if outage.cause == OutageCause::Stopped => &mut self.stopped,
+            (true, true) => &mut self.planned,
+            (true, false) => &mut self.unplanned,
+        };
+        *sum += length;
+    }
+
+    /// The sum of two.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        Self {
+            unplanned: self.unplanned + other.unplanned,
+            planned: self.planned + other.planned,
+            stopped: self.stopped + other.stopped,
+            unknown: self.unknown + other.unknown,
+            while_running: self.while_running + other.while_running,
+        }
+    }
+
+    /// The share of service beside these outages; `None` if the server was never meant to serve.
+    pub fn availability(self, served: Duration) -> Option<f64> {
+        let all = served + self.unplanned + self.planned;
+        (!all.is_zero()).then(|| served.div_duration_f64(all))
+    }
+}
+
+/// The outages of all servers.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Outages {
+    open: BTreeMap<VpsId, OutageRecord>,
+    /// In the order of their end.
+    ended: VecDeque<OutageRecord>,
+    /// The end of each server's last one.
+    ends: BTreeMap<VpsId, Timestamp>,
+    months: BTreeMap<Month, BTreeMap<(String, VpsId), Downtime>>,
+}
+
+impl Outages {
+    /// Those that last, and then the ended ones, the newest first.
+    pub fn all(&self) -> impl Iterator<Item = &OutageRecord> {
+        self.open.values().chain(self.ended.iter().rev())
+    }
+
+    /// The outage of a server that lasts.
+    pub fn open_of(&self, vps: VpsId) -> Option<&ServerOutage> {
+        self.open.get(&vps).map(|record| &record.outage)
+    }
+
+    /// The outage in which a task has stopped its server.
+    pub fn of_job(&self, job: JobId) -> Option<&OutageRecord> {
+        self.all().find(|record| record.outage.job == Some(job))
+    }
+
+    /// The end of a server's last outage.
+    pub fn last_end(&self, vps: VpsId) -> Timestamp {
+        self.ends.get(&vps).copied().unwrap_or_default()
+    }
+
+    fn end(&mut self, id: VpsId, until: Timestamp, usage: &UsageBook) {
+        let Some(record) = self.open.remove(&id) else { return };
+        self.keep(OutageRecord { until: Some(until), ..record }, usage);
+    }
+
+    fn keep(&mut self, record: OutageRecord, usage: &UsageBook) {
+        let (outage, until) = (&record.outage, record.until.unwrap_or_default());
+        let id = outage.subject.id;
+        self.ends.insert(id, until);
+        if until <= outage.from {
+            return;
+        }
+        let (first, last) = (usage.month_at(outage.from).0, usage.month_at(until).0);
+        for month in (first..=last).rev().take(MAX_MONTHS).map(Month) {
+            let sums = self.months.entry(month).or_default().entry((outage.subject.partition.clone(), id));
+            sums.or_default().add(outage, usage.part_in(month, outage.from, until));
+        }
+        while MAX_MONTHS < self.months.len() {
+            self.months.pop_first();
+        }
+        self.ended.push_back(record);
+        let is_own = |record: &OutageRecord| record.outage.subject.id == id;
+        if MAX_OUTAGES_OF_A_SERVER < self.ended.iter().filter(|record| is_own(record)).count()
+            && let Some(oldest) = self.ended.iter().position(is_own)
+        {
+            self.ended.remove(oldest);
+        }
+        self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_OUTAGES));
+    }
+}
+
+impl Compute {
+    /// The outages of all servers.
+    pub const fn outages(&self) -> &Outages {
+        &self.outages
+    }
+
+    /// Whether hosts report the ends of outages, and the other things that only they see.
+    pub fn takes_observations(&self) -> bool {
+        self.has(Feature::Observations)
+    }
+
+    /// The outages of a server within a month in which a partition had it, with the one that lasts.
+    pub fn downtime(&self, month: Month, (partition, vps): (&str, VpsId), now: Timestamp) -> Downtime {
+        let recorded = self.outages.months.get(&month).and_then(|all| all.get(&(partition.to_owned(), vps)));
+        let mut sums = recorded.copied().unwrap_or_default();
+        if let Some(open) = self.outages.open_of(vps).filter(|open| open.subject.partition == partition) {
+            sums.add(open, self.usage.part_in(month, open.from, now));
+        }
+        sums
+    }
+
+    /// A server has one outage at a time. It keeps the cause that began it.
+    fn begin_outage(&mut self, id: VpsId, cause: OutageCause, from: Timestamp) -> Option<&mut ServerOutage> {
+        let (vps, from) = (self.servers.get(&id)?, from.max(self.outages.last_end(id)));
+        let (subject, host) = (vps.subject(), vps.place.host);
+        let outage =
+            ServerOutage { subject, host, cause, is_observed: false, from, job: None, lost_since: None };
+        let record = OutageRecord { outage, until: None, calls_cut: None, phones: None };
+        Some(&mut self.outages.open.entry(id).or_insert(record).outage)
+    }
+
+    fn observe_outage(&mut self, id: VpsId, cause: OutageCause, from: Timestamp, job: Option<JobId>) {
+        if let Some(outage) = self.begin_outage(id, cause, from) {
+            (outage.is_observed, outage.job) = (true, job.or(outage.job));
+        }
+    }
+
+    /// Follows an event before it changes the rest of the state.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few events begin or end an outage")]
+    pub(super) fn follow_outages(&mut self, event: &ComputeEvent, at: Timestamp) {
+        match event {
+            ComputeEvent::JobStepDone(done) => _ = self.follow_step(done, at),
+            ComputeEvent::JobEnded(ended) if ended.ending == JobOutcome::Completed => {
+                _ = self.note_loss(ended.job)
+            }
+            ComputeEvent::VpsPowerSet(set) if !set.is_on => self.follow_stop(set.subject.id, at),
+            ComputeEvent::VpsObserved(observed)
+                if matches!(observed.condition, Condition::Running(_))
+                    && !self.takes_observations()
+                    && self.vps(observed.subject.id).is_some_and(|vps| vps.is_on) =>
+            {
+                self.outages.end(observed.subject.id, at, &self.usage);
+            }
+            ComputeEvent::OutageEnded(OutageEnded { outage, until, calls_cut }) => {
+                let phones = self.outages.open.remove(&outage.subject.id).and_then(|open| open.phones);
+                let record = OutageRecord {
+                    outage: outage.clone(),
+                    until: Some(*until),
+                    calls_cut: *calls_cut,
+                    phones,
+                };
+                self.outages.keep(record, &self.usage);
+            }
+            ComputeEvent::PhonesCounted(counted) => {
+                let mut all = self.outages.open.values_mut().chain(self.outages.ended.iter_mut().rev());
+                if let Some(record) = all.find(|record| record.outage.job == Some(counted.job)) {
+                    record.phones = Some(counted.count.clone());
+                }
+            }
+            // From then on the site has the records. A server that is switched off stays so there.
+            ComputeEvent::WhereaboutsSet(set) if set.whereabouts == Whereabouts::AtSite => {
+                let is_on = |open: &ServerOutage| open.cause != OutageCause::Stopped;
+                self.outages.open.retain(|id, open| *id != set.subject.id || !is_on(&open.outage));
+            }
+            ComputeEvent::PowerAtSiteSet(set) if set.is_on => {
+                self.outages.end(set.subject.id, at, &self.usage)
+            }
+            ComputeEvent::VpsChanged(changed) if changed.before.partition != changed.after.partition => {
+                self.hand_outage_over(changed.vps, &changed.after.partition, at);
+            }
+            ComputeEvent::VpsRemoved(removed) => {
+                let id = removed.subject.id;
+                self.outages.end(id, at, &self.usage);
+                self.outages.ends.remove(&id);
+                self.outages
+                    .ended
+                    .retain(|own| own.outage.subject.id != id || !own.outage.cause.is_planned());
+            }
+            _ => {}
+        }
+    }
+
+    /// The time from a stop on counts against nobody, so it is an outage of its own.
+    fn follow_stop(&mut self, id: VpsId, at: Timestamp) {
+        if self.vps(id).is_some_and(|vps| vps.is_on && self.taken_over_by(id).is_none()) {
+            self.outages.end(id, at, &self.usage);
+            self.observe_outage(id, OutageCause::Stopped, at, None);
+        }
+    }
+
+    /// Each customer has the part of it in which the server was his.
+    fn hand_outage_over(&mut self, id: VpsId, partition: &str, at: Timestamp) {
+        let Some(mut record) = self.outages.open.get(&id).cloned() else { return };
+        self.outages.end(id, at, &self.usage);
+        (record.outage.from, record.outage.subject.partition) = (at, partition.to_owned());
+        self.outages.open.insert(id, record);
+    }
+
+    fn follow_step(&mut self, JobStepDone { job, step, output }: &JobStepDone, at: Timestamp) -> Option<()> {
+        let job = self.job(*job)?;
+        let (vps, task) = (self.vps(job.vps()?)?, Some(job.id));
+        let (id, runs) = (vps.id, vps.is_on && matches!(vps.condition.0, Condition::Running(_)));
+        if let Output::Arrived(millis) = output {
+            let pause = Duration::from_millis((*millis).into());
+            if NOTICED_PAUSE <= pause && self.outages.open_of(id).is_none() {
+                self.observe_outage(id, OutageCause::Move, at.before(pause), task);
+                self.outages.end(id, at, &self.usage);
+            }
+        } else if *step == Step::LastFetch {
+            // The site has stopped the server when this step began.
+            let from = job.done.last().map_or(job.started_at, |before| before.at);
+            self.observe_outage(id, OutageCause::Move, from, task);
+        } else if *step == Step::MakeVolume && job.creates_server() && vps.is_on {
+            let silent_since = self.site(job.site.as_ref()?)?.problem.as_ref().map(|(since, _)| *since);
+            let from = silent_since.unwrap_or(job.started_at);
+            self.observe_outage(id, OutageCause::SiteTakeover, from, task);
+        } else if *step == Step::Stop && (runs || self.outages.open_of(id).is_some()) {
+            let cause = self.cause_of_stop(job, vps)?;
+            let took = if let Output::Stopped(stop) = output { stop.took_millis } else { 0 };
+            self.observe_outage(id, cause, at.before(Duration::from_millis(took)), task);
+        }
+        Some(())
+    }
+
+    fn cause_of_stop(&self, job: &Job, vps: &Vps) -> Option<OutageCause> {
+        let fault = self.outage_of(vps).map(|(outage, _)| cause_of(outage));
+        if matches!(job.work, JobKind::Takeover { .. }) {
+            Some(fault.unwrap_or(OutageCause::Takeover))
+        } else if matches!(job.work, JobKind::Rollback { .. }) {
+            Some(OutageCause::Rollback)
+        } else if job.work == JobKind::Restart {
+            Some(OutageCause::Restart)
+        } else {
+            job.changes_host().then_some(OutageCause::Move)
+        }
+    }
+
+    /// A failback brings all writes along.
+    fn note_loss(&mut self, job: JobId) -> Option<()> {
+        let job = self.job(job).filter(|job| job.result_of(Step::LastFetch).is_none())?;
+        let (id, point, task) = (job.vps()?, job.source_point()?, job.id);
+        let taken_at = self.points_of(job.reads()?).iter().find(|own| own.id == point)?.taken_at;
+        let open = self.outages.open.get_mut(&id).filter(|open| open.outage.job == Some(task))?;
+        open.outage.lost_since = Some(taken_at);
+        Some(())
+    }
+
+    /// Follows an event after it has changed what is known of a host.
+    pub(super) fn follow_faults(&mut self, event: &ComputeEvent, at: Timestamp) {
+        if let ComputeEvent::FaultObserved(observed) = event {
+            self.follow_host(observed.host, at);
+        } else if let ComputeEvent::HostSurveyed(surveyed) = event {
+            self.follow_host(surveyed.host, at);
+        } else if let ComputeEvent::ServersAsked(asked) = event {
+            asked.servers.iter().for_each(|id| _ = self.follow_fault(*id, Some(at), at));
+        }
+    }
+
+    /// Follows a change of what is known of a host.
+    pub(super) fn follow_host(&mut self, host: HostId, at: Timestamp) {
+        for id in Vec::from_iter(self.servers().filter(|vps| vps.place.host == host).map(|vps| vps.id)) {
+            self.follow_fault(id, None, at);
+        }
+    }
+
+    /// `served_until` is when the server last answered, although its host had a fault.
+    fn follow_fault(&mut self, id: VpsId, served_until: Option<Timestamp>, at: Timestamp) -> Option<()> {
+        let vps = self.vps(id).filter(|vps| vps.is_on && matches!(vps.condition.0, Condition::Running(_)))?;
+        let is_of_host = self.outages.open_of(id).is_some_and(|open| {
+            open.job.is_none() && matches!(open.cause, OutageCause::HostDown | OutageCause::Network)
+        });
+        match self.outage_of(vps).filter(|(outage, _)| *outage != Outage::Pool) {
+            Some((outage, since)) => {
+                let has_lapsed = self.is_leased(vps)
+                    && self.has_lease(vps)
+                    && !self.is_kept_by_gateway(vps)
+                    && self.leases_of(vps.place.host).long_lease().is_zero();
+                let is_known = outage == Outage::Uplink || has_lapsed || self.unanswered_since(id).is_some();
+                self.begin_outage(id, cause_of(outage), served_until.unwrap_or(since))?.is_observed |=
+                    is_known;
+            }
+            None if is_of_host && self.is_answering(id) => {
+                let is_over = self.outages.open_of(id)?.is_observed;
+                let until = if is_over { at } else { self.outages.open_of(id)?.from };
+                self.outages.end(id, until, &self.usage);
+            }
+            None if is_of_host && !self.takes_observations() => self.outages.end(id, at, &self.usage),
+            None => {}
+        }
+        Some(())
+    }
+
+    /// An alert of a server's host shows an outage while it lasts.
+    pub(super) fn follow_alert(&mut self, alert: &Alert) -> Option<()> {
+        let cause = AlertKind::of(alert)?.outage().filter(|_| self.takes_observations())?;
+        let id = self.vps(alert.servers.first()?.id).filter(|vps| vps.is_on)?.id;
+        self.observe_outage(id, cause, alert.since, None);
+        Some(())
+    }
+}
+
+const fn cause_of(outage: Outage) -> OutageCause {
+    match outage {
+        Outage::Host => OutageCause::HostDown,
+        Outage::Pool => OutageCause::PoolFailed,
+        Outage::Uplink => OutageCause::Network,
+    }
+}
+
+impl AlertKind {
+    /// The outage that an alert of this kind shows of its server.
+    pub(crate) fn outage(self) -> Option<OutageCause> {
+        [
+            (Self::ServerSilent, OutageCause::Silent),
+            (Self::ServerPaused, OutageCause::Silent),
+            (Self::ServerKeepsEnding, OutageCause::Crash),
+            (Self::ServerFailed, OutageCause::Crash),
+            (Self::ServerOffNetwork, OutageCause::Network),
+            (Self::AddressUnreachable, OutageCause::Network),
+        ]
+        .into_iter()
+        .find_map(|(kind, cause)| (kind == self).then_some(cause))
+    }
+}

@@ -1,0 +1,114 @@
+//! When people last changed each thing, so that an edit of an older reading undoes nobody's work.
+//!
+//! A caller names the entry at which he has read. The leader refuses his command if its events are
+//! about something that another request has changed since. So no command needs a rule of its own.
+
+use std::collections::BTreeMap;
+
+use log_format::codec;
+use log_format::envelope::Envelope;
+use log_format::event::{AccountEvent, Event, HttpRequest, Kind, Text};
+use log_format::ids::LogIndex;
+use serde::{Deserialize, Serialize};
+
+use super::{Caller, Refused};
+use crate::action::main_target;
+use crate::digest::{Canonical, CanonicalHasher};
+use crate::subjects::{EventSubject, subjects};
+
+/// The most things whose last change is kept. An older reading than the forgotten ones is refused.
+const MAX_EDITED: usize = 16_384;
+
+/// Actions that change nothing which a caller could have read and would write back.
+const NO_EDITS: [Kind; 16] = [
+    Kind::ChangeRequested,
+    Kind::RequestNoted,
+    Kind::SignedIn,
+    Kind::UserSignedIn,
+    Kind::TotpFailed,
+    Kind::SessionsEnded,
+    Kind::ApiTokenCreated,
+    Kind::ApiTokensRevoked,
+    Kind::LoginMailOrdered,
+    Kind::VpsEntered,
+    Kind::CallsRead,
+    Kind::AddressBlocked,
+    Kind::AddressReleased,
+    Kind::LeftoversNoted,
+    Kind::RunClaimed,
+    Kind::BatchOrdered,
+];
+
+/// The last change of each thing, with the id of its request.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Edits {
+    last: BTreeMap<String, (LogIndex, Text)>,
+    forgotten_upto: LogIndex,
+}
+
+/// The thing that an event changes. A list of addresses counts as one.
+fn thing(event: &Event) -> Option<String> {
+    let target = main_target(event).filter(|_| !NO_EDITS.contains(&event.kind()))?;
+    let named = |kind: &str| Some(format!("{kind} {}", target.name));
+    match (subjects(event).first(), target.kind) {
+        (_, "address") if matches!(event, Event::Denylist(_)) => Some("lists".to_owned()),
+        (Some(EventSubject::Address(_)), _) => {
+            crate::subjects::customers(event).next().map(|own| format!("lists {own}"))
+        }
+        // The audit log calls the network of a fence or a route so.
+        (_, "name") => named("network"),
+        (_, kind @ ("network" | "role" | "schedule")) => named(kind),
+        (Some(EventSubject::Server(id, _)), _) => Some(format!("server {id}")),
+        (Some(EventSubject::User(id, _)), _) => Some(format!("user {id}")),
+        (Some(EventSubject::Customer(name)), _) => Some(format!("customer {name}")),
+        (_, "task") => None,
+        (_, kind) => named(kind),
+    }
+}
+
+fn request_of(envelope: &Envelope) -> Option<&HttpRequest> {
+    envelope.events.iter().rev().find_map(|recorded| {
+        let Event::Account(event) = &recorded.event else { return None };
+        if let AccountEvent::CallerIdentified(caller) = &**event { caller.request.as_deref() } else { None }
+    })
+}
+
+impl Edits {
+    pub(super) fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
+        let events = || envelope.events.iter().map(|recorded| &recorded.event);
+        if let Some(request) = request_of(envelope) {
+            let edited = events().filter_map(thing);
+            self.last.extend(edited.map(|thing| (thing, (index, request.id.clone()))));
+        }
+        for gone in events().filter(|event| matches!(event.kind(), Kind::VpsRemoved | Kind::UserRemoved)) {
+            thing(gone).and_then(|thing| self.last.remove(&thing));
+        }
+        if MAX_EDITED < self.last.len() {
+            let mut entries = Vec::from_iter(self.last.values().map(|(at, _)| *at));
+            let middle = *entries.select_nth_unstable(MAX_EDITED / 2).1;
+            self.last.retain(|_, (at, _)| middle < *at);
+            self.forgotten_upto = middle;
+        }
+    }
+
+    /// Refuses events about something that has changed since the caller read it.
+    pub(super) fn check(&self, by: &Caller, events: &[Event]) -> Result<(), Refused> {
+        let Some(read) = by.read_at else { return Ok(()) };
+        // One request may need several commands.
+        let is_own = |id: &Text| by.request.as_ref().is_some_and(|request| request.id == *id);
+        let is_changed = |thing: String| {
+            self.last.get(&thing).map_or(read < self.forgotten_upto, |(at, id)| read < *at && !is_own(id))
+        };
+        if events.iter().filter_map(thing).any(is_changed) {
+            let advice = "somebody has changed this since you read it; read it again, and repeat your change";
+            return Err(Refused::Conflict("version_conflict", advice.to_owned()));
+        }
+        Ok(())
+    }
+}
+
+impl Canonical for Edits {
+    fn put(&self, out: &mut CanonicalHasher) {
+        codec::encode_state(self).ok().put(out);
+    }
+}

@@ -1,0 +1,126 @@
+//! The mails about outages: one for a customer whose server is down or back, and one for the
+//! provider after the takeovers from a host.
+
+use log_format::event::{OutageEnded, PhonesBack, ServerOutage, Subject};
+use log_format::ids::JobId;
+use log_format::time::{Timestamp, seconds_in_words};
+
+use super::{RenderedMail, Writer, visible};
+use crate::decide::OutageRecord;
+
+/// The most servers in a table or a sentence.
+const MAX_ROWS: usize = 40;
+
+/// The span of the writes that an outage has lost.
+fn lost(outage: &ServerOutage) -> Option<String> {
+    outage.lost_since.map(|since| seconds_in_words(outage.from.since(since).as_secs()))
+}
+
+impl Writer<'_> {
+    /// A server of a customer is down, and does not come back by itself.
+    pub(super) fn servers_down(
+        &self,
+        servers: &[&Subject],
+        since: Timestamp,
+        at: Timestamp,
+    ) -> Option<RenderedMail> {
+        let names = Vec::from_iter(servers.iter().take(MAX_ROWS).map(|server| visible(&server.name)));
+        let lead = format!(
+            "The machine that runs {} has not answered since {}, so your phones may not work.",
+            names.join(", "),
+            self.calendar.in_words(since)
+        );
+        let mail = self.new_mail("Server Down", at, lead).with_subject_detail(names.first()?);
+        let mail = mail.note("If it is down, another mail will tell you when it is back.");
+        Some(mail.link("Open the console", self.url("/vps")))
+    }
+
+    /// A server of a customer is back.
+    pub(super) fn server_back(&self, ended: &OutageEnded, at: Timestamp) -> RenderedMail {
+        let OutageEnded { outage, until, calls_cut } = ended;
+        let [from, to] = [outage.from, *until].map(|time| self.calendar.in_words(time));
+        let name = visible(&outage.subject.name);
+        let missing = outage.lost_since.map(|since| {
+            format!(
+                " Changes after {} are missing, such as new voicemails and settings.",
+                self.calendar.in_words(since)
+            )
+        });
+        let lead =
+            format!("{name} was down from {from} to {to}, and works again.{}", missing.unwrap_or_default());
+        self.new_mail("Server Back", at, lead)
+            .with_subject_detail(&name)
+            .fact("Down for", seconds_in_words(until.since(outage.from).as_secs().max(1)))
+            .fact("Because", outage.cause.in_words())
+            .fact(
+                "Calls cut",
+                calls_cut.filter(|calls| 0 < *calls).map(|calls| calls.to_string()).unwrap_or_default(),
+            )
+            .link("Open the console", self.url(&format!("/vps/{}", outage.subject.id)))
+    }
+
+    /// The provider's mail about all servers that were taken over from the same host as this task's.
+    pub(super) fn takeovers_mail(&self, job: JobId, at: Timestamp) -> Option<RenderedMail> {
+        let compute = &self.views.compute;
+        let host = compute.job(job)?.at.host;
+        let jobs = compute.takeovers_from(host, at).into_iter();
+        let records = Vec::from_iter(jobs.filter_map(|job| compute.outages().of_job(job.id)));
+        Some(self.takeovers(&self.host_name(host), records, at))
+    }
+
+    pub(super) fn takeovers(
+        &self,
+        host: &str,
+        mut records: Vec<&OutageRecord>,
+        at: Timestamp,
+    ) -> RenderedMail {
+        let missing = |record: &OutageRecord| record.phones.as_ref().map_or(0, PhonesBack::missing);
+        records.sort_by_key(|record| {
+            (record.until.is_some(), missing(record) == 0, &record.outage.subject.name)
+        });
+        let back = records.iter().filter(|record| record.until.is_some()).count();
+        let longest =
+            records.iter().filter(|record| record.until.is_some()).map(|record| record.length(at)).max();
+        let title = match (back == records.len(), records.iter().all(|record| missing(record) == 0)) {
+            (false, _) => "Servers Still Down After Takeover",
+            (true, false) => "Phones Missing After Takeover",
+            (true, true) => "Servers Back After Takeover",
+        };
+        let longest = longest
+            .map(|length| format!(" The longest outage lasted {}.", seconds_in_words(length.as_secs())));
+        let servers = if records.len() == 1 { "server of" } else { "servers of" };
+        let verb = if back == 1 { "is" } else { "are" };
+        let lead = format!(
+            "{back} of {} {servers} {host} {verb} back.{}",
+            records.len(),
+            longest.unwrap_or_default()
+        );
+        let cells = |record: &&OutageRecord| {
+            [
+                visible(&record.outage.subject.name),
+                visible(&record.outage.subject.partition),
+                record
+                    .until
+                    .map_or("still down".to_owned(), |_| seconds_in_words(record.length(at).as_secs())),
+                lost(&record.outage).unwrap_or("none".to_owned()),
+                record.phones.as_ref().map(|count| count.missing().to_string()).unwrap_or_default(),
+            ]
+        };
+        let head = ["Server", "Customer", "Down for", "Writes lost", "Phones missing"].map(str::to_owned);
+        let rows = [head].into_iter().chain(records.iter().take(MAX_ROWS).map(cells)).collect();
+        let mut mail = self.new_mail(title, at, lead).table(rows);
+        for OutageRecord { outage, phones, .. } in records.iter().take(MAX_ROWS) {
+            if let Some(count) = phones.as_ref().filter(|count| 0 < count.missing()) {
+                mail = mail.note(format!("{}: {count}.", visible(&outage.subject.name)));
+            }
+        }
+        if records.iter().filter_map(|record| record.phones.as_ref()).any(|count| 0 < count.unheard) {
+            mail = mail
+                .note("Some phones on UDP have sent nothing yet. They ring, since their servers know them.");
+        }
+        if let more @ 1.. = records.len().saturating_sub(MAX_ROWS) {
+            mail = mail.note(format!("`palisade outages` shows {more} more servers."));
+        }
+        mail.link("Open the console", self.url("/"))
+    }
+}

@@ -1,0 +1,158 @@
+//! The entries that have made the cluster act by itself, such as the drain behind a move.
+
+use std::collections::BTreeMap;
+
+use log_format::codec;
+use log_format::envelope::Envelope;
+use log_format::event::{AccountEvent, ComputeEvent, Event, HostEvent, JobKind, JobStarted, Kind, MailEvent};
+use log_format::ids::{BatchId, HostId, JobId, LogIndex, VpsId};
+use serde::{Deserialize, Serialize};
+
+use crate::alert_kinds::AlertKind;
+use crate::decide::Compute;
+use crate::digest::{Canonical, CanonicalHasher};
+
+/// The most entries whose cause is kept: some years of monthly drains of 1,000 servers.
+const MAX_CAUSES: usize = 131_072;
+/// The most entries that are kept as possible causes.
+const MAX_SOURCES: usize = 4_096;
+
+/// What can make the cluster act.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Source {
+    Fault(HostId),
+    Drain(HostId),
+    Batch(BatchId),
+    Removal(String),
+    Alert(VpsId),
+    Task(JobId),
+}
+
+/// The causes of entries.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Causes {
+    of_entries: BTreeMap<LogIndex, LogIndex>,
+    /// The last entry of each source.
+    sources: BTreeMap<Source, LogIndex>,
+}
+
+impl Causes {
+    /// The entry that has caused this one; `None` if a person did, or a schedule, or an observation.
+    pub fn of(&self, entry: LogIndex) -> Option<LogIndex> {
+        self.of_entries.get(&entry).copied()
+    }
+
+    /// Folds an entry. `compute` is the state before it.
+    pub(super) fn evolve(&mut self, index: LogIndex, envelope: &Envelope, compute: &Compute) {
+        let events = || envelope.events.iter().map(|recorded| &recorded.event);
+        let cause =
+            events().flat_map(|event| sources_behind(event, compute)).find_map(|own| self.sources.get(&own));
+        if let Some(cause) =
+            cause.copied().filter(|_| events().all(|event| event.kind() != Kind::ChangeRequested))
+        {
+            self.of_entries.insert(index, cause);
+            if MAX_CAUSES < self.of_entries.len() {
+                self.of_entries.pop_first();
+            }
+        }
+        self.sources.extend(events().flat_map(sources_in).map(|source| (source, index)));
+        if MAX_SOURCES < self.sources.len() {
+            let mut entries = Vec::from_iter(self.sources.values().copied());
+            let (_, middle, _) = entries.select_nth_unstable(MAX_SOURCES / 2);
+            self.sources
+                .retain(|source, at| *middle < *at || matches!(source, Source::Fault(_) | Source::Drain(_)));
+        }
+    }
+}
+
+/// What an event can cause later.
+#[expect(clippy::wildcard_enum_match_arm, reason = "few events make the cluster act")]
+fn sources_in(event: &Event) -> Vec<Source> {
+    let source = match event {
+        Event::Host(HostEvent::Inactive(event)) => Source::Fault(event.host),
+        Event::Account(event) => match &**event {
+            AccountEvent::PartitionSuspended(event) if event.is_removed => {
+                Source::Removal(event.partition.clone())
+            }
+            _ => return Vec::new(),
+        },
+        Event::Mail(event) => {
+            let MailEvent::AlertsRaised(raised) = &**event else { return Vec::new() };
+            let outages = raised
+                .alerts
+                .iter()
+                .filter(|alert| AlertKind::of(alert).and_then(AlertKind::outage).is_some());
+            return outages.filter_map(|alert| Some(Source::Alert(alert.servers.first()?.id))).collect();
+        }
+        Event::Compute(event) => match &**event {
+            ComputeEvent::FaultObserved(event) if event.seconds.is_some() => Source::Fault(event.host),
+            ComputeEvent::HostSurveyed(event) if event.survey.is_none() => Source::Fault(event.host),
+            ComputeEvent::DrainSet(event) => Source::Drain(event.host),
+            ComputeEvent::BatchOrdered(event) => Source::Batch(event.batch),
+            ComputeEvent::JobStarted(event) if interrupts(&event.work) => Source::Task(event.job),
+            _ => return Vec::new(),
+        },
+        _ => return Vec::new(),
+    };
+    vec![source]
+}
+
+const fn interrupts(work: &JobKind) -> bool {
+    matches!(
+        work,
+        JobKind::Move { .. } | JobKind::Takeover { .. } | JobKind::Restart | JobKind::Rollback { .. }
+    )
+}
+
+/// What may have caused an event, the likeliest first.
+#[expect(clippy::wildcard_enum_match_arm, reason = "few events have a cause in the log")]
+fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
+    let of_task =
+        |job: JobId| compute.job(job).filter(|job| interrupts(&job.work)).map(|job| Source::Task(job.id));
+    let source = match event {
+        Event::Mail(event) => {
+            let MailEvent::AlertsRaised(raised) = &**event else { return Vec::new() };
+            let hosts = raised.alerts.iter().filter_map(|alert| alert.host);
+            return hosts.filter(|host| compute.down_since(*host).is_some()).map(Source::Fault).collect();
+        }
+        Event::Compute(event) => match &**event {
+            ComputeEvent::BatchAdvanced(event) => Some(Source::Batch(event.batch)),
+            ComputeEvent::JobStarted(started) => source_of_task(started, compute),
+            ComputeEvent::JobEnded(event) => of_task(event.job),
+            ComputeEvent::PhonesCounted(event) => of_task(event.job),
+            ComputeEvent::OutageEnded(event) => match (event.outage.job, event.outage.cause) {
+                (Some(job), _) => of_task(job),
+                (None, log_format::event::OutageCause::HostDown) => {
+                    compute.outages().open_of(event.outage.subject.id).map(|open| Source::Fault(open.host))
+                }
+                (None, _) => None,
+            },
+            _ => None,
+        },
+        _ => None,
+    };
+    source.into_iter().collect()
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other tasks follow a schedule")]
+fn source_of_task(started: &JobStarted, compute: &Compute) -> Option<Source> {
+    let vps = compute
+        .vps(started.subject.as_ref()?.id)
+        .filter(|_| started.by == log_format::event::Actor::System)?;
+    let host = vps.place.host;
+    Some(match &started.work {
+        JobKind::Takeover { .. } => Source::Fault(host),
+        JobKind::Move { .. } if compute.outage_of(vps).is_some() => Source::Fault(host),
+        JobKind::Move { .. } if compute.is_draining(host) => Source::Drain(host),
+        JobKind::Move { to } => Source::Drain(to.host),
+        JobKind::Restart => Source::Alert(vps.id),
+        JobKind::Delete => Source::Removal(vps.profile.partition.clone()),
+        _ => return None,
+    })
+}
+
+impl Canonical for Causes {
+    fn put(&self, out: &mut CanonicalHasher) {
+        codec::encode_state(self).ok().put(out);
+    }
+}

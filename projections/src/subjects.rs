@@ -1,0 +1,357 @@
+//! What an event is about: servers, customers, hosts, users, addresses and tasks.
+//!
+//! Subjects follow from the event alone. So old entries have them, and a search needs no state.
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::{
+    AccessEvent, AccountEvent, Alert, AttackEvent, CallerIdentified, ChapterEvent, ComputeEvent,
+    DenylistEvent, Event, MailEvent, MembershipEvent, Person, Profile, Scope, Selection, SettingsEvent,
+    Subject, VpsSpec,
+};
+use log_format::ids::{HostId, JobId, UserId, VpsId};
+
+use crate::block_table::network_of;
+
+/// Something that an event is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EventSubject<'a> {
+    /// A virtual server, with its name at that time if the event has it.
+    Server(VpsId, Option<&'a str>),
+    /// A customer, or `system`.
+    Customer(&'a str),
+    /// A host.
+    Host(HostId),
+    /// A user, with the e-mail address at that time.
+    User(UserId, &'a str),
+    /// An address or a network.
+    Address(IpNet),
+    /// A task. Its steps name nothing else.
+    Task(JobId),
+}
+
+/// The subject whose events a reader wants.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum WantedSubject {
+    /// A server, under all its names.
+    Server(VpsId),
+    /// All servers that have had this name.
+    ServerNamed(String),
+    /// All customers that have had this name.
+    Customer(String),
+    /// A host.
+    Host(HostId),
+    /// A user, under all addresses.
+    User(UserId),
+    /// All users that have had this e-mail address.
+    UserNamed(String),
+    /// The addresses of this network, and the networks around it.
+    Address(IpNet),
+    /// A task.
+    Task(JobId),
+}
+
+impl WantedSubject {
+    /// Whether an event is about it.
+    pub fn is_in(&self, event: &Event) -> bool {
+        subjects(event).into_iter().any(|subject| match (self, subject) {
+            (Self::Server(wanted), EventSubject::Server(id, _)) => *wanted == id,
+            (Self::ServerNamed(wanted), EventSubject::Server(_, Some(name)))
+            | (Self::Customer(wanted), EventSubject::Customer(name))
+            | (Self::UserNamed(wanted), EventSubject::User(_, name)) => wanted == name,
+            (Self::Host(wanted), EventSubject::Host(host)) => *wanted == host,
+            (Self::User(wanted), EventSubject::User(id, _)) => *wanted == id,
+            (Self::Address(wanted), EventSubject::Address(own)) => {
+                wanted.contains(&own) || own.contains(wanted)
+            }
+            (Self::Task(wanted), EventSubject::Task(id)) => *wanted == id,
+            _ => false,
+        })
+    }
+}
+
+/// The subjects of an event, the main one first. One may come several times.
+pub fn subjects(event: &Event) -> Vec<EventSubject<'_>> {
+    let mut all = Subjects(Vec::new());
+    match event {
+        Event::Attack(event) => all.of_attack(event),
+        Event::Denylist(event) => all.of_denylist(event),
+        Event::Settings(SettingsEvent::StandingRemoved(event)) => all.address(event.source),
+        Event::Settings(SettingsEvent::EndpointNamed(_) | SettingsEvent::EndpointUnnamed(_)) => &mut all,
+        Event::Settings(SettingsEvent::Changed(_) | SettingsEvent::GeoDatabaseChosen(_)) => &mut all,
+        Event::Host(event) => all.host(event.host()),
+        Event::Membership(MembershipEvent::ClusterForced(event)) => all.host(event.host),
+        Event::Membership(MembershipEvent::TailLossAccepted(event)) => all.host(event.host),
+        Event::Chapter(ChapterEvent::Witnessed(event)) => all.host(event.host),
+        Event::Chapter(ChapterEvent::StateSaved(event)) => all.host(event.host),
+        Event::Access(AccessEvent::SignedIn(event)) => all.address(event.address),
+        Event::Access(AccessEvent::SignInsFailed(event)) => all.addresses(event.addresses.iter().copied()),
+        Event::Account(event) => all.of_account(event),
+        Event::Mail(event) => all.of_mail(event),
+        Event::Compute(event) => all.of_compute(event),
+        Event::Membership(_) | Event::Chapter(_) | Event::Access(_) => &mut all,
+        Event::Feed(_) | Event::License(_) | Event::Erased(_) => &mut all,
+    };
+    all.0
+}
+
+/// The customers among the subjects of an event.
+pub fn customers(event: &Event) -> impl Iterator<Item = &str> {
+    let name = |subject| if let EventSubject::Customer(name) = subject { Some(name) } else { None };
+    subjects(event).into_iter().filter_map(name)
+}
+
+struct Subjects<'a>(Vec<EventSubject<'a>>);
+
+impl<'a> Subjects<'a> {
+    fn and(&mut self, more: impl IntoIterator<Item = EventSubject<'a>>) -> &mut Self {
+        self.0.extend(more);
+        self
+    }
+
+    fn address(&mut self, address: impl Into<IpNet>) -> &mut Self {
+        self.and([EventSubject::Address(address.into())])
+    }
+
+    fn addresses(&mut self, all: impl Iterator<Item = IpAddr>) -> &mut Self {
+        self.and(all.map(|address| EventSubject::Address(address.into())))
+    }
+
+    fn host(&mut self, host: HostId) -> &mut Self {
+        self.and([EventSubject::Host(host)])
+    }
+
+    fn task(&mut self, job: JobId) -> &mut Self {
+        self.and([EventSubject::Task(job)])
+    }
+
+    fn customer(&mut self, name: &'a str) -> &mut Self {
+        self.and([EventSubject::Customer(name)])
+    }
+
+    fn customers(&mut self, names: impl IntoIterator<Item = &'a String>) -> &mut Self {
+        self.and(names.into_iter().map(|name| EventSubject::Customer(name)))
+    }
+
+    fn ids(&mut self, ids: impl IntoIterator<Item = &'a VpsId>) -> &mut Self {
+        self.and(ids.into_iter().map(|id| EventSubject::Server(*id, None)))
+    }
+
+    fn server(&mut self, server: &'a Subject) -> &mut Self {
+        self.and([EventSubject::Server(server.id, Some(&server.name))]).customer(&server.partition)
+    }
+
+    fn servers(&mut self, servers: impl IntoIterator<Item = &'a Subject>) -> &mut Self {
+        servers.into_iter().fold(self, |all, server| all.server(server))
+    }
+
+    fn spec(&mut self, id: VpsId, spec: &'a VpsSpec) -> &mut Self {
+        self.and([EventSubject::Server(id, Some(&spec.name))]).customer(&spec.partition)
+    }
+
+    fn person(&mut self, user: &'a Person) -> &mut Self {
+        self.and([EventSubject::User(user.id, &user.email)]).customers(&user.partitions)
+    }
+
+    fn profile(&mut self, id: UserId, profile: &'a Profile) -> &mut Self {
+        self.and([EventSubject::User(id, &profile.email)]).customers(&profile.partitions)
+    }
+
+    /// What a user does need not concern all customers that he reaches.
+    fn caller(&mut self, caller: &'a CallerIdentified) -> &mut Self {
+        self.and(caller.user.iter().map(|user| EventSubject::User(user.id, &user.email)))
+    }
+
+    fn alerts(&mut self, alerts: &'a [Alert]) -> &mut Self {
+        alerts
+            .iter()
+            .fold(self, |all, alert| all.servers(&alert.servers).and(alert.host.map(EventSubject::Host)))
+    }
+
+    fn of_attack(&mut self, event: &'a AttackEvent) -> &mut Self {
+        match event {
+            AttackEvent::Observed(event) => self.address(event.source),
+            AttackEvent::Noted(event) => self.address(event.source),
+            AttackEvent::StrikesCounted(event) => {
+                self.addresses(event.deltas.iter().map(|delta| delta.source))
+            }
+            AttackEvent::StandingSeen(event) => self.addresses(event.pairs.iter().map(|pair| pair.source)),
+            AttackEvent::PhonesSpared(event) => self.address(network_of(event.source, Scope::AroundPhones)),
+        }
+    }
+
+    fn of_denylist(&mut self, event: &'a DenylistEvent) -> &mut Self {
+        self.address(match event {
+            DenylistEvent::AddressBlocked(event) => network_of(event.source, event.scope),
+            DenylistEvent::AddressReleased(event) => event.source.into(),
+            DenylistEvent::AddressDenied(event) => event.network,
+            DenylistEvent::AddressAllowed(event) => event.network,
+            DenylistEvent::AddressDelisted(event) => event.network,
+        })
+    }
+
+    fn of_account(&mut self, event: &'a AccountEvent) -> &mut Self {
+        use AccountEvent as E;
+        match event {
+            E::PartitionCreated(event) => self.customer(&event.partition),
+            E::PartitionRemoved(event) => self.customer(&event.partition),
+            E::PartitionSuspended(event) => self.customer(&event.partition).ids(&event.running),
+            E::PartitionResumed(event) => self.customer(&event.partition),
+            E::RoleDefined(event) => self.customer(&event.role.partition),
+            E::RoleRemoved(event) => self.customer(&event.role.partition),
+            E::UserCreated(event) => self.profile(event.user, &event.profile),
+            E::UserChanged(event) => {
+                self.profile(event.user, &event.after).profile(event.user, &event.before)
+            }
+            E::UserRemoved(event) => self.person(&event.user),
+            E::PasswordLinkIssued(event) => self.person(&event.user),
+            E::PasswordSet(event) => self.person(&event.user),
+            E::TotpEnrolled(event) => self.person(&event.user),
+            E::TotpRemoved(event) => self.person(&event.user),
+            E::TotpFailed(event) => self.person(&event.user),
+            E::UserSignedIn(event) => self.person(&event.user),
+            E::ApiTokenCreated(event) => self.person(&event.user),
+            E::ApiTokensRevoked(event) => self.person(&event.user),
+            E::CallerIdentified(event) => self.caller(event),
+            E::RequestNoted(event) => self.caller(&event.caller),
+            E::ApiTokensUsed(_) | E::SessionsUsed(_) | E::AuditRetentionSet(_) | E::OldEventsExpire(_) => {
+                self
+            }
+        }
+    }
+
+    fn of_mail(&mut self, event: &'a MailEvent) -> &mut Self {
+        use MailEvent as E;
+        match event {
+            E::Chosen(event) => self.person(&event.user),
+            E::AlertMailsChosen(event) => self.person(&event.user),
+            E::LoginOrdered(event) => self.person(&event.user),
+            E::AlertsRaised(event) => self.alerts(&event.alerts),
+            E::AlertsEnded(event) => self.alerts(&event.alerts),
+            E::ServerSet(_) | E::NotificationsSet(_) | E::Tested(_) | E::WebhookTested(_) => self,
+            E::Queued(_) | E::Claimed(_) | E::Sent(_) | E::Failed(_) | E::Deferred(_) | E::Retried(_) => self,
+            E::AlertSilenced(_) | E::AlertDismissed(_) => self,
+        }
+    }
+
+    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
+    fn of_compute(&mut self, event: &'a ComputeEvent) -> &mut Self {
+        use ComputeEvent as E;
+        match event {
+            E::VpsAdded(event) => self.spec(event.vps, &event.profile).host(event.place.host),
+            E::VpsChanged(event) => self.spec(event.vps, &event.after).spec(event.vps, &event.before),
+            E::ServerRemembered(event) => self.spec(event.vps, &event.profile),
+            E::PointKept(event) => self.spec(event.point.vps, &event.point.profile),
+            E::VpsMoved(event) => self.server(&event.subject).host(event.to.host),
+            E::VpsRanAlone(event) => self.server(&event.subject).host(event.host),
+            E::PointLost(event) => self.server(&event.subject).host(event.place.host),
+            E::PhonesCounted(event) => self.server(&event.subject).task(event.job),
+            E::OutageEnded(event) => {
+                let outage = &event.outage;
+                self.server(&outage.subject).host(outage.host).and(outage.job.map(EventSubject::Task))
+            }
+            E::VpsPowerSet(event) => self.server(&event.subject),
+            E::VpsObserved(event) => self.server(&event.subject),
+            E::VpsRemoved(event) => self.server(&event.subject),
+            E::VpsKept(event) => self.server(&event.subject),
+            E::VpsUndeleted(event) => self.server(&event.subject),
+            E::VpsPurged(event) => self.server(&event.subject),
+            E::VpsEntered(event) => self.server(&event.subject),
+            E::VpsAdopted(event) => self.server(&event.subject),
+            E::VpsImported(event) => self.server(&event.subject),
+            E::PacketsFiltered(event) => self.server(&event.subject),
+            E::SipAnswered(event) => self.server(&event.subject),
+            E::SnapshotRemoved(event) => self.server(&event.subject),
+            E::PointChecked(event) => self.server(&event.subject),
+            E::WhereaboutsSet(event) => self.server(&event.subject),
+            E::PowerAtSiteSet(event) => self.server(&event.subject),
+            E::VolumeMeasured(event) => self.server(&event.subject),
+            E::ForwardSet(event) => self.server(&event.subject),
+            E::CertificateInstalled(event) => self.server(&event.subject),
+            E::CertificateChanged(event) => self.servers(&event.server),
+            E::CertificateIssued(event) => self.servers(&event.server),
+            E::CertificateFailed(event) => self.servers(&event.server),
+            E::UsageRecorded(event) => {
+                self.host(event.host).servers(event.servers.iter().map(|row| &row.subject))
+            }
+            E::JobStarted(event) => {
+                let to = event.work.target().map(|to| EventSubject::Host(to.host));
+                self.servers(&event.subject).task(event.job).host(event.at.host).and(to)
+            }
+            E::JobEnded(event) => self.servers(&event.subject).task(event.job),
+            E::JobHandedOver(event) => self.task(event.job).host(event.to.host),
+            E::JobPlanned(event) => self.task(event.job),
+            E::JobStepDone(event) => self.task(event.job),
+            E::JobStepFailed(event) => self.task(event.job),
+            E::JobDeadlineSet(event) => self.task(event.job),
+            E::JobCharged(event) => self.task(event.job),
+            E::GuestSetupSealed(event) => self.task(event.job),
+            E::LeftoversNoted(event) => {
+                self.and(event.job.map(EventSubject::Task)).ids(event.leftovers.iter().map(|left| &left.vps))
+            }
+            E::LeftoverRemoved(event) => self.ids([&event.leftover.vps]).host(event.leftover.place.host),
+            E::RunClaimed(event) => self.ids(&event.servers),
+            E::RoundClaimed(event) => self.ids(&event.servers),
+            E::RoutinesBegun(event) => self.ids(&event.servers),
+            E::LeasesWaived(event) => self.ids(&event.servers),
+            E::FenceStageSet(event) => self.ids(&event.servers),
+            E::BatchOrdered(event) => self.ids(&event.servers),
+            E::SitePointExpected(event) => self.ids([&event.vps]),
+            E::SitePointReceived(event) => self.ids([&event.vps]),
+            E::SourceServerSet(event) => self.ids([&event.vps]),
+            E::BatchAdvanced(event) => self.ids(event.turns.iter().map(|turn| &turn.vps)),
+            E::RoutinesAdvanced(event) => {
+                self.ids(&event.unchanged).ids(&event.changed).ids(&event.copied).ids(&event.dropped)
+            }
+            E::ServersAsked(event) => self.ids(&event.servers).host(event.host),
+            E::SpentPointsRemoved(event) => self.ids(&event.servers).host(event.host),
+            E::ScheduleDefined(event) => match &event.schedule.selection {
+                Selection::All => self,
+                Selection::Partition(name) => self.customer(name),
+                Selection::Listed(ids) => self.ids(ids),
+            },
+            E::QuotasSet(event) => self.customer(&event.partition),
+            E::PartitionCountriesSet(event) => self.customer(&event.partition),
+            E::PartitionDescribed(event) => self.customer(&event.partition),
+            E::PartitionKept(event) => self.customer(&event.partition),
+            E::PartitionUndeleted(event) => self.customer(&event.partition),
+            E::CertificateNamesGiven(event) => self.customer(&event.partition),
+            E::CallsRead(event) => self.customer(&event.partition),
+            E::PartitionPurged(event) => self.customer(&event.former),
+            E::LimitsImposed(event) => self.ids(&event.vps).customer(&event.partition),
+            E::CallRecordsSet(event) => self.customers(&event.partition),
+            E::NetworkOffered(event) => self.customers(&event.partition),
+            E::NetworkDefined(event) => self.customer(&event.network.partition),
+            E::PartitionListed(event) => self.address(event.network).customer(&event.partition),
+            E::PartitionDelisted(event) => self.address(event.network).customer(&event.partition),
+            E::PartitionUnblocked(event) => self.address(event.source).customer(&event.partition),
+            E::UnblockEnded(event) => self.address(event.source).customers(&event.partition),
+            E::HostSurveyed(event) => self.host(event.host),
+            E::BridgeObserved(event) => self.host(event.host),
+            E::CapacityMeasured(event) => self.host(event.host),
+            E::LeaseTermsSet(event) => self.host(event.host),
+            E::DrainSet(event) => self.host(event.host),
+            E::FaultObserved(event) => self.host(event.host),
+            E::AddressRouted(event) => self.host(event.host),
+            E::PathProbed(event) => self.host(event.host),
+            E::RepositoryLocated(event) => self.host(event.host),
+            E::HostReplaced(event) => self.host(event.host).host(event.former),
+            E::PoolJudged(event) => self.host(event.place.host),
+            E::ImageUnpacked(event) => self.host(event.place.host),
+            E::NetworkRemoved(_) | E::NetworkClassified(_) | E::NetworkServicesSet(_) => self,
+            E::NetworkPolicySet(_) | E::NetworkRoutingSet(_) | E::NetworkFenceSet(_) | E::FenceKeySet(_) => {
+                self
+            }
+            E::DatasetDefined(_) | E::DatasetRemoved(_) | E::ImageDefined(_) | E::ImageRemoved(_) => self,
+            E::ScheduleRemoved(_) | E::SlotsReset(_) | E::LinkJudged(_) | E::FailoverSet(_) => self,
+            E::RepositoryDefined(_) | E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) => self,
+            E::RepositoryExamined(_) | E::StateBackedUp(_) | E::StateRestored(_) | E::PointMeasured(_) => {
+                self
+            }
+            E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => self,
+            E::DefaultsSet(_) | E::DefaultsFollowed(_) | E::OverbookingSet(_) | E::BillingZoneSet(_) => self,
+            E::BatchCancelled(_) | E::AcmeSet(_) => self,
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! The records of outages, and the entries that cause others.
+
+use std::time::Duration;
+
+use log_format::event::OutageCause;
+use projections::decide::{OutageRecord, ServiceReport};
+
+use super::*;
+
+impl Cluster {
+    /// The host of `pbx` reports that it serves from now on, in a run that has just begun.
+    pub(super) fn serves(&mut self, name: &str) -> Vec<Event> {
+        let (now, vps) = (self.world.now, self.vps(name));
+        let report = ServiceReport { since: now, run_began: now, down: None, calls_cut: Some(2) };
+        self.report(vps.place.host, Report::Serves(vps.id, report))
+    }
+
+    fn outages(&self) -> Vec<OutageRecord> {
+        self.state().outages().all().cloned().collect()
+    }
+}
+
+fn serving() -> Cluster {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.observe("pbx", Condition::Running(None));
+    cluster.world.pass(60);
+    cluster
+}
+
+#[test]
+fn a_failover_is_one_outage_that_only_the_new_host_ends() {
+    let mut cluster = serving();
+    cluster.fail_over();
+    cluster.world.pass(5);
+    let now = cluster.world.now;
+    let report = ServiceReport { since: now, run_began: now, down: None, calls_cut: None };
+    assert_eq!(cluster.report(ONE, Report::Serves(cluster.pbx, report)), []);
+    assert_eq!(cluster.outages()[0].until, None, "a completed task is no answer of the server");
+    cluster.serves("pbx");
+    assert_eq!(cluster.serves("pbx"), [], "a report may come twice");
+    let [record] = &cluster.outages()[..] else { panic!("{:?}", cluster.outages()) };
+    let outage = &record.outage;
+    assert_eq!((outage.cause, outage.host, record.until), (OutageCause::HostDown, ONE, Some(now)));
+    assert!(outage.is_observed && outage.lost_since.is_some_and(|since| since < outage.from), "{outage:?}");
+    assert_eq!(record.calls_cut, Some(2));
+    let month = cluster.state().usage().month_at(now);
+    let down = cluster.state().downtime(month, (SYSTEM, cluster.pbx), now);
+    assert_eq!((down.unplanned, down.planned), (record.length(now), Duration::ZERO));
+}
+
+#[test]
+fn a_move_is_planned_and_loses_nothing_and_a_stop_counts_against_nobody() {
+    let mut cluster = serving();
+    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.world.pass(4);
+    cluster.serves("pbx");
+    cluster.world.pass(60);
+    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+    cluster.world.pass(600);
+    let (records, now) = (cluster.outages(), cluster.world.now);
+    let causes = Vec::from_iter(records.iter().map(|own| (own.outage.cause, own.outage.lost_since)));
+    assert_eq!(causes, [(OutageCause::Stopped, None), (OutageCause::Move, None)]);
+    let down = cluster.state().downtime(cluster.state().usage().month_at(now), (SYSTEM, cluster.pbx), now);
+    assert_eq!((down.planned, down.stopped), (records[1].length(now), records[0].length(now)));
+    assert_eq!(down.availability(down.planned * 3), Some(0.75));
+}
+
+#[test]
+fn a_server_of_a_silent_host_is_unknown_and_not_up() {
+    let mut cluster = Cluster::new();
+    cluster.observe("pbx", Condition::Running(None));
+    cluster.world.pass(60);
+    cluster.lose(ONE);
+    cluster.world.pass(100);
+    let now = cluster.world.now;
+    let down = cluster.state().downtime(cluster.state().usage().month_at(now), (SYSTEM, cluster.pbx), now);
+    assert!(down.unplanned.is_zero() && Duration::from_secs(100) <= down.unknown, "{down:?}");
+}
+
+#[test]
+fn a_takeover_leads_back_to_the_loss_of_its_host() {
+    let mut cluster = serving();
+    cluster.fail_over();
+    let last = |kind: Kind| {
+        let mut log = cluster.world.log.iter().rev();
+        log.find(|(_, entry)| entry.events.iter().any(|own| own.event.kind() == kind)).unwrap().0
+    };
+    let causes = &cluster.world.views.causes;
+    assert_eq!(causes.of(last(Kind::JobEnded)), Some(last(Kind::JobStarted)));
+    assert_eq!(causes.of(last(Kind::JobStarted)), Some(last(Kind::HostInactive)));
+    assert_eq!(causes.of(last(Kind::HostInactive)), None);
+}

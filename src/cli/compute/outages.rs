@@ -1,0 +1,60 @@
+//! `palisade outages`: when servers were down, why, and what that has cost.
+
+use api_types::compute::Outage;
+use clap::Args;
+use log_format::time::seconds_in_words;
+
+use super::{List, format_time, query_string, underscores_to_spaces};
+use crate::Failure;
+use crate::ask::{Received, get};
+use crate::client::named;
+use crate::print::plain;
+use crate::table::{Table, pages};
+use crate::when::{Period, exact};
+
+const TABLE: Table<Outage, 8> = Table {
+    headings: ["SERVER", "CUSTOMER", "FROM", "DOWN FOR", "CAUSE", "WRITES LOST", "CALLS CUT", "PHONES BACK"],
+    row: |outage| {
+        let lasts = if outage.until.is_none() { " so far" } else { "" };
+        let planned = if outage.planned { " (planned)" } else { "" };
+        [
+            plain(&outage.server),
+            plain(&outage.customer),
+            format_time(&outage.from),
+            format!("{}{lasts}", seconds_in_words(outage.seconds)),
+            format!("{}{planned}", underscores_to_spaces(&outage.cause)),
+            outage.lost_seconds.map(seconds_in_words).unwrap_or_default(),
+            outage.calls_cut.map(|calls| calls.to_string()).unwrap_or_default(),
+            outage
+                .phones_back
+                .zip(outage.phones)
+                .map(|(back, all)| format!("{back} of {all}"))
+                .unwrap_or_default(),
+        ]
+    },
+    empty: "no outages",
+};
+
+#[derive(Args)]
+pub struct Arguments {
+    /// Only those of this server, which may have been removed
+    #[arg(long, value_name = "SERVER", value_parser = named)]
+    of: Option<String>,
+    /// Only those of this customer
+    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
+    partition: Option<String>,
+    #[command(flatten)]
+    period: Period,
+    #[command(flatten)]
+    list: List,
+}
+
+pub fn run(Arguments { of, partition, period, list }: &Arguments) -> Result<(), Failure> {
+    period.check()?;
+    let [since, until] = [period.since, period.until].map(|time| time.map(exact));
+    let wanted = [("vps", of), ("partition", partition), ("since", &since), ("until", &until)];
+    let query = query_string(&wanted.map(|(name, value)| (name, value.as_deref())));
+    let outages: Vec<Received<Outage>> = pages(|page| get(&list.host, &format!("/outages?{page}&{query}")))?;
+    TABLE.print(&outages, list.format);
+    Ok(())
+}

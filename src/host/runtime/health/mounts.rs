@@ -1,0 +1,62 @@
+//! Finds out whether the folders of repositories are on other machines.
+
+use std::path::Path;
+
+use log_format::ids::HostId;
+use projections::decide::{Compute, Report};
+
+/// The file systems whose data is on another machine.
+const REMOTE: [&str; 15] = [
+    "nfs",
+    "nfs4",
+    "cifs",
+    "smb3",
+    "ceph",
+    "9p",
+    "virtiofs",
+    "lustre",
+    "fuse.ceph-fuse",
+    "fuse.glusterfs",
+    "fuse.sshfs",
+    "fuse.rclone",
+    "fuse.s3fs",
+    "fuse.mfs",
+    "fuse.juicefs",
+];
+
+/// What the log has yet to learn of this host's mounts.
+#[expect(clippy::disallowed_methods, reason = "this shell reads the table of mounts")]
+pub(super) fn news(compute: &Compute, this: HostId) -> Vec<Report> {
+    let folders = compute.repositories().filter_map(|(name, state)| Some((name, state, state.folder()?)));
+    let folders = Vec::from_iter(folders.filter(|_| compute.takes_observations()));
+    // Asking the folder itself would hang with its server.
+    let table = (!folders.is_empty()).then(|| std::fs::read_to_string("/proc/self/mounts").ok()).flatten();
+    let news = folders.into_iter().filter_map(|(name, state, folder)| {
+        let is_remote = is_remote(table.as_deref()?, Path::new(folder));
+        (state.mounted_at.contains(&this) != is_remote).then(|| Report::Mounted(name.clone(), is_remote))
+    });
+    news.collect()
+}
+
+/// A later mount hides the earlier ones at and below its place.
+fn is_remote(table: &str, folder: &Path) -> bool {
+    let mut mounts = table.lines().rev().filter_map(|line| {
+        let mut words = line.split(' ').skip(1);
+        Some((words.next()?.replace("\\040", " "), words.next()?))
+    });
+    let holds =
+        |(place, kind): &(String, &str)| folder.starts_with(place) && (place != "/" || REMOTE.contains(kind));
+    mounts.find(holds).is_some_and(|(_, kind)| REMOTE.contains(&kind))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_is_remote_only_while_its_share_is_mounted() {
+        let table = "nas:/a /srv/my\\040share nfs4 rw 0 0\n/dev/sdb /srv/my\\040share/usb ext4 rw 0 0\n/dev/sda / ext4 rw 0 0\n";
+        let folders = ["/srv/my share/restic", "/srv/my share/usb/restic", "/srv/my shared", "/srv"];
+        assert_eq!(folders.map(|folder| is_remote(table, Path::new(folder))), [true, false, false, false]);
+    }
+}

@@ -1,0 +1,110 @@
+//! Follows when one server serves and when it does not, for the records of its outages. It reads no
+//! clock: times are those of the log.
+
+use std::time::Duration;
+
+use log_format::event::OutageCause;
+use log_format::time::Timestamp;
+use projections::decide::ServiceReport;
+
+/// A shorter time off the network is a change of its addresses or routes.
+const SHORTEST_ABSENCE: Duration = Duration::from_secs(5);
+
+/// What a look has shown of a server that should run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sign {
+    /// It has answered at this time, and phones can reach it.
+    Serves(Timestamp),
+    /// It has not served since this time.
+    Down(Timestamp, OutageCause),
+    /// Nothing proves either.
+    Unclear,
+}
+
+/// What a host has seen of a server since its last outage.
+#[derive(Debug, Default)]
+pub(super) struct Uptime {
+    /// Since when it has served without a break.
+    since: Option<Timestamp>,
+    /// The beginning of an outage that the log may lack.
+    down: Option<(Timestamp, OutageCause)>,
+    /// When it was last seen to be down.
+    last_down: Timestamp,
+}
+
+impl Uptime {
+    /// Its run has ended, so it has to prove its service again.
+    pub(super) const fn end_run(&mut self) {
+        self.since = None;
+    }
+
+    /// Whether it has served in this run, or is known to be down.
+    pub(super) const fn has_served(&self) -> bool {
+        self.since.is_some() || self.down.is_some()
+    }
+
+    pub(super) fn see(&mut self, sign: Sign, now: Timestamp) {
+        match sign {
+            Sign::Serves(at) => {
+                let since = *self.since.get_or_insert(at.max(self.last_down));
+                self.down.take_if(|(from, cause)| {
+                    *cause == OutageCause::Network && since.since(*from) < SHORTEST_ABSENCE
+                });
+            }
+            Sign::Down(from, cause) => {
+                (self.since, self.last_down) = (None, now);
+                self.down.get_or_insert((from, cause));
+            }
+            Sign::Unclear => {}
+        }
+    }
+
+    /// What the log has yet to learn. `is_open`: it has an outage that lasts; `last_end` is the end
+    /// of the one before.
+    pub(super) fn report(
+        &mut self,
+        is_open: bool,
+        last_end: Timestamp,
+        run_began: Timestamp,
+    ) -> Option<ServiceReport> {
+        let since = self.since?;
+        self.down.take_if(|(from, _)| *from <= last_end || since <= *from);
+        (is_open || self.down.is_some()).then_some(ServiceReport {
+            since,
+            run_began,
+            down: self.down,
+            calls_cut: None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(seconds: u64) -> Timestamp {
+        Timestamp::from_seconds(seconds)
+    }
+
+    #[test]
+    fn a_silence_is_reported_until_the_log_has_it() {
+        let mut uptime = Uptime::default();
+        uptime.see(Sign::Serves(at(10)), at(11));
+        assert_eq!(uptime.report(false, at(0), at(1)), None);
+        uptime.see(Sign::Down(at(20), OutageCause::Silent), at(31));
+        assert_eq!(uptime.report(true, at(0), at(1)), None);
+        uptime.see(Sign::Serves(at(40)), at(41));
+        uptime.see(Sign::Serves(at(44)), at(45));
+        let report = uptime.report(false, at(0), at(1)).unwrap();
+        assert_eq!((report.since, report.down), (at(40), Some((at(20), OutageCause::Silent))));
+        assert_eq!(uptime.report(false, at(40), at(1)), None);
+    }
+
+    #[test]
+    fn a_moment_off_the_network_is_no_outage() {
+        let mut uptime = Uptime::default();
+        uptime.see(Sign::Down(at(20), OutageCause::Network), at(20));
+        uptime.see(Sign::Serves(at(21)), at(22));
+        assert_eq!(uptime.report(false, at(0), at(1)), None);
+    }
+}
