@@ -297,7 +297,8 @@ test-maintenance: lab
 
 ## 40 operations and faults on three hosts and a site, after each of which every phone must ring (SEED=2; SHARED=1: on Ceph)
 test-month: lab
-	tests/faults/month.py --palisade $(PROGRAM) --seed $(SEED) $(if $(SHARED),--shared) $(STEPS)
+	scripts/setup.sh client
+	tests/faults/month.py --palisade $(PROGRAM) --client target/tools/openapi_python_client/bin/python --seed $(SEED) $(if $(SHARED),--shared) $(STEPS)
 
 ## six customers with every default, and each host's plug in turn: all phones ring, and one mail arrives
 test-plugs: lab

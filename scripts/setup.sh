@@ -10,6 +10,7 @@
 #   scripts/setup.sh restic      what `make test-repositories` needs beside that
 #   scripts/setup.sh routing     what `make test-networks` and `make test-failover` need beside that
 #   scripts/setup.sh check       what `make check` needs
+#   scripts/setup.sh client      a client for Python, generated from the OpenAPI document, for `make test-month`
 #   scripts/setup.sh package     what `make deb` needs beside the program
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -248,11 +249,17 @@ restic)
 routing)
     need_packages bird2
     ;;
+client)
+    need_python_tool openapi_python_client 0.29.1 openapi-python-client
+    folder=target/tools/openapi_python_client
+    [ $folder/palisade_client -nt api/golden/openapi.json ] ||
+        $folder/bin/openapi-python-client generate --path api/golden/openapi.json --meta none --overwrite --output-path $folder/palisade_client
+    ;;
 package)
     need_packages dpkg-dev xz-utils
     ;;
 *)
-    say "unknown: $1 (build, demo, compile, test, test-hosts, hosting, machines, restic, routing, check or package)"
+    say "unknown: $1 (build, demo, compile, test, test-hosts, hosting, machines, restic, routing, check, client or package)"
     exit 2
     ;;
 esac

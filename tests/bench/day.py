@@ -91,6 +91,8 @@ def measure(program: Path, folder: Path, servers: int, days: int, rounds: int) -
         middle = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - days * 43_200))
         figures["audit_seconds"] = seconds_until("the audit log is shown", lambda: get(configuration, "/audit") is not None)
         figures["past_seconds"] = seconds_until("the past is shown", lambda: get(configuration, f"/vps?per=1&at={middle}") is not None)
+        history = f"/log?of=server:{get(configuration, '/vps?per=1')['items'][0]['name']}&routine=false&only_matching=true&per=200"
+        figures["history_seconds"] = seconds_until("a history is shown", lambda: get(configuration, history) is not None)
         export = run(program, "audit", "export", "--data", data).splitlines()
         figures["record_bytes"] = max(len(line) for line in export if line.startswith('{"type":"record"'))
         figures["join_seconds"] = join(program, configuration, folder / "new")

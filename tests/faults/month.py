@@ -8,6 +8,7 @@ Needs root. After each step a call from the carrier must ring the right customer
 TCP and TLS, and leave a voicemail. A server that is stopped or suspended must take none. A watcher on
 the wire checks that each address has one holder. At the end every voicemail must be in its server, or
 in data that an alert names as left behind. What `readiness` says before a host dies must come true.
+Each silence of a server must have one record in `outages`, and each move a person or a fault in `history`.
 A step may name its choices, as in `move:acme:h2`. A failure stores its steps in a file, which `@FILE` replays.
 Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
@@ -23,6 +24,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TypeVar
 
+from month_outages import Follower, Probe, trace_moves
 from rack import Failure, Found, Host, Rack, Row, SetupError, exit_on_signals, wait
 from storage import Ceph, CephClient
 from telephony import NOTICES_WITHIN, WAKES_WITHIN, Customer, Exchange, voicemails_in
@@ -112,6 +114,10 @@ class Month:
             self.share()
         self.protect()
         self.watcher = rack.enter_context(AddressWatcher(rack.hosts, self.host.servers()))
+        self.probe = rack.enter_context(Probe({own.server: own.address for own in self.customers}))
+        self.followers = [Follower(options.client, self.hosts, whose) for whose in (None, "acme") if options.client]
+        for follower in self.followers:
+            rack.callback(follower.close)
 
     def take(self, step: str) -> str | None:
         if not (done := STEPS[self.script.begin(step)][0](self)):
@@ -427,6 +433,17 @@ class Month:
             if 1 < (late := self.exchange.ring(customer, seconds)):
                 print(f"{'':13}the last phone of {customer.name} rang {late:.0f} s after the first", flush=True)
         self.watcher.judge()
+        self.probe.collect(self.site, is_site=True)
+        if self.has_source():
+            self.probe.collect(self.host, is_site=False)
+            for follower in self.followers:
+                follower.compare(self.host)
+
+    def judge_records(self) -> str:
+        wait("the last outages end", lambda: all(own["until"] for own in self.host.read("/outages")["items"]), pause=1)
+        self.probe.collect(self.host, is_site=False)
+        moves = trace_moves(self.host, [own.server for own in self.customers])
+        return f"{self.probe.judge()}; {moves} moves lead back to a person or a fault"
 
     def close(self) -> str:
         """Brings all back, and looks for every voicemail where Palisade says that data is."""
@@ -437,6 +454,7 @@ class Month:
         for name in list(self.silent):
             self.do(self.silent.pop(name))
         self.check()
+        records = self.judge_records()
         missing = set().union(*(own.voicemails - voicemails_in(self.host, own.server) for own in self.customers))
         count, looks = len(missing), 0
         self.settle()
@@ -446,7 +464,7 @@ class Month:
         if missing:
             raise Failure(f"the voicemails {sorted(missing)} are in no server, and in nothing that an alert has named")
         total = sum(len(own.voicemails) for own in self.customers)
-        return f"{total} voicemails: {total - count} in their servers, {count} in the {looks} volumes that alerts have named"
+        return f"{total} voicemails: {total - count} in their servers, {count} in the {looks} volumes that alerts have named; {records}"
 
 
 # Each kind of step, and how often it is drawn.
@@ -481,6 +499,7 @@ def main() -> int:
     parser.add_argument("--steps", type=int, default=40)
     parser.add_argument("--customers", type=int, choices=(1, 2), default=2)
     parser.add_argument("--shared", action="store_true", help="the servers begin in a pool of Ceph, where a host's death may lose no write")
+    parser.add_argument("--client", type=Path, help="a Python with the generated client, on which the manual's follower runs")
     parser.add_argument("--guest", type=Path, default=LAYOUT, help="the OCI layout of the reference guest")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of a failure")
     options = parser.parse_intermixed_args()

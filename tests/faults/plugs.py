@@ -50,7 +50,7 @@ CYCLE = 300
 # Seconds for which further mails are awaited: longer than any alert waits for the one that explains it.
 QUIET = 100
 # Good news, and the notice that a cluster without a dataset gets.
-NO_ALARM = re.compile("Resolved|Phones Back After Takeover|Backups Lacking")
+NO_ALARM = re.compile("Resolved|Servers Back After Takeover|Backups Lacking")
 
 
 class Trial:

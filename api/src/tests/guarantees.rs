@@ -21,11 +21,14 @@ fn parameters(document: &Value, operation: &Value) -> Vec<String> {
 async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
     let (host, document) = (Host::with_partitions().await, document());
     set_up(&host).await;
+    host.user("bo@a.net", "viewer", &["bank"]).await;
+    let mut wrong = Vec::new();
     for (method, path, operation) in operations(&document) {
         let has = |name: &str| parameters(&document, operation).contains(&name.to_owned());
         let route = routes().find(|route| route.method.as_str() == method && route.path == path).unwrap();
         let asked = [PREFIX, &path].concat().replace("{vps}", "pbx1").replace("{partition}", "bank");
-        let asked = asked.replace("{list}", "deny").replace("{schedule}", "nightly");
+        let asked =
+            asked.replace("{list}", "deny").replace("{schedule}", "nightly").replace("{user}", "bo@a.net");
         // The phones are measurements of the hosts, and no fold of the log.
         if has("page") && !path.ends_with("/phones") {
             assert!(has("as_of"), "{path}");
@@ -36,10 +39,14 @@ async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
             assert!(has("if-match"), "{method} {path}");
             let client = host.signed_in().await.with("content-type", "application/json");
             let answer = client.with("if-match", "\"99999\"").send(route.method.clone(), &asked, "{}").await;
-            // A session without a user has no `/me`, and some routes are the command line's alone.
-            assert!([412, 403].contains(&answer.status.as_u16()), "{method} {path}: {}", answer.body);
+            // Rights and the object's existence are checked first.
+            let is_early = answer.status == 403 || (answer.status == 404 && asked.contains('{'));
+            wrong.extend(
+                (answer.status != 412 && !is_early).then(|| format!("{method} {path}: {}", answer.body)),
+            );
         }
     }
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 /// A route, and two bodies that both change something.
@@ -68,7 +75,7 @@ fn edits() -> Vec<(Method, &'static str, [Value; 2])> {
         (Method::PUT, "capacity", numbers("memory_percent", 120)),
         (Method::PATCH, "networks/LAN", lists("dns", ["10.1.0.53", "10.1.0.54"])),
         (Method::PATCH, "schedules/nightly", texts("at", ["04:00", "05:00"])),
-        (Method::PUT, "hosts/1/mode", texts("mode", ["open", "enforce"])),
+        (Method::PUT, "hosts/1/mode", texts("mode", ["watch", "block"])),
         (Method::PUT, "notifications", texts("daily_at", ["04:00", "05:00"])),
     ]
 }

@@ -109,7 +109,7 @@ async fn no_route_shows_a_customer_anything_of_a_neighbour() {
     add_neighbour(&host).await;
 
     // The run of the backup job is the customer's too, as are this walk's exports; some show the time.
-    let changing = ["/audit", "/backups", "/vps", "/session", "/stats/rate"];
+    let changing = ["/audit", "/log", "/backups", "/vps", "/session", "/stats/rate"];
     for (path, answer) in all_answers(&customer).await {
         let may_change = changing.iter().any(|start| path.starts_with(&[PREFIX, start].concat()));
         assert!(may_change || answer == before[&path], "{path}:\n{}\n{answer}", before[&path]);

@@ -1,0 +1,131 @@
+"""What a month's phones have met, beside what Palisade has recorded of it."""
+
+import itertools
+import json
+import re
+import subprocess
+import threading
+import time
+from datetime import datetime
+from pathlib import Path
+from typing import Self
+
+from rack import Failure, Host, Row, answering, wait
+
+FOLLOWER = Path(__file__).parents[2] / "docs/integrations/follow.py"
+# Seconds between two questions, and the shortest silence that must have a record.
+PACE, SILENCE = 0.5, 3
+# Seconds by which the length of these outages may differ from that of their silence.
+TOLERANCE, TIMED = 3, ("host_down", "move")
+
+
+def seconds(text: str | None) -> float:
+    return datetime.fromisoformat(text).timestamp() if text else time.time()
+
+
+class Probe:
+    """Asks each server from outside, all the time. `records` are those of the source and the site."""
+
+    def __init__(self, addresses: dict[str, str]) -> None:
+        self.addresses = addresses
+        self.answers = {server: [time.time()] for server in addresses}
+        self.records: dict[tuple[bool, str, str], Row] = {}
+        self.is_over, self.thread = threading.Event(), threading.Thread(target=self.ask)
+
+    def __enter__(self) -> Self:
+        self.thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.is_over.set()
+        self.thread.join()
+
+    def ask(self) -> None:
+        while not self.is_over.is_set():
+            began = time.time()
+            heard = answering(self.addresses.values(), PACE)
+            for server, address in self.addresses.items():
+                if address in heard:
+                    self.answers[server].append(began)
+            self.is_over.wait(began + PACE - time.time())
+
+    def collect(self, host: Host, is_site: bool) -> None:
+        """After each step, since a removed server takes its planned outages along."""
+        self.records = {key: own for key, own in self.records.items() if key[0] != is_site or own["until"]}
+        for own in host.read("/outages?per=200")["items"]:
+            if own["server"] in self.answers and self.answers[own["server"]][0] < seconds(own["until"]):
+                self.records[is_site, own["server_id"], own["from"]] = own
+
+    def judge(self) -> str:
+        count, worst = 0, 0.0
+        for server, times in self.answers.items():
+            records = [own for own in self.records.values() if own["server"] == server]
+            for last, back in itertools.pairwise(times):
+                met = [own for own in records if seconds(own["from"]) < back and last < seconds(own["until"])]
+                if back - last < 2 * PACE - 0.1 or (not met and back - last < SILENCE + PACE):
+                    continue
+                span = f"{server} was silent from {datetime.fromtimestamp(last):%T} for {back - last:.1f} s"
+                if len(met) != 1:
+                    raise Failure(f"{span}, and has these records of it: {met}")
+                met[0]["was_met"] = True
+                off = abs(seconds(met[0]["until"]) - seconds(met[0]["from"]) - (back - last - PACE))
+                if met[0]["cause"] in TIMED and met[0]["task"]:
+                    worst = max(worst, off)
+                count += 1
+            # `unknown` claims no silence.
+            if unmet := [own for own in records if "was_met" not in own and own["cause"] != "unknown"]:
+                raise Failure(f"{server} has answered all through {unmet}")
+        return f"{count} silences have one record each, off by {worst:.1f} s at most (goal: {TOLERANCE} s)"
+
+
+def trace_moves(host: Host, servers: list[str]) -> int:
+    """`history` names a person or a fault behind each task that has taken a server to another host."""
+    count = 0
+    for server in servers:
+        for line in host.palisade(f"history server:{server} --format jsonl").splitlines():
+            entry = json.loads(line)
+            works = [field["value"] for event in entry["events"] if event["kind"] == "JobStarted" for field in event["fields"]
+                     if field["name"] == "work"]
+            if not {"move", "takeover"}.intersection(works):
+                continue
+            while not entry["by"] and entry["caused_by"]:
+                [entry] = host.read(f"/log?since={entry['caused_by']}&until={entry['caused_by']}")["items"]
+            if not entry["by"] and not {"HostInactive", "FaultObserved", "HostSurveyed"} & {own["kind"] for own in entry["events"]}:
+                raise Failure(f"a move of {server} leads back to no person and no fault, but to {entry}")
+            count += 1
+    return count
+
+
+class Follower:
+    """The manual's program, which keeps a table of servers and customers from the stream."""
+
+    def __init__(self, python: Path, hosts: list[Host], customer: str | None) -> None:
+        host, self.customer = hosts[0], customer
+        email, reach = f"{customer or 'all'}@example.net", f"--partition {customer}" if customer else ""
+        host.palisade(f"user add {email} --role auditor {reach}")
+        token = re.findall(r"\S{40,}", host.palisade(f"token add follow --user {email}"))[0]
+        self.output = host.folder.parent / f"follow-{customer or 'all'}.jsonl"
+        servers = [f"https://{own.address}:8443" for own in hosts]
+        with self.output.open("w") as output:
+            self.process = subprocess.Popen([python, FOLLOWER, host.setting("cluster", "ca"), *servers], stdout=output,
+                                            env={"TOKEN": token, "PYTHONPATH": str(python.absolute().parents[1])})
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def compare(self, host: Host) -> None:
+        def table() -> Row:
+            lines = self.output.read_text().split("\n")[:-1]
+            return json.loads(lines[-1]) if lines else {}
+
+        def listed() -> Row:
+            servers = {own["id"]: {"name": own["name"], "customer": own["partition"], "host": own["host"]["id"]}
+                       for own in host.servers() if self.customer in (None, own["partition"])}
+            names = [own["name"] for own in host.read("/partitions")["items"] if own["name"] != "system"]
+            return {"servers": servers, "customers": sorted(name for name in names if self.customer in (None, name))}
+
+        try:
+            wait("the table from the stream equals the lists", lambda: table() == listed(), pause=1)
+        except Failure as failure:
+            raise Failure(f"{failure}: {table()} beside {listed()}") from None
