@@ -25,11 +25,13 @@ pub fn before(
         return None;
     };
     // The phones of a server that a site runs should notice at once, since nothing wakes them there.
-    let is_hidden = |vps: &&Vps| compute.is_telephone_system(vps) && compute.taken_over_by(vps.id).is_none();
-    let vps = compute.vps(fence.vps).filter(is_hidden)?;
+    let vps = compute.vps(fence.vps).filter(|vps| compute.taken_over_by(vps.id).is_none())?;
+    // A restored server has not spoken SIP yet, but phones may be connected to its address.
+    let ports = ports(vps);
+    (compute.is_telephone_system(vps) || (grace.is_none() && !ports.is_empty())).then_some(())?;
     let boot = u32::try_from(vps.boot_limit().as_secs()).unwrap_or(u32::MAX);
     let seconds = grace.map_or(boot, |grace| grace.saturating_add(KILL_SECONDS));
-    Some(request(vps, grace.map(|_| ports(vps)).unwrap_or_default(), seconds))
+    Some(request(vps, grace.map(|_| ports).unwrap_or_default(), seconds))
 }
 
 /// The request that ends this once the server answers.

@@ -75,6 +75,17 @@ fn resets_are_hidden_during_a_move_and_not_when_a_server_is_deleted() {
 }
 
 #[test]
+fn the_boot_of_a_server_that_has_not_spoken_sip_is_hidden_from_phones_at_its_address() {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.observe("pbx", Condition::Running(None));
+    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.work_until(Some(Step::Stop));
+    assert_eq!(cluster.hidden_resets(ONE), None);
+    cluster.work_until(Some(Step::Start));
+    assert_eq!(cluster.hidden_resets(TWO), Some((vec![], 120)));
+}
+
+#[test]
 fn only_the_server_s_host_counts_its_phones_and_the_count_follows_them() {
     let mut cluster = telephone_system();
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));

@@ -53,7 +53,8 @@ impl Waking {
                 some.iter().map(ack).collect(),
             )
         };
-        let first = (self.rounds == 0 && compute.is_telephone_system(vps)).then(|| resets::after_answer(vps));
+        let was_hidden = compute.is_telephone_system(vps) || !dead.is_empty();
+        let first = (self.rounds == 0 && was_hidden).then(|| resets::after_answer(vps));
         first.into_iter().chain(dead.chunks(DeadConnection::MAX).map(wake)).collect()
     }
 
