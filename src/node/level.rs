@@ -2,9 +2,9 @@
 //! writes new events only after every member has reported their level. No host below
 //! [`OLDEST_LEVEL`] takes part, so the leader raises a log to that level without asking.
 
-use log_format::event::{AttackEvent, Event, Kind, LevelRaised, OLDEST_LEVEL};
+use log_format::event::{AttackEvent, Event, Kind, LEVEL, LevelRaised, OLDEST_LEVEL};
 use log_format::ids::{HostId, Level};
-use projections::decide::{CommandBody, Member, Model};
+use projections::decide::{CommandBody, CommandPriority, Member, Model};
 
 use super::submit::refuse;
 use super::{Node, Outcome};
@@ -19,6 +19,14 @@ impl Node {
         let reported = reported.filter(|_| self.identity.unenrolled(model).is_empty());
         let level = reported.unwrap_or_default().max(OLDEST_LEVEL);
         (model.level() < level).then_some(CommandBody::RaiseLevel(LevelRaised { level }))
+    }
+
+    /// Whether a command has to wait until the log has the level that all rules take for granted.
+    /// An observation also waits for a raise that is due, or its block would never expire.
+    pub(super) fn awaits_due_level(&self, model: &Model, body: &CommandBody) -> bool {
+        let is_observation = model.level() < LEVEL && body.priority() == CommandPriority::Observation;
+        (model.level() < OLDEST_LEVEL && !matches!(body, CommandBody::RaiseLevel(_)))
+            || (is_observation && self.level_to_raise(model).is_some())
     }
 
     /// Whether an observation must be dropped. An older leader could not read it, and all later
@@ -58,11 +66,6 @@ impl Node {
             )
         }))
     }
-}
-
-/// Whether a command has to wait until the log has the level that all rules take for granted.
-pub(super) fn awaits_oldest_level(model: &Model, body: &CommandBody) -> bool {
-    model.level() < OLDEST_LEVEL && !matches!(body, CommandBody::RaiseLevel(_))
 }
 
 /// The members whose level counts: all but those that never ran and do not answer.

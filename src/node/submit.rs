@@ -18,7 +18,6 @@ use projections::decide::{
 use projections::host_status::DiskState;
 use projections::plan::lapses::Leader;
 
-use super::level::awaits_oldest_level;
 use super::observations::Observations;
 use super::{Node, Now, Outcome, Output, PeerMessage, wire};
 
@@ -115,6 +114,8 @@ impl Node {
     ) {
         let span = tracing::debug_span!("decide", host = %self.identity.host, command_id = %command.id);
         let _entered = span.enter();
+        let awaits_level =
+            self.speculation.as_ref().is_some_and(|own| self.awaits_due_level(&own.model, &command.body));
         let Some(speculation) = &mut self.speculation else {
             return self.answer(requester, Outcome::Unknown, outputs);
         };
@@ -126,8 +127,7 @@ impl Node {
             CommandPriority::Observation => MAX_IN_FLIGHT - KEPT_FOR_PEOPLE,
             CommandPriority::Ordinary | CommandPriority::Necessary => MAX_IN_FLIGHT,
         };
-        let is_early =
-            speculation.has_gap_before(command) || awaits_oldest_level(&speculation.model, &command.body);
+        let is_early = speculation.has_gap_before(command) || awaits_level;
         if room <= self.waiting.len() || is_early {
             return self.answer(requester, Outcome::Busy, outputs);
         }
