@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use log_format::event::{
-    Alert, ComputeEvent, Condition, Feature, JobKind, JobOutcome, JobStepDone, OutageCause, OutageEnded,
-    Output, PhonesBack, ServerOutage, Step, Whereabouts,
+    Alert, ComputeEvent, Condition, Feature, JobKind, JobOutcome, JobStarted, JobStepDone, OutageCause,
+    OutageEnded, Output, PhonesBack, ServerOutage, Step, Whereabouts,
 };
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
@@ -198,6 +198,7 @@ impl Compute {
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events begin or end an outage")]
     pub(super) fn follow_outages(&mut self, event: &ComputeEvent, at: Timestamp) {
         match event {
+            ComputeEvent::JobStarted(started) => _ = self.follow_takeover_at_site(started, at),
             ComputeEvent::JobStepDone(done) => _ = self.follow_step(done, at),
             ComputeEvent::JobEnded(ended) if ended.ending == JobOutcome::Completed => {
                 _ = self.note_loss(ended.job)
@@ -265,6 +266,16 @@ impl Compute {
         self.outages.open.insert(id, record);
     }
 
+    /// A site restores a source's server under its own id.
+    fn follow_takeover_at_site(&mut self, started: &JobStarted, at: Timestamp) -> Option<()> {
+        let JobKind::Restore { of, .. } = started.work else { return None };
+        started.subject.as_ref().filter(|own| own.id == of && self.vps(of).is_some_and(|vps| vps.is_on))?;
+        let source = self.site(&self.source_server(of)?.site)?;
+        let from = source.problem.as_ref().map_or(at, |(since, _)| *since);
+        self.observe_outage(of, OutageCause::SiteTakeover, from, Some(started.job));
+        Some(())
+    }
+
     fn follow_step(&mut self, JobStepDone { job, step, output }: &JobStepDone, at: Timestamp) -> Option<()> {
         let job = self.job(*job)?;
         let (vps, task) = (self.vps(job.vps()?)?, Some(job.id));
@@ -279,10 +290,6 @@ impl Compute {
             // The site has stopped the server when this step began.
             let from = job.done.last().map_or(job.started_at, |before| before.at);
             self.observe_outage(id, OutageCause::Move, from, task);
-        } else if *step == Step::MakeVolume && job.creates_server() && vps.is_on {
-            let silent_since = self.site(job.site.as_ref()?)?.problem.as_ref().map(|(since, _)| *since);
-            let from = silent_since.unwrap_or(job.started_at);
-            self.observe_outage(id, OutageCause::SiteTakeover, from, task);
         } else if *step == Step::Stop && (runs || self.outages.open_of(id).is_some()) {
             let cause = self.cause_of_stop(job, vps)?;
             let took = if let Output::Stopped(stop) = output { stop.took_millis } else { 0 };
