@@ -32,8 +32,9 @@ async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
         // The phones are measurements of the hosts, and no fold of the log.
         if has("page") && !path.ends_with("/phones") {
             assert!(has("as_of"), "{path}");
-            let answer = host.local().get(&format!("{asked}?as_of=soon")).await;
-            assert!(answer.status == 400 && answer.body.contains("as_of"), "{path}: {}", answer.body);
+            let answer = host.local().get(&format!("{asked}?as_of={}", host.world.applied())).await;
+            let is_taken = answer.status == 200 || (answer.status == 404 && asked.contains('{'));
+            wrong.extend((!is_taken).then(|| format!("{path}: {}", answer.body)));
         }
         if has("idempotency-key") && route.takes_if_match() {
             assert!(has("if-match"), "{method} {path}");

@@ -106,7 +106,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 (Some(_), Some(_)) => "drops the packets",
                 (Some(_), None) => "reaches the gateway",
             };
-            format!("The host {} {found} of the network {}.", host(probed.host), named(&probed.network))
+            format!("The {} {found} of the network {}.", host(probed.host), named(&probed.network))
         }
         ComputeEvent::FenceStageSet(set) => {
             format!(
@@ -121,11 +121,11 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 Some(false) => "gets no answer from",
                 None => "no longer asks for",
             };
-            format!("The host {} {does} {}.", host(asked.host), counted(asked.servers.len() as u64, "server"))
+            format!("The {} {does} {}.", host(asked.host), counted(asked.servers.len() as u64, "server"))
         }
         ComputeEvent::VpsRanAlone(ran) => {
             format!(
-                "The host {} has run {} alone, from a recovery point.",
+                "The {} has run {} alone, from a recovery point.",
                 host(ran.host),
                 named(&ran.subject.name)
             )

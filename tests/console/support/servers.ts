@@ -57,6 +57,7 @@ export async function withServer(page: Page, server: ReturnType<typeof aServer>)
     [`/vps/${server.id}`]: server,
     [`/vps/${server.id}/phones`]: { ...list(), complete: true, failing: [] },
     [`/vps/${server.id}/history`]: list(),
+    '/outages': list(),
     [`/hosts/${server.host.id}/servers`]: {
       lease: { state: 'running', long_lease_until: null },
       draining: false,

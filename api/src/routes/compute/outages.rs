@@ -83,7 +83,7 @@ fn row(shown: ComputeView<'_>, record: &OutageRecord) -> Outage {
         host: shown.host(outage.host),
         from: outage.from.into(),
         until: until.map(Into::into),
-        seconds: (record.length(shown.now).as_secs_f64().round() as u64).max(1),
+        seconds: record.length(shown.now).as_secs().max(1),
         cause: if outage.is_observed { outage.cause.name().into() } else { OutageCause::Unknown },
         planned: outage.cause.is_planned(),
         task: outage.job.map(|job| job.to_string()),

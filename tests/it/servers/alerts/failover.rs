@@ -28,8 +28,12 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     site.run("replication run auto");
     site.run("replication run manual");
     // The job with `--failover manual` earns a notice, which is mailed before the death or just after it.
-    let is_notice =
-        |mail: &&serde_json::Value| mail["subject"].to_string().contains("Servers Without Failover");
+    // The return of the servers has a mail of its own.
+    let is_notice = |mail: &&serde_json::Value| {
+        ["Servers Without Failover", "Servers Back"]
+            .iter()
+            .any(|own| mail["subject"].to_string().contains(own))
+    };
     let mails =
         |site: &Site| site.mail.mails_to(RECIPIENT, "").iter().filter(|mail| !is_notice(mail)).count();
     let is_noticed =
@@ -51,6 +55,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
         "{alert}"
     );
     site.wait_until_it_runs_on("auto", "host1");
+    wait_until("a mail says that it is back", || site.mail.mails_to(RECIPIENT, "Servers Back").len() == 1);
     site.lab.refused(
         "vps takeover --all-of host2",
         1,
