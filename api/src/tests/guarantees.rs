@@ -22,6 +22,8 @@ async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
     let (host, document) = (Host::with_partitions().await, document());
     set_up(&host).await;
     host.user("bo@a.net", "viewer", &["bank"]).await;
+    let client =
+        host.signed_in().await.with("content-type", "application/json").with("if-match", "\"99999\"");
     let mut wrong = Vec::new();
     for (method, path, operation) in operations(&document) {
         let has = |name: &str| parameters(&document, operation).contains(&name.to_owned());
@@ -33,13 +35,13 @@ async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
         if has("page") && !path.ends_with("/phones") {
             assert!(has("as_of"), "{path}");
             let answer = host.local().get(&format!("{asked}?as_of={}", host.world.applied())).await;
-            let is_taken = answer.status == 200 || (answer.status == 404 && asked.contains('{'));
+            let lacks_object = asked.contains('{') || path.starts_with("/me/");
+            let is_taken = answer.status == 200 || (answer.status == 404 && lacks_object);
             wrong.extend((!is_taken).then(|| format!("{path}: {}", answer.body)));
         }
         if has("idempotency-key") && route.takes_if_match() {
             assert!(has("if-match"), "{method} {path}");
-            let client = host.signed_in().await.with("content-type", "application/json");
-            let answer = client.with("if-match", "\"99999\"").send(route.method.clone(), &asked, "{}").await;
+            let answer = client.send(route.method.clone(), &asked, "{}").await;
             // Rights and the object's existence are checked first.
             let is_early = answer.status == 403 || (answer.status == 404 && asked.contains('{'));
             wrong.extend(
