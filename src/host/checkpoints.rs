@@ -198,7 +198,7 @@ impl Checkpoints {
     fn remove_leftover(&self, name: &str) {
         let path = self.path(name);
         if path.exists()
-            && let Err(error) = fs::remove_dir_all(&path)
+            && let Err(error) = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) }
         {
             tracing::warn!(path = %path.display(), %error, "old checkpoints cannot be removed; delete them");
         }
