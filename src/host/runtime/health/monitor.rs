@@ -17,7 +17,9 @@ use engine_protocol::{
 use engines::Client;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use log_format::event::{HostFault, OutageCause, PhonesBack, ServiceCheck, SubjectKind, VpsOption};
+use log_format::event::{
+    DEFAULT_SIP_PORT, HostFault, OutageCause, PhonesBack, ServiceCheck, SubjectKind, VpsOption,
+};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 use node::Now;
@@ -72,6 +74,8 @@ struct Watched {
     uptime: Uptime,
     /// Whether a run of it has been seen on this host, or it was switched off here.
     is_known: bool,
+    /// Whether this site has just taken it over, and has yet to learn whether it speaks SIP.
+    is_awaited: bool,
 }
 
 impl Watched {
@@ -88,9 +92,10 @@ impl Watched {
     /// The check that is to be made now. A server that is required to pass none is asked only once
     /// it has been heard to speak SIP.
     fn due_check(&mut self, heard_on: Option<u16>, now: Duration) -> Option<ServiceCheck> {
-        let check = self.check.clone().or(heard_on.map(ServiceCheck::Sip))?;
-        self.watch.ask_if_due(self.check.is_some(), now).then(|| {
-            self.new_port = heard_on.filter(|_| self.check.is_none());
+        let port = heard_on.or(self.is_awaited.then_some(DEFAULT_SIP_PORT));
+        let check = self.check.clone().or(port.map(ServiceCheck::Sip))?;
+        self.watch.ask_if_due(self.check.is_some() || self.is_awaited, now).then(|| {
+            self.new_port = port.filter(|_| self.check.is_none());
             check
         })
     }
@@ -270,6 +275,7 @@ impl ServiceMonitor {
             watched.watch.check_changed();
             watched.check.clone_from(&check);
         }
+        watched.is_awaited = check.is_none() && is_new_at_site(compute, vps, run);
         let heard_on = watched.hear(vps, &summary, now);
         if is_in_service && self.asking.is_none() {
             let due = watched.due_check(heard_on, now.monotonic);
@@ -347,7 +353,7 @@ impl ServiceMonitor {
             (_, Some(at)) => Sign::Serves(in_log(at)),
             // Nothing more can be known of a server without a check, or that the host cannot ask.
             (ServerCondition::Running, None)
-                if watched.check.is_none() || watched.watch.is_beyond_reach() =>
+                if (watched.check.is_none() && !watched.is_awaited) || watched.watch.is_beyond_reach() =>
             {
                 Sign::Serves(log_now.before(run))
             }
@@ -496,6 +502,13 @@ impl ServiceMonitor {
             }));
         }
     }
+}
+
+/// Whether a server that a site has taken over, and whose check is left to the host, may still boot.
+fn is_new_at_site(compute: &Compute, vps: &Vps, run: Option<Duration>) -> bool {
+    compute.outages().open_of(vps.id).is_some_and(|open| open.cause == OutageCause::SiteTakeover)
+        && VpsOption::check(&vps.profile.options).is_none()
+        && run.is_some_and(|run| run < vps.boot_limit())
 }
 
 /// Whether a server has lately moved to its host while it ran.
