@@ -1,7 +1,7 @@
 <script lang="ts">
   import { tick, untrack, type Component } from 'svelte';
   import { words } from './words';
-  import { destination, pageAt, setPasswordPage, signInPage, type Load } from './routes';
+  import { destination, loadDailyPages, pageAt, setPasswordPage, signInPage, type Load } from './routes';
   import { hosts } from './state/cluster.svelte';
   import { live } from './state/live.svelte';
   import { may, sessions } from './state/session.svelte';
@@ -27,7 +27,9 @@
   const lacks = $derived(wanted?.needs === undefined || may(wanted.needs) ? null : wanted.needs);
   /** The page that is shown: the one before stays until the next is loaded. */
   let Page = $state.raw<Component | null>(null);
+  const hasPage = $derived(Page !== null);
 
+  $effect(() => void (hasPage && untrack(loadDailyPages)));
   $effect(() => (signedIn ? sessions.follow() : undefined));
   $effect(() => (signedIn ? silence.follow() : undefined));
   $effect(() => (seesHosts ? untrack(() => hosts.follow()) : undefined));

@@ -1,4 +1,4 @@
-/** The pages and the navigation. A page is loaded when it is first opened. */
+/** The pages and the navigation. Most pages are loaded when they are first opened. */
 
 import type { Component } from 'svelte';
 import Archive from '@lucide/svelte/icons/archive';
@@ -436,4 +436,16 @@ export function pageAt(path: string): Page | null {
     OTHERS.find((other) => other.path.test(path)) ??
     null
   );
+}
+
+/** The pages of daily work, with any server and any customer. */
+const DAILY = ['/', '/vps', '/vps/any', '/partitions', '/partitions/any'];
+
+/** Loads those pages one after the other, so that their first click waits only for data. */
+export async function loadDailyPages(): Promise<void> {
+  for (const page of DAILY.map(pageAt)) {
+    // A click loads the page again, and reports what fails.
+    if (page !== null && (page.needs === undefined || may(page.needs)))
+      await page.load().catch(() => undefined);
+  }
 }
