@@ -572,6 +572,16 @@ pub enum EngineResponse {
     Alone(Vec<AloneResult>),
 }
 
+/// Whether the engine service does some work as fast as it can.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Priority {
+    /// A server or its phones wait for it.
+    #[default]
+    Usual,
+    /// It makes or proves a spare copy, so it comes after the servers.
+    Background,
+}
+
 /// A snapshot to be copied into another pool, mostly of another host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

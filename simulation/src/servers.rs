@@ -155,6 +155,8 @@ pub(crate) struct Site {
     late_reports: Vec<(Duration, HostId, Report)>,
     /// What the hosts ask of repositories and of other clusters.
     outside: Outside,
+    /// The bytes of each server that has grown.
+    sizes: BTreeMap<VpsId, u64>,
 }
 
 /// Requests that leave the cluster, and their answers. The cluster's owner answers them.
@@ -184,6 +186,7 @@ impl Site {
             calls: BTreeSet::new(),
             late_reports: Vec::new(),
             outside: Outside::default(),
+            sizes: BTreeMap::new(),
         }
     }
 

@@ -147,9 +147,8 @@ pub struct PostFirstServer {
     pub host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory_bytes: Option<u64>,
-    /// Whether the partition gets a replication job and a backup job that follow the defaults,
-    /// unless other jobs copy the server already. With false, the server is neither copied nor
-    /// backed up. Defaults to true.
+    /// Whether the server is copied and backed up, by the cluster's jobs unless others have it
+    /// already. Defaults to true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub jobs: Option<bool>,
 }

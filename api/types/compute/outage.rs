@@ -6,7 +6,7 @@ use crate::Time;
 use crate::cluster::HostName;
 
 words! {
-    /// What began an outage. unknown: its host was not heard, and nobody saw the server.
+    /// What began an outage. unknown: its host was not heard, and no other host saw the server.
     OutageCause {
         HostDown = "host_down",
         PoolFailed = "pool_failed",

@@ -89,11 +89,11 @@ pub struct UsageRow {
     pub most_phones: Option<u32>,
     /// The most calls at once; null if they were never counted.
     pub most_calls: Option<u32>,
-    /// The time of outages that nobody had planned.
+    /// The time of unplanned outages.
     pub down_seconds: u64,
     /// The time of moves, restarts and other planned outages, without the time of being switched off.
     pub planned_down_seconds: u64,
-    /// The time in which nobody saw the server. It counts neither as up nor as down.
+    /// The time in which no host saw the server. It counts neither as up nor as down.
     pub unknown_seconds: u64,
     /// The share of the time in which it served while it was meant to; null if it never was.
     pub availability_percent: Option<f64>,

@@ -69,7 +69,7 @@ pub struct ServerOutage {
     pub host: HostId,
     /// What began it.
     pub cause: OutageCause,
-    /// False: nobody saw the server in this time, and it may have served.
+    /// False: no host saw the server in this time, and it may have served.
     pub is_observed: bool,
     /// The beginning.
     pub from: Timestamp,

@@ -70,6 +70,8 @@ pub enum Feature {
     /// Hosts report the ends of outages, later counts of phones, and what proves a webhook or a
     /// repository's place.
     Observations,
+    /// A repository is tidied once a night, and the cluster's backups follow its time zone.
+    NightWork,
 }
 
 impl Feature {
@@ -91,7 +93,7 @@ impl Feature {
             | Self::PhonesBack
             | Self::MovesToPools
             | Self::Defaults => 16,
-            Self::GatewayFencing | Self::Returns | Self::Expiry | Self::Observations => 17,
+            Self::GatewayFencing | Self::Returns | Self::Expiry | Self::Observations | Self::NightWork => 17,
         };
         Level::new(first) <= level
     }

@@ -1,7 +1,7 @@
 //! The troubles that only one host can see: those of its servers, pools, tasks and named systems.
 
 use engine_protocol::{Connection, Fill, Gauges, Pause, PoolFault, PoolVitals, SnapshotTrouble};
-use log_format::event::{Alert, PoolRef, ServiceCheck, SubjectKind, VpsOption};
+use log_format::event::{Alert, PoolRef, ServiceCheck, StoreKind, SubjectKind, VpsOption};
 use log_format::ids::{HostId, VpsId};
 use log_format::outcomes::{AudioOutcomes, Outcome};
 use log_format::time::Timestamp;
@@ -381,6 +381,10 @@ fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &About), gauges: Gauges, f
         (AlertKind::ServerDiskFull, "its disk is full, so it can store no voicemail"),
     ];
     let remedy = match size {
+        Some(_) if shown.views.compute.store_of(vps) == Some(StoreKind::Btrfs) => format!(
+            "delete files in it, or run `palisade server set {name} --disk SIZE`. A database that rewrites its pages \
+             can count twice its size, until its files are written anew, as by `OPTIMIZE TABLE` or `VACUUM`"
+        ),
         Some(_) => format!("delete files in it, or run `palisade server set {name} --disk SIZE`"),
         None => format!("delete files in it, or make room in its pool {}", vps.place.pool),
     };

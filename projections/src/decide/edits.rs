@@ -1,4 +1,4 @@
-//! When people last changed each thing, so that an edit of an older reading undoes nobody's work.
+//! When people last changed each thing, so that an edit of an older reading undoes no other edit.
 //!
 //! A caller names the entry at which he has read. The leader refuses his command if its events are
 //! about something that another request has changed since. So no command needs a rule of its own.
@@ -100,7 +100,8 @@ impl Edits {
             self.last.get(&thing).map_or(read < self.forgotten_upto, |(at, id)| read < *at && !is_own(id))
         };
         if events.iter().filter_map(thing).any(is_changed) {
-            let advice = "somebody has changed this since you read it; read it again, and repeat your change";
+            let advice =
+                "another request has changed this since you read it; read it again, and repeat your change";
             return Err(Refused::Conflict("version_conflict", advice.to_owned()));
         }
         Ok(())

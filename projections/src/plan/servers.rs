@@ -14,7 +14,7 @@ use super::shared;
 use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Vps};
 use engine_protocol::{
     ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
-    NicConfig, Password, RunConfig, Running, SharedRequest, TransferRequest,
+    NicConfig, Password, Priority, RunConfig, Running, SharedRequest, TransferRequest,
 };
 
 /// Seconds before the second, third and fourth attempt at a step.
@@ -235,6 +235,13 @@ pub fn expected_transfer(
     let routine =
         routine.map(|routine| routine_transfer(vps, routine)).filter(|transfer| transfer.job == job);
     routine.or_else(|| transfer_request(compute, compute.job(job).filter(|job| job.host() == from)?))
+}
+
+/// How urgent the heavy steps of a task are. A routine copy has no task.
+pub fn priority_of(compute: &Compute, job: JobId) -> Priority {
+    let is_spare =
+        |job: &Job| matches!(job.work, JobKind::Copy { .. } | JobKind::Drill { .. } | JobKind::Tidy(_));
+    if compute.job(job).is_none_or(is_spare) { Priority::Background } else { Priority::Usual }
 }
 
 fn routine_transfer(vps: VpsId, routine: &Routine) -> TransferRequest {

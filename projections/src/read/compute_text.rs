@@ -33,7 +33,7 @@ fn outage(OutageEnded { outage, until, .. }: &OutageEnded) -> String {
             outage.cause.in_words(),
             lost.unwrap_or_default()
         ),
-        false => format!("Nobody saw {name} for {length}, so it is not known whether it served."),
+        false => format!("No host saw {name} for {length}, so it is not known whether it served."),
     }
 }
 

@@ -1,11 +1,12 @@
 //! Engine requests and transfers in flight. Each begins and ends at its own time, so they overtake
 //! each other, and a kill can fall between begin and end.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, MigrationRequest, TransferRequest};
 use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Step, Transfer};
-use log_format::ids::HostId;
+use log_format::ids::{HostId, VpsId};
 use projections::decide::Report;
 use projections::plan::servers::{Action, ActionKey, LiveMove, PlannedAction, expected_transfer};
 
@@ -18,6 +19,9 @@ const SLOWEST: Duration = Duration::from_secs(12);
 const LATEST: Duration = Duration::from_secs(6);
 /// How long a source waits for its target.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+/// The bytes of a new server, and those that a link carries in a second.
+const NEW_SERVER_BYTES: u64 = 50_000_000;
+const LINK_BYTES_A_SECOND: u64 = 125_000_000;
 
 #[derive(Clone)]
 pub(super) struct Flight {
@@ -136,8 +140,28 @@ impl Site {
                 self.execute(host, flight, around.now).transpose().map(|answer| planned.report(answer))
             }
         };
-        (flight.has_begun, flight.due) = (true, around.now + self.delay());
+        let sending = self.time_to_send(host, &planned.action).unwrap_or_default();
+        (flight.has_begun, flight.due) = (true, around.now + self.delay().max(sending));
         report.map_or(Flown::OnItsWay, Flown::Landed)
+    }
+
+    /// How long a transfer takes that sends its server whole.
+    fn time_to_send(&self, host: HostId, action: &Action) -> Option<Duration> {
+        let Action::Transfer(sent) = action else { return None };
+        let bytes = self.sizes.get(&sent.fence.vps).copied().unwrap_or(NEW_SERVER_BYTES);
+        let ends = [(host, sent.from_pool.as_str()), (sent.to_host, &sent.to_pool)];
+        (!self.have_common_snapshot(sent.fence.vps, ends))
+            .then(|| Duration::from_secs(bytes / LINK_BYTES_A_SECOND))
+    }
+
+    /// Whether two pools, each with its host, hold the same snapshot of a server.
+    pub(super) fn have_common_snapshot(&self, vps: VpsId, ends: [(HostId, &str); 2]) -> bool {
+        let [one, other] = ends.map(|(host, pool)| {
+            let stores = self.engines.get(&host).map(|engine| engine.view(&self.ceph, pool));
+            let keys = stores.into_iter().flat_map(|store| store.snapshots.keys());
+            BTreeSet::from_iter(keys.filter(|key| key.0 == pool && key.1 == vps).map(|key| key.2))
+        });
+        !one.is_disjoint(&other)
     }
 
     /// Begins or finishes an engine request; `None`: it has only begun.

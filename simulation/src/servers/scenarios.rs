@@ -399,7 +399,7 @@ fn copies_run_side_by_side_within_their_bound(scene: &mut Scene) -> Checked {
         scene.plain.step()?;
         most = most.max(scene.plain.state().open_jobs().count());
     }
-    expect(most == 4, &format!("four copies run at once, not {most}"))
+    expect(most == 3, &format!("two full copies run beside the one of changes, not {most} in all"))
 }
 
 impl Scene {

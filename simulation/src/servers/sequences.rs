@@ -66,6 +66,8 @@ pub enum Check {
     NotCopiedAgain,
     /// A move leaves fewer hosts with a recovery point.
     FewerCopies,
+    /// A server is sent whole, although the host with its copies is away for a moment or is back.
+    NeedlessFullCopy,
     /// The removal of a host forgets something that its question has not named.
     RemovalUntold,
     /// The removal of a host forgets backups that are in a repository.
@@ -111,7 +113,7 @@ impl Check {
             | Self::StrayData => 1,
             Self::AddressTwice | Self::AddressChanged | Self::TrunkTwice | Self::TrunkLost => 2,
             Self::OutdatedCopy | Self::OutdatedFailover | Self::NotCopiedAgain => 3,
-            Self::FewerCopies | Self::RemovalUntold | Self::RepositoryForgotten => 4,
+            Self::FewerCopies | Self::NeedlessFullCopy | Self::RemovalUntold | Self::RepositoryForgotten => 4,
             Self::StartedByItself | Self::StartedBesideSite | Self::SiteStartsOff | Self::RunsOn => 5,
             Self::StaysOff | Self::DeadEnd | Self::NoFailover | Self::MovedByCeph => 6,
             Self::OffUntold => 7,

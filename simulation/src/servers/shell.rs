@@ -85,6 +85,10 @@ impl Shell {
         }
     }
 
+    pub(super) fn is_sending(&self) -> bool {
+        self.flights.values().any(|flight| flight.is_transfer() && flight.has_begun)
+    }
+
     /// Whether the reconciler waits for a majority.
     pub(super) const fn is_confirming(&self) -> bool {
         self.confirming.is_some()

@@ -46,7 +46,7 @@ pub struct Add {
     /// The memory of that server, such as 1G
     #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "template")]
     server_memory: Option<u64>,
-    /// Neither copy that server nor back it up, and add no jobs for the customer
+    /// Neither copy that server nor back it up
     #[arg(long, requires = "template")]
     no_jobs: bool,
     #[command(flatten)]
@@ -126,7 +126,7 @@ fn print_added(typed: &str, added: &PartitionAdded, host: &Host) -> Result<(), F
         );
     }
     if !added.jobs.is_empty() {
-        println!("its servers are copied by {}", plain(&added.jobs.join(" and ")));
+        println!("its server is copied by {}", plain(&added.jobs.join(" and ")));
     }
     added.notes.iter().for_each(|note| println!("{}", plain(note)));
     if let Some(server) = &added.server {

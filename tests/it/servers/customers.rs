@@ -145,7 +145,7 @@ fn the_page_about_billing_runs_as_it_is_written() {
     println!("{}", output_of(shell.env("EMAIL", "bo@acme.example").env("no_proxy", "*")));
 
     let order = fs::read_to_string(folder.path().join("order.json")).unwrap();
-    assert!(order.contains("acme-copies") && order.contains("no backup job"), "{order}");
+    assert!(order.contains("default_copies") && order.contains("no backup job"), "{order}");
     let month = fs::read_to_string(folder.path().join("acme.csv")).unwrap();
     assert!(month.starts_with("month,closed,partition,server,") && month.contains("acme-pbx"), "{month}");
     lab.settle();

@@ -1,8 +1,8 @@
 //! The route that adds a partition, and with it a whole customer: quotas, first user, server and
-//! jobs.
+//! its copies.
 //!
 //! Each is a command of its own. If one of the first five is refused, the earlier ones are taken
-//! back. The jobs and the mail only add to a customer who works, so their refusals become notes.
+//! back. The copies and the mail only add to a customer who works, so their refusals become notes.
 
 use std::sync::Arc;
 
@@ -12,14 +12,14 @@ use api_types::compute::{
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
-    BackupTo, CopyEvery, Defaults, Destination, LoginMailOrdered, PartitionCreated, PartitionRemoved,
-    Privilege, Profile, Schedule, Selection, Source, UserCreated, UserRemoved, VpsOption,
+    BackupTo, CopyEvery, Destination, LoginMailOrdered, PartitionCreated, PartitionRemoved, Privilege,
+    Profile, Source, UserCreated, UserRemoved, VpsOption,
 };
 use log_format::ids::{CommandId, LogIndex, UserId, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{
-    Calendar, CommandBody, Compute, ComputeCommand, DEFAULT_POINTS_KEPT, NewVps, NicRequest,
-    PartitionCommand, SYSTEM, ScheduleState, Vps, plain_email, plain_name, short_name,
+    CommandBody, Compute, ComputeCommand, NewVps, NicRequest, PartitionCommand, SYSTEM, ScheduleState, Vps,
+    VpsChange, plain_email, plain_name, short_name,
 };
 use projections::read::{EntryFilter, ReadModels, SortOrder};
 use warp::reply::Response;
@@ -43,9 +43,9 @@ use crate::write::IdempotentWrite;
 pub(in crate::routes) const ROUTES: &[Route] =
     &[Route::post("/partitions", |call| Box::pin(add(call))).may(Privilege::PartitionEdit).waits()];
 
-/// The minutes between the runs of a new customer's replication job and backup job, in a cluster
-/// without defaults.
-const CYCLES: [u16; 2] = [60, 1_440];
+/// The minutes between the copies of a new customer's server, in an upgraded cluster whose defaults
+/// have none.
+const COPY_MINUTES: u16 = 60;
 
 /// How often one order may be refused, and tried again.
 const MAX_ATTEMPTS: usize = 32;
@@ -245,29 +245,19 @@ async fn take_back(steps: &Steps, created: LogIndex) {
     }
 }
 
-/// Offers the server's network to the customer, adds the jobs, and mails the link.
-#[expect(clippy::wildcard_enum_match_arm, reason = "two commands add a job")]
+/// Offers the server's network to the customer, has the server copied, and mails the link.
 async fn complete(steps: &Steps, added: &mut PartitionAdded, wants_jobs: bool) {
     let id = added.server.as_ref().and_then(|server| VpsId::parse(server.started.vps.as_deref()?));
-    let commands = id
-        .map(|id| further_commands(&steps.app.ports.reads.views(), id, wants_jobs, added))
-        .unwrap_or_default();
+    let reads = &steps.app.ports.reads;
+    let commands = id.map(|id| further_commands(&reads.views(), id, wants_jobs, added)).unwrap_or_default();
     for (name, code, command) in commands {
-        let (job, follows) = match &command {
-            ComputeCommand::DefineSchedule(definition) => (Some(definition.schedule.name.clone()), false),
-            ComputeCommand::AddFollowingJob(schedule) => (Some(schedule.name.clone()), true),
-            _ => (None, false),
-        };
-        let result = steps.submit(name, CommandBody::compute(command)).await;
-        // Past the limit of jobs, or if the name is taken, the cluster's own job does the same.
-        let other = id.filter(|_| follows).and_then(|id| {
-            job_of_defaults(&steps.app.ports.reads.views(), id, code == NoteCode::NoBackupJob)
-        });
-        match (result, other) {
-            (Ok(_), _) => added.jobs.extend(job),
-            (Err(_), Some(other)) => added.jobs.push(other),
-            (Err(error), None) => add_note(added, code, &format!("no {name}"), error.detail()),
+        if let Err(error) = steps.submit(name, CommandBody::compute(command)).await {
+            add_note(added, code, &format!("no {name}"), error.detail());
         }
+    }
+    if let Some(vps) = id.filter(|_| wants_jobs).and_then(|id| reads.views().compute.vps(id).cloned()) {
+        added.jobs =
+            [false, true].into_iter().filter_map(|kind| job_of(&reads.views(), &vps, kind)).collect();
     }
     if let Some(admin) = &mut added.admin {
         match mail_link(steps, admin).await {
@@ -277,9 +267,22 @@ async fn complete(steps: &Steps, added: &mut PartitionAdded, wants_jobs: bool) {
     }
 }
 
-fn job_of_defaults(views: &ReadModels, id: VpsId, is_backup: bool) -> Option<String> {
-    let safety = views.compute.vps(id)?.safety.clone();
-    if is_backup { safety.backups } else { safety.copies.map(|(job, _)| job) }
+/// The job that backs a server up, or that copies it to another host.
+fn job_of(views: &ReadModels, vps: &Vps, is_backup: bool) -> Option<String> {
+    let compute = &views.compute;
+    let copies_it = |plan: &&ScheduleState| {
+        let is_own_host =
+            matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host);
+        // With defaults, a job to a site does not stand for copies to a host.
+        let is_of_kind = plan.is_replication() != is_backup
+            && (is_backup || compute.defaults().is_none() || plan.schedule.destination.is_host());
+        plan.schedule.is_enabled && plan.selects(vps) && is_of_kind && !is_own_host && !plan.is_of_cluster()
+    };
+    let of_cluster = match is_backup {
+        true => vps.safety.backups.clone(),
+        false => vps.safety.copies.clone().map(|(job, _)| job).filter(|_| has_other_host(views, vps)),
+    };
+    compute.plans().find(copies_it).map(|plan| plan.schedule.name.clone()).or(of_cluster)
 }
 
 /// Notes what could not be set up. For some codes `why` is the refusal of a command.
@@ -313,106 +316,58 @@ fn further_commands(
         add_note(added, NoteCode::NoAddress, "the server has no address", advice);
     }
     let jobs = [false, true].into_iter().filter(|_| wants_jobs);
-    offer.into_iter().chain(jobs.filter_map(|is_backup| job_command(views, vps, is_backup, added))).collect()
+    offer.into_iter().chain(jobs.filter_map(|is_backup| copy_command(views, vps, is_backup, added))).collect()
 }
 
-/// The command that adds a customer's job of one kind, unless none is needed or possible.
-fn job_command(
+/// The command that has a server copied or backed up, unless a job does that or none can.
+fn copy_command(
     views: &ReadModels,
     vps: &Vps,
     is_backup: bool,
     added: &mut PartitionAdded,
 ) -> Option<(&'static str, NoteCode, ComputeCommand)> {
-    let (compute, partition) = (&views.compute, &vps.profile.partition);
-    let (kind, ending, code) = match is_backup {
-        true => ("backup job", "backups", NoteCode::NoBackupJob),
-        false => ("replication job", "copies", NoteCode::NoReplicationJob),
+    let (kind, code) = match is_backup {
+        true => ("backup job", NoteCode::NoBackupJob),
+        false => ("replication job", NoteCode::NoReplicationJob),
     };
-    let copies_it = |plan: &&ScheduleState| {
-        let is_own_host =
-            matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host);
-        // With defaults, a job to a site does not stand for copies to a host.
-        let is_of_kind = plan.is_replication() != is_backup
-            && (is_backup || compute.defaults().is_none() || plan.schedule.destination.is_host());
-        plan.schedule.is_enabled && plan.selects(vps) && is_of_kind && !is_own_host && !plan.is_of_cluster()
-    };
-    if let Some(plan) = compute.plans().find(copies_it) {
-        added.jobs.push(plan.schedule.name.clone());
-        return None;
-    }
-    let destination = match destination_for(views, vps, is_backup) {
-        Ok(destination) => destination,
-        Err((lack, why)) => {
-            add_note(added, lack.unwrap_or(code), &format!("no {kind}"), why);
-            return None;
-        }
-    };
-    let zone = Calendar::of(&views.mail.notifications);
-    let schedule = Schedule {
-        name: name_with(partition, ending),
-        destination,
-        selection: Selection::Partition(partition.clone()),
-        is_enabled: true,
-        cycle_minutes: CYCLES.get(usize::from(is_backup)).copied().unwrap_or_default(),
-        start_minute: zone.minute_at(views.last_accepted_at()),
-        time_zone: zone.name().to_owned(),
-        limit_mbps: None,
-    };
-    let command = if followed_defaults(compute, is_backup).is_some() {
-        ComputeCommand::AddFollowingJob
-    } else {
-        ComputeCommand::add_schedule
-    };
-    Some((kind, code, command(schedule)))
+    job_of(views, vps, is_backup).is_none().then_some(())?;
+    let option = if is_backup { backup_option(&views.compute) } else { copy_option(views, vps) };
+    let option = option.map_err(|(lack, why)| {
+        add_note(added, lack.unwrap_or_else(|| code.clone()), &format!("no {kind}"), why)
+    });
+    Some((kind, code, ComputeCommand::Change(vps.id, VpsChange::default(), vec![option.ok()?])))
 }
 
-/// The defaults that such a job follows. An upgraded cluster goes on adding hourly replication jobs
-/// until its defaults have copies.
-fn followed_defaults(compute: &Compute, is_backup: bool) -> Option<&Defaults> {
-    compute
-        .defaults()
-        .filter(|defaults| is_backup || defaults.copy_minutes.is_some() || !compute.is_upgraded())
+/// The code and the words for what a copy lacks.
+type Lack = (Option<NoteCode>, &'static str);
+
+fn copy_option(views: &ReadModels, vps: &Vps) -> Result<VpsOption, Lack> {
+    let defaults = views.compute.defaults().filter(|_| !views.compute.is_upgraded());
+    if defaults.is_some_and(|defaults| defaults.copy_minutes.is_none()) {
+        return Err((None, "the defaults say that copies are off"));
+    }
+    let option = has_other_host(views, vps).then_some(VpsOption::CopyEvery(CopyEvery::Minutes(COPY_MINUTES)));
+    option.ok_or((Some(NoteCode::NoOtherHost), "there is no other host with a pool"))
 }
 
-/// Where such a job copies to. The error has the code and the words for what is lacking.
-fn destination_for(
-    views: &ReadModels,
-    vps: &Vps,
-    is_backup: bool,
-) -> Result<Destination, (Option<NoteCode>, &'static str)> {
-    let defaults = followed_defaults(&views.compute, is_backup);
-    if !is_backup {
-        let host =
-            other_host(views, vps).ok_or((Some(NoteCode::NoOtherHost), "there is no other host with a pool"));
-        return match defaults {
-            Some(defaults) if defaults.copy_minutes.is_none() => {
-                Err((None, "the defaults say that copies are off"))
-            }
-            Some(_) => host.map(|_| Destination::AnyHost(DEFAULT_POINTS_KEPT)),
-            None => host,
-        };
-    }
-    let name = match defaults.map(|defaults| &defaults.backup) {
+fn backup_option(compute: &Compute) -> Result<VpsOption, Lack> {
+    let name = match compute.defaults().map(|defaults| &defaults.backup) {
         Some(BackupTo::Off) => return Err((None, "the defaults say that backups are off")),
         Some(BackupTo::Dataset(name)) => Some(name),
-        Some(BackupTo::Default) | None => views.compute.datasets().next().map(|first| &first.name),
+        Some(BackupTo::Default) | None => compute.datasets().next().map(|first| &first.name),
     };
-    name.cloned().map(Destination::Dataset).ok_or((Some(NoteCode::NoDataset), "there is no dataset"))
+    let option = name.map(|name| VpsOption::Backup(BackupTo::Dataset(name.clone())));
+    option.ok_or((Some(NoteCode::NoDataset), "there is no dataset"))
 }
 
-/// The host with the fewest servers among the others that have a pool of the server's kind.
-fn other_host(views: &ReadModels, vps: &Vps) -> Option<Destination> {
+/// Whether another host that answers has a pool of the server's kind.
+fn has_other_host(views: &ReadModels, vps: &Vps) -> bool {
     let (compute, shown) = (&views.compute, ComputeView::new(views, views.last_accepted_at()));
-    let kind = compute.store_of(vps)?;
     let has_pool = |host| {
-        compute.host(host).is_some_and(|known| known.survey.pools.iter().any(|pool| pool.kind == kind))
+        let mut pools = compute.host(host).into_iter().flat_map(|known| &known.survey.pools);
+        pools.any(|pool| Some(pool.kind) == compute.store_of(vps))
     };
-    let others = compute
-        .engine_hosts()
-        .filter(|host| *host != vps.place.host && shown.is_active(*host) && has_pool(*host));
-    let host =
-        others.min_by_key(|host| compute.servers().filter(|other| other.place.host == *host).count())?;
-    Some(Destination::Host(host, DEFAULT_POINTS_KEPT))
+    compute.engine_hosts().any(|host| host != vps.place.host && shown.is_active(host) && has_pool(host))
 }
 
 /// Returns whether there was a link, and a mail server to send it.

@@ -9,6 +9,7 @@ mod derived;
 pub(super) mod failover;
 pub(super) mod fencing;
 mod fold;
+mod fold_jobs;
 pub(super) mod job;
 pub(super) mod kept;
 pub(super) mod networks;
@@ -331,6 +332,8 @@ pub struct Compute {
     /// The open batches and the last ended ones, in the order of their start.
     batches: Vec<Batch>,
     pub(super) defaults: Option<Defaults>,
+    /// The time zone of the cluster's settings, in whose night its own work is done.
+    time_zone: Option<String>,
     /// What the cluster, under `None`, and each customer have chosen for their calls.
     pub(super) call_records: BTreeMap<Option<String>, CallRecordsSet>,
     /// Whether this version has begun the log; `None` until that shows.

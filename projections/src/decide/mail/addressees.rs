@@ -153,7 +153,7 @@ impl Model {
         })
     }
 
-    /// The mail that tells a customer of an outage that nobody had planned.
+    /// The mail that tells a customer of an unplanned outage.
     pub(in crate::decide) fn outage_mail_for_customer(
         &self,
         ended: &OutageEnded,

@@ -173,27 +173,27 @@ fn a_run_with_a_limited_rate_copies_one_server_at_a_time_and_the_oldest_point_fi
 }
 
 #[test]
-fn a_host_sends_and_receives_at_most_four_copies_at_once() {
+fn a_host_sends_and_receives_two_full_copies_at_once_and_four_of_changes() {
     let mut cluster = Cluster::new();
     let four = cluster.add_host(4);
     for (number, host) in [ONE; 5].into_iter().chain([THREE; 2]).enumerate() {
         cluster.create(NewVps { host: Some(host), ..new(&format!("vps{number}")) });
     }
     let far = Schedule { name: "far".to_owned(), destination: Destination::Host(four, 1), ..geo(2) };
-    for schedule in [far, geo(2)] {
-        cluster.grant(ComputeCommand::add_schedule(schedule.clone()));
-        cluster.grant(ComputeCommand::Run(schedule.name));
+    [far, geo(2)].into_iter().for_each(|job| drop(cluster.grant(ComputeCommand::add_schedule(job))));
+    for expected in [(2, 2, 4), (4, 4, 6)] {
+        ["far", "geo"].iter().for_each(|name| drop(cluster.grant(ComputeCommand::Run((*name).to_owned()))));
+        let (mut most_sent, mut most_received, mut most_open) = (0, 0, 0);
+        while let open @ [oldest, ..] = &cluster.start_due()[..] {
+            let received = |host| open.iter().filter(|job| job.work.target().unwrap().host == host).count();
+            most_sent = most_sent.max(open.iter().filter(|job| job.at.host == ONE).count());
+            most_received = most_received.max(received(TWO)).max(received(four));
+            most_open = most_open.max(open.len());
+            cluster.work_on(oldest.id, None);
+        }
+        assert_eq!((most_sent, most_received, most_open), expected, "a busy source holds up no other");
+        assert_eq!(["far", "geo"].map(|name| cluster.last_run(name).tally.completed), [8, 8]);
     }
-    let (mut most_sent, mut most_received, mut most_open) = (0, 0, 0);
-    while let open @ [oldest, ..] = &cluster.start_due()[..] {
-        let received = |host| open.iter().filter(|job| job.work.target().unwrap().host == host).count();
-        most_sent = most_sent.max(open.iter().filter(|job| job.at.host == ONE).count());
-        most_received = most_received.max(received(TWO)).max(received(four));
-        most_open = most_open.max(open.len());
-        cluster.work_on(oldest.id, None);
-    }
-    assert_eq!((most_sent, most_received, most_open), (4, 4, 6), "a busy source holds up no other");
-    assert_eq!(["far", "geo"].map(|name| cluster.last_run(name).tally.completed), [8, 8]);
 }
 
 #[test]

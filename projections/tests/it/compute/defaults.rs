@@ -99,12 +99,39 @@ fn a_routine_copy_that_fails_is_repeated_by_a_task() {
 }
 
 #[test]
-fn a_dead_target_is_replaced_at_once() {
+fn a_silent_target_is_replaced_after_five_minutes_unless_it_returns_before_the_copy_is_whole() {
+    for returns in [false, true] {
+        let mut cluster = Cluster::safe();
+        let silent = cluster.replicas_of("pbx")[0].place.host;
+        cluster.lose(silent);
+        cluster.world.pass(260);
+        assert_eq!(cluster.start_due(), []);
+        cluster.world.pass(10);
+        assert_ne!(cluster.start_due()[0].work.target().unwrap().host, silent);
+        assert_eq!(cluster.replicas_of("pbx")[0].place.host, silent, "the old copy stays meanwhile");
+        if returns {
+            cluster.revive(silent);
+            assert_eq!(cluster.start_due(), []);
+            cluster.world.pass(300);
+        }
+        cluster.settle_copies();
+        let newest = cluster.replicas_of("pbx").pop().unwrap();
+        assert_eq!(newest.place.host == silent, returns);
+        assert!(cluster.world.now.since(newest.taken_at).as_secs() < 60);
+    }
+}
+
+#[test]
+fn full_copies_that_last_for_hours_hold_up_no_routine_copy() {
     let mut cluster = Cluster::safe();
-    let dead = cluster.replicas_of("pbx")[0].place.host;
-    cluster.lose(dead);
-    cluster.settle_copies();
-    assert_ne!(cluster.replicas_of("pbx").last().unwrap().place.host, dead);
+    for number in 0..20 {
+        cluster.create(NewVps { host: Some(ONE), ..new(&format!("big{number}")) });
+        cluster.observe(&format!("big{number}"), Condition::Running(None));
+        cluster.world.pass(300);
+        assert!((1..=4).contains(&cluster.start_due().len()));
+        assert_eq!(cluster.state().routines().count(), 1, "with {number} large servers");
+        cluster.finish_routines(RoutineResult::Unchanged);
+    }
 }
 
 #[test]

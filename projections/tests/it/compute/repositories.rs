@@ -42,7 +42,10 @@ fn an_expired_backup_is_removed_by_a_task_of_its_own_and_is_not_found_again_mean
     let copy = FoundCopy { vps: first.vps, point: first.id, ..found(0, 0, &first.profile) };
     assert_eq!(cluster.learn(RemoteReport::Found("vault".to_owned(), vec![copy])).unwrap(), []);
 
-    cluster.world.pass(1);
+    cluster.pass_until(179);
+    cluster.finish_runs();
+    assert_ne!(cluster.job().work, JobKind::Tidy("vault".to_owned()));
+    cluster.world.pass(60);
     cluster.finish_runs();
     assert_eq!(cluster.job().work, JobKind::Tidy("vault".to_owned()));
     assert!(cluster.state().repository("vault").unwrap().expired.is_empty());
@@ -106,6 +109,11 @@ impl Cluster {
         cluster
     }
 
+    /// Lets time pass until this minute of a day in UTC.
+    fn pass_until(&mut self, minute: u64) {
+        self.world.pass((DAY + 60 * minute - self.world.now.since(Timestamp::ZERO).as_secs() % DAY) % DAY);
+    }
+
     fn examine(&mut self, refuses_removal: bool, integrity: Option<Integrity>) {
         let found = RepositoryExamined { dataset: "vault".to_owned(), refuses_removal, integrity };
         self.learn(RemoteReport::Examined(found)).unwrap();
@@ -130,14 +138,53 @@ impl Cluster {
 }
 
 #[test]
-fn another_share_is_read_each_day_and_a_backup_is_booted_each_cycle() {
+fn another_share_is_read_each_night_and_a_backup_is_booted_each_cycle() {
     let mut cluster = Cluster::with_proofs();
-    let days = [60, 3_600, DAY + 9, 3_600, 6 * DAY].map(|seconds| {
+    cluster.pass_until(120);
+    let days = [0, 3_600, 3_600, DAY - 3_600, 43_200, 6 * DAY - 43_200 + 9].map(|seconds| {
         cluster.world.pass(seconds);
         cluster.do_what_is_due(&Integrity::Whole).join(" ")
     });
-    assert_eq!(days, ["", "1/64 boot", "2/64", "", "3/64 boot"]);
+    assert_eq!(days, ["boot", "1/64", "", "2/64", "", "3/64 boot"]);
     assert!(cluster.world.now.since(cluster.vps("pbx").proven_at().unwrap()).as_secs() < 60);
+}
+
+#[test]
+fn a_check_gives_way_to_a_restore_and_begins_again_afterwards() {
+    let mut cluster = Cluster::with_proofs();
+    let point = cluster.state().points().next().unwrap().id;
+    cluster.ask_remote(RemoteCommand::CheckRepository("vault".to_owned())).unwrap();
+    let name = Some("back".to_owned());
+    cluster.grant(ComputeCommand::Restore {
+        point,
+        name,
+        card: Some(NicRequest::default()),
+        with_trunks: false,
+    });
+    let [restore] = &cluster.start_due()[..] else { panic!("the check goes on") };
+    assert!(matches!(restore.work, JobKind::Restore { .. }) && !cluster.state().awaits_repository(restore));
+    cluster.work_on(restore.id, None);
+    assert_eq!(cluster.do_what_is_due(&Integrity::Whole), [DataShare::WHOLE.to_string()]);
+}
+
+#[test]
+fn backups_and_the_tidying_follow_the_time_zone_of_the_cluster() {
+    let mut cluster = Cluster::new();
+    cluster.complete(ComputeCommand::Remote(vault()));
+    let backup = Some(BackupTo::Dataset("vault".to_owned()));
+    cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { backup, ..Default::default() }));
+    cluster.settle_copies();
+    let after = Notifications { time_zone: "Asia/Tokyo".to_owned(), ..Notifications::default() };
+    cluster.order(CommandBody::mail(NotificationsSet { after, before: Notifications::default() }));
+    // These are 02:29, 02:30 and 03:00 there.
+    let started = [1_049, 1_050, 1_080].map(|minute| {
+        cluster.pass_until(minute);
+        let first = cluster.start_due().first().map(|job| job.work.name());
+        cluster.settle_copies();
+        first
+    });
+    assert_eq!(started.map(|name| name.is_some()), [false, true, true], "{started:?}");
+    assert_eq!(cluster.job().work, JobKind::Tidy("vault".to_owned()));
 }
 
 #[test]

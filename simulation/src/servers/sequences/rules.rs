@@ -4,6 +4,7 @@ mod ages;
 mod alerts;
 mod data;
 mod forecasts;
+mod full_copies;
 mod holders;
 mod plain;
 mod power;
@@ -75,6 +76,7 @@ pub(super) struct Judge {
     /// What `readiness` said before the last death, until something else happens.
     pub(super) forecast: Option<Forecast>,
     pub(super) plain: plain::Paths,
+    targets: full_copies::Targets,
 }
 
 impl World {
@@ -119,6 +121,7 @@ impl World {
         }
         if side == Side::Source {
             self.check_age_at_start(job, id);
+            self.check_extent_at_start(job, id);
             self.check_cause_of_failover(job, id);
         }
     }
@@ -144,6 +147,7 @@ impl World {
             self.follow_data((side, subject.id), job);
             if side == Side::Source {
                 self.check_age_at_end(job, subject.id);
+                self.check_extent_at_end(job, subject.id);
                 self.check_failover(job, subject.id);
             }
         }
@@ -152,6 +156,7 @@ impl World {
     /// Lets the running servers write, and checks what must hold at every moment.
     pub(super) fn watch(&mut self) {
         self.watch_starts();
+        self.watch_targets();
         self.write();
         self.watch_data();
         self.watch_ceph();

@@ -32,7 +32,7 @@ impl World {
         Some(())
     }
 
-    /// Adds the job that a new customer gets.
+    /// Adds the job that a customer of 0.2.0 has.
     pub(super) fn follow_defaults(&mut self, choice: &mut Choice) -> Option<()> {
         let customer = *choice.prng.pick(&CUSTOMERS)?;
         let usual = users::schedule(&format!("{customer}-copies"), Destination::AnyHost(2));
@@ -53,6 +53,26 @@ impl World {
             false => ("backup", ComputeCommand::BackUp(vps.id)),
         };
         self.ask(Side::Source, &format!("vps {verb} {}", vps.profile.name), command).ok()
+    }
+
+    /// A server gets so much data that a full copy of it takes minutes.
+    pub(super) fn grow(&mut self, choice: &mut Choice) -> Option<()> {
+        let (vps, gigabytes) = (choice.server(self, Side::Source, |_| true)?, *choice.prng.pick(&[2, 20])?);
+        self.source.site.sizes.insert(vps.id, gigabytes * 1_000_000_000);
+        self.note(&format!("{} grows to {gigabytes} GB", vps.profile.name));
+        Some(())
+    }
+
+    /// A host that has copies is cut off for some time.
+    pub(super) fn silence_target(&mut self, choice: &mut Choice) -> Option<()> {
+        let state = self.source.state();
+        let has_copies =
+            |host| state.servers().any(|vps| state.replicas(vps).any(|own| own.place.host == host));
+        let host = choice.host(self, has_copies).filter(|host| self.source.follows(*host))?;
+        self.set_cut(host, true);
+        (0..2 * choice.prng.pick(&[25, 120, 330])?).for_each(|_| self.pass());
+        self.set_cut(host, false);
+        Some(())
     }
 
     pub(super) fn balance(&mut self, _: &mut Choice) -> Option<()> {

@@ -83,6 +83,10 @@ const RETURN_KINDS: &[(&str, u64, Play)] = &[
     ("undo_removal", 3, World::undo_removal),
 ];
 
+/// The further kinds for the seeds that end in 200 to 299.
+const SIZE_KINDS: &[(&str, u64, Play)] =
+    &[("grow", 12, World::grow), ("silence_target", 8, World::silence_target)];
+
 /// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
 const SET_UP: [&str; 11] = [
     "create",
@@ -134,7 +138,8 @@ impl FromStr for Step {
 }
 
 fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
-    let all = [KINDS, SHARED_KINDS, FURTHER_KINDS, FENCING_KINDS, RETURN_KINDS, &[LAST_SHARED_KIND]];
+    let all =
+        [KINDS, SHARED_KINDS, FURTHER_KINDS, FENCING_KINDS, RETURN_KINDS, SIZE_KINDS, &[LAST_SHARED_KIND]];
     all.into_iter().flatten().copied().find(|(own, ..)| *own == name)
 }
 
@@ -146,6 +151,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let all = all.chain(FURTHER_KINDS.iter().filter(|_| (600..700).contains(&(seed % 1_000))));
     let all = all.chain(FENCING_KINDS.iter().filter(|_| has_agents(seed)));
     let all = all.chain(RETURN_KINDS.iter().filter(|_| matches!(seed % 1_000, 100..300 | 500..600 | 900..)));
+    let all = all.chain(SIZE_KINDS.iter().filter(|_| (200..300).contains(&(seed % 1_000))));
     let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance(650)));
     let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
     let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
@@ -201,6 +207,7 @@ pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
                 "move_live" => &["create_machine"],
                 "move_to_pool" | "interrupt" | "stall_ceph" => &["share_pool", "create", "create"],
                 "import" => &["export"],
+                "restore" => &["snapshot"; 6],
                 "set_fence" => &["start_agents", "connect_phones"],
                 "resume" => &["suspend", "suspend"],
                 "undrain" => &["drain"],

@@ -15,6 +15,7 @@ use super::rules::Judge;
 use super::writes::Write;
 use super::{Check, Excuse};
 use crate::servers::engine::{SHARED, Store};
+use crate::servers::shell::Shell;
 use crate::servers::{STEP, users};
 
 pub(super) const CUSTOMERS: [&str; 2] = ["acme", "bolt"];
@@ -196,6 +197,7 @@ impl World {
             if self.entry_at.max(began) + QUIET <= self.now
                 && self.fault_at + AFTERMATH <= self.now
                 && !is_awaited
+                && !self.source.site.shells.values().any(Shell::is_sending)
             {
                 return self.check_at_rest();
             }

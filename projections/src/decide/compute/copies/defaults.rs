@@ -5,6 +5,7 @@ use log_format::event::{
     Point, Privilege, Schedule, ScheduleRemoved, Selection, SnapshotPurpose,
 };
 
+use super::schedules::MAX_SCHEDULES;
 use crate::decide::compute::command::{DefaultsChange, ScheduleDefinition};
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -134,12 +135,15 @@ impl Rules<'_> {
         self.compute.awaits_defaults().then(|| vec![DefaultsSet { defaults: Defaults::SAFE }.into()])
     }
 
-    /// Adds a customer's job that follows the defaults.
+    /// Adds a customer's job that follows the defaults. Only customers of earlier versions have one.
     pub(in crate::decide::compute) fn add_following_job(&self, schedule: Schedule) -> Decided {
         let is_fit = matches!(schedule.selection, Selection::Partition(_))
             && matches!(schedule.destination, Destination::AnyHost(_) | Destination::Dataset(_));
         if !is_fit {
             return Err(Refused::invalid("name", &schedule.name, "cannot follow the defaults"));
+        }
+        if MAX_SCHEDULES <= self.compute.plans().filter(|plan| plan.follows_defaults).count() {
+            return Err(Refused::Full("jobs", MAX_SCHEDULES));
         }
         let followed = DefaultsFollowed { schedule: schedule.name.clone(), is_following: true };
         let definition =
@@ -180,12 +184,7 @@ impl Rules<'_> {
         } else {
             let usual = || self.compute.defaults()?.backup.dataset().map(String::as_str);
             let dataset = name.strip_prefix(BACKUPS_IN).or_else(usual)?.to_owned();
-            (
-                Destination::Dataset(dataset),
-                1_440,
-                BACKUP_MINUTE,
-                Calendar::of(&self.model.mail.notifications),
-            )
+            (Destination::Dataset(dataset), 1_440, BACKUP_MINUTE, self.compute.calendar())
         };
         let schedule = Schedule {
             name: name.to_owned(),

@@ -19,3 +19,4 @@ pub(super) mod schedules;
 pub(super) mod slots;
 pub(super) mod snapshots;
 mod targets;
+mod turns;

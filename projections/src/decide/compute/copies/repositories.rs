@@ -2,14 +2,16 @@
 //!
 //! Such a backup is listed like any other, at the dataset's place, but no pool holds it. The host
 //! of a server uploads it, and any host can fetch it. restic removes data only while no other
-//! process uses the repository, so expired backups wait for a job of their own, which runs alone.
+//! process uses the repository, so expired backups wait for a job of their own, which runs alone:
+//! once a night, and never while a restore waits.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use log_format::event::{
-    Dataset, DatasetDefined, DatasetRemoved, Event, JobKind, JobOutcome, Point, PointKept, PointLost,
-    PointMeasured, Privilege, Repository, RepositoryDefined, SnapshotPurpose, StateBackedUp,
+    Actor, Dataset, DatasetDefined, DatasetRemoved, Event, Feature, JobKind, JobOutcome, Point, PointKept,
+    PointLost, PointMeasured, Privilege, Repository, RepositoryDefined, SnapshotPurpose, StateBackedUp,
 };
 use log_format::ids::PointId;
 use log_format::time::Timestamp;
@@ -28,6 +30,10 @@ use crate::decide::compute::values::check_path;
 const MAX_LOST_BACKUPS_PER_ENTRY: usize = 256;
 /// How often the cluster's state is backed up to a repository that gets no other backups.
 const STATE_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
+/// The minutes after local midnight in which a tidying may begin. The night's backups come first.
+const TIDYING_MINUTES: Range<u16> = 180..420;
+/// A repository that was busy or away for so many nights is tidied by day.
+const MAX_TIME_UNTIDIED: Duration = Duration::from_secs(2 * 24 * 3_600);
 /// The kinds of repositories besides a folder. Others make restic start further programs.
 const SCHEMES: [&str; 3] = ["s3:", "sftp:", "rest:"];
 
@@ -82,6 +88,18 @@ impl Compute {
         job.repository.is_some() && self.open_jobs().any(tidies)
     }
 
+    /// Whether a job tidies a repository from which a person wants a server back. The first
+    /// tidying goes on, since it lists the backups.
+    pub(in crate::decide::compute) fn holds_up_restore(&self, job: &Job) -> bool {
+        let JobKind::Tidy(name) = &job.work else { return false };
+        let restores = |other: &Job| {
+            other.repository == job.repository
+                && other.source_point().is_some()
+                && !matches!(other.work, JobKind::Drill { .. })
+        };
+        self.repository(name).is_some_and(|state| state.tidied_at.is_some()) && self.open_jobs().any(restores)
+    }
+
     /// Whether a job or a run uses the repository of a dataset now.
     pub fn is_repository_busy(&self, dataset: &str) -> bool {
         let runs = |plan: &ScheduleState| {
@@ -92,10 +110,21 @@ impl Compute {
         self.open_jobs().any(|job| job.repository.as_deref() == Some(dataset)) || self.plans().any(runs)
     }
 
+    fn is_time_for_tidying(&self, state: &RepositoryState, now: Timestamp) -> bool {
+        let calendar = self.calendar();
+        let [from, until] = [TIDYING_MINUTES.start, TIDYING_MINUTES.end]
+            .map(|minute| calendar.minute_of(calendar.day_of(now), minute));
+        state.tidied_at.is_none_or(|last| {
+            (last < from && (from..until).contains(&now)) || MAX_TIME_UNTIDIED <= now.since(last)
+        })
+    }
+
     /// The first dataset whose repository can be tidied now, and needs it.
     pub(super) fn untidy_dataset(&self, now: Timestamp) -> Option<&Dataset> {
         let untidy = self.repositories().filter(|(name, state)| {
-            (state.needs_tidying || self.due_share(state, now).is_some()) && !self.is_repository_busy(name)
+            (state.needs_tidying || self.due_share(state, now).is_some())
+                && (state.checks.is_urgent() || self.is_time_for_tidying(state, now))
+                && !self.is_repository_busy(name)
         });
         let mut datasets = untidy.filter_map(|(name, _)| self.dataset(name));
         datasets
@@ -188,7 +217,7 @@ impl Compute {
 
     /// Applies the start of a job, or its end, to the repository that it uses.
     pub(in crate::decide::compute) fn note_job_in_repository(&mut self, job: &Job) {
-        let knows_checks = self.knows_repository_checks();
+        let (knows_checks, knows_nights) = (self.knows_repository_checks(), self.has(Feature::NightWork));
         let Some(state) = job.repository.as_ref().and_then(|name| self.repositories.get_mut(name)) else {
             return;
         };
@@ -208,7 +237,12 @@ impl Compute {
                 state.expired.retain(|_, expired_at| job.started_at < *expired_at);
             }
             (true, Some(JobOutcome::Failed(problem))) => state.problem = Some(problem.clone()),
-            (false, Some(JobOutcome::Completed)) if job.run().is_some() => state.needs_tidying = true,
+            (true, Some(JobOutcome::Cancelled(Actor::System))) if knows_nights => state.checks.postpone(),
+            (false, Some(JobOutcome::Completed)) if job.run().is_some() => {
+                state.needs_tidying = true;
+                let ended_at = job.end.as_ref().map(|(at, _)| *at).filter(|_| knows_nights);
+                state.state_due_at = state.state_due_at.into_iter().chain(ended_at).min();
+            }
             (_, Some(_) | None) => {}
         }
     }

@@ -35,6 +35,18 @@ impl RepositoryChecks {
         }
     }
 
+    /// Whether data is to be read that cannot wait for the night.
+    pub(super) const fn is_urgent(&self) -> bool {
+        self.suspect.is_some() && self.proofs.tried_at.is_none()
+    }
+
+    /// A check that has given way to a restore begins again afterwards, unless it was the daily one.
+    pub(super) fn postpone(&mut self) {
+        if self.suspect.is_some() || self.reading == Some(DataShare::WHOLE) {
+            (self.suspect, self.proofs.tried_at) = (self.reading.or(self.suspect), None);
+        }
+    }
+
     fn conclude(&mut self, found: &Integrity, at: Timestamp) {
         match (self.reading, found) {
             // A check that reads no data cannot clear a share.
@@ -75,7 +87,8 @@ impl Compute {
             (Some(DataShare::WHOLE), Some(_)) => None,
             _ => (state.tidied_at.is_some()
                 && self.proof_cycle().is_some()
-                && proofs.next_attempt(DAY) <= now)
+                // The last check has ended later in the night than this one begins.
+                && proofs.next_attempt(DAY / 2) <= now)
                 .then(|| {
                     suspect.unwrap_or(DataShare { number: last_share % DAILY_SHARES + 1, of: DAILY_SHARES })
                 }),

@@ -90,7 +90,9 @@ impl Compute {
 
     /// Those of these servers that need no task for their next copy.
     fn routine_among(&self, servers: &[(&ScheduleState, &Vps)]) -> Vec<VpsId> {
-        let (loads, mut new_targets) = (Loads::of(self), 0);
+        // Better hosts can wait, so they get no place in a queue.
+        let mut new_targets = if self.has_full_replication() { MAX_NEW_TARGETS } else { 0 };
+        let loads = Loads::of(self);
         let busy = BTreeSet::from_iter(
             self.open_jobs().filter_map(Job::vps).chain(self.routines.open.keys().copied()),
         );
@@ -119,7 +121,8 @@ impl Compute {
 
 impl Rules<'_> {
     pub(super) fn claim_round(&self) -> Option<Vec<Event>> {
-        let due = Some(self.compute.servers_for_round(self.now.clock)).filter(|due| !due.is_empty())?;
+        let due = self.compute.servers_for_round(self.now.clock);
+        (!due.is_empty() || self.compute.has_overdue_target(self.now.clock)).then_some(())?;
         let (round, servers) =
             (RunId::new(self.unique_bytes(b"round")), due.iter().map(|(_, vps)| vps.id).collect());
         let claimed = RoundClaimed { round, at: self.now.clock, servers };

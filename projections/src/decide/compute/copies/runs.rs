@@ -9,17 +9,18 @@ use log_format::event::{
     BackupExclusion, Destination, Event, JobKind, JobOutcome, Limiter, LinkJudged, PoolRef, Problem,
     ProblemCode, RunClaimed, Skip, SnapshotPurpose, VpsChanged, VpsSpec,
 };
-use log_format::ids::{HostId, RunId, VpsId};
+use log_format::ids::{RunId, VpsId};
 use log_format::time::Timestamp;
 
 use super::rate::{RECOVERED_LINK_MBPS, SLOW_LINK_MBPS, link_mbps, mbps};
 use super::slots::Slots;
+use super::turns::{Extent, MAX_COPIES_PER_HOST};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::defaults::DEFAULT_COPIES;
 use crate::decide::compute::state::job::{Job, Run};
 use crate::decide::compute::state::{Compute, ScheduleState, Vps};
-use crate::decide::{CLOCK_TOLERANCE, Refused, SYSTEM};
+use crate::decide::{CLOCK_TOLERANCE, Refused};
 
 /// How far back missed run times are counted.
 const MISSED_SLOTS_WINDOW: Duration = Duration::from_secs(31 * 86_400);
@@ -30,16 +31,10 @@ const SLOW_LINK_WARNING_INTERVAL: Duration = Duration::from_secs(86_400);
 const MAX_WAIT_FOR_FIRST_RUN: Duration = Duration::from_secs(26 * 3_600);
 /// The most one-time backup exclusions that one log entry resets; an entry holds 1,024 events.
 const MAX_EXCLUSION_RESETS_PER_ENTRY: usize = 512;
-/// The most copies that one host sends at once, and the most that it receives.
-const MAX_COPIES_PER_HOST: usize = 4;
-/// The most copies that go to one site at once, which is less than a site accepts.
-const MAX_COPIES_PER_SITE: usize = 4;
-/// Of those, the most that are of one customer.
-const MAX_COPIES_PER_CUSTOMER: usize = 3;
-/// After so long, or after half of its job's cycle, a copy lets other copies begin beside it.
-const SLOW_AFTER: Duration = Duration::from_secs(10 * 60);
 /// The most runs of a schedule that are open at once.
 pub(super) const MAX_OPEN_RUNS: usize = 16;
+/// With so many, first copies wait. The others stay for the copies of changes.
+const MAX_RUNS_BEFORE_FIRST_COPIES: usize = MAX_OPEN_RUNS / 2;
 
 impl Compute {
     /// Whether a run or a job may need a decision now, so that the leader should submit
@@ -62,6 +57,7 @@ impl Compute {
             || !self.routines.open.is_empty()
             || !self.stages_due().is_empty()
             || self.has_chores_of_defaults()
+            || self.has_overdue_target(now)
             || !self.servers_for_round(now).is_empty()
     }
 
@@ -186,7 +182,7 @@ impl Rules<'_> {
         let pending = self.compute.pending_in(plan);
         let awaiting = self.compute.awaiting_first_copy(plan).map(|vps| vps.id);
         let servers = Vec::from_iter(awaiting.filter(|id| !pending.contains(id)));
-        (!servers.is_empty() && plan.open_runs().count() < MAX_OPEN_RUNS)
+        (!servers.is_empty() && plan.open_runs().count() < MAX_RUNS_BEFORE_FIRST_COPIES)
             .then(|| vec![self.run_for(plan, servers)])
     }
 
@@ -261,18 +257,17 @@ impl Rules<'_> {
             own.is_empty() || self.compute.points_of(vps.id).iter().any(|point| point.keeper == keeper)
         };
         let site = if let Destination::Site(site, _) = destination { Some(site) } else { None };
-        let to_site = Vec::from_iter(
-            self.compute.open_jobs().filter(|job| site.is_some() && job.site.as_ref() == site),
-        );
-        (to_site.len() < MAX_COPIES_PER_SITE).then_some(())?;
         let mut free =
             waiting.iter().filter_map(|id| self.compute.vps(*id)).filter(is_free).filter(fits_limit);
         let loads = OnceCell::new();
         let (vps, (to, problem)) = free.find_map(|vps| {
-            (has_share(&to_site, vps) && self.has_turn(|job| Some(job.at.host), vps.place.host, vps))
-                .then_some(())?;
+            [Extent::Changes, Extent::Full].into_iter().find(|extent| self.may_send(vps, *extent))?;
             let target = self.target_of(plan, vps, destination, &loads)?;
-            self.has_turn(|job| Some(job.work.target()?.host), target.0.host, vps).then_some((vps, target))
+            let extent = self.compute.extent_of_copy(vps, &target.0, &keeper);
+            let has_turn = self.may_send(vps, extent)
+                && self.may_receive(target.0.host, vps, extent)
+                && site.is_none_or(|site| self.compute.has_turn_at_site(site, vps, extent));
+            has_turn.then_some((vps, target))
         })?;
         let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
         let problem = problem.or(silent.map(|host| self.host_inactive_problem(host)));
@@ -286,24 +281,6 @@ impl Rules<'_> {
         let cancelled = is_left_out.then(|| JobOutcome::Cancelled(self.actor()));
         let end = cancelled.or(problem.map(JobOutcome::Failed)).map(|outcome| self.end(&job, outcome));
         Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
-    }
-
-    fn is_slow(&self, copy: &Job) -> bool {
-        let plan = copy.run().and_then(|run| self.compute.run(run)).map(|(plan, _)| plan);
-        let half_cycle =
-            plan.map_or(SLOW_AFTER, |plan| Duration::from_secs(u64::from(plan.schedule.cycle_minutes) * 30));
-        SLOW_AFTER.min(half_cycle) <= copy.duration(self.now.log)
-    }
-
-    /// Whether a host may send or receive a further copy of a server. `side` says which of the two.
-    /// As many slow copies as it may have do not count.
-    fn has_turn(&self, side: impl Fn(&Job) -> Option<HostId>, host: HostId, vps: &Vps) -> bool {
-        let copies = self.compute.open_jobs().filter(|job| job.run().is_some() && side(job) == Some(host));
-        #[cfg(bug = "copies_unbounded")]
-        let copies = copies.filter(|_| !log_format::planted::is_on("copies_unbounded"));
-        let copies = Vec::from_iter(copies);
-        let slow = copies.iter().filter(|job| self.is_slow(job)).count();
-        copies.len() < MAX_COPIES_PER_HOST + slow.min(MAX_COPIES_PER_HOST) && has_share(&copies, vps)
     }
 
     /// How many copies have shared a copy's link, itself included.
@@ -379,13 +356,6 @@ impl Rules<'_> {
         };
         is_news.then(|| LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into())
     }
-}
-
-/// Whether a server's customer may have a further copy beside these.
-fn has_share(copies: &[&Job], vps: &Vps) -> bool {
-    let partition = &vps.profile.partition;
-    partition == SYSTEM
-        || copies.iter().filter(|job| job.is_of_partition(partition)).count() < MAX_COPIES_PER_CUSTOMER
 }
 
 pub(super) fn purpose_of(plan: &ScheduleState, destination: &Destination) -> SnapshotPurpose {

@@ -15,7 +15,8 @@ use crate::decide::compute::state::ScheduleState;
 use crate::decide::compute::values::{check_cycle, check_name, check_range};
 use crate::decide::{Calendar, Refused};
 
-/// The most schedules of a cluster, and also the most datasets.
+/// The most schedules that people make, the most of customers that follow the defaults, and also the
+/// most datasets.
 pub(in crate::decide::compute) const MAX_SCHEDULES: usize = 256;
 /// The most recovery points that a schedule keeps of a server. It also limits each retention count
 /// of a dataset.
@@ -100,7 +101,7 @@ impl<'a> Rules<'a> {
             if self.compute.plan(&schedule.name).is_some() {
                 return Err(Refused::Exists("job", schedule.name));
             }
-            if MAX_SCHEDULES <= self.compute.plans().filter(|plan| !plan.is_of_cluster()).count() {
+            if MAX_SCHEDULES <= self.compute.plans().filter(|plan| !plan.follows_defaults).count() {
                 return Err(Refused::Full("jobs", MAX_SCHEDULES));
             }
         }

@@ -2,19 +2,20 @@
 
 use std::time::Duration;
 
-use log_format::event::PoolRef;
+use log_format::event::{Destination, JobKind, PoolRef, SnapshotPurpose};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use crate::decide::compute::servers::placement::Needs;
 use crate::decide::compute::servers::spread::Loads;
+use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, ScheduleState, Vps};
 
 /// How long a host that has stopped in order keeps its copies. A restart takes less, and another
 /// host would need all the data.
 const ORDERLY_ABSENCE: Duration = Duration::from_secs(15 * 60);
-/// How long a host keeps its copies whose machine works, while Palisade there does not.
-const HICCUP: Duration = Duration::from_secs(5 * 60);
+/// How long any other host keeps them: a switch restarts in less, and so do most machines.
+const SUDDEN_ABSENCE: Duration = Duration::from_secs(5 * 60);
 
 impl Compute {
     /// The host to which a job last tried to copy a server, or else the one with its newest point.
@@ -26,10 +27,8 @@ impl Compute {
     /// The last target, unless it has to be replaced. It may be away for a moment.
     pub(super) fn kept_target(&self, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
         self.last_target(plan, vps).filter(|host| {
-            let (leases, now) = (self.leases_of(*host), self.routines.round_at.max(plan.claimed_until));
-            let is_expected = (leases.terms.absence.is_some() && now.since(leases.since) < ORDERLY_ABSENCE)
-                || self.awaited_until(*host).is_some_and(|end| now < end)
-                || self.hiccup_since(*host).is_some_and(|since| now.since(since) < HICCUP);
+            let now = self.routines.round_at.max(plan.claimed_until);
+            let is_expected = self.expected_until(*host).is_some_and(|end| now < end);
             let has_left_it = vps.former_place.as_ref().is_some_and(|place| place.host == *host);
             match self.pool_for_copy(*host, vps) {
                 Some(_) => !(has_left_it && self.is_draining(*host)),
@@ -38,11 +37,25 @@ impl Compute {
         })
     }
 
-    /// Since when a host is down although its machine works: it is heard, or its servers answer.
-    fn hiccup_since(&self, host: HostId) -> Option<Timestamp> {
-        let works =
-            || !self.silent.contains_key(&host) || self.servers_at(host).any(|own| self.is_answering(own.id));
-        self.down_since(host).filter(|_| self.knows_fencing() && works())
+    /// Until when a host that is away keeps its copies.
+    fn expected_until(&self, host: HostId) -> Option<Timestamp> {
+        let leases = self.leases_of(host);
+        let orderly = leases.terms.absence.map(|_| leases.since.after(ORDERLY_ABSENCE));
+        let sudden = self.down_since(host).map(|since| since.after(SUDDEN_ABSENCE));
+        #[cfg(bug = "silent_target_replaced")]
+        let sudden = sudden.filter(|_| !log_format::planted::is_on("silent_target_replaced"));
+        orderly.max(sudden).max(self.awaited_until(host))
+    }
+
+    /// Whether the wait for a target has ended since the last round. Only a round tells the state
+    /// the time, and servers that wait begin none.
+    pub(super) fn has_overdue_target(&self, now: Timestamp) -> bool {
+        let has_copies = |host: &HostId| {
+            let mut chosen = self.plans().filter(|plan| plan.chooses_hosts());
+            chosen.any(|plan| plan.copied_to.values().any(|target| target == host))
+        };
+        let is_over = |end: Timestamp| self.routines.round_at < end && end <= now;
+        self.hosts.keys().any(|host| self.expected_until(*host).is_some_and(is_over) && has_copies(host))
     }
 
     /// The pool in which a host could take a copy of a server now.
@@ -87,16 +100,32 @@ impl Compute {
             && !self.open_jobs().any(|job| job.is_failover() && Some(job.at.host) == last)
     }
 
-    /// Whether a host is the one that a server has left, and needs only the changes since.
+    /// Whether a host needs only a server's changes: it has a recovery point that the server's pool
+    /// has too, or a snapshot from the time when the server ran there.
     pub(super) fn needs_only_changes(&self, vps: &Vps, host: HostId) -> bool {
-        let mut own = self.points_of(vps.id).iter().filter(|point| point.place == vps.place);
-        let former = vps.former_place.as_ref().filter(|former| former.host == host);
-        former.is_some_and(|former| own.any(|point| self.point(vps.id, point.id, former).is_some()))
+        self.points_of(vps.id).iter().any(|point| {
+            let is_replica = matches!(point.keeper, SnapshotPurpose::Replica(_));
+            point.place.host == host
+                && (is_replica || vps.former_place.as_ref() == Some(&point.place))
+                && self.point(vps.id, point.id, &vps.place).is_some()
+        })
+    }
+
+    /// Whether a task sends a server whole, although a host that needs only the changes is back.
+    pub(in crate::decide::compute) fn is_needless_copy(&self, job: &Job) -> Option<bool> {
+        let JobKind::Copy { to, keeper: SnapshotPurpose::Replica(name), .. } = &job.work else { return None };
+        let (plan, vps) = (self.plan(name).filter(|plan| plan.chooses_hosts())?, self.vps(job.vps()?)?);
+        let is_back = |place: PoolRef| self.needs_only_changes(vps, place.host);
+        (!self.needs_only_changes(vps, to.host) && self.candidates(plan, vps).any(is_back)).then_some(())?;
+        #[cfg(bug = "returned_target_unused")]
+        (!log_format::planted::is_on("returned_target_unused")).then_some(())?;
+        Some(self.needs_only_changes(vps, self.best_target(plan, vps, &Loads::of(self))?))
     }
 
     /// The host for a server's next copy. The present one stays, unless another could take the
     /// server over and it could not, or it breaks what the server's settings ask for. The server's
-    /// former host comes before it, so that a failback has little to copy.
+    /// former host comes before it, so that a failback has little to copy, and so does any host that
+    /// spares a full copy.
     pub(super) fn best_target(&self, plan: &ScheduleState, vps: &Vps, loads: &Loads) -> Option<HostId> {
         let (present, store) = (self.kept_target(plan, vps), self.store_of(vps));
         let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
@@ -109,9 +138,17 @@ impl Compute {
                 !self.has_room_beside(place, &vps.profile, carried.saturating_sub(vps.profile.memory_bytes)),
                 is_other && (self.is_draining(host) || self.is_nearly_full(place)),
             );
-            let is_former = self.needs_only_changes(vps, host) && !self.is_draining(host);
-            (unfit, loads.misfits_of_copy(vps, host), !is_former, is_other, self.share_of(host, carried))
+            let has_base = self.needs_only_changes(vps, host);
+            let has_left_it = vps.former_place.as_ref().is_some_and(|former| former.host == host);
+            let cost = (!(has_base && has_left_it && !self.is_draining(host)), !has_base, is_other);
+            (unfit, loads.misfits_of_copy(vps, host), cost, self.share_of(host, carried))
         };
         self.candidates(plan, vps).min_by_key(rank).map(|place| place.host)
+    }
+}
+
+impl ScheduleState {
+    const fn chooses_hosts(&self) -> bool {
+        matches!(self.schedule.destination, Destination::AnyHost(_))
     }
 }

@@ -174,11 +174,13 @@ impl Rules<'_> {
         Some([vec![failed.into()], self.set_aside(to, job.vps()?, earlier)].concat())
     }
 
-    /// Cancels the copy of a server that a site has turned out to run, and a failover whose source
-    /// is back.
+    /// Cancels the copy of a server that a site has turned out to run, a failover whose source is
+    /// back, a full copy whose former target is back, and a tidying for which a restore waits.
     fn cancel_needless_job(&self, job: &Job) -> Option<Vec<Event>> {
         ((job.run().is_some() && self.compute.has_outdated_volume(job.vps()?))
-            || self.compute.is_source_back(job))
+            || self.compute.is_source_back(job)
+            || self.compute.is_needless_copy(job) == Some(true)
+            || self.compute.holds_up_restore(job))
         .then(|| self.end(job, JobOutcome::Cancelled(self.actor())))
     }
 

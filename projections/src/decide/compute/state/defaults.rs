@@ -1,13 +1,14 @@
 //! The cluster's defaults, and which of the jobs that follow them copy each server.
 
 use log_format::event::{
-    BackupTo, CopyEvery, Defaults, DefaultsFollowed, Destination, FailoverMode, Selection,
+    BackupTo, CopyEvery, Defaults, DefaultsFollowed, Destination, FailoverMode, Feature, Selection,
 };
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{Compute, ScheduleState, Vps};
+use crate::decide::Calendar;
 
 /// The cluster's own replication job. No other job's name has an underscore.
 pub const DEFAULT_COPIES: &str = "default_copies";
@@ -86,6 +87,22 @@ impl Compute {
         }
         self.defaults = Some(defaults.clone());
         self.follow_defaults();
+    }
+
+    /// The cluster's time zone.
+    pub(in crate::decide::compute) fn calendar(&self) -> Calendar {
+        self.time_zone.as_deref().and_then(Calendar::named).unwrap_or(Calendar::UTC)
+    }
+
+    /// The cluster's own backup jobs follow its time zone, unless a person has given them another.
+    pub(super) fn follow_time_zone(&mut self, zone: &str) {
+        let before = self.calendar().name();
+        self.time_zone = Some(zone.to_owned());
+        let (after, follows) = (self.calendar().name(), self.has(Feature::NightWork));
+        let own = self.plans.values_mut().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
+        for plan in own.filter(|plan| follows && plan.schedule.time_zone == before) {
+            after.clone_into(&mut plan.schedule.time_zone);
+        }
     }
 
     pub(super) fn apply_defaults_followed(&mut self, followed: &DefaultsFollowed) {

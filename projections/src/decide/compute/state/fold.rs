@@ -1,33 +1,23 @@
 //! Applies events to the state of virtual servers. No decisions are made here.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, Actor, ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, Feature,
-    HostEvent, HostSurveyed, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone,
-    LeftoverKind, LeftoversNoted, MailEvent, MembershipEvent, NetworkServicesSet, OLDEST_LEVEL, Output, Pool,
-    PoolRef, RunClaimed, Schedule, Selection, Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption,
-    VpsPowerSet, VpsSpec,
+    AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, Feature, HostEvent, HostSurveyed,
+    JobEnded, JobKind, JobPlanned, JobStarted, JobStepDone, LeftoversNoted, MailEvent, MembershipEvent,
+    NetworkServicesSet, OLDEST_LEVEL, Output, Pool, PoolRef, RunClaimed, Selection, Step, VpsAdded,
+    VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsPowerSet, VpsSpec,
 };
-use log_format::ids::{CommandId, Epoch, JobId, RunId, VpsId};
+use log_format::ids::{CommandId, Epoch, VpsId};
 use log_format::time::Timestamp;
 
 use super::copies::History;
 use super::defaults::Safety;
 use super::derived::Derived;
-use super::job::{Job, Run, StepResult, Tally};
+use super::job::StepResult;
 use super::{Compute, EngineHost, ScheduleState, Vps};
 use crate::alert_kinds::AlertKind;
 
-/// The most ended jobs that the state keeps. The log has all of them.
-const MAX_ENDED_JOBS: usize = 5_000;
-/// So many of them stay whatever they are.
-const NEWEST_ENDED_JOBS: usize = 2_000;
-/// The most ended jobs of servers that are gone, beside those that have failed or were takeovers.
-const MAX_JOBS_OF_GONE_SERVERS: usize = 1_000;
-/// The most runs that the state keeps for each schedule.
-const MAX_RUNS: usize = 50;
 /// The most former server addresses that the state keeps.
 const MAX_RETIRED_ADDRESSES: usize = 4_096;
 
@@ -83,16 +73,20 @@ impl Compute {
                 matches!(**event, AccountEvent::PartitionSuspended(_) | AccountEvent::PartitionResumed(_));
             self.revision += u64::from(is_news);
             self.evolve_partition(event);
-        } else if let Event::Mail(event) = event
-            && let MailEvent::AlertDismissed(dismissed) = &**event
-        {
-            self.apply_dismissal(AlertKind::from_name(&dismissed.kind));
-        } else if let Event::Mail(event) = event
-            && let MailEvent::AlertsRaised(raised) = &**event
-        {
-            raised.alerts.iter().for_each(|alert| _ = self.follow_alert(alert));
+        } else if let Event::Mail(event) = event {
+            self.follow_mail_event(event);
         }
         self.derived = Derived::default();
+    }
+
+    fn follow_mail_event(&mut self, event: &MailEvent) {
+        if let MailEvent::AlertDismissed(dismissed) = event {
+            self.apply_dismissal(AlertKind::from_name(&dismissed.kind));
+        } else if let MailEvent::AlertsRaised(raised) = event {
+            raised.alerts.iter().for_each(|alert| _ = self.follow_alert(alert));
+        } else if let MailEvent::NotificationsSet(set) = event {
+            self.follow_time_zone(&set.after.time_zone);
+        }
     }
 
     fn apply_dismissal(&mut self, kind: Option<AlertKind>) {
@@ -508,7 +502,7 @@ impl Compute {
     }
 
     /// Changes a server's desired state, and marks it as not yet confirmed by its host.
-    fn change_desired_state(&mut self, id: VpsId, change: impl FnOnce(&mut Vps)) {
+    pub(super) fn change_desired_state(&mut self, id: VpsId, change: impl FnOnce(&mut Vps)) {
         if let Some(vps) = self.servers.get_mut(&id) {
             change(vps);
             (vps.generation, vps.is_reconciled) = (vps.generation + 1, false);
@@ -574,248 +568,6 @@ impl Compute {
             plan.copied_to.remove(&id);
             plan.replaced.remove(&id);
             plan.remove_server_from_runs(id, at);
-        }
-    }
-
-    fn apply_job_started(&mut self, started: &JobStarted, command: CommandId, at: Timestamp) {
-        self.count_restart(started, at);
-        let job = self.job_from_start_event(started, command, at);
-        self.count_failover(&job);
-        self.note_copy_target(&job);
-        self.note_attempt_in_drains(&job);
-        if matches!(job.work, JobKind::Stop { .. }) {
-            self.overrule_batches(job.vps().as_slice(), false);
-        }
-        self.note_job_in_repository(&job);
-        self.note_copy_to_site(&job);
-        if let (JobKind::Restore { of, .. }, Some(vps)) = (&job.work, job.vps()) {
-            self.note_ancestor(vps, *of);
-        }
-        if let Some((_, run)) = job.run().and_then(|run| self.run_mut(run)) {
-            run.waiting.retain(|waiting| Some(*waiting) != job.vps());
-            run.jobs.push(job.id);
-        }
-        self.open.push(job.id);
-        self.jobs.insert(job.id, job);
-        self.enter_epoch(started.job);
-    }
-
-    fn apply_job_plan(&mut self, JobPlanned { job: id, steps, cause }: &JobPlanned) {
-        let Some(job) = self.jobs.get_mut(id) else { return };
-        (job.planned, job.cause) = (Some(steps.clone()), cause.clone());
-        if cause.is_some() {
-            (job.epoch, job.failures, job.problem) = (job.epoch.next(), 0, None);
-            self.enter_epoch(*id);
-        }
-    }
-
-    /// Gives the server the new epoch of its move or takeover once that job reaches its stop step.
-    /// The stop request then invalidates every earlier start request.
-    fn enter_epoch(&mut self, id: JobId) {
-        #[cfg(bug = "start_overtakes_stop")]
-        if let Some(job) = self.jobs.get(&id).filter(|_| log_format::planted::is_on("start_overtakes_stop"))
-            && let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id))
-        {
-            vps.epoch = job.epoch;
-        }
-        if let Some(job) =
-            self.jobs.get(&id).filter(|job| job.has_own_epoch() && job.controls_start_and_stop())
-            && let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id))
-        {
-            vps.epoch = job.epoch;
-        }
-    }
-
-    /// Builds the initial state of a job from its `JobStarted` event.
-    pub(in crate::decide::compute) fn job_from_start_event(
-        &self,
-        started: &JobStarted,
-        command: CommandId,
-        at: Timestamp,
-    ) -> Job {
-        let JobStarted { job: id, subject, at: place, work, by } = started.clone();
-        let vps = subject.as_ref().and_then(|subject| self.vps(subject.id));
-        let job = Job {
-            id,
-            command,
-            profile: vps.map(|vps| vps.profile.clone()),
-            epoch: vps.map_or(Epoch::new(1), |vps| vps.epoch),
-            subject,
-            at: place,
-            work,
-            by,
-            started_at: at,
-            setup: None,
-            planned: None,
-            cause: None,
-            done: Vec::new(),
-            failures: 0,
-            problem: None,
-            mac_held_by: None,
-            deadline: None,
-            repository: None,
-            site: None,
-            is_switched_off: false,
-            is_charged: false,
-            phones: None,
-            end: None,
-        };
-        let job = Job { repository: self.repository_used_by(&job), site: self.site_used_by(&job), ..job };
-        if job.has_own_epoch() { Job { epoch: job.epoch.next(), ..job } } else { job }
-    }
-
-    /// Keeps the ended jobs within their bound. Scheduled copies and test boots go first, so that they
-    /// push out no failover.
-    fn forget_ended_job(&mut self) {
-        if self.ended.len() <= MAX_ENDED_JOBS {
-            return;
-        }
-        let is_routine = |job: &Job| {
-            job.by == Actor::System && matches!(job.work, JobKind::Copy { .. } | JobKind::Drill { .. })
-        };
-        let older = if self.has(Feature::Expiry) { MAX_ENDED_JOBS - NEWEST_ENDED_JOBS } else { 0 };
-        let place = self.ended.iter().take(older).position(|id| self.jobs.get(id).is_none_or(is_routine));
-        if let Some(forgotten) = self.ended.remove(place.unwrap_or(0)) {
-            self.jobs.remove(&forgotten);
-        }
-    }
-
-    /// Servers that come and go would otherwise fill the list, and the memory of every host.
-    fn forget_jobs_of_gone_servers(&mut self) {
-        let is_spare = |job: &&Job| {
-            job.vps().is_some_and(|id| !self.servers.contains_key(&id))
-                && !matches!(job.work, JobKind::Takeover { .. })
-                && !matches!(job.end, Some((_, JobOutcome::Failed(_))))
-        };
-        let ended = self.ended.iter().rev().filter_map(|id| self.jobs.get(id));
-        let spare = Vec::from_iter(ended.filter(is_spare).skip(MAX_JOBS_OF_GONE_SERVERS).map(|job| job.id));
-        if self.has(Feature::Expiry) && !spare.is_empty() {
-            spare.iter().for_each(|id| drop(self.jobs.remove(id)));
-            self.ended.retain(|id| self.jobs.contains_key(id));
-        }
-    }
-
-    fn apply_job_ended(&mut self, JobEnded { job: id, subject: _, ending }: &JobEnded, at: Timestamp) {
-        let Some(job) = self.jobs.get_mut(id) else { return };
-        job.end = Some((at, ending.clone()));
-        job.done.shrink_to_fit();
-        let job = job.clone();
-        self.note_job_in_repository(&job);
-        self.note_test_boot(&job, at);
-        self.open.retain(|open| open != id);
-        self.ended.push_back(*id);
-        self.forget_ended_job();
-        let Some(vps) = job.vps() else { return };
-        if job.has_own_epoch() {
-            // Raise the epoch again: the job's own epoch is used up by the clean-up on the host
-            // that does not keep the server.
-            self.change_desired_state(vps, |vps| vps.epoch = job.epoch.next());
-        }
-        if matches!(ending, JobOutcome::Cancelled(_)) && job.is_failover() && self.knows_fencing() {
-            // A failover that has given way to its source has cost nothing.
-            self.servers.entry(vps).and_modify(|vps| vps.failovers.retain(|(at, _)| *at != job.started_at));
-        }
-        if *ending == JobOutcome::Completed {
-            self.note_use_of_point(&job);
-            self.note_undeleted(&job);
-        }
-        if let (JobKind::Restore { of, .. }, JobOutcome::Completed) = (&job.work, ending)
-            && *of != vps
-        {
-            self.inherit_history(vps, *of);
-        }
-        if let (JobKind::Drill { .. }, JobOutcome::Completed, Some(vps)) =
-            (&job.work, ending, self.servers.get_mut(&vps))
-        {
-            vps.drilled_at = Some(at);
-        }
-        if let Some((failing, run)) = job.run().and_then(|run| self.run_mut(run)) {
-            run.tally.add(&job, ending);
-            run.end_if_done(at);
-            match ending {
-                JobOutcome::Completed => drop(failing.remove(&vps)),
-                JobOutcome::Failed(_) => drop(failing.insert(vps)),
-                JobOutcome::Cancelled(_) => {}
-            }
-        }
-    }
-
-    /// Finds a run by its id, for changing. Also returns its schedule's set of servers whose last
-    /// copy failed.
-    pub(in crate::decide::compute) fn run_mut(
-        &mut self,
-        id: RunId,
-    ) -> Option<(&mut BTreeSet<VpsId>, &mut Run)> {
-        let mut plans = self.plans.values_mut();
-        plans.find_map(|plan| Some((&mut plan.failing, plan.runs.iter_mut().rfind(|run| run.id == id)?)))
-    }
-
-    fn apply_leftovers_noted(&mut self, LeftoversNoted { job, leftovers }: &LeftoversNoted, at: Timestamp) {
-        for leftover in leftovers {
-            let leftover = &self.follow_image(leftover);
-            if let LeftoverKind::Snapshot(id) = leftover.remains {
-                self.change_source_server(leftover.vps, |own| {
-                    own.expected.take_if(|(point, place)| *point == id && *place == leftover.place);
-                });
-                let point = self.point(leftover.vps, id, &leftover.place).cloned();
-                let is_in_repository = self.expire(point.as_ref(), at);
-                point.iter().for_each(|point| self.pass_bytes_on(point));
-                self.forget_points(leftover.vps, |point| point.id == id && point.place == leftover.place);
-                if is_in_repository {
-                    continue;
-                }
-            }
-            self.note_abandoned(leftover, *job);
-            self.leftovers.insert(leftover.clone(), *job);
-            self.pass_image_on(leftover.vps, &leftover.place);
-        }
-    }
-
-    fn apply_schedule_defined(&mut self, schedule: &Schedule, at: Timestamp) {
-        let plan = self.plans.entry(schedule.name.clone()).or_insert_with(|| ScheduleState {
-            schedule: schedule.clone(),
-            claimed_until: at,
-            first_slot: None,
-            runs: VecDeque::new(),
-            failing: BTreeSet::new(),
-            is_slow: false,
-            slow_at: Timestamp::ZERO,
-            failover: FailoverPolicy::default(),
-            // Only the event after this one says so of a customer's job.
-            follows_defaults: schedule.name.contains('_'),
-            copied_to: BTreeMap::new(),
-            replaced: BTreeSet::new(),
-        });
-        (plan.schedule, plan.claimed_until) = (schedule.clone(), at);
-        self.servers
-            .values_mut()
-            .filter(|vps| !plan.follows_defaults && plan.copies_to_destination(vps))
-            .for_each(|vps| vps.history.had_job = true);
-    }
-
-    pub(super) fn apply_run_claimed(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {
-        let RunClaimed { run: id, schedule, slot, missed, skip, servers } = claimed.clone();
-        let Some(plan) = self.plans.get_mut(&schedule) else { return };
-        plan.claimed_until = plan.claimed_until.max(slot.unwrap_or(Timestamp::ZERO));
-        let mut run = Run {
-            id,
-            command,
-            slot,
-            missed,
-            skip,
-            settings: (plan.schedule.destination.clone(), plan.schedule.limit_mbps),
-            started_at: at,
-            waiting: servers,
-            jobs: Vec::new(),
-            tally: Tally::default(),
-            ended_at: None,
-        };
-        run.end_if_done(at);
-        plan.runs.push_back(run);
-        if MAX_RUNS < plan.runs.len()
-            && let Some(oldest) = plan.runs.iter().position(|run| run.ended_at.is_some())
-        {
-            plan.runs.remove(oldest);
         }
     }
 }

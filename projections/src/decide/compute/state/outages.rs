@@ -50,13 +50,13 @@ impl OutageRecord {
 /// The outages of a month, by what they mean for availability.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Downtime {
-    /// Nobody had asked for these.
+    /// The outages that no task had planned.
     pub unplanned: Duration,
     /// Moves, restarts and the like.
     pub planned: Duration,
     /// The server was switched off.
     pub stopped: Duration,
-    /// Nobody saw the server.
+    /// No host saw the server.
     pub unknown: Duration,
     /// The part of `unplanned` in which the server ran.
     pub while_running: Duration,
@@ -250,7 +250,7 @@ impl Compute {
         }
     }
 
-    /// The time from a stop on counts against nobody, so it is an outage of its own.
+    /// The time from a stop on does not count against availability, so it is an outage of its own.
     fn follow_stop(&mut self, id: VpsId, at: Timestamp) {
         if self.vps(id).is_some_and(|vps| vps.is_on && self.taken_over_by(id).is_none()) {
             self.outages.end(id, at, &self.usage);

@@ -1,0 +1,102 @@
+//! How many copies run at once. Full copies and copies of changes wait in separate queues, so a
+//! server that takes hours holds up none that takes a second.
+
+use std::time::Duration;
+
+use log_format::event::{JobKind, PoolRef, SnapshotPurpose};
+use log_format::ids::HostId;
+
+use crate::decide::SYSTEM;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, Vps};
+
+/// The most copies of changes that one host sends at once, and the most that it receives.
+pub(super) const MAX_COPIES_PER_HOST: usize = 4;
+/// The same for full copies, also for those to one site. More would only end later.
+const MAX_FULL_COPIES: usize = 2;
+/// The most copies that go to one site at once, which is less than a site accepts.
+const MAX_COPIES_PER_SITE: usize = 4;
+/// Of the copies in one queue, the most that are of one customer.
+const MAX_COPIES_PER_CUSTOMER: usize = 3;
+/// After so long, or after half of its job's cycle, a copy lets other copies begin beside it.
+const SLOW_AFTER: Duration = Duration::from_secs(10 * 60);
+
+/// What a copy sends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Extent {
+    Full,
+    Changes,
+}
+
+impl Compute {
+    pub(super) fn extent_of_copy(&self, vps: &Vps, to: &PoolRef, keeper: &SnapshotPurpose) -> Extent {
+        let has_base = self.points_of(vps.id).iter().any(|point| {
+            if matches!(keeper, SnapshotPurpose::Replica(_)) {
+                point.place == *to && self.point(vps.id, point.id, &vps.place).is_some()
+            } else {
+                point.keeper == *keeper
+            }
+        });
+        if has_base { Extent::Changes } else { Extent::Full }
+    }
+
+    fn extent_of(&self, job: &Job) -> Option<Extent> {
+        let JobKind::Copy { to, keeper, .. } = &job.work else { return None };
+        Some(self.extent_of_copy(self.vps(job.vps()?)?, to, keeper))
+    }
+
+    /// Whether a server is being sent whole to another host.
+    pub(super) fn has_full_replication(&self) -> bool {
+        self.open_jobs().any(|job| {
+            matches!(job.work, JobKind::Copy { keeper: SnapshotPurpose::Replica(_), .. })
+                && self.extent_of(job) == Some(Extent::Full)
+        })
+    }
+
+    /// Whether a further copy of a server may go to a site.
+    pub(super) fn has_turn_at_site(&self, site: &String, vps: &Vps, extent: Extent) -> bool {
+        let copies = Vec::from_iter(self.open_jobs().filter(|job| job.site.as_ref() == Some(site)));
+        let full = copies.iter().filter(|job| self.extent_of(job) == Some(Extent::Full)).count();
+        copies.len() < MAX_COPIES_PER_SITE
+            && (extent == Extent::Changes || full < MAX_FULL_COPIES)
+            && has_share(&copies, vps)
+    }
+}
+
+impl Rules<'_> {
+    pub(super) fn is_slow(&self, copy: &Job) -> bool {
+        let plan = copy.run().and_then(|run| self.compute.run(run)).map(|(plan, _)| plan);
+        let half_cycle =
+            plan.map_or(SLOW_AFTER, |plan| Duration::from_secs(u64::from(plan.schedule.cycle_minutes) * 30));
+        SLOW_AFTER.min(half_cycle) <= copy.duration(self.now.log)
+    }
+
+    /// Whether a server's host may send a further copy.
+    pub(super) fn may_send(&self, vps: &Vps, extent: Extent) -> bool {
+        self.has_turn(|job| job.at.host == vps.place.host, vps, extent)
+    }
+
+    pub(super) fn may_receive(&self, host: HostId, vps: &Vps, extent: Extent) -> bool {
+        self.has_turn(|job| job.work.target().is_some_and(|to| to.host == host), vps, extent)
+    }
+
+    /// As many slow copies as a queue may have do not count.
+    fn has_turn(&self, is_of_host: impl Fn(&Job) -> bool, vps: &Vps, extent: Extent) -> bool {
+        let copies = self.compute.open_jobs().filter(|job| is_of_host(job));
+        let copies = copies.filter(|job| self.compute.extent_of(job) == Some(extent));
+        #[cfg(bug = "copies_unbounded")]
+        let copies = copies.filter(|_| !log_format::planted::is_on("copies_unbounded"));
+        let copies = Vec::from_iter(copies);
+        let most = if extent == Extent::Full { MAX_FULL_COPIES } else { MAX_COPIES_PER_HOST };
+        let slow = copies.iter().filter(|job| self.is_slow(job)).count();
+        copies.len() < most + slow.min(most) && has_share(&copies, vps)
+    }
+}
+
+/// Whether a server's customer may have a further copy beside these.
+fn has_share(copies: &[&Job], vps: &Vps) -> bool {
+    let partition = &vps.profile.partition;
+    partition == SYSTEM
+        || copies.iter().filter(|job| job.is_of_partition(partition)).count() < MAX_COPIES_PER_CUSTOMER
+}

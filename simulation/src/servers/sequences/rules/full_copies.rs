@@ -1,0 +1,83 @@
+//! Rule 4: a full copy is the last resort, where the cluster chooses a server's target.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{Destination, JobKind, PoolRef, SnapshotPurpose};
+use log_format::ids::{HostId, JobId, VpsId};
+use projections::decide::Job;
+
+use crate::servers::sequences::Check;
+use crate::servers::sequences::world::{Side, World};
+
+/// A target that is away for less must keep its copies.
+const MOMENT: Duration = Duration::from_secs(150);
+/// A target that has been back for so long is known to be.
+const NOTICED: Duration = Duration::from_secs(15);
+
+#[derive(Default)]
+pub(super) struct Targets {
+    /// Since when each host has been without a majority.
+    away_since: BTreeMap<HostId, Duration>,
+    /// Where each job has last tried to copy each server.
+    last: BTreeMap<(String, VpsId), PoolRef>,
+    /// The full copies that have begun since their former target was away.
+    replaced: BTreeMap<JobId, PoolRef>,
+}
+
+impl World {
+    pub(super) fn watch_targets(&mut self) {
+        for host in self.source.members() {
+            if self.source.follows(host) {
+                self.judge.targets.away_since.remove(&host);
+            } else {
+                self.judge.targets.away_since.entry(host).or_insert(self.now);
+            }
+        }
+    }
+
+    /// Whether a pool would need only a server's changes, by its disk and by the log.
+    fn has_base(&self, job: &Job, id: VpsId, place: &PoolRef) -> bool {
+        let (state, ends) = (self.source.state(), [&job.at, place].map(|own| (own.host, own.pool.as_str())));
+        let mut listed = state.points_of(id).iter().filter(|point| point.place == *place);
+        self.has_disk(Side::Source, place.host)
+            && self.source.site.have_common_snapshot(id, ends)
+            && listed.any(|point| state.point(id, point.id, &job.at).is_some())
+    }
+
+    pub(super) fn check_extent_at_start(&mut self, job: &Job, id: VpsId) -> Option<()> {
+        let JobKind::Copy { to, keeper: SnapshotPurpose::Replica(name), .. } = &job.work else { return None };
+        let (state, key) = (self.source.state(), (name.clone(), id));
+        let former = self.judge.targets.last.insert(key, to.clone()).filter(|former| former != to)?;
+        state.plan(name).filter(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))?;
+        // A host from which the server has failed over may be gone for good.
+        state.vps(id).filter(|vps| vps.former_place.as_ref().is_none_or(|own| own.host != former.host))?;
+        let since =
+            *self.judge.targets.away_since.get(&former.host).filter(|_| state.is_away(former.host))?;
+        (self.has_base(job, id, &former) && !self.has_base(job, id, to)).then_some(())?;
+        if self.now < since + MOMENT {
+            let (name, seconds) = (self.name((Side::Source, id)), (self.now - since).as_secs());
+            let detail =
+                format!("{name} is sent whole, since h{} has been away for {seconds} s", former.host);
+            self.find(Check::NeedlessFullCopy, detail);
+        }
+        self.judge.targets.replaced.insert(job.id, former);
+        Some(())
+    }
+
+    /// A completed copy has made the former target's points leftovers, so its disk alone is asked.
+    pub(super) fn check_extent_at_end(&mut self, job: &Job, id: VpsId) -> Option<()> {
+        let former = self.judge.targets.replaced.remove(&job.id)?;
+        let own = self.source.machines.get(&former.host).filter(|own| own.faults.is_empty())?;
+        own.in_majority_since.filter(|since| *since + NOTICED <= self.now)?;
+        let ends = [&job.at, &former].map(|own| (own.host, own.pool.as_str()));
+        if self.source.site.have_common_snapshot(id, ends) && !self.source.state().is_draining(former.host) {
+            let name = self.name((Side::Source, id));
+            self.find(
+                Check::NeedlessFullCopy,
+                format!("{name} is sent whole, although h{} is back", former.host),
+            );
+        }
+        Some(())
+    }
+}
