@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use engine_protocol::{EngineRequest, EngineResponse, Progress};
+use engine_protocol::{EngineRequest, EngineResponse, Priority, Progress};
 use log_format::event::{Problem, ProblemCode};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
@@ -23,6 +23,7 @@ const RESTART: &str = "run `sudo systemctl restart palisade-engines` on this hos
 pub struct Client {
     directory: PathBuf,
     pub(crate) copy_timeout: Duration,
+    pub(crate) priority: Priority,
 }
 
 impl Client {
@@ -38,13 +39,20 @@ impl Client {
 
     /// A client for the engine service that runs in `directory`.
     pub fn at(directory: PathBuf) -> Self {
-        Self { directory, copy_timeout: COPY_TIMEOUT }
+        Self { directory, copy_timeout: COPY_TIMEOUT, priority: Priority::Usual }
     }
 
     /// Sets the time after which a transfer that makes no progress fails.
     #[must_use]
     pub fn with_copy_timeout(self, copy_timeout: Duration) -> Self {
         Self { copy_timeout, ..self }
+    }
+
+    /// A client whose requests and transfers have this priority. An older service knows only the
+    /// usual one, and does the work at that.
+    #[must_use]
+    pub fn with_priority(&self, priority: Priority) -> Self {
+        Self { priority, ..self.clone() }
     }
 
     /// The engine service's folder, which holds its socket.
@@ -62,7 +70,7 @@ impl Client {
     pub async fn order_with_progress(
         &self,
         order: EngineRequest,
-        report: impl FnMut(Progress),
+        mut report: impl FnMut(Progress),
     ) -> Result<EngineResponse, Problem> {
         if order.needs_version_2() && self.version().await? < 2 {
             let detail = format!(
@@ -70,24 +78,30 @@ impl Client {
             );
             return Err(Problem::new(ProblemCode::Missing, detail));
         }
-        self.send_request(order, report).await.map_err(advise_restart)
+        if self.priority == Priority::Background {
+            let answer = self.send_request(Request::BackgroundOrder(order.clone()), &mut report).await;
+            if !answer.as_ref().is_err_and(is_unknown_request) {
+                return answer;
+            }
+        }
+        self.send_request(Request::Order(order), report).await.map_err(advise_restart)
     }
 
     /// The version of the protocol that the service speaks.
     pub async fn version(&self) -> Result<u32, Problem> {
-        match self.send_request(EngineRequest::Version, |_| {}).await {
+        match self.send_request(Request::Order(EngineRequest::Version), |_| {}).await {
             Ok(EngineResponse::Version(version)) => Ok(version),
-            Err(problem) if !problem.detail.starts_with(UNKNOWN_REQUEST) => Err(problem),
+            Err(problem) if !is_unknown_request(&problem) => Err(problem),
             Ok(_) | Err(_) => Ok(1),
         }
     }
 
     async fn send_request(
         &self,
-        order: EngineRequest,
+        request: Request,
         report: impl FnMut(Progress),
     ) -> Result<EngineResponse, Problem> {
-        self.exchange(&Request::Order(order), report).await.unwrap_or_else(|error| {
+        self.exchange(&request, report).await.unwrap_or_else(|error| {
             let detail = format!("the engine service does not answer: {error}");
             Err(Problem::new(ProblemCode::EnginesUnreachable, detail))
         })
@@ -139,9 +153,13 @@ impl Client {
     }
 }
 
+pub(crate) fn is_unknown_request(problem: &Problem) -> bool {
+    problem.detail.starts_with(UNKNOWN_REQUEST)
+}
+
 /// Adds the remedy to a service's refusal of a request that it does not know.
 pub(crate) fn advise_restart(problem: Problem) -> Problem {
-    if !problem.detail.starts_with(UNKNOWN_REQUEST) {
+    if !is_unknown_request(&problem) {
         return problem;
     }
     Problem::new(problem.code, format!("{UNKNOWN_REQUEST}, so it may be older than this host; {RESTART}"))

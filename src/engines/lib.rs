@@ -7,6 +7,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "this is a shell: it starts programs and uses files")]
 
+mod background;
 mod client;
 mod console;
 mod context;

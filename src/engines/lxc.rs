@@ -10,6 +10,7 @@
 //! it needs no namespace in common with the service that started them.
 
 pub(crate) mod attach;
+mod audio;
 mod cgroup;
 mod config;
 mod groups;
@@ -42,7 +43,7 @@ use crate::network::{self, filter, ports};
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::{Process, wait_for};
 use crate::program::{self, first_missing_program};
-use crate::stores::VolumeStore;
+use crate::stores::{Pause, VolumeStore, has_subvolumes};
 use crate::volume::ROOTFS;
 use crate::volume::launch::{self, Launch};
 use crate::{console, images, records};
@@ -138,12 +139,22 @@ impl VpsEngine for Lxc {
         let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else {
             return store.snapshot(place.vps, point, None, context);
         };
-        // Flush before the freeze: writing cached data takes most of a snapshot's time, and phone
-        // calls can continue meanwhile.
-        if let Some(volume) = store.volume(place.vps)? {
+        // Several subvolumes show one moment only if nothing writes between their snapshots.
+        let volume = store.volume(place.vps)?;
+        let may_go_on = !volume.as_deref().is_some_and(has_subvolumes);
+        let has_call = || {
+            may_go_on && container.as_ref().and_then(Container::init).is_some_and(|init| audio::flows(&init))
+        };
+        if has_call() {
+            return store.snapshot(place.vps, point, None, context);
+        }
+        // Flush before the freeze: writing cached data takes most of a snapshot's time.
+        if let Some(volume) = volume {
             File::open(volume).and_then(|open| Ok(rustix::fs::syncfs(open)?)).doing("flush the pool")?;
         }
-        store.snapshot_paused(place.vps, point, &|instant| cgroups.while_frozen(instant), context)
+        // A call may have begun during the flush.
+        let pause: Pause<'_> = &|instant| if has_call() { instant() } else { cgroups.while_frozen(instant) };
+        store.snapshot_paused(place.vps, point, pause, context)
     }
 
     fn clean_up(&self, _: &InstanceDir) {}
@@ -322,6 +333,10 @@ impl Guest for Container {
     fn strain(&self) -> Option<engine_protocol::audio::Strain> {
         let (cgroups, init) = (self.cgroups()?, self.init()?);
         Some(crate::strain::of_container(|controller| cgroups.folder(controller), &init.path("net/snmp")))
+    }
+
+    fn lower_priority(&self) {
+        self.cgroups().inspect(Cgroups::lower_weights);
     }
 
     fn load(&self) -> Load {

@@ -17,7 +17,7 @@ use rustix::process::{Pid, PidfdFlags};
 
 use crate::context::CallContext;
 use crate::files::{failed, poll_briefly, retry_while_blocked};
-use crate::supervisor;
+use crate::{background, supervisor};
 
 /// Maximum bytes that are read of a program's output or errors.
 const MAX_OUTPUT: u64 = 16 << 20;
@@ -86,6 +86,7 @@ pub(crate) fn command(name: impl AsRef<OsStr>) -> Command {
     command
         .args(SETPRIV_ARGUMENTS)
         .args(without_oom_protection())
+        .args(background::prefix())
         .arg(name)
         .env("PATH", search_path())
         .env("LC_ALL", "C")
@@ -210,7 +211,7 @@ struct RunningProgram {
 
 impl RunningProgram {
     fn start(command: &mut Command) -> Result<Self, Problem> {
-        let before = SETPRIV_ARGUMENTS.len() + without_oom_protection().len();
+        let before = SETPRIV_ARGUMENTS.len() + without_oom_protection().len() + background::prefix_length();
         let words: Vec<_> = command.get_args().skip(before).take(2).map(OsStr::to_string_lossy).collect();
         let name = words.join(" ");
         let started =

@@ -26,7 +26,7 @@ use log_format::event::{Problem, ProblemCode, Transfer};
 pub use self::noise::measure;
 pub use self::receiver::{Admission, Arrival, receive, receive_admitted};
 pub use self::sender::{send, ship};
-pub(crate) use self::service::serve;
+pub(crate) use self::service::{Terms, serve};
 use crate::client::Client;
 
 /// A transfer has at most an incremental stream and a full one.
@@ -50,7 +50,7 @@ pub async fn copy(
     let receiving = async {
         while let Some(far) = waiting.recv().await {
             // The result is ignored, since the receiver reports every problem to the sender.
-            let _ = receive(client, far, |_| async { Ok(()) }).await;
+            let _ = receive(client, far, |_| async { Ok(client.priority) }).await;
         }
     };
     tokio::join!(ship(client, connect, request, report), receiving).0

@@ -55,6 +55,9 @@ pub(crate) enum Request {
     Stream(Side, TransferRequest),
     /// After a result without a problem, the connection carries the frames of a session.
     Session(SessionRequest),
+    /// The same as `Order` and `Stream`, for work that comes after the servers.
+    BackgroundOrder(EngineRequest),
+    BackgroundStream(Side, TransferRequest),
 }
 
 /// Whether an engine service sends or receives in a transfer.

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use log_format::event::{Cpus, Problem};
 
+use crate::background::{self, find_controller};
 use crate::engine::Load;
 use crate::problem::{IoContext, failed};
 use crate::process::{Process, Stat, TICK_MILLIS, millis, wait_for};
@@ -40,13 +41,6 @@ struct Freezer {
     thawed: &'static str,
     /// A file, and the text that it contains once every process is frozen.
     proof: (PathBuf, &'static str),
-}
-
-/// Finds a cgroup v1 controller's hierarchy and path in the text of `/proc/PID/cgroup`. The
-/// controller `""` selects cgroup v2.
-pub(super) fn find_controller<'a>(membership: &'a str, controller: &str) -> Option<(&'a str, &'a str)> {
-    let mut lines = membership.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
-    lines.find(|(hierarchy, _)| hierarchy.split(',').any(|name| name == controller))
 }
 
 /// The cgroup file and the value that limit CPU time. Both cgroup versions count microseconds per
@@ -153,6 +147,14 @@ impl<'a> Cgroups<'a> {
             .or_else(|| self.folder(""))
             .ok_or_else(|| failed("the container has no cgroup for the processor"))?;
         fs::write(folder.join(file), value).doing("limit the processor")
+    }
+
+    /// Gives the container the weights of work in the background.
+    pub(super) fn lower_weights(&self) {
+        for (controller, file, value) in background::WEIGHTS {
+            let folder = self.folder(controller).or_else(|| self.folder(""));
+            folder.inspect(|folder| background::set_if_present(&folder.join(file), value));
+        }
     }
 
     pub(super) fn processor_time(&self) -> Option<Duration> {

@@ -11,7 +11,8 @@ use ipnet::IpNet;
 use log_format::event::{Cpus, VpsOption};
 use serde::{Deserialize, Serialize};
 
-use super::cgroup::{self, find_controller};
+use super::cgroup;
+use crate::background::find_controller;
 use crate::engine::{FIRST_ID, IDS};
 use crate::program;
 use crate::volume::launch::Launch;

@@ -13,7 +13,8 @@ use engine_protocol::Fill;
 use log_format::event::{DEFAULT_PROCESSES, Problem, VpsOption};
 
 use super::Container;
-use super::cgroup::{Cgroups, find_controller};
+use super::cgroup::Cgroups;
+use crate::background::find_controller;
 use crate::engine::InstanceDir;
 use crate::limits::Limits;
 use crate::problem::{IoContext, failed};

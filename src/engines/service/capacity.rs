@@ -3,11 +3,12 @@
 use std::net::IpAddr;
 use std::{fs, thread};
 
-use engine_protocol::Space;
+use engine_protocol::{Priority, Space};
 use log_format::event::{Capacity, PoolChange, PoolRoom, Problem};
 
 use super::Service;
 use super::fitness::figure;
+use crate::background;
 use crate::context::CallContext;
 use crate::network::macs;
 use crate::problem::{IoContext, failed};
@@ -47,7 +48,7 @@ impl Service {
                 self.pools.remove(name)
             }
             PoolChange::Scrub => {
-                let ended = self.pools.scrub(name, context);
+                let ended = background::run(Priority::Background, || self.pools.scrub(name, context));
                 self.check_disks_soon(name);
                 ended
             }

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use engine_protocol::{EngineRequest, EngineResponse};
+use engine_protocol::{EngineRequest, EngineResponse, Priority, TransferRequest};
 use log_format::event::{Problem, ProblemCode};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
@@ -16,9 +16,9 @@ use crate::client::UNKNOWN_REQUEST;
 use crate::context::CallContext;
 use crate::problem::{failed, invalid};
 use crate::records::held;
-use crate::streams;
 use crate::user::User;
-use crate::wire::{MAX_LINE, Reply, Request};
+use crate::wire::{MAX_LINE, Reply, Request, Side};
+use crate::{background, streams};
 
 /// How long a client may take to send its request, or to read a line.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -38,16 +38,36 @@ pub(super) fn reject_as_overloaded(stream: &UnixStream) {
 pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
     let mut reader = BufReader::new(stream);
     let result = match read_request(&mut reader) {
-        Ok(Request::Order(order)) => execute_request(service, order, reader.get_ref()),
+        Ok(Request::Order(order)) => execute_request(service, (order, Priority::Usual), reader.get_ref()),
+        Ok(Request::BackgroundOrder(order)) => {
+            execute_request(service, (order, Priority::Background), reader.get_ref())
+        }
         Ok(Request::Stream(side, transfer)) => {
-            let check_epoch = |fence| service.fences.admit_stream(fence);
-            // The client sends nothing before it has an answer, so no buffered bytes are lost.
-            return streams::serve(reader.into_inner(), (side, &transfer), &service.pools, &check_epoch);
+            return serve_stream(service, reader, (side, &transfer), Priority::Usual);
+        }
+        Ok(Request::BackgroundStream(side, transfer)) => {
+            return serve_stream(service, reader, (side, &transfer), Priority::Background);
         }
         Ok(Request::Session(request)) => return super::session::serve(service, reader.into_inner(), request),
         Err(error) => Err(invalid(format!("{UNKNOWN_REQUEST}: {error}"))),
     };
     let _gone = send(reader.get_ref(), &Reply::Result(result));
+}
+
+fn serve_stream(
+    service: &Service,
+    reader: BufReader<UnixStream>,
+    (side, transfer): (Side, &TransferRequest),
+    priority: Priority,
+) {
+    let is_spare = priority == Priority::Background && side == Side::Target;
+    let terms = streams::Terms {
+        priority,
+        promised_bytes: if is_spare { service.promised_bytes(&transfer.to_pool) } else { 0 },
+        check_epoch: &|fence| service.fences.admit_stream(fence),
+    };
+    // The client sends nothing before it has an answer, so no buffered bytes are lost.
+    streams::serve(reader.into_inner(), (side, transfer), &service.pools, terms);
 }
 
 fn read_request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {
@@ -61,7 +81,7 @@ fn read_request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {
 /// Runs the request on a thread of its own, and cancels it if the client hangs up.
 fn execute_request(
     service: &Arc<Service>,
-    order: EngineRequest,
+    (order, priority): (EngineRequest, Priority),
     stream: &UnixStream,
 ) -> Result<EngineResponse, Problem> {
     let latest = Arc::new(Mutex::new(None));
@@ -69,8 +89,8 @@ fn execute_request(
     let context = &CallContext::new(move |progress| *held(&reported) = Some(progress));
     let (finish, finished) = mpsc::channel();
     thread::scope(|scope| {
-        let started = thread::Builder::new()
-            .spawn_scoped(scope, move || finish.send(service.execute_request(order, context)));
+        let work = move || background::run(priority, || service.execute_request(order, context));
+        let started = thread::Builder::new().spawn_scoped(scope, move || finish.send(work()));
         started.map_err(|error| failed(format!("cannot start a thread: {error}")))?;
         loop {
             let waited = finished.recv_timeout(REPORT_INTERVAL);

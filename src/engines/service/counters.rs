@@ -1,7 +1,7 @@
 //! Reads the counters of many servers at once, without a wait for a guest or a disk.
 //!
-//! To count the data in a volume, a store may walk all its files. So volumes are counted in the
-//! background, one at a time and with long pauses, and the answer has the last count.
+//! The size of a volume may take a program, or wait for a disk. So sizes are read in the background,
+//! one at a time, and the answer has the last one.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -17,16 +17,12 @@ use crate::network::traffic::{self, Traffic};
 
 /// A volume is not counted more often than this.
 const RECOUNT_AFTER: Duration = Duration::from_secs(15 * 60);
-/// The pause after a count, as a multiple of the time that it took: 0.05 % of a processor.
-const PAUSE_FACTOR: u32 = 2_000;
-/// The longest such pause. A count that took long has mostly waited for a busy disk.
-const LONGEST_PAUSE: Duration = Duration::from_secs(3_600);
 /// One request leads to counts for about this long at most.
 const LONGEST_ROUND: Duration = Duration::from_secs(5);
 
-/// When volumes may be counted again. It is locked while they are counted.
+/// It is locked while volumes are counted.
 #[derive(Default)]
-pub(super) struct DiskCounts(Mutex<Option<Instant>>);
+pub(super) struct DiskCounts(Mutex<()>);
 
 impl Service {
     pub(super) fn counters(self: &Arc<Self>, servers: Vec<VpsId>) -> Vec<(VpsId, Counters)> {
@@ -45,22 +41,15 @@ impl Service {
         counters
     }
 
-    /// Counts the volumes that are due, the oldest count first. A first count waits for no pause.
+    /// Counts the volumes that are due, the oldest count first.
     fn count_disks(&self, servers: &[VpsId]) {
-        let (Ok(mut paused_until), began) = (self.disk_counts.0.try_lock(), Instant::now()) else { return };
+        let (Ok(_counting), began) = (self.disk_counts.0.try_lock(), Instant::now()) else { return };
         let mut due =
             Vec::from_iter(servers.iter().map(|vps| (self.meters.last_size(*vps).map(|(at, _)| at), *vps)));
         due.retain(|(counted, _)| counted.is_none_or(|at| RECOUNT_AFTER <= at.elapsed()));
         due.sort();
-        for (counted, vps) in due {
-            let start = Instant::now();
-            let is_paused = counted.is_some() && paused_until.is_some_and(|until| start < until);
-            if is_paused || LONGEST_ROUND <= began.elapsed() {
-                return;
-            }
-            self.count_size(vps);
-            *paused_until = Some(start + (start.elapsed() * PAUSE_FACTOR).min(LONGEST_PAUSE));
-        }
+        let in_time = due.into_iter().take_while(|_| began.elapsed() < LONGEST_ROUND);
+        in_time.for_each(|(_, vps)| self.count_size(vps));
     }
 }
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine_protocol::{EngineRequest, EngineResponse, Fence, RunConfig, Running, VERSION};
+use engine_protocol::{EngineRequest, EngineResponse, Fence, Priority, RunConfig, Running, VERSION};
 use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode, Stop};
 use log_format::ids::{PointId, VpsId};
 use log_format::time::Timestamp;
@@ -24,7 +24,7 @@ use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::process::{since_boot, wait_for};
 use crate::qemu::virtualization;
 use crate::stores::Pools;
-use crate::{lxc, records};
+use crate::{background, lxc, records};
 
 impl Service {
     pub(super) fn execute_request(
@@ -68,7 +68,8 @@ impl Service {
             EngineRequest::BusiestProcesses => self.busiest_processes().map(EngineResponse::BusiestProcesses),
             EngineRequest::Points { vps, pool } => self.points(vps, &pool).map(EngineResponse::Points),
             EngineRequest::Measure { vps, pool, point } => {
-                self.full_stream_bytes(vps, &pool, point, context).map(EngineResponse::Bytes)
+                let measure = || self.full_stream_bytes(vps, &pool, point, context);
+                background::run(Priority::Background, measure).map(EngineResponse::Bytes)
             }
             EngineRequest::MeasureVolume(vps) => self.bytes_for_quota(vps, context),
             EngineRequest::Check(needs) => self.check(&needs, context).map(done),

@@ -11,6 +11,7 @@ use log_format::event::{Problem, StoreKind};
 use log_format::ids::VpsId;
 
 use super::Service;
+use crate::context::CallContext;
 use crate::limits::Limits;
 use crate::records::held;
 use crate::stores::shares::{self, Claim, Quota};
@@ -33,6 +34,8 @@ struct Round {
     next: Option<Instant>,
     /// Whether it failed, so that a lasting failure is logged only once.
     has_failed: bool,
+    /// The last result of [`shares::promised_bytes`].
+    promised_bytes: u64,
 }
 
 impl Shares {
@@ -63,7 +66,7 @@ impl Service {
         let Ok(store) = self.pools.get(pool) else { return };
         let round = self.shares.of(pool);
         let mut round = held(&round);
-        let changed = self.set_quotas(pool, store.as_ref());
+        let changed = self.set_quotas(pool, store.as_ref(), &mut round.promised_bytes);
         if let (Err(problem), false) = (&changed, round.has_failed) {
             tracing::warn!(%pool, "the limits of the servers' disks are not up to date: {problem}");
         }
@@ -72,16 +75,17 @@ impl Service {
             (_, StoreKind::Zfs) => QUIET_ZFS_INTERVAL,
             (_, StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd) => QUIET_BTRFS_INTERVAL,
         };
-        *round = Round { next: Some(Instant::now() + pause), has_failed: changed.is_err() };
+        (round.next, round.has_failed) = (Some(Instant::now() + pause), changed.is_err());
     }
 
     /// Returns whether a quota has changed. Only servers that were started here have a quota.
-    fn set_quotas(&self, pool: &str, store: &dyn VolumeStore) -> Result<bool, Problem> {
+    fn set_quotas(&self, pool: &str, store: &dyn VolumeStore, promised: &mut u64) -> Result<bool, Problem> {
         let places = parts_of(pool).map_or_else(|| self.places.all(), |(_, vps)| vec![self.places.of(vps)]);
         let servers =
             Vec::from_iter(places.iter().filter(|place| place.folder.exists()).map(|place| place.vps));
         let quotas = if servers.is_empty() { Vec::new() } else { store.quotas(&servers)? };
         if quotas.is_empty() {
+            *promised = 0;
             return Ok(false);
         }
         let claim = |quota: Quota| Claim { quota, disk_bytes: self.disk_limit(quota.vps) };
@@ -91,10 +95,29 @@ impl Service {
             self.readings
                 .note_disk(quota.vps, limit.map(|limit| Fill { used: quota.used_bytes, limit: *limit }));
         }
-        let changes = shares::changes(store.capacity()?, &claims);
+        let capacity = store.capacity()?;
+        *promised = shares::promised_bytes(capacity, &claims);
+        let changes = shares::changes(capacity, &claims);
         // One volume's failure must not leave the others without their quotas.
         let results: Vec<_> = changes.iter().map(|(vps, bytes)| store.set_quota(*vps, *bytes)).collect();
         results.into_iter().collect::<Result<(), _>>().map(|()| !changes.is_empty())
+    }
+
+    /// The free bytes of a local pool that its servers may still write, and a spare copy may not.
+    pub(super) fn promised_bytes(&self, pool: &str) -> u64 {
+        let Ok(store) = self.pools.get(pool) else { return 0 };
+        if store.kind() != StoreKind::Qcow2 {
+            return held(&self.shares.of(pool)).promised_bytes;
+        }
+        // A machine needs no quota, since its disk has a size.
+        let claim = |vps| {
+            let size = store.size(vps, &CallContext::default()).ok()?;
+            let used_bytes = size.referenced_bytes?;
+            let quota = Quota { vps, used_bytes, unwritten_bytes: 0, limit_bytes: None, is_uneven: false };
+            Some(Claim { quota, disk_bytes: Some(size.provisioned_bytes) })
+        };
+        let claims = Vec::from_iter(self.places.all().into_iter().filter_map(|place| claim(place.vps)));
+        store.capacity().map_or(0, |capacity| shares::promised_bytes(capacity, &claims))
     }
 
     /// The limit that a server's definition gives its disk.

@@ -7,16 +7,18 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use engine_protocol::session::{Frame, SipReport};
-use log_format::event::Problem;
+use log_format::event::{EngineKind, Problem};
 use log_format::ids::VpsId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 
+use super::Service;
+use super::runs::LiveRun;
 use super::session::Session;
 use super::test_boot::is_test_boot;
-use super::{InstanceDirs, Service};
 use crate::lxc::report_socket::ReportSocket;
 use crate::problem::IoContext;
+use crate::volume::launch::Launch;
 
 /// How often the service looks for containers that have started or rebooted.
 const SCAN_INTERVAL: Duration = Duration::from_millis(500);
@@ -52,6 +54,8 @@ struct Relay {
     listeners: BTreeMap<VpsId, Listener>,
     to_host: SyncSender<Frame>,
     buffer: Vec<u8>,
+    /// The runs that send no reports. Each is asked once, and not at every scan.
+    mute: BTreeMap<VpsId, u32>,
 }
 
 impl Service {
@@ -63,14 +67,14 @@ impl Service {
             // Sending has its own thread, so that a host that does not read keeps no socket open.
             let send = move || waiting.iter().try_for_each(|frame| session.send(frame));
             thread::Builder::new().spawn_scoped(scope, send).doing("start a thread")?;
-            let relay = Relay { listeners: BTreeMap::new(), to_host, buffer: vec![0; MAX_DATAGRAM] };
-            relay.run(&self.places, session)
+            let buffer = vec![0; MAX_DATAGRAM];
+            Relay { listeners: BTreeMap::new(), to_host, buffer, mute: BTreeMap::new() }.run(self, session)
         })
     }
 }
 
 impl Relay {
-    fn run(mut self, places: &InstanceDirs, session: &Session) -> Result<(), Problem> {
+    fn run(mut self, service: &Service, session: &Session) -> Result<(), Problem> {
         let (mut next_scan, mut next_budget) = (Instant::now(), Instant::now());
         loop {
             let now = Instant::now();
@@ -78,7 +82,7 @@ impl Relay {
                 if session.is_cut() {
                     return Ok(());
                 }
-                self.scan(places, now);
+                self.scan(service, now);
                 next_scan = now + SCAN_INTERVAL;
             }
             if next_budget <= now {
@@ -92,10 +96,19 @@ impl Relay {
     }
 
     /// Listens in the containers that have no listener yet, and sends the reminders that are due.
-    fn scan(&mut self, places: &InstanceDirs, now: Instant) {
-        for place in places.all() {
-            if !self.listeners.contains_key(&place.vps)
-                && !is_test_boot(&place)
+    fn scan(&mut self, service: &Service, now: Instant) {
+        let runs = service.runs.live();
+        self.mute.retain(|vps, id| runs.get(vps).is_some_and(|run| run.id == *id));
+        for place in service.places.all() {
+            if self.listeners.contains_key(&place.vps) || self.mute.contains_key(&place.vps) {
+                continue;
+            }
+            let is_mute = |run: &&LiveRun| {
+                run.engine != EngineKind::Lxc || Launch::read(&place.folder).is_ok_and(|own| !own.reports_sip)
+            };
+            if let Some(run) = runs.get(&place.vps).filter(is_mute) {
+                self.mute.insert(place.vps, run.id);
+            } else if !is_test_boot(&place)
                 && let Some(open) = ReportSocket::open(&place)
             {
                 self.listeners.insert(place.vps, Listener { open, budget: BUDGET_BYTES, next_reminder: now });

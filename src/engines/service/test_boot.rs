@@ -58,6 +58,7 @@ impl Service {
         let marked = fs::create_dir_all(&place.folder)
             .and_then(|()| fs::write(place.folder.join(TEST_BOOT_MARKER), ""));
         let booted = marked.doing("mark a trial").and_then(|()| self.boot(fence, &definition));
+        booted.iter().for_each(|guest| guest.lower_priority());
         drop(power);
         let answers_sip = booted.and_then(|guest| wait_for_sip(&place, guest.as_ref(), &definition, context));
         let _power = self.locks.take(fence.vps, LockKind::Power, &CallContext::default())?;

@@ -235,14 +235,9 @@ impl VolumeStore for Btrfs {
         read(&self.tree.existing_point((vps, point))?)
     }
 
-    fn size(&self, vps: VpsId, context: &CallContext) -> Result<VolumeSize, Problem> {
+    fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
-        // Counting fails when a file vanishes under it, which is no fault of the volume.
-        let table = run(command("btrfs").args(["filesystem", "du", "-s", "--raw"]).arg(volume), context);
-        let table = table.unwrap_or_default();
-        let mut figures =
-            table.lines().nth(1).unwrap_or_default().split_whitespace().map(|word| word.parse().ok());
-        let (referenced_bytes, exclusive_bytes) = (figures.next().flatten(), figures.next().flatten());
+        let (referenced_bytes, exclusive_bytes) = self.quotas.use_of(volume).unzip();
         Ok(VolumeSize { provisioned_bytes: self.capacity()?.total_bytes, referenced_bytes, exclusive_bytes })
     }
 

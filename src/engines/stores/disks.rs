@@ -61,7 +61,7 @@ pub(super) struct Mirror {
 }
 
 /// The tools of one kind of file system. Each call can be repeated.
-pub(super) trait Disks {
+pub(super) trait Disks: Sync {
     fn condition(&self) -> Result<Condition, Problem>;
 
     /// `None`: what is mounted here is not a whole mirror of `palisade setup`.

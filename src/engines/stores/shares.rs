@@ -73,6 +73,19 @@ pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(VpsId, u64)> {
     claims.iter().zip(headrooms(pool, claims, cushion)).filter_map(change).collect()
 }
 
+/// The free bytes that spare copies must leave to a pool's servers: their cushions, and all that
+/// their disks still have room for. Disks that are larger together than the pool promise nothing.
+pub fn promised_bytes(pool: Capacity, claims: &[Claim]) -> u64 {
+    let fixed = || claims.iter().filter(|claim| claim.disk_bytes.is_some());
+    let sizes = fixed().filter_map(|claim| claim.disk_bytes).fold(pool.reserve_bytes(), u64::saturating_add);
+    let cushion = pool.total_bytes / CUSHIONS_DIVISOR / claims.len().max(1) as u64;
+    let promise = |claim: &Claim| match claim.disk_bytes {
+        Some(_) if sizes <= pool.total_bytes => claim.wanted(),
+        Some(_) | None => cushion.min(claim.wanted()),
+    };
+    claims.iter().map(promise).sum()
+}
+
 fn headrooms(pool: Capacity, claims: &[Claim], cushion: u64) -> Vec<u64> {
     let unwritten: u64 = claims.iter().map(|claim| claim.quota.unwritten_bytes).sum();
     let (free, reserve) = (pool.free_bytes.saturating_sub(unwritten), pool.reserve_bytes());

@@ -3,13 +3,13 @@
 use std::io;
 use std::time::Duration;
 
-use engine_protocol::TransferRequest;
+use engine_protocol::{Priority, TransferRequest};
 use log_format::event::{Problem, ProblemCode};
 use tokio::net::UnixStream;
 use tokio::sync::Notify;
 
 use super::timed_out;
-use crate::client::Client;
+use crate::client::{Client, is_unknown_request};
 use crate::wire::{Request, Side};
 
 pub(super) fn unreachable(error: io::Error) -> Problem {
@@ -45,6 +45,13 @@ pub(super) async fn open(
     side: Side,
     request: &TransferRequest,
 ) -> Result<UnixStream, Problem> {
+    if client.priority == Priority::Background {
+        let opened = client.open_stream(&Request::BackgroundStream(side, request.clone())).await;
+        let opened = opened.map_err(unreachable)?;
+        if !opened.as_ref().is_err_and(is_unknown_request) {
+            return opened;
+        }
+    }
     client.open_stream(&Request::Stream(side, request.clone())).await.map_err(unreachable)?
 }
 

@@ -6,7 +6,7 @@ use std::io;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use engine_protocol::TransferRequest;
+use engine_protocol::{Priority, TransferRequest};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::PointId;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -31,6 +31,8 @@ pub struct Admission {
     pub request: TransferRequest,
     /// The most bytes of the stream, with the problem of a longer one.
     pub limit: Option<(u64, Problem)>,
+    /// A copy in the background also leaves this host's servers their room.
+    pub priority: Priority,
 }
 
 /// What the receiver knows of a snapshot that has arrived.
@@ -44,14 +46,14 @@ pub struct Arrival {
 
 /// Answers [`super::send`] or [`super::measure`] at the other end of the stream. A snapshot is
 /// accepted only if `admit` succeeds. Every problem is reported to the sender.
-pub async fn receive<F: Future<Output = Result<(), Problem>>>(
+pub async fn receive<F: Future<Output = Result<Priority, Problem>>>(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + Unpin,
     admit: impl FnOnce(&TransferRequest) -> F,
 ) -> Result<(), Problem> {
     let admit = |request: TransferRequest| {
         let admitted = admit(&request);
-        async { admitted.await.map(|()| Admission { request, limit: None }) }
+        async { admitted.await.map(|priority| Admission { request, limit: None, priority }) }
     };
     receive_snapshot(client, stream, admit, |_| async { Ok(()) }).await.map(drop)
 }
@@ -94,8 +96,8 @@ where
             }
             Some(_) | None => return Err(connection_lost(frame::out_of_turn())),
         };
-        let Admission { request, limit } = admit(offered).await?;
-        let mut service = local::open(client, Side::Target, &request).await?;
+        let Admission { request, limit, priority } = admit(offered).await?;
+        let mut service = local::open(&client.with_priority(priority), Side::Target, &request).await?;
         let ((from_service, to_service), base) = (service.split(), OnceLock::new());
         let bytes = tokio::select! {
             biased;

@@ -6,7 +6,7 @@ use std::os::fd::AsFd;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use engine_protocol::{Progress, TransferRequest};
+use engine_protocol::{Priority, Progress, TransferRequest};
 use log_format::event::{Problem, Transfer};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::unix::{ReadHalf, WriteHalf};
@@ -17,7 +17,7 @@ use super::frame::{self, HEAD_BYTES, Message, Plan};
 use super::local::{self, Watchdog};
 use super::meter::{Meter, Wait};
 use super::retreat;
-use super::tcp::Probe;
+use super::tcp::{self, Probe};
 use crate::client::Client;
 use crate::wire::Side;
 
@@ -82,6 +82,9 @@ async fn send_once(
     is_full: bool,
     mut report: impl FnMut(Progress),
 ) -> Result<Transfer, Failure> {
+    if client.priority == Priority::Background {
+        tcp::mark_as_background(&stream);
+    }
     let meter = Meter::new(Probe::of(&stream));
     let sender = Sender {
         request,

@@ -7,12 +7,13 @@ use std::os::unix::net::UnixStream;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use engine_protocol::{EngineResponse, Fence, TransferRequest};
+use engine_protocol::{EngineResponse, Fence, Priority, TransferRequest};
 use log_format::event::Problem;
 use rustix::event::{PollFd, PollFlags, Timespec};
 
 use super::frame::{self, HEAD_BYTES, Hash, Head, Kind, Message};
 use super::{source, target};
+use crate::background;
 use crate::context::CallContext;
 use crate::files::failed;
 use crate::stores::{Pools, VolumeStore};
@@ -29,14 +30,25 @@ pub(super) struct TransferContext<'a> {
     pub(super) request: &'a TransferRequest,
     pub(super) store: &'a dyn VolumeStore,
     pub(super) context: &'a CallContext,
-    check_epoch: &'a dyn Fn(Fence) -> Result<(), Problem>,
+    pub(super) terms: Terms<'a>,
+}
+
+/// On what terms the service takes part in a transfer.
+#[derive(Clone, Copy)]
+pub(crate) struct Terms<'a> {
+    pub(crate) priority: Priority,
+    /// The free bytes of the target's pool that the snapshot must leave to the servers there.
+    pub(crate) promised_bytes: u64,
+    /// Refuses an earlier epoch, so that a former owner of the server can neither send nor store a
+    /// snapshot of it.
+    pub(crate) check_epoch: &'a (dyn Fn(Fence) -> Result<(), Problem> + Sync),
 }
 
 impl TransferContext<'_> {
     /// Fails if the transfer is cancelled, or the service has seen a later epoch by now. That keeps
     /// a transfer from being committed after the server has changed hosts.
     pub(super) fn check(&self) -> Result<(), Problem> {
-        self.context.check().and_then(|()| (self.check_epoch)(self.request.fence))
+        self.context.check().and_then(|()| (self.terms.check_epoch)(self.request.fence))
     }
 }
 
@@ -45,18 +57,17 @@ pub(super) struct HostConnection {
     last_sent: Mutex<Instant>,
 }
 
-/// Serves a transfer whose request was read. `check_epoch` refuses an earlier epoch, so that a
-/// former owner of the server can neither send nor store a snapshot of it.
+/// Serves a transfer whose request was read.
 pub(crate) fn serve(
     socket: UnixStream,
     (side, request): (Side, &TransferRequest),
     pools: &Pools,
-    check_epoch: &dyn Fn(Fence) -> Result<(), Problem>,
+    terms: Terms<'_>,
 ) {
     let pool = if side == Side::Source { &request.from_pool } else { &request.to_pool };
     let store = pools
         .get(&pools.name_for(pool, request.fence.vps))
-        .and_then(|store| check_epoch(request.fence).map(|()| store));
+        .and_then(|store| (terms.check_epoch)(request.fence).map(|()| store));
     let verdict = store.as_ref().map(|_| EngineResponse::Done).map_err(Problem::clone);
     let (Ok(()), Ok(store)) = (send_reply(&socket, verdict), store) else { return };
     let line = Arc::new(HostConnection { socket, last_sent: Mutex::new(Instant::now()) });
@@ -67,9 +78,11 @@ pub(crate) fn serve(
         // Closes the socket even after a panic, or the scope would wait for the watching thread for
         // ever.
         let _closing = ShutdownOnDrop(&line.socket);
-        let part = TransferContext { line: &line, request, store: &*store, context: &context, check_epoch };
-        let result = if side == Side::Source { source::run(&part) } else { target::run(&part) };
-        if let Err(problem) = result.map_err(failed("copy the snapshot")) {
+        let part = TransferContext { line: &line, request, store: &*store, context: &context, terms };
+        let run = if side == Side::Source { source::run } else { target::run };
+        if let Err(problem) =
+            background::run(terms.priority, || run(&part).map_err(failed("copy the snapshot")))
+        {
             tracing::info!(vps = %request.fence.vps, ?side, %problem, "a transfer failed");
             let _ = line.send_message(&Message::Failed(problem));
         }

@@ -78,7 +78,8 @@ fn receive_stream(
     path: &Path,
 ) -> io::Result<()> {
     let pool = part.store.capacity().map_err(io::Error::other)?;
-    let spare = spare_bytes(pool, plan.estimate).map_err(io::Error::other)?;
+    let spare = spare_bytes(pool, plan.estimate, part.terms.promised_bytes).map_err(io::Error::other)?;
+    let pool = Capacity { free_bytes: pool.free_bytes.saturating_sub(part.terms.promised_bytes), ..pool };
     let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
     let (mut hasher, mut piece) = (blake3::Hasher::new(), vec![0; PIECE_BYTES]);
     while let count @ 1.. = spool.read(&mut piece)? {
@@ -135,14 +136,18 @@ fn cancel_if_disconnected(part: &TransferContext<'_>, error: &io::Error) {
     }
 }
 
-/// The bytes beyond the pool's reserve that stay free after the snapshot is received. Fails if it
-/// does not fit.
-fn spare_bytes(pool: Capacity, estimate: u64) -> Result<u64, Problem> {
+/// The bytes beyond the pool's reserve and its servers' room that stay free after the snapshot is
+/// received. Fails if it does not fit.
+fn spare_bytes(pool: Capacity, estimate: u64, promised: u64) -> Result<u64, Problem> {
     let need = estimate.saturating_add(estimate / 5);
-    pool.spare_bytes().checked_sub(need).ok_or_else(|| {
-        let [free, need, reserve] = [pool.free_bytes, need, pool.reserve_bytes()].map(bytes_in_words);
-        let detail =
+    pool.spare_bytes().checked_sub(need.saturating_add(promised)).ok_or_else(|| {
+        let [free, need, reserve, kept] =
+            [pool.free_bytes, need, pool.reserve_bytes(), promised].map(bytes_in_words);
+        let mut detail =
             format!("the target has {free} free, about {need} needed beside its reserve of {reserve}");
+        if 0 < promised {
+            detail += &format!(" and {kept} that its own servers may still write");
+        }
         Problem::new(ProblemCode::NoSpace, detail)
     })
 }

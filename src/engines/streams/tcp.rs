@@ -1,5 +1,5 @@
-//! Asks the kernel how long a connection was busy. `sock_diag` gives the `tcp_info` of a socket
-//! without unsafe code and without privileges.
+//! Marks a connection, and asks the kernel how long it was busy. `sock_diag` gives the `tcp_info` of
+//! a socket without unsafe code and without privileges.
 
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, OwnedFd};
@@ -15,6 +15,15 @@ const REQUEST_BYTES: u32 = 72;
 const ATTRIBUTES_OFFSET: usize = 16 + 72;
 /// The offset of `tcpi_busy_time` in `tcp_info`. The window- and buffer-limited times follow it.
 const BUSY_TIME_OFFSET: usize = 168;
+
+/// DSCP CS1, which switches and queues such as CAKE send after unmarked traffic.
+const BACKGROUND_TOS: u8 = 8 << 2;
+
+/// A socket has only the option of its own family, and a local one has neither.
+pub(super) fn mark_as_background(socket: impl AsFd) {
+    let _other_family = net::sockopt::set_ip_tos(&socket, BACKGROUND_TOS);
+    let _other_family = net::sockopt::set_ipv6_tclass(&socket, BACKGROUND_TOS.into());
+}
 
 pub(super) enum Probe {
     /// The socket is not TCP, so there is no link to measure.

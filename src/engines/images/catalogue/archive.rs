@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::{Mutex, TryLockError};
 use std::time::Duration;
 
+use engine_protocol::Priority;
 use log_format::event::Problem;
 
 use super::debian::{BASE_FILES, System};
@@ -17,7 +18,7 @@ use crate::problem::IoContext;
 use crate::process::wait_for;
 use crate::volume::launch::Launch;
 use crate::volume::root::Root;
-use crate::{program, records};
+use crate::{background, program, records};
 
 /// A cached archive that is older than this is rebuilt, to get security updates.
 const CACHE_LIFETIME: Duration = Duration::from_secs(14 * 24 * 3_600);
@@ -84,7 +85,7 @@ fn refresh(system: &System, archive: &Path, cache: &Path, context: &CallContext)
     if is_fresh(archive) {
         return Ok(());
     }
-    bootstrap(system, archive, &cache.join("building"), context)?;
+    background::run(Priority::Background, || bootstrap(system, archive, &cache.join("building"), context))?;
     remove_earlier_archives(system, archive, cache).doing("remove the template's earlier archives")
 }
 

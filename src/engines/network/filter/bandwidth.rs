@@ -1,5 +1,8 @@
-//! Limits a card's bandwidth with two token buckets. A queue can only delay what leaves an
-//! interface, so the filter hands what the guest sends to an `ifb` interface of the card's own.
+//! Limits a card's bandwidth in both directions. A queue can only delay what leaves an interface, so
+//! the filter hands what the guest sends to an `ifb` interface of the card's own.
+//!
+//! Voice has a queue of its own within the limit. It is known by the size of its datagrams too,
+//! since most carriers and many telephone systems set no mark.
 
 use log_format::event::Problem;
 
@@ -15,25 +18,57 @@ const BURST_BYTES_PER_MBPS: u32 = 1_250;
 const MIN_BURST_BYTES: u32 = 32 << 10;
 /// A higher limit is treated as this one, whose burst `tc` can still express.
 const MAX_MBPS: u32 = 400_000;
-/// How long a packet may wait for its turn before it is dropped.
-const MAX_DELAY: &str = "30ms";
+/// A queue holds what the limit carries in 30 ms, and at least one packet that a card has yet to cut.
+const QUEUE_BYTES_PER_MBPS_AND_MIN: (u32, u32) = (3_750, 72 << 10);
+/// The kbit/s of each Mbit/s that other traffic keeps however much voice there is.
+const OTHER_KBPS_PER_MBPS: u32 = 100;
+/// What goes first, for `tc filter`: UDP under 1,024 bytes or with DSCP EF, and ARP.
+const VOICE: [&str; 5] = [
+    "prio 1 protocol ip u32 match ip protocol 17 0xff match u16 0 0xfc00 at 2",
+    "prio 1 protocol ip u32 match ip protocol 17 0xff match ip tos 0xb8 0xfc",
+    "prio 2 protocol ipv6 u32 match ip6 protocol 17 0xff match u16 0 0xfc00 at 4",
+    "prio 2 protocol ipv6 u32 match ip6 protocol 17 0xff match ip6 priority 0xb8 0xfc",
+    "prio 3 protocol arp u32 match u32 0 0",
+];
 
 /// The shell commands that limit a port; none for a card without a limit.
 pub(super) fn commands(rules: &PortRules, port: &str) -> Vec<String> {
     let Some(mbps) = rules.mbps.map(|mbps| mbps.min(MAX_MBPS)) else { return Vec::new() };
-    let (queue, burst) = (rules.queue(), (mbps * BURST_BYTES_PER_MBPS).max(MIN_BURST_BYTES));
-    let bucket = format!("root tbf rate {mbps}mbit burst {burst} latency {MAX_DELAY}");
+    let queue = rules.queue();
+    let limit = |device: &str| {
+        let lines = Vec::from_iter(queues(device, mbps).iter().map(|line| format!("\"{line}\"")));
+        let clear = format!("tc qdisc delete dev {device} root 2>/dev/null || true");
+        format!("{clear}\nprintf '%s\\n' {} | tc -batch -", lines.join(" "))
+    };
     vec![
         format!("ip link show dev {queue} >/dev/null 2>&1 || ip link add name {queue} type ifb"),
-        format!("tc qdisc replace dev {queue} {bucket}"),
-        format!("tc qdisc replace dev {port} {bucket}"),
+        limit(&queue),
+        limit(port),
         format!("ip link set dev {queue} alias \"{}\" up", alias(rules, port)),
     ]
 }
 
+/// The lines for `tc` that give a device its two queues. Each may borrow what the other leaves.
+fn queues(device: &str, mbps: u32) -> Vec<String> {
+    let (per_mbps, least) = QUEUE_BYTES_PER_MBPS_AND_MIN;
+    let (burst, length) = ((mbps * BURST_BYTES_PER_MBPS).max(MIN_BURST_BYTES), (mbps * per_mbps).max(least));
+    let bucket = format!("ceil {mbps}mbit burst {burst} cburst {burst} quantum {MIN_BURST_BYTES}");
+    let mut lines = vec![
+        format!("qdisc add dev {device} root handle 1: htb default 3"),
+        format!("class add dev {device} parent 1: classid 1:1 htb rate {mbps}mbit {bucket}"),
+    ];
+    for (class, share) in [(2, 1_000 - OTHER_KBPS_PER_MBPS), (3, OTHER_KBPS_PER_MBPS)] {
+        let rate = format!("rate {}kbit prio {class}", mbps * share);
+        lines.push(format!("class add dev {device} parent 1:1 classid 1:{class} htb {rate} {bucket}"));
+        lines.push(format!("qdisc add dev {device} parent 1:{class} bfifo limit {length}"));
+    }
+    lines.extend(VOICE.map(|rule| format!("filter add dev {device} parent 1: {rule} flowid 1:2")));
+    lines
+}
+
 /// The alias of a card's queue. It is set last, so it shows whose the queue is and what is done.
 fn alias(rules: &PortRules, port: &str) -> String {
-    format!("{} {port} {}", rules.table, rules.mbps.unwrap_or_default())
+    format!("{} {port} {} htb", rules.table, rules.mbps.unwrap_or_default())
 }
 
 /// The name of the port whose queue this is; `None` unless the service with this table made it.

@@ -79,7 +79,8 @@ impl Underlay {
         set_up: &[String],
     ) -> Result<(), Problem> {
         let local = self.local.map(|own| own.to_string()).unwrap_or_default();
-        let alias = format!("{local}/{:.12}", blake3::hash(format!("{:?}", self.peers).as_bytes()).to_hex());
+        let alias =
+            format!("{local}/{:.12}/tos", blake3::hash(format!("{:?}", self.peers).as_bytes()).to_hex());
         if found.is_some_and(|link| link.alias == alias && link.is_up) {
             return Ok(());
         }
@@ -88,9 +89,12 @@ impl Underlay {
             let from = self.local.map(|own| format!(" local {own}")).unwrap_or_default();
             let (vni, port) = (VNI_PREFIX << 16 | u32::from(number), NetworkRouting::PORT);
             ip(&format!(
-                "link add name {name} group {TUNNEL_GROUP} type vxlan id {vni} dstport {port}{from}"
+                "link add name {name} group {TUNNEL_GROUP} type vxlan id {vni} dstport {port} tos inherit{from}"
             ))?;
             batch("ip", set_up)?;
+        } else {
+            // A tunnel of an earlier version carries calls, so it is changed and not made again.
+            ip(&format!("link set dev {name} type vxlan tos inherit"))?;
         }
         let listed = program::run(
             program::command("bridge").args(["fdb", "show", "dev", name]),

@@ -98,6 +98,16 @@ impl Quotas {
         Ok(quotas)
     }
 
+    /// The bytes that count against a volume's limit, and those of them that no snapshot shares;
+    /// `None` while btrfs counts.
+    pub(super) fn use_of(&self, folder: PathBuf) -> Option<(u64, u64)> {
+        let _one_switches_quotas_on = held(&self.volumes);
+        let sysfs = self.counted().ok().filter(|_| self.is_rescanning() == Ok(false))?;
+        let parts = Some(Subvolumes::of(folder).ok()?.qgroups(sysfs)).filter(|parts| !parts.is_empty())?;
+        let exclusive = parts.iter().map(|part| Some(sysfs.exclusive_bytes(part.id)? + part.unwritten_bytes));
+        Some((parts.iter().map(|part| part.used_bytes).sum(), exclusive.sum::<Option<u64>>()?))
+    }
+
     /// Limits a volume that [`Self::read`] has returned.
     pub(super) fn set(&self, vps: VpsId, bytes: u64) -> Result<(), Problem> {
         let volumes = held(&self.volumes);

@@ -68,6 +68,10 @@ impl Sysfs {
         Some(Qgroup { id, used_bytes, unwritten_bytes, limit_bytes })
     }
 
+    pub(super) fn exclusive_bytes(&self, id: u64) -> Option<u64> {
+        self.number(&format!("0_{id}/exclusive"))
+    }
+
     fn number(&self, path: &str) -> Option<u64> {
         fs::read_to_string(self.0.join("qgroups").join(path)).ok()?.trim().parse().ok()
     }

@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::{Duration, Instant, SystemTime};
 
-use engine_protocol::{DamagedFile, MISSING_DISK, PoolFlaw};
+use engine_protocol::{DamagedFile, MISSING_DISK, PoolFlaw, Priority};
 use log_format::event::{PoolSite, Problem, StoreKind};
 use serde::{Deserialize, Serialize};
 
 use super::{Pools, Record, damage};
+use crate::background;
 use crate::context::CallContext;
 use crate::problem::{failed, invalid, missing, quoted};
 use crate::records::{self, held};
@@ -212,7 +213,9 @@ impl Pools {
         tracing::info!(pool = name, ?chore, "looks after a pool");
         let done = subject.disks.await_replacement(&context).and_then(|()| match chore {
             Chore::Balance => subject.disks.balance(&context),
-            Chore::Scrub => self.scrub_subject(&subject, true, &context).map(drop),
+            Chore::Scrub => background::run(Priority::Background, || {
+                self.scrub_subject(&subject, true, &context).map(drop)
+            }),
         });
         let failure = done.err().filter(|_| context.check().is_ok());
         failure.iter().for_each(|problem| tracing::warn!(pool = name, ?chore, "{problem}"));

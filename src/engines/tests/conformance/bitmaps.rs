@@ -67,7 +67,7 @@ impl Pair {
             let connect = || async { Ok(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap()) };
             let receiving = async {
                 streams::receive(&self.target.client, listener.accept().await.unwrap().0, |_| async {
-                    Ok(())
+                    Ok(Default::default())
                 })
                 .await
             };

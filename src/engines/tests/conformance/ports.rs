@@ -170,7 +170,15 @@ fn a_card_is_held_to_its_bandwidth_in_both_directions() {
         definition.options.push(VpsOption::Bandwidth(mbps));
         definition
     };
-    let buckets = |rate: &str| host.run("tc qdisc show").matches(&format!("rate {rate}")).count();
+    let buckets = |rate: &str| {
+        let all = host.run("ip -brief link show");
+        let devices = all.lines().filter_map(|line| line.split([' ', '@']).next());
+        devices
+            .filter(|name| {
+                host.run(&format!("tc class show dev {name}")).contains(&format!("root rate {rate}"))
+            })
+            .count()
+    };
     let queues = || host.run("ip -oneline link show type ifb").matches("palisade").count();
     host.ok(EngineRequest::Start(fence(1), limited(50)));
     assert_eq!(buckets("50Mbit"), 2);
@@ -182,13 +190,27 @@ fn a_card_is_held_to_its_bandwidth_in_both_directions() {
 
     let bind = || UdpSocket::bind("0.0.0.0:4000").unwrap();
     let ends = [(in_guest(&host, 1, bind), "10.9.0.254:4000"), (host.as_user(bind), "10.9.0.1:4000")];
-    wait_until("both buckets overflow", || {
+    let count = |class: &str, words: &str| {
+        let shown = host.run("tc -statistics qdisc show");
+        shown
+            .split("qdisc ")
+            .filter(|one| one.contains(&format!("parent {class} ")) && one.contains(words))
+            .count()
+    };
+    wait_until("both queues of downloads overflow", || {
         for (socket, to) in &ends {
             (0..100).for_each(|_| drop(socket.send_to(&[0; 1_400], to)));
         }
-        let shown = host.run("tc -statistics qdisc show");
-        shown.split("qdisc ").filter(|one| one.starts_with("tbf") && !one.contains("dropped 0,")).count() == 2
+        count("1:3", "dropped 0,") == 0
     });
+    // A packet of audio arrives although that queue is full.
+    for ((from, to), (receiver, _)) in ends.iter().zip(ends.iter().rev()) {
+        (0..100).for_each(|_| drop(from.send_to(&[0; 1_400], to)));
+        from.send_to(&[0; 172], to).unwrap();
+        receiver.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
+        while receiver.recv(&mut [0; 1_400]).unwrap() != 172 {}
+    }
+    assert_eq!((count("1:3", "bfifo"), count("1:2", "dropped 0,")), (2, 2));
     drop(ends);
 
     reconfigure(&host, 1, limited(0));

@@ -3,10 +3,13 @@
 use std::fs;
 
 use engine_protocol::session::{GuestPath, SessionRequest};
-use engine_protocol::{Contents, EngineRequest, EngineResponse, RunConfig, Space};
+use engine_protocol::{Contents, EngineRequest, EngineResponse, Priority, RunConfig, Space};
 use log_format::event::{PoolChange, PoolSite, ProblemCode, StoreKind, VpsOption};
 
-use crate::host::{Host, POOL, fence, fence_in, make, make_template, need_root, point, vps, wait_until};
+use crate::host::{
+    Host, POOL, block_on, fence, fence_in, make, make_template, need_root, point, vps, wait_until,
+};
+use crate::rollback::transfer;
 use crate::session::script;
 
 const MIB: u64 = 1 << 20;
@@ -32,6 +35,7 @@ fn a_disk_holds_its_size(kind: StoreKind) {
     host.ok(EngineRequest::Start(fence(1), with_disk(&host, 1, 16)));
     assert!(writes(&host, 1, "/kept", 8) && !writes(&host, 1, "/more", 32));
     wait_until("its size is shown", || host.usage(1).provisioned_bytes == 16 * MIB);
+    wait_until("it is shown as full", || host.usage(1).referenced_bytes > Some(14 * MIB));
     if kind == StoreKind::Zfs {
         let kib: u64 = host.shell(1, "df -P / | awk 'END {print $2}'").trim().parse().unwrap();
         assert!((15 << 10..32 << 10).contains(&kib), "`df` shows {kib} KiB");
@@ -133,4 +137,34 @@ fn a_guest_makes_no_subvolume_and_those_that_it_has_count_against_its_disk() {
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     assert!(!writes(&host, 1, "/root/more", 4));
     host.ok(EngineRequest::Wipe(fence(1)));
+}
+
+#[test]
+fn a_spare_copy_leaves_a_server_the_room_of_its_disk() {
+    need_root!();
+    let (host, pool) = (Host::new(StoreKind::Btrfs), "other".to_owned());
+    host.ok(EngineRequest::MakePool {
+        name: pool.clone(),
+        kind: StoreKind::Btrfs,
+        site: PoolSite::Loop(1 << 30),
+    });
+    let (contents, setup) = (Contents::Template("busybox".to_owned()), Default::default());
+    host.ok(EngineRequest::MakeVolume {
+        fence: fence(2),
+        pool: pool.clone(),
+        contents,
+        password: None,
+        setup,
+    });
+    let neighbour = |mib| RunConfig { pool: pool.clone(), ..with_disk(&host, 2, mib) };
+    host.ok(EngineRequest::Start(fence(2), neighbour(950)));
+    host.ok(make_template(fence(1), "busybox"));
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+
+    let (client, request) = (host.client.with_priority(Priority::Background), transfer(1, 1, &pool, false));
+    let copy = || block_on(engines::streams::copy(&client, &request, |_| {}));
+    let problem = copy().unwrap_err();
+    assert!(problem.code == ProblemCode::NoSpace && problem.detail.contains("may still write"), "{problem}");
+    host.ok(EngineRequest::Reconfigure(fence(2), neighbour(500)));
+    copy().unwrap();
 }

@@ -23,7 +23,11 @@ fn drop_snapshot(host: &Host, number: u8) {
 }
 
 fn copy(host: &Host, epoch: u64, number: u8, to_pool: &str, is_return: bool) -> Result<Transfer, Problem> {
-    let request = TransferRequest {
+    block_on(engines::streams::copy(&host.client, &transfer(epoch, number, to_pool, is_return), |_| {}))
+}
+
+pub(crate) fn transfer(epoch: u64, number: u8, to_pool: &str, is_return: bool) -> TransferRequest {
+    TransferRequest {
         job: JobId::new([1; 16]),
         fence: fence_in(1, epoch),
         point: point(number),
@@ -33,8 +37,7 @@ fn copy(host: &Host, epoch: u64, number: u8, to_pool: &str, is_return: bool) -> 
         expected_base: None,
         limit_mbps: None,
         is_return,
-    };
-    block_on(engines::streams::copy(&host.client, &request, |_| {}))
+    }
 }
 
 /// Adds a file to the folder /root of server 1, and takes the snapshot with the file's number.

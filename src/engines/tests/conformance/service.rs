@@ -2,12 +2,15 @@
 
 use std::fs::{self, Permissions};
 use std::io::{Read, Write};
+use std::net::UdpSocket;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use std::time::Instant;
 
 use engine_protocol::{EngineRequest, EngineResponse, NicConfig, RunConfig};
 use engines::Client;
@@ -19,6 +22,7 @@ use crate::host::{
     Host, PROGRAM, Scratch, USER, block_on, fence, fence_in, make_template, need_root, output_of, point,
     running, vps, wait_until,
 };
+use crate::ports::in_guest;
 
 const HOUR: u64 = 3_600_000;
 /// Counts for as long as it is not frozen.
@@ -249,13 +253,13 @@ fn a_frozen_container_thaws_when_the_service_is_killed() {
 }
 
 #[test]
-fn a_container_is_frozen_for_its_snapshot_but_never_for_long() {
+fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call() {
     need_root!();
     let host = Host::new(StoreKind::Zfs);
     host.make_script(1, COUNTER, "");
     host.start(1);
     close_gate(&host, "zfs", "snapshot");
-    let _copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
+    let copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
     let states = r#"for folder in $(find . -name "lxc.payload.$0"); do cat "$folder/cgroup.events" "$folder/freezer.state"; done"#;
     let is_frozen = || ["frozen 1", "FROZEN"].iter().any(|state| host.in_cgroups(1, states).contains(state));
     wait_until("it is frozen", is_frozen);
@@ -263,15 +267,50 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long() {
     wait_until("it is thawed", || !is_frozen());
     wait_until_it_counts(&host, 1);
     assert!(!has_ended(&program));
+    assert_eq!(rank_of(&program), (0, false));
+    drop(copy);
+    wait_until("it is cancelled", || has_ended(&program));
+
+    close_gate(&host, "zfs", "snapshot");
+    let (phone, is_over) =
+        (in_guest(&host, 1, || UdpSocket::bind("127.0.0.1:0").unwrap()), AtomicBool::new(false));
+    let (program, was_frozen, _copy) = thread::scope(|scope| {
+        scope.spawn(|| {
+            let began = Instant::now();
+            while !is_over.load(Ordering::Relaxed) && began.elapsed().as_secs() < 120 {
+                phone.send_to(&[0; 172], phone.local_addr().unwrap()).unwrap();
+                thread::yield_now();
+            }
+        });
+        let mut copy = connect(&host);
+        writeln!(copy, "{}", json!({"BackgroundOrder": EngineRequest::Snapshot(fence(1), point(2))}))
+            .unwrap();
+        let seen = (wait_at_gate(&host), is_frozen(), copy);
+        is_over.store(true, Ordering::Relaxed);
+        seen
+    });
+    assert!(!was_frozen);
+    assert_eq!(rank_of(&program), (10.min(19 - nice_of("self")), true));
+}
+
+fn nice_of(process: &str) -> i32 {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
+    stat.rsplit_once(") ").unwrap().1.split(' ').nth(16).unwrap().parse().unwrap()
+}
+
+/// How much nicer than this test a process is, and whether it is in the cgroup of the background.
+fn rank_of(process: &str) -> (i32, bool) {
+    let cgroups = fs::read_to_string(format!("/proc/{process}/cgroup")).unwrap();
+    (nice_of(process) - nice_of("self"), cgroups.contains("/palisade.background"))
 }
 
 #[test]
 fn usage_is_answered_in_time_and_late_figures_are_marked_stale() {
     need_root!();
-    let host = Host::new(StoreKind::Btrfs);
+    let host = Host::new(StoreKind::Zfs);
     host.make_script(1, "exec sleep 1000", "");
     host.start(1);
-    close_gate(&host, "btrfs", "du");
+    close_gate(&host, "zfs", "referenced");
     wait_until("the processes come without the sizes", || {
         let usage = host.usage(1);
         assert!(usage.stale_millis.is_some() && usage.referenced_bytes.is_none(), "{usage:?}");

@@ -252,7 +252,7 @@ pub(crate) async fn ship(
     };
     let sending =
         sendable(streams::ship(source, connect, shipment, |progress| done_bytes = progress.done_bytes));
-    let receive = |far| sendable(streams::receive(target, far, |_| async { Ok(()) }));
+    let receive = |far| sendable(streams::receive(target, far, |_| async { Ok(Default::default()) }));
     let (has_ended, ending) = tokio::sync::oneshot::channel();
     let receiving = async {
         let received = receive(far).await;

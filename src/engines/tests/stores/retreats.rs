@@ -67,7 +67,7 @@ async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
     spoil(&b, 3, "*receive *");
     for expected in [Err(ProblemCode::CorruptStream), Ok(None)] {
         let (near, far) = connection().await;
-        let receiving = streams::receive(&b.client, far, |_| async { Ok(()) });
+        let receiving = streams::receive(&b.client, far, |_| async { Ok(Default::default()) });
         let (sent, _) = tokio::join!(streams::send(&a.client, near, &step, |_| {}), receiving);
         assert_eq!(sent.map(|transfer| transfer.base).map_err(|problem| problem.code), expected);
     }

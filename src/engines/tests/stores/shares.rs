@@ -1,7 +1,7 @@
 //! How a pool's free space is divided, with servers that write in any order.
 
 use engines::stores::Capacity;
-use engines::stores::shares::{Claim, Quota, changes};
+use engines::stores::shares::{Claim, Quota, changes, promised_bytes};
 use log_format::ids::VpsId;
 use proptest::prelude::*;
 
@@ -118,4 +118,16 @@ proptest! {
             prop_assert!(pool.claims.iter().all(is_within));
         }
     }
+}
+
+#[test]
+fn disks_are_promised_their_size_unless_the_pool_is_overbooked() {
+    let promised = |disks: &[Option<u64>]| {
+        let pool = Pool::new(1_000, disks);
+        promised_bytes(pool.capacity(), &pool.claims) / MIB
+    };
+    assert_eq!(promised(&[]), 0);
+    assert_eq!(promised(&[None, None]), 100);
+    assert_eq!(promised(&[Some(600), None]), 650);
+    assert_eq!(promised(&[Some(600), Some(600)]), 100);
 }

@@ -190,14 +190,20 @@ impl EngineHost {
         if is_fragile { 0 } else { self.lease_seconds }
     }
 
+    /// The client for the heavy steps of a task.
+    pub(super) fn client_for(&self, job: JobId) -> Client {
+        self.client.with_priority(servers::priority_of(&self.host.views().compute, job))
+    }
+
     pub(super) async fn send_snapshot(&self, transfer: &TransferRequest) -> Result<Transfer, Problem> {
         let report = |progress| {
             self.progress().insert(transfer.job, progress);
         };
+        let client = self.client_for(transfer.job);
         let sent = if transfer.to_host == self.local_host_id() {
-            streams::copy(&self.client, transfer, report).await
+            streams::copy(&client, transfer, report).await
         } else {
-            streams::ship(&self.client, || self.open_stream_to(transfer.to_host), transfer, report).await
+            streams::ship(&client, || self.open_stream_to(transfer.to_host), transfer, report).await
         };
         // The engine service knows only host ids, so add the target's name to the error.
         sent.map_err(|problem| match problem.detail.strip_prefix("the target") {
@@ -243,10 +249,11 @@ impl EngineHost {
                 // meanwhile.
                 let wanted =
                     wanted.map(|wanted| TransferRequest { expected_base: offered.expected_base, ..wanted });
+                let priority = servers::priority_of(&views.compute, offered.job);
                 let is_wanted = offered.to_host == host.identity.host && wanted == Some(offered);
                 let refused =
                     || Problem::new(ProblemCode::Fenced, "the target's log has no such transfer any more");
-                is_wanted.then_some(()).ok_or_else(refused)
+                is_wanted.then_some(priority).ok_or_else(refused)
             }
         };
         if let Err(problem) = streams::receive(&self.client, stream, admit).await {

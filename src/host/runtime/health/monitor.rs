@@ -391,7 +391,7 @@ impl ServiceMonitor {
         if watched.watch.follow_run(run, now.monotonic) {
             (watched.has_restarted, watched.waking) = (true, Waking::default());
             watched.uptime.end_run();
-            // The engine service lists only the endings that nobody has asked for.
+            // The engine service lists only the endings that it has not caused.
             let ending = own
                 .and_then(|own| own.endings.last())
                 .map(|own| (Duration::from_millis(own.ago_millis), own.cause));

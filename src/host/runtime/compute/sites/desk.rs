@@ -9,7 +9,7 @@ use api::ports::{PointAtSite, SiteInventory};
 use consensus::rt::bulk::{RawStream, Serving};
 use consensus::rt::pairing::{PairingDesk, PairingKey, Visitor};
 use engine_protocol::session::Frame;
-use engine_protocol::{EngineRequest, EngineResponse, Fence, Manifest, TransferRequest};
+use engine_protocol::{EngineRequest, EngineResponse, Fence, Manifest, Priority, TransferRequest};
 use engines::streams::{self, Admission, Arrival};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -340,7 +340,8 @@ impl SiteDesk {
             (room, Problem::new(ProblemCode::NoSpace, quota_in_words(&site.name, quota)))
         });
         let request = transfer_of(Fence { vps: copy.vps, epoch: own.epoch }, copy.point, place);
-        Ok(Offer { admission: Admission { request, limit }, copy, answers_sip: manifest.answers_sip, keep })
+        let admission = Admission { request, limit, priority: Priority::Background };
+        Ok(Offer { admission, copy, answers_sip: manifest.answers_sip, keep })
     }
 
     async fn keep_point(&self, site: &Site, offer: &Offer, arrival: Arrival) -> Result<(), Problem> {

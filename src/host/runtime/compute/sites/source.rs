@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::ports::SiteInventory;
 use consensus::rt::bulk::RawStream;
 use consensus::rt::pairing::{self, PairingKey};
-use engine_protocol::TransferRequest;
+use engine_protocol::{Priority, TransferRequest};
 use engines::streams::{self, Admission};
 use log_format::event::{Limiter, Problem, ProblemCode, Rate, SiteRole, Transfer};
 use log_format::ids::{PairingId, VpsId};
@@ -135,7 +135,7 @@ impl EngineHost {
         }
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
         let report = |progress| _ = self.progress().insert(transfer.job, progress);
-        let sent = streams::ship(&self.client, connect, transfer, report).await;
+        let sent = streams::ship(&self.client_for(transfer.job), connect, transfer, report).await;
         sent.map_err(|problem| target.named("the target", problem))
     }
 
@@ -148,7 +148,8 @@ impl EngineHost {
         let target = self.target(site).await?;
         let wanted = SiteRequest::Return { vps: request.fence.vps, point: request.point, is_last };
         let (stream, ()) = target.open(&wanted).await?;
-        let (began, admission) = (Instant::now(), Admission { request, limit: None });
+        let (began, admission) =
+            (Instant::now(), Admission { request, limit: None, priority: Priority::Usual });
         let arrival = streams::receive_admitted(&self.client, stream, admission, |_| async { Ok(()) }).await;
         let arrival = arrival.map_err(|problem| target.named("the source", problem))?;
         let millis = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);

@@ -1,0 +1,43 @@
+//! Tells whether a container carries audio at this moment, so that a freeze would be heard.
+//!
+//! The kernel's counters know that without a word from the guest or the sensors, whatever the ports
+//! and the signalling. A guest that misleads them only spares itself a freeze.
+
+use std::thread;
+use std::time::Duration;
+
+use crate::process::Process;
+
+/// Longer than the time between two RTP packets of any usual codec.
+const SAMPLE_TIME: Duration = Duration::from_millis(70);
+
+/// Whether the network of this process sends, receives or forwards a datagram during a short wait.
+pub(super) fn flows(init: &Process) -> bool {
+    let count = || Some(datagrams(&init.read("net/snmp")?, &init.read("net/snmp6").unwrap_or_default()));
+    let before = count();
+    thread::sleep(SAMPLE_TIME);
+    count() != before
+}
+
+fn datagrams(snmp: &str, snmp6: &str) -> u64 {
+    let of_ipv4 = |protocol: &'static str| {
+        let mut lines = snmp.lines().filter_map(move |line| line.strip_prefix(protocol));
+        let (names, counts) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
+        names.split_whitespace().zip(counts.split_whitespace())
+    };
+    let of_ipv6 = snmp6.lines().filter_map(|line| line.split_once(char::is_whitespace));
+    let all = of_ipv4("Udp: ").chain(of_ipv4("Ip: ")).chain(of_ipv6);
+    let counts = all.filter(|(name, _)| name.ends_with("Datagrams"));
+    counts.filter_map(|(_, count)| count.trim().parse().ok()).fold(0, u64::wrapping_add)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn udp_and_forwarded_packets_count_in_both_families_and_tcp_does_not() {
+        let snmp = "Ip: InReceives ForwDatagrams\nIp: 900 1\nTcp: InSegs\nTcp: 800\n\
+                    Udp: InDatagrams NoPorts OutDatagrams\nUdp: 2 700 4\n";
+        let snmp6 = "Ip6InReceives   \t600\nIp6OutForwDatagrams \t8\nUdp6InDatagrams \t16\n";
+        assert_eq!(super::datagrams(snmp, snmp6), 31);
+    }
+}
