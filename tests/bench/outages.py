@@ -9,6 +9,8 @@
     upgrade  stops Palisade on each host in turn; fails if a call is lost
     many     seconds from a host's death until the last of many registrars answers
     idle     seconds of a job's run over many servers that have not changed
+    audio    the longest gap in a call during copies, a backup and a scrub, beside a neighbour who writes
+    costs    what Palisade's own work costs: an idle server, a copy of a few bytes, a look at many files
     writing  the source's processor time for many servers that each write a little, and are copied every minute
 
 Needs root. Each row has three new hosts with default settings, and prints one JSON object.
@@ -247,7 +249,66 @@ def writing(rack: Rack, options: argparse.Namespace) -> Row:
     return figures | {"seconds": [run["duration_ms"] / 1000 for run in runs]}
 
 
-ROWS = {"death": death, "move": move, "many": many, "upgrade": upgrade, "drain": drain, "idle": idle, "writing": writing}
+def audio(rack: Rack, options: argparse.Namespace) -> Row:
+    """Two systems have a call each. Only the first is copied and backed up."""
+    first, repository = rack.hosts[0], rack.hosts[0].folder / "repository"
+    addresses = [create_system(rack, name, REFERENCE, options.guest) for name in ("bank", "control", "busy")]
+    first.palisade(f"backup dataset add cloud --restic {repository} --password-stdin", "only-for-a-benchmark")
+    for name in ("control", "busy"):
+        first.palisade(f"server set {name} --copy-every off  # A control has no snapshots.")
+    first.palisade("backup job add nightly --dataset cloud --servers bank")
+    rack.settle()
+    first.inside("busy", "systemd-run", "--quiet", "sh", "-c", "while :; do rm -rf /srv/usr; tar -c /usr | tar -xC /srv; done")
+    gaps: list[list[float]] = []
+    for _ in range(options.rounds):
+        with Caller(0, addresses[0], length=3600, pause=1) as own, Caller(1, addresses[1], length=3600, pause=1) as control:
+            for caller in (own, control):
+                caller.await_answer(0)
+            for line in ["server copy bank"] * options.snapshots + ["server backup bank", "storage scrub"]:
+                first.palisade(line)
+        if any(len(caller.calls) != 1 or caller.calls[0].is_cut for caller in (own, control)):
+            raise Failure(f"a call was cut: {own.calls}, {control.calls}")
+        gaps.append([round(1000 * caller.calls[0].longest_gap) for caller in (own, control)])
+        say(f"longest gaps in ms: {gaps[-1]}")
+    return {"gap_ms": [own for own, _ in gaps], "control_ms": [control for _, control in gaps],
+            "beyond_ms": [max(0, own - control) for own, control in gaps], "snapshots": options.snapshots}
+
+
+def written_bytes() -> int:
+    """To all pools, which are the machine's loop devices."""
+    return sum(512 * int(file.read_text().split()[6]) for file in Path("/sys/block").glob("loop*/stat"))
+
+
+def costs(rack: Rack, options: argparse.Namespace) -> Row:
+    first = rack.hosts[0]
+
+    def idle_cores() -> float:
+        began, before = time.monotonic(), sum(map(processor_seconds, rack.hosts))
+        time.sleep(10 * options.rounds)
+        return (sum(map(processor_seconds, rack.hosts)) - before) / (time.monotonic() - began)
+
+    def seconds_to_show() -> float:
+        began = time.monotonic()
+        for _ in range(options.rounds):
+            first.palisade("server show small0")
+        return (time.monotonic() - began) / options.rounds
+
+    without = idle_cores()
+    create_copied(rack, options.servers)
+    figures = {"idle_percent": 100 * max(0, idle_cores() - without) / options.servers}
+    before = written_bytes()
+    for _ in range(5 * options.rounds):
+        first.inside("small0", "sh", "-c", "date >>/record")
+        first.palisade("server copy small0")
+    figures["written_mib"] = (written_bytes() - before) / (5 * options.rounds) / 2**20
+    figures["show_seconds"], files = seconds_to_show(), 2000 * options.servers
+    first.palisade("server set small0 --memory 512M --copy-every off  # Only the look is measured.")
+    first.inside("small0", "sh", "-c", f"mkdir /many && cd /many && for n in $(seq {files}); do echo $n >$n; done && sync")
+    return figures | {"show_many_seconds": (many := seconds_to_show()), "show_ratio": many / figures["show_seconds"]}
+
+
+ROWS = {"death": death, "move": move, "many": many, "upgrade": upgrade, "drain": drain, "idle": idle, "writing": writing,
+        "audio": audio, "costs": costs}
 
 
 def measure(row: str, options: argparse.Namespace) -> bool:
@@ -282,7 +343,8 @@ def main() -> int:
     parser.add_argument("--phones", type=some_of(PHONES), default=PHONES, help=f"in `death` and `move`: some of {','.join(PHONES)}")
     parser.add_argument("--patient-rounds", type=int, default=sys.maxsize, metavar="N",
                         help="only the first N rounds of `death` call baresip on TCP and TLS, which takes two minutes to return")
-    parser.add_argument("--servers", type=int, default=30, help="in the rows `many`, `idle` and `writing`")
+    parser.add_argument("--servers", type=int, default=30, help="in the rows `many`, `idle`, `writing` and `costs`")
+    parser.add_argument("--snapshots", type=int, default=100, help="in each round of the row `audio`")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, which selects the disk")
     options = parser.parse_args()
     for row in set(options.rows) - set(ROWS):
