@@ -53,12 +53,11 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
     lab.run("backup job run nightly");
     let backup = lab.rows("backup list").remove(0);
     assert_eq!(lab.run(&format!("vps cp pbx1:/mark - --from {}", backup["id"].as_str().unwrap())), "saved\n");
+    let run = lab.items("/schedules/nightly/runs").remove(0);
+    assert!(run["ended_at"].is_string(), "{run}");
     wait_for(2, "the state is backed up after the run", || {
         let at = lab.items("/datasets")[0]["repository"]["state_backed_up_at"].clone();
-        let tidied =
-            lab.items("/vps-tasks").into_iter().find(|task| task["kind"] == "tidy_repository").unwrap();
-        let ended = tidied["ended_at"].as_str();
-        at.as_str() > ended && ended > backup["taken_at"].as_str()
+        at.as_str() > run["ended_at"].as_str()
     });
     for place in [Host1, Host2] {
         let mut search = Command::new("/usr/bin/grep");

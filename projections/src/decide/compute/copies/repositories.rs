@@ -37,6 +37,15 @@ const MAX_TIME_UNTIDIED: Duration = Duration::from_secs(2 * 24 * 3_600);
 /// The kinds of repositories besides a folder. Others make restic start further programs.
 const SCHEMES: [&str; 3] = ["s3:", "sftp:", "rest:"];
 
+impl RepositoryState {
+    /// Damage is looked into at once. A fault is looked at again after each run, which may have
+    /// mended it.
+    fn is_tidying_urgent(&self) -> bool {
+        let has_fault = self.problem.is_some() || self.checks.damage().is_some();
+        self.checks.is_urgent() || (self.needs_tidying && has_fault)
+    }
+}
+
 impl Compute {
     /// The repository of a dataset, if its backups are in one.
     pub fn repository(&self, dataset: &str) -> Option<&RepositoryState> {
@@ -123,7 +132,7 @@ impl Compute {
     pub(super) fn untidy_dataset(&self, now: Timestamp) -> Option<&Dataset> {
         let untidy = self.repositories().filter(|(name, state)| {
             (state.needs_tidying || self.due_share(state, now).is_some())
-                && (state.checks.is_urgent() || self.is_time_for_tidying(state, now))
+                && (state.is_tidying_urgent() || self.is_time_for_tidying(state, now))
                 && !self.is_repository_busy(name)
         });
         let mut datasets = untidy.filter_map(|(name, _)| self.dataset(name));

@@ -4,9 +4,8 @@ use std::net::IpAddr;
 
 use log_format::event::{
     AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, Feature, HostEvent, HostSurveyed,
-    JobEnded, JobKind, JobPlanned, JobStarted, JobStepDone, LeftoversNoted, MailEvent, MembershipEvent,
-    NetworkServicesSet, OLDEST_LEVEL, Output, Pool, PoolRef, RunClaimed, Selection, Step, VpsAdded,
-    VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsPowerSet, VpsSpec,
+    JobKind, JobStepDone, MailEvent, MembershipEvent, NetworkServicesSet, OLDEST_LEVEL, Output, Pool,
+    PoolRef, Selection, Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsPowerSet, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, VpsId};
 use log_format::time::Timestamp;
