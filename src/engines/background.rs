@@ -67,7 +67,7 @@ pub(crate) fn lower_thread(id: Pid) {
     let _ended = setpriority_process(Some(id), usual + NICE_INCREMENT);
 }
 
-/// The words to put before a program, so that it joins the cgroup if this thread is in the background.
+/// The words to put before a program, so that a background thread's program joins the cgroup.
 pub(crate) fn prefix() -> Vec<String> {
     if !IS_BACKGROUND.get() {
         return Vec::new();

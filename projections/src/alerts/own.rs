@@ -383,7 +383,7 @@ fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &About), gauges: Gauges, f
     let remedy = match size {
         Some(_) if shown.views.compute.store_of(vps) == Some(StoreKind::Btrfs) => format!(
             "delete files in it, or run `palisade server set {name} --disk SIZE`. A database that rewrites its pages \
-             can count twice its size, until its files are written anew, as by `OPTIMIZE TABLE` or `VACUUM`"
+             can count twice its size, until its files are rebuilt, as by `OPTIMIZE TABLE` or `VACUUM`"
         ),
         Some(_) => format!("delete files in it, or run `palisade server set {name} --disk SIZE`"),
         None => format!("delete files in it, or make room in its pool {}", vps.place.pool),

@@ -1,7 +1,7 @@
 //! Reads the counters of many servers at once, without a wait for a guest or a disk.
 //!
-//! The size of a volume may take a program, or wait for a disk. So sizes are read in the background,
-//! one at a time, and the answer has the last one.
+//! The size of a volume may take a program, or wait for a disk. So sizes are read in the
+//! background, one at a time, and the answer has the last one.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

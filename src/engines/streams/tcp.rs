@@ -1,5 +1,5 @@
-//! Marks a connection, and asks the kernel how long it was busy. `sock_diag` gives the `tcp_info` of
-//! a socket without unsafe code and without privileges.
+//! Marks a connection, and asks the kernel how long it was busy. `sock_diag` gives the `tcp_info`
+//! of a socket without unsafe code and without privileges.
 
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, OwnedFd};

@@ -1,5 +1,5 @@
-//! Limits a card's bandwidth in both directions. A queue can only delay what leaves an interface, so
-//! the filter hands what the guest sends to an `ifb` interface of the card's own.
+//! Limits a card's bandwidth in both directions. A queue can only delay what leaves an interface,
+//! so the filter hands what the guest sends to an `ifb` interface of the card's own.
 //!
 //! Voice has a queue of its own within the limit. It is known by the size of its datagrams too,
 //! since most carriers and many telephone systems set no mark.
@@ -18,7 +18,7 @@ const BURST_BYTES_PER_MBPS: u32 = 1_250;
 const MIN_BURST_BYTES: u32 = 32 << 10;
 /// A higher limit is treated as this one, whose burst `tc` can still express.
 const MAX_MBPS: u32 = 400_000;
-/// A queue holds what the limit carries in 30 ms, and at least one packet that a card has yet to cut.
+/// A queue holds what the limit carries in 30 ms, and at least one unsegmented packet.
 const QUEUE_BYTES_PER_MBPS_AND_MIN: (u32, u32) = (3_750, 72 << 10);
 /// The kbit/s of each Mbit/s that other traffic keeps however much voice there is.
 const OTHER_KBPS_PER_MBPS: u32 = 100;

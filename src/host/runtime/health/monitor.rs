@@ -504,7 +504,7 @@ impl ServiceMonitor {
     }
 }
 
-/// Whether a server that a site has taken over, and whose check is left to the host, may still boot.
+/// Whether a server that a site has taken over, and that has no chosen check, may still boot.
 fn is_new_at_site(compute: &Compute, vps: &Vps, run: Option<Duration>) -> bool {
     compute.outages().open_of(vps.id).is_some_and(|open| open.cause == OutageCause::SiteTakeover)
         && VpsOption::check(&vps.profile.options).is_none()
