@@ -246,7 +246,10 @@ impl Compute {
                 state.expired.retain(|_, expired_at| job.started_at < *expired_at);
             }
             (true, Some(JobOutcome::Failed(problem))) => state.problem = Some(problem.clone()),
-            (true, Some(JobOutcome::Cancelled(Actor::System))) if knows_nights => state.checks.postpone(),
+            (true, Some(JobOutcome::Cancelled(Actor::System))) if knows_nights => {
+                state.needs_tidying = true;
+                state.checks.postpone();
+            }
             (false, Some(JobOutcome::Completed)) if job.run().is_some() => {
                 state.needs_tidying = true;
                 let ended_at = job.end.as_ref().map(|(at, _)| *at).filter(|_| knows_nights);
