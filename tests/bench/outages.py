@@ -264,7 +264,7 @@ def audio(rack: Rack, options: argparse.Namespace) -> Row:
         with Caller(0, addresses[0], length=3600, pause=1) as own, Caller(1, addresses[1], length=3600, pause=1) as control:
             for caller in (own, control):
                 caller.await_answer(0)
-            for line in ["server copy bank"] * options.snapshots + ["server backup bank", "storage scrub"]:
+            for line in ["server copy bank"] * options.snapshots + ["server backup bank", "storage scrub btrfs --host h1"]:
                 first.palisade(line)
         if any(len(caller.calls) != 1 or caller.calls[0].is_cut for caller in (own, control)):
             raise Failure(f"a call was cut: {own.calls}, {control.calls}")
