@@ -6,7 +6,10 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{BackupExclusion, EngineKind, Mac, Nic, NicAddress, OwnRules, VpsOption, VpsSpec};
+use log_format::event::{
+    BackupExclusion, EngineKind, Forwards, Mac, Nic, NicAddress, Outside, OwnRules, Reachability, VpsOption,
+    VpsSpec,
+};
 use log_format::ids::{ClusterId, PointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -56,6 +59,12 @@ pub struct Manifest {
     pub rules: OwnRules,
     /// The options that differ from their default.
     pub options: Vec<VpsOption>,
+    /// The server's forwards. They are no option here, since 0.2.0 refuses one that it does not know.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outside: Option<Outside>,
+    /// The names of its certificate.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub certificate_names: Vec<String>,
 }
 
 /// A network card in a [`Manifest`].
@@ -98,7 +107,7 @@ impl Manifest {
             mac: card.mac,
             addresses: card.addresses.iter().map(address).collect(),
         };
-        VpsSpec {
+        let mut spec = VpsSpec {
             name: self.name.clone(),
             partition: self.partition.clone(),
             engine: self.engine,
@@ -110,7 +119,12 @@ impl Manifest {
             exclusion: self.exclusion,
             rules: self.rules.clone(),
             options: self.options.clone(),
-        }
+        };
+        let forwards = self.outside.clone().map(|outside| Forwards { outside, host: None });
+        let own = Reachability { forwards, names: self.certificate_names.clone() };
+        spec.drop_reachability();
+        spec.options.extend((!own.is_empty()).then_some(VpsOption::Reachability(own)));
+        spec
     }
 }
 

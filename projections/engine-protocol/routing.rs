@@ -3,7 +3,8 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::IpNet;
-use log_format::event::{Forward, PortRange, Protocol};
+pub use log_format::event::Outside;
+use log_format::event::{PortRange, Protocol};
 use log_format::ids::{HostId, VpsId};
 use serde::{Deserialize, Serialize};
 
@@ -46,10 +47,17 @@ pub struct Routing {
     pub masqueraded: Vec<IpNet>,
     /// The servers with forwards that this host runs, or whose outside address it holds.
     pub forwarded: Vec<ForwardedServer>,
-    /// The addresses that should lead to this host.
+    /// The addresses that should lead to this host, the most urgent first.
     pub claims: Vec<Claim>,
     /// The hooks that networks name.
     pub hooks: Vec<String>,
+    /// How many other hosts have hooks that fail. All of them share the provider's limit.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub failing_hosts: u32,
+}
+
+const fn is_zero(count: &u32) -> bool {
+    *count == 0
 }
 
 impl Routing {
@@ -78,16 +86,6 @@ pub struct TunnelledNetwork {
     pub is_routed: bool,
     /// The address of each server, and that server's host.
     pub servers: Vec<(IpAddr, HostId)>,
-}
-
-/// The address at which a server is reached through forwards.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Outside {
-    /// The address.
-    pub address: IpAddr,
-    /// The forwards, sorted.
-    pub forwards: Vec<Forward>,
 }
 
 /// A server with forwards.
@@ -140,6 +138,9 @@ pub struct RoutingReport {
     pub results: Vec<HookResult>,
     /// The hooks that root has not installed.
     pub missing_hooks: Vec<String>,
+    /// The hooks whose files name how many requests their provider takes in an hour.
+    #[serde(default)]
+    pub hook_limits: Vec<(String, u32)>,
     /// Whether the host has a BGP session.
     pub has_bgp: bool,
     /// The hosts that do not answer through the tunnel.

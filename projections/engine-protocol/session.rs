@@ -72,8 +72,8 @@ pub struct GuestPath {
 pub enum CertificateSession {
     /// Sends a new RSA key, as PEM.
     Key,
-    /// Serves these key authorizations on port 80 of a container, or of the host, until the
-    /// session is cut.
+    /// Answers the requests for these key authorizations until the session is cut: on port 80 of a
+    /// server's addresses, or else of those that the host has or passes on.
     Http(Option<VpsId>, Vec<String>),
     /// Has a hook set a TXT record, sends [`Frame::End`], and has the hook remove the record once
     /// the session is cut.

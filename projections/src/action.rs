@@ -141,6 +141,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::CertificateChanged => ("certificate.change", &[("dns_name", "certificate"), ("vps", "vps")]),
         Kind::CertificateIssued | Kind::CertificateFailed | Kind::CertificateInstalled => return None,
         Kind::BatchAdvanced => return None,
+        Kind::ReachabilityLost | Kind::RenewalRescheduled | Kind::HookLimitFound => return None,
         Kind::CallsRead => ("calls.read", &[("system", "system")]),
         Kind::DefaultsFollowed | Kind::RoundClaimed | Kind::MailTested => return None,
         Kind::OutageEnded | Kind::RepositoryLocated | Kind::WebhookTested => return None,

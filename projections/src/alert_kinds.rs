@@ -2,9 +2,14 @@
 
 use std::time::Duration;
 
-use log_format::event::{Alert, Severity};
+use log_format::event::{Alert, Severity, SubjectKind};
+use log_format::ids::HostId;
 use log_format::outcomes::Part;
+use log_format::seal::hex;
+use sha2::{Digest, Sha256};
 
+/// The bytes of a hash that make an alert's id.
+const ID_BYTES: usize = 5;
 /// The most bytes of the alerts in one event, well below the limit of a payload.
 const MAX_EVENT_BYTES: usize = 48_000;
 /// How long the alert about toll fraud outlasts the calls, unless a person dismisses it.
@@ -63,6 +68,7 @@ kinds! {
     HostDiskFull = "host-disk-full", Critical, Some(2), "Disk of a Host Full";
     ServerOffNetwork = "server-off-network", Critical, Some(10), "Server Off the Network";
     AddressUnreachable = "address-unreachable", Critical, Some(10), "Address Unreachable";
+    ForwardsLost = "forwards-lost", Critical, Some(10), "Forwards Lost";
     ServerSilent = "server-silent", Critical, Some(0), "Server Not Answering";
     ServerKeepsEnding = "server-keeps-ending", Critical, Some(0), "Server Keeps Ending";
     ServerPaused = "server-paused", Critical, Some(3), "Server Paused";
@@ -109,6 +115,7 @@ kinds! {
     NetworkSplit = "network-split", Warning, SET_UP, "Network Split";
     FenceUnheard = "fence-unheard", Warning, Some(30), "Hosts Do Not Hear Each Other";
     CertificateFailing = "certificate-failing", Warning, SET_UP, "Certificate Failing";
+    CertificateNameLost = "certificate-name-lost", Warning, Some(10), "Name of a Certificate Lost";
     AuthorityEnding = "ca-ending", Warning, Some(0), "CA of the Cluster Ends";
     RepositoryFailing = "repository-failing", Warning, Some(2), "Repository Failing";
     CheckFailed = "check-failed", Warning, Some(0), "Check Failed";
@@ -185,6 +192,13 @@ impl AlertKind {
     pub fn is_dismissible(self) -> bool {
         self.part().is_some()
             || matches!(self, Self::TollFraud | Self::CephOrphans | Self::DeletedErased | Self::DeletedKept)
+            || matches!(self, Self::ForwardsLost | Self::CertificateNameLost)
+    }
+
+    /// The id of an alert of this kind about a subject. `host` is that of a pool.
+    pub(crate) fn id(self, subject: SubjectKind, host: HostId, id: &str) -> String {
+        let hash = Sha256::digest(format!("{} {} {host} {id}", self.name(), subject.name()));
+        hex(hash.get(..ID_BYTES).unwrap_or_default())
     }
 
     /// The place of an alert in a list: by severity, and then in the order of the table.

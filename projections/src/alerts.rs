@@ -21,6 +21,7 @@ mod hosts;
 mod list;
 mod own;
 mod phones;
+mod reachability;
 mod readiness;
 mod remotes;
 mod returns;
@@ -32,9 +33,7 @@ use std::collections::BTreeMap;
 
 use log_format::event::{Alert, AlertSubject, HostFault, Subject, SubjectKind};
 use log_format::ids::HostId;
-use log_format::seal::hex;
 use log_format::time::Timestamp;
-use sha2::{Digest, Sha256};
 
 pub use self::affected::{Affected, Fate, affected, headline};
 pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
@@ -43,6 +42,7 @@ pub use self::own::{
     FailingTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts, off_network, own_findings,
 };
 pub use self::phones::{PhoneFacts, Side};
+pub use self::reachability::{forwards_lost_in_words, names_lost_in_words};
 pub use self::routes::{move_warning_in_words, unreachable_in_words};
 pub use self::tracker::{Changes, Findings, Tracker};
 pub use crate::alert_kinds::{AlertKind, fits_an_event};
@@ -50,8 +50,6 @@ use crate::decide::SYSTEM;
 use crate::decide::Vps;
 use crate::read::{Hosting, ReadModels};
 
-/// The bytes of a hash that make an alert's id.
-const ID_BYTES: usize = 5;
 /// The most characters of each text of an alert.
 const MAX_TEXT_CHARACTERS: usize = 600;
 /// The most servers that a sentence names.
@@ -99,11 +97,9 @@ impl About {
 
     /// The id that an alert of this kind about this subject has.
     pub fn id(&self, kind: AlertKind) -> String {
-        let kind = kind.name();
         // A server keeps its alerts when it moves, but two hosts may each have a pool of one name.
         let host = self.host.filter(|_| self.subject.kind == SubjectKind::Pool).unwrap_or_default();
-        let hash = Sha256::digest(format!("{kind} {} {host} {}", self.subject.kind.name(), self.subject.id));
-        hex(hash.get(..ID_BYTES).unwrap_or_default())
+        kind.id(self.subject.kind, host, &self.subject.id)
     }
 
     /// An alert about this subject. Its beginning is unknown until it is set or raised.

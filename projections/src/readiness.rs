@@ -2,7 +2,7 @@
 
 mod words;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{BackupExclusion, HostFault, Point, SnapshotPurpose, VpsNetwork};
 use log_format::ids::HostId;
@@ -46,6 +46,8 @@ pub enum GapKind {
     AddressStays,
     /// Its forwards are at an address of a host, and end with that host.
     ForwardAtHost,
+    /// Its host has more addresses than the provider behind a hook switches in an hour.
+    HookLimit,
     /// It is not apart from another server, or together with one, as its settings ask.
     Misplaced,
     /// No job backs it up.
@@ -88,6 +90,7 @@ impl GapKind {
             Self::Held => "held",
             Self::AddressStays => "address_stays",
             Self::ForwardAtHost => "forward_at_host",
+            Self::HookLimit => "hook_limit",
             Self::Misplaced => "misplaced",
             Self::NotBackedUp => "not_backed_up",
             Self::NoFreshBackup => "no_fresh_backup",
@@ -230,6 +233,7 @@ impl<'a> Readiness<'a> {
                     .map(|vps| (GapKind::Misplaced, vps)),
             )
             .chain(gaps_of_forwards(shown, &hosts))
+            .chain(hosts.iter().flat_map(|host| beyond_hook_limits(shown.compute, host)))
             .chain(backups.iter().filter_map(|own| Some((gap_of_backups(shown, own)?, own.vps))))
             .chain(backups.iter().filter_map(|own| Some((own.proof_gap?, own.vps))));
         let mut by_kind = BTreeMap::from_iter(alerts.gap().map(|kind| (kind, Vec::new())));
@@ -349,6 +353,26 @@ fn gaps_of_forwards<'a>(shown: Hosting<'a>, hosts: &[HostForecast<'a>]) -> Vec<(
         None => (*tied.get(&own.outside.address)? != vps.id).then_some((GapKind::AddressStays, vps)),
     });
     found.collect()
+}
+
+/// The servers of a host whose addresses would be switched only in the hour after the first.
+fn beyond_hook_limits<'a>(compute: &Compute, host: &HostForecast<'a>) -> Vec<(GapKind, &'a Vps)> {
+    let mut switched = BTreeMap::<String, BTreeSet<_>>::new();
+    let mut is_beyond = |address| {
+        compute.network_with(address).and_then(|network| compute.routing_of(network).on_move).is_some_and(
+            |hook| {
+                let (limit, all) = (compute.hook_limit(&hook), switched.entry(hook).or_default());
+                let has_room = limit.is_none_or(|limit| all.len() < limit as usize);
+                !(all.contains(&address) || (has_room && all.insert(address)))
+            },
+        )
+    };
+    let coming = host.fates.iter().filter(|(_, fate)| matches!(fate, Survival::FailsOver(_)));
+    let late = coming.map(|(vps, _)| *vps).filter(|vps| {
+        let outside = vps.forwards().filter(|own| own.host.is_none()).map(|own| own.outside.address);
+        vps.profile.addresses().map(|own| own.address).chain(outside).any(&mut is_beyond)
+    });
+    late.map(|vps| (GapKind::HookLimit, vps)).collect()
 }
 
 fn has_backup_job(shown: Hosting<'_>, vps: &Vps) -> bool {

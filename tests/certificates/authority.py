@@ -1,5 +1,6 @@
 """A rack with pebble and its name server on the switch."""
 
+import base64
 import contextlib
 import http.client
 import json
@@ -17,6 +18,7 @@ from rack import GATEWAY, LIBC, Failure, Host, Rack, Row, SetupError, run, wait
 PROXY, PEBBLE, MANAGEMENT, DNS_MANAGEMENT = 14443, 14000, 15000, 8055
 CLONE_NEWNS = 0x20000
 BLOCKED = "blocked.example.com"
+EAB_KEY = base64.urlsafe_b64encode(b"thirty-two bytes of an HMAC key!").decode().rstrip("=")
 HOOK = f"""#!/bin/sh
 echo "$1 $2" >>../hook.log
 case $2 in *.example.net.) ;; *) echo "no such zone" >&2; exit 1 ;; esac
@@ -25,8 +27,16 @@ exec curl --silent --noproxy '*' --data "{{\\"host\\":\\"$2\\",\\"value\\":\\"$3
 """
 
 
+def decoded(text: str) -> bytes:
+    return base64.urlsafe_b64decode(text + "==")
+
+
+def serial_in(identifier: str) -> int:
+    return int.from_bytes(decoded(identifier.rpartition(".")[2]))
+
+
 class Proxy(BaseHTTPRequestHandler):
-    """Passes requests on to pebble, and refuses orders in the ways that pebble cannot."""
+    """Passes requests on to pebble, and adds what that lacks: refusals of orders, and renewal information."""
 
     server: Any
 
@@ -37,8 +47,16 @@ class Proxy(BaseHTTPRequestHandler):
         if is_order and lab.refusals:
             status, kind, headers = lab.refusals.pop(0)
             body = json.dumps({"type": f"urn:ietf:params:acme:error:{kind}", "detail": "not now", "instance": "https://example.com/terms"}).encode()
+        elif self.path.startswith("/ari/"):
+            year = 2020 if serial_in(self.path) == lab.revoked else 2090
+            status, headers = 200, {"Retry-After": 60}
+            body = json.dumps({"suggestedWindow": {"start": f"{year}-01-01T00:00:00Z", "end": f"{year}-01-02T00:00:00.5Z"}}).encode()
         else:
+            former = json.loads(decoded(json.loads(body)["payload"])).get("replaces") if is_order else None
             status, headers, body = lab.ask(PEBBLE, self.command, self.path, body, dict(self.headers))
+            if former or (self.path == "/dir" and self.command == "GET"):
+                lab.replaced += [serial_in(former)] if former else []
+                body = json.dumps(json.loads(body) | ({"replaces": former} if former else {"renewalInfo": f"https://{GATEWAY}:{PROXY}/ari"})).encode()
         self.send_response(status)
         for name, value in (headers | {"Content-Length": len(body)}).items():
             if name != "Transfer-Encoding":
@@ -53,10 +71,12 @@ class Proxy(BaseHTTPRequestHandler):
 
 
 class Lab(Rack):
-    def open(self, checks: Checks, life: int) -> None:
+    def open(self, checks: Checks, life: int, binds_accounts: bool) -> None:
         """`life`: the seconds for which pebble's certificates are valid."""
         self.that, self.orders = checks.that, 0
         self.refusals: list[tuple[int, str, Row]] = []
+        # Serial numbers: of the certificate that is to be renewed at once, and of those that orders have replaced.
+        self.revoked, self.replaced = 0, list[int]()
         self.own, self.root, key, resolver = (self.folder / name for name in ("pebble.pem", "root.pem", "pebble.key", "resolv.conf"))
         if LIBC.unshare(CLONE_NEWNS):
             raise SetupError("mount namespaces need root")
@@ -68,7 +88,8 @@ class Lab(Rack):
         run(*f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pebble -addext subjectAltName=IP:{GATEWAY} -keyout {key} -out {self.own}".split())
         (self.folder / "pebble.json").write_text(json.dumps({"pebble": {
             "listenAddress": f"{GATEWAY}:{PEBBLE}", "managementListenAddress": f"{GATEWAY}:{MANAGEMENT}", "certificate": str(self.own),
-            "privateKey": str(key), "httpPort": 80, "tlsPort": 443, "domainBlocklist": [BLOCKED], "certificateValidityPeriod": life}}))
+            "privateKey": str(key), "httpPort": 80, "tlsPort": 443, "domainBlocklist": [BLOCKED], "certificateValidityPeriod": life,
+            "externalAccountBindingRequired": binds_accounts, "externalAccountMACKeys": {"palisade": EAB_KEY}}}))
         self.launch(DNS_MANAGEMENT, f"pebble-challtestsrv -dns01 {GATEWAY}:53 -http01= -https01= -tlsalpn01= -defaultIPv4= -defaultIPv6=")
         self.launch(MANAGEMENT, f"pebble -strict -dnsserver {GATEWAY}:53 -config {self.folder}/pebble.json")
         self.root.write_bytes(self.ask(MANAGEMENT, "GET", "/roots/0", b"", {})[2])
@@ -79,7 +100,8 @@ class Lab(Rack):
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         self.callback(proxy.shutdown)
         self.acme = f"certificate acme --directory https://{GATEWAY}:{PROXY}/dir --email ops@example.com --directory-ca {self.own}"
-        self.do(self.acme)
+        if not binds_accounts:
+            self.do(self.acme)
 
     def launch(self, port: int, line: str) -> None:
         def listens() -> bool:
@@ -128,11 +150,11 @@ class Lab(Rack):
     def listed(self, name: str) -> Row:
         return self.host.read(f"/certificates/{name}")
 
-    def await_shown(self, name: str, address: str, port: int) -> None:
+    def await_shown(self, name: str, address: str, port: int, source: str = "") -> None:
         """Until a client that trusts only pebble sees the listed certificate there."""
         def is_shown() -> bool:
             tls = ssl.create_default_context(cafile=self.root)
-            with contextlib.suppress(OSError), tls.wrap_socket(socket.create_connection((address, port), 5), server_hostname=name) as link:
+            with contextlib.suppress(OSError), tls.wrap_socket(socket.create_connection((address, port), 5, (source, 0)), server_hostname=name) as link:
                 return int(link.getpeercert()["serialNumber"], 16) == int(self.listed(name)["serial"], 16)
             return False
 

@@ -20,37 +20,47 @@ class PatientBaresip(EchoingBaresip):
     tone_seconds = 3 * PATIENCE
 
 
-def telephone(lab: Lab, template: str) -> None:
+def checking_phone(lab: Lab, office: Office) -> Linphone:
     class CheckingLinphone(Linphone):
         authority = lab.root
 
-    def registers() -> bool:
-        def outcome() -> str | None:
-            phone.process.stdin.write(b"register-status ALL\n")
-            phone.process.stdin.flush()
-            said = phone.log.read_text(errors="replace")[start:]
-            return next((word for word in ("RegistrationOk", "RegistrationFailed") if word in said), None)
+    return lab.enter_context(contextlib.closing(CheckingLinphone(lab.folder / "phone-1", office, PBX, 1, "tls")))
 
-        phone.restart()
-        start = len(phone.log.read_text(errors="replace"))
-        return wait("Linphone tries to register", outcome, pause=1) == "RegistrationOk"
 
-    def rings() -> None:
-        phone.log.write_text("")
-        caller.order("dial", f"sip:101@{caller.domain()}")
-        wait("Linphone rings", lambda: phone.has_rung("100"))
-        caller.order("hangup")
+def registers(phone: Linphone) -> bool:
+    def outcome() -> str | None:
+        phone.process.stdin.write(b"register-status ALL\n")
+        phone.process.stdin.flush()
+        said = phone.log.read_text(errors="replace")[start:]
+        return next((word for word in ("RegistrationOk", "RegistrationFailed") if word in said), None)
 
-    templates.give(lab.host, template)
-    lab.point(PBX, address := lab.create("pbx", f"--template {template} --memory 512M --grace 5"))
+    phone.restart()
+    start = len(phone.log.read_text(errors="replace"))
+    return wait("Linphone tries to register", outcome, pause=1) == "RegistrationOk"
+
+
+def rings(phone: Linphone, caller: EchoingBaresip) -> None:
+    phone.log.write_text("")
+    caller.order("dial", f"sip:101@{caller.domain()}")
+    wait("Linphone rings", lambda: phone.has_rung("100"))
+    caller.order("hangup")
+
+
+def add_accounts(lab: Lab, template: str) -> None:
     lab.host.inside("pbx", "sh", "-ec", f"cat >/etc/{template}/accounts; systemctl is-system-running --wait || true; systemctl reload {template}",
                     given="".join(f"{own} {sip.password_of(own)}\n" for own in ("100", "101")))
+
+
+def telephone(lab: Lab, template: str) -> None:
+    templates.give(lab.host, template)
+    lab.point(PBX, address := lab.create("pbx", f"--template {template} --memory 512M --grace 5"))
+    add_accounts(lab, template)
     office = lab.enter_context(Office("10.77.0.240"))
-    phone = lab.enter_context(contextlib.closing(CheckingLinphone(lab.folder / "phone-1", office, PBX, 1, "tls")))
+    phone = checking_phone(lab, office)
     with lab.that("Linphone refuses the self-signed certificate, and accepts pebble's"):
-        expect("it registers", registers(), False)
+        expect("it registers", registers(phone), False)
         print("   ", lab.do(f"certificate add {PBX} --for pbx"), end="")
-        expect("the state, and whether it registers", (lab.listed(PBX)["state"], registers()), ("in_use", True))
+        expect("the state, and whether it registers", (lab.listed(PBX)["state"], registers(phone)), ("in_use", True))
     caller = lab.enter_context(contextlib.closing(PatientBaresip(lab.folder / "phone-0", office, f"{address}:5061", 0, "tls")))
     lab.copy_routinely()
     lab.do("replication pause default_copies  # The failover must start from a copy from before the renewal.")
@@ -68,8 +78,8 @@ def telephone(lab: Lab, template: str) -> None:
         expect("is it new, and the connections", (lab.listed(PBX)["serial"] != first, connections(office)), (True, before))
         caller.order("hangup")
         caller.await_consent("BYE", start)
-        rings()
-        expect("Linphone accepts the new one", registers(), True)
+        rings(phone, caller)
+        expect("Linphone accepts the new one", registers(phone), True)
     with lab.that("after a failover to a copy from before the renewal, the server shows the newest one, and the phone rings"):
         wait("pbx would fail over", lambda: any("pbx" in host["fail_over"] for host in lab.host.read("/readiness")["hosts"]), pause=1)
         orders = lab.orders
@@ -78,9 +88,9 @@ def telephone(lab: Lab, template: str) -> None:
         lab.await_shown(PBX, address, 5061)
         expect("the late file, and the orders", ("after-the-renewal" in lab.host.inside("pbx", "ls", "/"), lab.orders), (False, orders))
         wait("it is listed as in use", lambda: lab.listed(PBX)["state"] == "in_use")
-        expect("Linphone registers", registers(), True)
+        expect("Linphone registers", registers(phone), True)
         caller.restart()
-        rings()
+        rings(phone, caller)
 
 
 def connections(office: Office) -> set[str]:

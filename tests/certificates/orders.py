@@ -1,8 +1,10 @@
 """Proofs, refusals, and the renewals that no person asks for."""
 
-from authority import BLOCKED, Lab
+from concurrent.futures import ThreadPoolExecutor
+
+from authority import BLOCKED, EAB_KEY, Lab
 from checks import expect, open_alerts
-from rack import GATEWAY, wait
+from rack import GATEWAY, run, wait
 
 CONSOLE, PBX = "console.example.com", "pbx.example.com"
 SMALL = "--memory 128M --grace 1"
@@ -35,11 +37,16 @@ def proofs(lab: Lab) -> None:
 
 def guests(lab: Lab) -> None:
     lab.point(PBX, lab.create("pbx", SMALL))
-    with lab.that("a server's own web server answers the proof, and its own program is told"):
-        lab.host.inside("pbx", "sh", "-ec", """mkdir -p /var/www/html /etc/palisade; httpd -h /var/www/html; cd /etc/palisade
+    with lab.that("the host answers the proof while the server's own pages go on, and the server's program is told"):
+        lab.host.inside("pbx", "sh", "-ec", """mkdir -p /srv /etc/palisade; echo page >/srv/index.html; httpd -h /srv; cd /etc/palisade
             printf '#!/bin/sh\\necho told >>/told' >reload-certificate; chmod +x reload-certificate""")
-        lab.do(f"certificate add {PBX} --for pbx")
-        expect("what is left", lab.host.inside("pbx", "sh", "-c", "cat /told; find /var/www/html -type f"), "told\n")
+        with ThreadPoolExecutor() as pool:
+            order, pages = pool.submit(lab.do, f"certificate add {PBX} --for pbx"), set()
+            while not order.done():
+                pages.add(run("curl", "--silent", "--show-error", "--noproxy", "*", f"http://{lab.addresses['pbx']}/"))
+            order.result()
+        expect("the pages, and what the program was told", (pages, lab.host.inside("pbx", "cat", "/told")), ({"page\n"}, "told\n"))
+        wait("the rules go", lambda: "acme" not in lab.host.run("nft", "list", "tables"))
     with lab.that("a clone has no key"):
         lab.do("server clone pbx other")
         lab.do("server start other")
@@ -48,10 +55,13 @@ def guests(lab: Lab) -> None:
         lab.host.inside("pbx", "sh", "-c", "echo '; echo no room; exit 1' >>/etc/palisade/reload-certificate")
         lab.refuses(f"certificate renew {PBX}", "no room")
         wait("the alert", lambda: "certificate-failing" in open_alerts(lab.host))
-    with lab.that("a host proves the name of a server behind its address"):
+    with lab.that("a host proves the name of a server behind its address, although a neighbour has port 80"):
         lab.do("network add INSIDE 10.1.0.0/24 --nat")
         lab.do(f"server add behind --network INSIDE --host h2 {SMALL}")
         lab.do("server forward add behind tcp 5061")
+        lab.do(f"server add neighbour --network INSIDE --host h3 {SMALL}")
+        lab.host.inside("neighbour", "httpd", "-p", "8080", "-h", "/etc")
+        lab.do(f"server forward add neighbour tcp 80 --to-port 8080 --at {lab.hosts[1].address}")
         lab.point("behind.example.com", lab.hosts[1].address)
         lab.do("certificate add behind.example.com --for behind")
 
@@ -92,3 +102,23 @@ def renewals(lab: Lab) -> None:
         for kind in ("certificate-failing", "certificate-expired"):
             wait(kind, lambda kind=kind: kind in open_alerts(lab.host), pause=1)
         wait("the next attempt ends it", lambda: not any("certificate" in kind for kind in open_alerts(lab.host)), pause=1)
+
+
+def fleet(lab: Lab) -> None:
+    with lab.that("an authority that binds accounts names what it lacks, and takes its key"):
+        lab.refuses(lab.acme, "--eab-key-id")
+        lab.host.palisade(f"{lab.acme} --eab-key-id palisade --eab-key-stdin", EAB_KEY + "=\n")
+        add_console(lab)
+    with lab.that("a certificate is renewed when the authority asks for that, and its order names it"):
+        first = lab.listed(CONSOLE)["serial"]
+        lab.revoked = int(first, 16)
+        wait("another one", lambda: lab.listed(CONSOLE)["serial"] != first, pause=1)
+        expect("the replaced certificate", lab.replaced, [lab.revoked])
+    with lab.that("a rate limit is named, and holds up new names and no renewal"):
+        lab.refusals = [(429, "rateLimited", {"Retry-After": 86_400})]
+        lab.refuses("certificate add a.example.com --console", "rateLimited")
+        orders = lab.orders
+        lab.refuses("certificate add b.example.com --console", "rate limit")
+        lab.do(f"certificate renew {CONSOLE}")
+        expect("orders", lab.orders, orders + 1)
+        wait("the alert", lambda: "rate limit of the CA" in lab.do("alerts"), pause=1)

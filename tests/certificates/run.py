@@ -14,6 +14,7 @@ from pathlib import Path
 sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "faults"))
 
 import clients
+import forwards
 import orders
 import templates
 from authority import Lab
@@ -21,7 +22,8 @@ from checks import Checks
 from rack import exit_on_signals
 
 TEMPLATES = ("asterisk", "kamailio")
-SCENARIOS = {own.__name__: own for own in (orders.proofs, orders.guests, orders.refusals, orders.renewals, clients.browser)}
+SCENARIOS = {own.__name__: own for own in (orders.proofs, orders.guests, orders.refusals, orders.renewals, orders.fleet, clients.browser,
+                                          forwards.forwarded)}
 SCENARIOS |= {name: partial(clients.telephone, template=name) for name in TEMPLATES}
 
 
@@ -33,13 +35,13 @@ def main() -> int:
     options, checks = parser.parse_intermixed_args(), Checks()
     if unknown := set(options.scenarios) - set(SCENARIOS):
         parser.error(f"no such scenario: {', '.join(sorted(unknown))}")
-    for template in set(options.scenarios) & set(TEMPLATES):
+    for template in {"asterisk" if name == "forwarded" else name for name in options.scenarios} & set(TEMPLATES):
         templates.fetch(options.palisade, template)
     exit_on_signals()
     for name in options.scenarios:
         with Lab(options.palisade, options.dir) as lab:
             with checks.that(f"the scenario {name} runs to its end"):
-                lab.open(checks, life=75 if name == "renewals" else 90 * 86_400)
+                lab.open(checks, life=75 if name == "renewals" else 90 * 86_400, binds_accounts=name == "fleet")
                 SCENARIOS[name](lab)
             if checks.failed:
                 lab.keep_logs(options.dir / "test-certificates" / name)

@@ -142,6 +142,8 @@ class FailoverApi(http.server.HTTPServer):
         self.hosts = {host.address for host in rack.hosts}
         self.routes = dict.fromkeys(addresses, "")
         self.is_locked, self.refusals = False, 0
+        # The address from which this side reaches the routed ones, if not its usual one.
+        self.source = ""
         threading.Thread(target=self.serve_forever).start()
         rack.callback(self.server_close)
         rack.callback(self.shutdown)
@@ -164,7 +166,7 @@ class FailoverApi(http.server.HTTPServer):
             if applies:
                 self.refusals += code == "FAILOVER_LOCKED"
                 return status, {"error": {"status": status, "code": code}}
-        run("ip", "route", "replace", address, "via", host)
+        run("ip", "route", "replace", address, "via", host, *(["src", self.source] if self.source else []))
         self.routes[address] = host
         return 200, {"failover": {"ip": address, "active_server_ip": host}}
 

@@ -35,6 +35,7 @@ pub(crate) use self::customer::{
 };
 
 pub(crate) use self::health::{ServerRow, health_of_rows};
+pub(crate) use self::network::lost_reachability;
 pub(crate) use self::readiness::sees;
 pub(crate) use self::site::takeover_change;
 pub(crate) use self::task::{transfer_rate, vps_created};

@@ -80,8 +80,13 @@ pub trait Remotes: Send + Sync + 'static {
     /// Measures the link from this host to the site with this name.
     fn measure_site(&self, site: String) -> BoxFuture<'_, Result<Rate, Problem>>;
 
-    /// Makes or updates the cluster's account at an authority, and returns its key.
-    fn register_acme(&self, settings: AcmeSettings) -> BoxFuture<'_, Result<Sealed, String>>;
+    /// Makes or updates the cluster's account at an authority, and returns its key. `binding` has
+    /// the id and the key of an external account.
+    fn register_acme(
+        &self,
+        settings: AcmeSettings,
+        binding: Option<(String, String)>,
+    ) -> BoxFuture<'_, Result<Sealed, String>>;
 
     /// Checks the address of a repository like every outside address.
     fn check_repository(&self, location: String) -> BoxFuture<'_, Result<(), Problem>>;

@@ -271,7 +271,13 @@ async fn start_task(
     let views = app.ports.reads.views();
     let job = views.compute.jobs().find(|job| job.command == write.id);
     let (task, vps) = (job.map(|job| job.id.to_string()), job.and_then(Job::vps).map(|id| id.to_string()));
-    Ok(VpsTaskStarted { log_index: index.get(), task, vps, ..VpsTaskStarted::default() })
+    let is_new = |job: &&Job| {
+        matches!(job.work, log_format::event::JobKind::Restore { .. } | log_format::event::JobKind::Import)
+    };
+    let lost = job
+        .filter(is_new)
+        .and_then(|job| crate::dto::compute::lost_reachability(views.compute.vps(job.vps()?)?));
+    Ok(VpsTaskStarted { log_index: index.get(), task, vps, lost, ..VpsTaskStarted::default() })
 }
 
 /// A bridge that the log calls missing may have been set up a moment ago.

@@ -126,6 +126,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         "POST /sites/{site}/drill"
         | "POST /vps/{vps}/move"
         | "POST /vps/{vps}/forwards"
+        | "POST /vps/{vps}/move-forwards"
         | "DELETE /vps/{vps}/forwards/{name}"
         | "POST /vps/{vps}/failback"
         | "POST /vps/{vps}/takeover"

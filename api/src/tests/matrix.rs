@@ -49,7 +49,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "vps-imports" => ("AP", false),
         "deleted-vps" => (by_method(VIEW, "AP"), false),
         "removed-partitions" => ("A", true),
-        "vps" if route.path.contains("/forwards") => ("A", true),
+        "vps" if route.path.contains("forwards") => ("A", true),
         "storage" if route.path.contains("/holdings") => ("A", true),
         "sites" if route.path.ends_with("/drill") => ("AP", false),
         "sites" | "site-invitations" => (by_method(VIEW, "A"), true),

@@ -82,7 +82,11 @@ impl Remotes for Figures {
         answer((site == "offsite").then_some(rate).ok_or_else(silence))
     }
 
-    fn register_acme(&self, _: log_format::event::AcmeSettings) -> BoxFuture<'_, Result<Sealed, String>> {
+    fn register_acme(
+        &self,
+        _: log_format::event::AcmeSettings,
+        _: Option<(String, String)>,
+    ) -> BoxFuture<'_, Result<Sealed, String>> {
         Box::pin(async { Ok(Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() }) })
     }
 

@@ -21,6 +21,8 @@ pub struct Certificate {
     /// The renewal, or the next attempt after a failure; null if that is due.
     pub next_order_at: Option<Time>,
     pub problem: Option<String>,
+    /// Whether a rate limit of the CA holds up its order.
+    pub rate_limited: bool,
 }
 
 words! {
@@ -74,6 +76,12 @@ pub struct PutAcme {
     /// The name of a hook that root has installed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dns_hook: Option<String>,
+    /// For a CA that asks for external account binding (EAB): the key's id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub eab_key_id: Option<String>,
+    /// That HMAC key, in Base64. It makes a new account, and is not stored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub eab_hmac_key: Option<String>,
 }
 
 /// The names for which a customer may get certificates.

@@ -38,6 +38,28 @@ pub struct PostVpsForward {
     pub at: Option<String>,
 }
 
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostForwardsMove {
+    /// An IPv4 address of a host or of a routed network. Without it, that of the server's host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at: Option<String>,
+}
+
+/// The forwards and the names of a certificate that a server had before a restore, an import, a
+/// takeover or a change of owner, and has not any more.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct LostReachability {
+    /// Such as `udp 5060, udp 10000-10199 at 203.0.113.7`.
+    pub forwards: Option<String>,
+    pub names: Vec<String>,
+    /// A sentence for each of the two, with the command that gives it back.
+    pub details: Vec<String>,
+}
+
 /// An address that does not lead to its running server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]

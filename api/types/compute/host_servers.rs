@@ -26,6 +26,35 @@ pub struct HostServers {
     pub moved_away: usize,
     /// What its removal would concern. Empty for a caller who does not reach all partitions.
     pub ties: Vec<HostTie>,
+    /// The servers of other hosts that phones reach only while this one is on. A host is drained
+    /// when it has neither servers nor these.
+    pub dependents: Vec<HostDependent>,
+}
+
+/// A server whose packets pass a host that does not run it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct HostDependent {
+    /// The server's id.
+    pub vps: String,
+    pub name: String,
+    pub code: DependenceCode,
+    pub address: String,
+    pub detail: String,
+    /// What ends it.
+    pub remedy: String,
+}
+
+words! {
+    /// Why a server's packets pass another host. Only `hook_pending` ends by itself.
+    DependenceCode {
+        ForwardAtHost = "forward_at_host",
+        SharedAddress = "shared_address",
+        HookPending = "hook_pending",
+        HookFailed = "hook_failed",
+        RouteStays = "route_stays",
+    }
 }
 
 /// The leases under which a host runs its replicated servers.

@@ -296,6 +296,7 @@ words! {
         Held = "held",
         AddressStays = "address_stays",
         ForwardAtHost = "forward_at_host",
+        HookLimit = "hook_limit",
         Misplaced = "misplaced",
         NotBackedUp = "not_backed_up",
         NoFreshBackup = "no_fresh_backup",

@@ -74,6 +74,8 @@ pub struct SiteServer {
     pub at_source: Option<SourceState>,
     /// At the site: its partition at the source.
     pub customer: Option<String>,
+    /// At the site: the forwards and the names of its certificate that a takeover would not bring.
+    pub would_lose: Option<String>,
 }
 
 /// The recovery points that a site keeps of its source, the newest first.

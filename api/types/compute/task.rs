@@ -135,6 +135,10 @@ pub struct VpsTaskStarted {
     /// they would loosen a guard, such as `address_filter`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dropped: Vec<String>,
+    /// After a restore or an import: the forwards and names that do not come with the server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "super::LostReachability"))]
+    pub lost: Option<super::LostReachability>,
 }
 
 /// The response to the creation of a server.

@@ -29,6 +29,9 @@ pub struct Vps {
     pub state: ServerState,
     pub unreachable: Option<super::Unreachable>,
     pub forwards: Vec<super::VpsForward>,
+    /// The names of its certificate.
+    pub certificate_names: Vec<String>,
+    pub lost: Option<super::LostReachability>,
     pub move_warnings: Vec<super::MoveWarning>,
     /// Why the state is off_network.
     pub off_network: Option<OffNetwork>,

@@ -109,6 +109,19 @@ pub struct CertificateIssued {
 }
 
 impl CertificateIssued {
+    /// The time of its renewal if the authority asks for this window; `None`: it stays. The serial
+    /// number spreads renewals over the window. No authority delays one by more than half the rest.
+    pub fn renewal_in(&self, window: &std::ops::Range<Timestamp>) -> Option<Timestamp> {
+        let share = self
+            .serial
+            .get(self.serial.len().saturating_sub(2)..)
+            .and_then(|own| u8::from_str_radix(own, 16).ok());
+        let chosen =
+            window.start.after(window.end.since(window.start) / 256 * u32::from(share.unwrap_or_default()));
+        let is_too_late = self.renew_at.after(self.expires_at.since(self.renew_at) / 2) < chosen;
+        (!window.contains(&self.renew_at) && !is_too_late).then_some(chosen)
+    }
+
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.strings("names", &self.names);
         out.string("serial", &self.serial);
@@ -135,9 +148,39 @@ pub struct CertificateFailed {
 }
 
 impl CertificateFailed {
+    /// The words in `problem` if a rate limit of the authority has refused the order.
+    pub const RATE_LIMITED: &str = "the authority says rateLimited";
+
+    /// Whether a rate limit has refused the order.
+    pub fn is_rate_limited(&self) -> bool {
+        self.problem.starts_with(Self::RATE_LIMITED)
+    }
+
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.strings("names", &self.names);
         out.string("problem", &self.problem);
+        self.server.iter().for_each(|server| server.list_fields(out));
+    }
+}
+
+/// An authority has asked for another time of renewal (RFC 9773), as it does after a revocation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RenewalRescheduled {
+    /// The server; `None`: the console.
+    pub server: Option<Subject>,
+    /// The certificate's names.
+    pub names: Vec<String>,
+    /// Its serial number.
+    pub serial: String,
+    /// When it is to be renewed.
+    pub renew_at: Timestamp,
+}
+
+impl RenewalRescheduled {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.strings("names", &self.names);
+        out.string("serial", &self.serial);
+        out.word("renew_at", self.renew_at);
         self.server.iter().for_each(|server| server.list_fields(out));
     }
 }

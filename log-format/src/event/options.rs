@@ -9,8 +9,8 @@ use thiserror::Error;
 
 use super::named::named;
 use super::{
-    AddressFilter, AllowedAddresses, BackupTo, CopyEvery, OtherServers, OwnFailover, ServiceCheck, Swap,
-    Trunks, VpsSpec,
+    AddressFilter, AllowedAddresses, BackupTo, CopyEvery, OtherServers, OwnFailover, Reachability,
+    ServiceCheck, Swap, Trunks, VpsSpec,
 };
 use crate::ids::{Level, VpsId};
 
@@ -103,6 +103,8 @@ vps_options! {
     TogetherWith(OtherServers) = together_with, level 16;
     /// The processor that a virtual machine sees.
     CpuModel(CpuModel) = cpu_model, level 16;
+    /// The server's forwards and the names of its certificate.
+    Reachability(Reachability) = reachability, level 17;
 }
 
 impl VpsOption {
@@ -166,6 +168,7 @@ impl VpsSpec {
     pub fn engine_options(&self) -> impl Iterator<Item = &VpsOption> {
         let is_of_host = |option: &VpsOption| {
             matches!(option, VpsOption::Check(_) | VpsOption::RestartWhenSilent(_) | VpsOption::Priority(_))
+                || matches!(option, VpsOption::Reachability(_))
                 || option.is_about_safety()
         };
         self.options.iter().filter(move |option| !is_of_host(option))

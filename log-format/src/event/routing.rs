@@ -130,3 +130,22 @@ impl AddressRouted {
         out.string("problem", self.problem.as_deref().unwrap_or_default());
     }
 }
+
+/// A host has found how many requests the provider behind a hook takes in an hour.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HookLimitFound {
+    /// The host.
+    pub host: HostId,
+    /// The hook's name.
+    pub hook: String,
+    /// What the hook's file says; `None`: it names no limit any more.
+    pub requests_an_hour: Option<u32>,
+}
+
+impl HookLimitFound {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("host", self.host);
+        out.string("hook", &self.hook);
+        out.word("requests_an_hour", self.requests_an_hour.unwrap_or_default());
+    }
+}

@@ -72,6 +72,9 @@ pub enum Feature {
     Observations,
     /// A repository is tidied once a night, and the cluster's backups follow its time zone.
     NightWork,
+    /// Forwards and names go where their server's address goes, and the log has the limits of hooks
+    /// and the renewals that an authority asks for.
+    Reachability,
 }
 
 impl Feature {
@@ -93,7 +96,12 @@ impl Feature {
             | Self::PhonesBack
             | Self::MovesToPools
             | Self::Defaults => 16,
-            Self::GatewayFencing | Self::Returns | Self::Expiry | Self::Observations | Self::NightWork => 17,
+            Self::GatewayFencing
+            | Self::Returns
+            | Self::Expiry
+            | Self::Observations
+            | Self::NightWork
+            | Self::Reachability => 17,
         };
         Level::new(first) <= level
     }
@@ -134,6 +142,7 @@ impl Event {
         match self {
             Self::Compute(event) => match &**event {
                 ComputeEvent::VpsAdded(added) => of_options(&added.profile),
+                ComputeEvent::ServerRemembered(known) => of_options(&known.profile),
                 ComputeEvent::VpsChanged(changed) => {
                     of_options(&changed.before).max(of_options(&changed.after))
                 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Alert, SubjectKind};
+use log_format::event::{Alert, CertificateFailed, SubjectKind};
 
 use super::{About, AlertKind, Findings, with_error};
 use crate::decide::Certificate;
@@ -16,7 +16,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         own.server.is_none_or(|vps| vps.is_on || shown.compute.taken_over_by(vps.id).is_some())
     };
     for own in shown.compute.certificates().filter(is_needed) {
-        let Some(name) = own.record.names.first() else { continue };
+        let Some(name) = own.names.first() else { continue };
         let about =
             || own.server.map_or_else(|| About::named(SubjectKind::Cluster, name, name), About::server);
         match (not_issued(shown, own, name, about), own.installed().map(|own| &own.problem)) {
@@ -58,8 +58,15 @@ fn not_issued(
         Some(_) | None => return None,
     };
     let remedy = match own.is_running() {
+        true if failed.is_some_and(CertificateFailed::is_rate_limited) => format!(
+            "a rate limit of the CA holds the order until {}, and renewals go first; ask the CA for a higher \
+             limit, or name another with `palisade certificate acme`",
+            moment(own.next_order())
+        ),
         true => {
-            format!("check its records in DNS and its port 80, and run `palisade certificate renew {name}`")
+            format!(
+                "check that its records in DNS lead here and that no router closes port 80, and run `palisade certificate renew {name}`"
+            )
         }
         false => "it is renewed once the server runs in this cluster again".to_owned(),
     };

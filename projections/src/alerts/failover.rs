@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::affected::{Fate, fate_of};
 use super::{About, AlertKind, Findings, with_error, with_servers};
-use crate::decide::{FailoverHold, Job, Vps};
+use crate::decide::{Dependence, FailoverHold, Job, Vps};
 use crate::plan::lapses::FAULT_SETTLES;
 use log_format::event::{Alert, JobKind, JobOutcome};
 use log_format::ids::HostId;
@@ -177,14 +177,27 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     Some(with_reasons(About::host(host, &name).alert(AlertKind::FailoverHeld, &text, &remedy), &reasons))
 }
 
+/// A hook that is at work needs no person yet.
+fn depended_on(shown: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
+    let mut all = shown.compute.dependents_of(host);
+    all.retain(|(.., why)| *why != Dependence::HookPending);
+    let (_, remedy) =
+        all.first().map(|(vps, address, why)| shown.dependence_in_words(host, vps, *address, *why))?;
+    let text = format!("phones still need {name} to reach servers that have left it");
+    let alert = About::host(host, name).alert(AlertKind::DrainStuck, &text, &remedy);
+    Some(with_servers(alert, all.into_iter().map(|(vps, ..)| vps)))
+}
+
 /// A drained host that is away has an alert of its own, and none of its servers can move.
 fn stuck_drain(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     shown.compute.drain_of(host).filter(|drain| drain.is_draining && !shown.compute.is_away(host))?;
     let progress = shown.compute.drain_progress(host).into_iter();
     let stuck =
         Vec::from_iter(progress.filter_map(|(vps, state)| Some((vps, shown.drain_problem(host, state)?))));
-    stuck.first()?;
     let name = shown.host_name(host);
+    if stuck.is_empty() {
+        return depended_on(shown, host, &name);
+    }
     let remedy = format!(
         "make room on another host; `palisade host drain {name}` repeats failed moves, and \
          `palisade host undrain {name}` ends the drain"

@@ -30,6 +30,7 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
         | GapKind::NoMajority
         | GapKind::OldCopy
         | GapKind::NoRoom
+        | GapKind::HookLimit
         | GapKind::Held => AlertKind::WouldNotSurvive,
         GapKind::Misplaced => AlertKind::Misplaced,
         GapKind::NotBackedUp | GapKind::NoFreshBackup | GapKind::BackupInside | GapKind::NotProven => {

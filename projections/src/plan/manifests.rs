@@ -50,7 +50,7 @@ impl Manifests<'_> {
     /// The settings in a manifest that was found in a pool or a repository. The name of a partition
     /// means nothing outside its own cluster.
     pub fn spec_in(self, manifest: &Manifest) -> VpsSpec {
-        let spec = manifest.spec();
+        let spec = self.compute.for_every_host(manifest.spec());
         if manifest.cluster == self.cluster { spec } else { VpsSpec { partition: SYSTEM.to_owned(), ..spec } }
     }
 
@@ -87,6 +87,9 @@ impl Manifests<'_> {
             mac: nic.mac,
             addresses: nic.addresses.iter().map(address).collect(),
         };
+        let mut spec = self.compute.for_every_host(spec.clone());
+        let own = spec.reachability().clone();
+        spec.drop_reachability();
         Manifest {
             format: Manifest::FORMAT,
             name: spec.name.clone(),
@@ -105,7 +108,9 @@ impl Manifests<'_> {
             cards: spec.nics.iter().map(card).collect(),
             exclusion: spec.exclusion,
             rules: spec.rules.clone(),
-            options: spec.options.clone(),
+            options: spec.options,
+            outside: own.outside().cloned(),
+            certificate_names: own.names,
         }
     }
 }

@@ -1,13 +1,14 @@
 //! The tunnels, routes, forwards and hooks that a host should have, and what it reports of them.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use engine_protocol::{Claim, ForwardedServer, Routing, RoutingReport, TunnelledNetwork};
-use log_format::event::{HostFault, VpsNetwork};
+use log_format::event::{Forwards, HostFault, VpsNetwork};
 use log_format::ids::HostId;
 
-use crate::decide::{Compute, Forwards, Holder, Report, Vps};
+use crate::decide::{Compute, Holder, Report, Vps};
 
 /// The routing of one host. `peers` has the hosts' addresses in the cluster.
 pub fn routing(
@@ -57,10 +58,11 @@ pub fn routing(
         forwarded: compute.forwards().filter_map(forwarded).collect(),
         claims: claims(compute, host),
         hooks: hooks.into_iter().collect(),
+        failing_hosts: compute.others_with_failing_hooks(host),
     }
 }
 
-/// The addresses that should lead to a host.
+/// The addresses that should lead to a host, by the priority of their servers.
 pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
     let claim = |(address, holder): (IpAddr, &Holder)| {
         let (vps, network) = (compute.vps(holder.vps)?, compute.network_with(address)?);
@@ -91,7 +93,11 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
             turn: holder.turn,
         })
     };
-    compute.holders().filter(|(_, holder)| holder.host == host).filter_map(claim).collect()
+    let mut claims =
+        Vec::from_iter(compute.holders().filter(|(_, holder)| holder.host == host).filter_map(claim));
+    let priority = |id: &_| compute.vps(*id).map(|vps| vps.profile.priority());
+    claims.sort_by_cached_key(|own| Reverse(own.servers.iter().filter_map(priority).max()));
+    claims
 }
 
 /// What the log lacks of that which a host's engine service has seen.
@@ -110,10 +116,16 @@ pub fn news(compute: &Compute, host: HostId, seen: RoutingReport) -> Vec<Report>
     let faults = known
         .chain(&found)
         .filter_map(|fault| compute.fault_news(host, fault.clone(), found.contains(fault)));
+    let hooks = BTreeSet::from_iter(compute.networks().filter_map(|own| compute.routing_of(own).on_move));
+    let limits = hooks.into_iter().filter_map(|hook| {
+        let limit = seen.hook_limits.iter().find(|(name, _)| *name == hook).map(|(_, limit)| *limit);
+        compute.is_limit_news(host, &hook, limit).then_some(Report::HookLimit(hook, limit))
+    });
     seen.results
         .into_iter()
         .filter(|result| compute.is_hook_news(host, result))
         .map(Report::Hook)
         .chain(faults)
+        .chain(limits)
         .collect()
 }

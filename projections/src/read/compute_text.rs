@@ -176,6 +176,22 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let leads = if set.is_added { "leads" } else { "no longer leads" };
             format!("The forward {} of {} {leads} to {}.", set.forward, set.at, named(&set.subject.name))
         }
+        ComputeEvent::ReachabilityLost(own) => {
+            format!("{} has come without {}.", named(&own.subject.name), named(&own.lost.to_string()))
+        }
+        ComputeEvent::RenewalRescheduled(new) => {
+            format!(
+                "The CA wants the certificate for {} renewed at {}.",
+                named(&new.names.join(", ")),
+                new.renew_at
+            )
+        }
+        ComputeEvent::HookLimitFound(found) => {
+            let limit = found
+                .requests_an_hour
+                .map_or("no limit".to_owned(), |most| format!("{most} requests an hour"));
+            format!("At {}, the hook {} names {limit}.", host(found.host), named(&found.hook))
+        }
         ComputeEvent::AddressRouted(routed) => {
             let did = if routed.problem.is_some() { "could not bring" } else { "has brought" };
             format!("The hook {did} {} to {}.", routed.address, host(routed.host))

@@ -30,6 +30,9 @@ impl GapKind {
             Self::Held => "no further failover for up to an hour, after the recent failures",
             Self::AddressStays => "the address would not follow to another host",
             Self::ForwardAtHost => "the forwards are at a host's own address, and do not survive that host",
+            Self::HookLimit => {
+                "the host has more addresses than the provider switches in an hour; spread them, or have the limit raised"
+            }
             Self::Misplaced => "not apart from another server, or together with it, as asked",
             Self::NotBackedUp => "not backed up",
             Self::NoFreshBackup => "no fresh backup",
@@ -112,6 +115,7 @@ impl Gap<'_> {
             GapKind::NoLease => "doctor".to_owned(),
             GapKind::StandbyUnreached => "network list".to_owned(),
             GapKind::PoolNotShared => "storage list".to_owned(),
+            GapKind::HookLimit => format!("server move {name} --to HOST"),
             GapKind::NoRoom | GapKind::Misplaced => "host balance --apply".to_owned(),
             GapKind::AddressStays => self.make_follow(compute),
             GapKind::ForwardAtHost => "network add PUBLIC ADDRESS/32 --routed --on-move HOOK".to_owned(),

@@ -26,6 +26,7 @@ mod outages;
 mod phones_back;
 mod points;
 mod quotas;
+mod reachability;
 mod readiness;
 mod reconciler;
 mod repositories;

@@ -54,6 +54,8 @@ pub enum Check {
     AddressTwice,
     /// A site gives a server another address than its own, or forwards lie at no address of their host.
     AddressChanged,
+    /// The name of a certificate passes to a server to which it does not lead, or to another customer.
+    NameAstray,
     /// Two servers use one trunk's account.
     TrunkTwice,
     /// A server has lost its trunks, although no other one has them.
@@ -70,6 +72,8 @@ pub enum Check {
     NeedlessFullCopy,
     /// The removal of a host forgets something that its question has not named.
     RemovalUntold,
+    /// A drain does not name a server that phones reach through its host.
+    DrainUntold,
     /// The removal of a host forgets backups that are in a repository.
     RepositoryForgotten,
     /// A host starts a server that is stopped, suspended or deleted.
@@ -90,6 +94,8 @@ pub enum Check {
     MovedByCeph,
     /// A server is off the network, and no critical alert says so.
     OffUntold,
+    /// A server has lost the name of its certificate, and no alert says so.
+    NameUntold,
     /// A host's death has other effects than `readiness` has said.
     ForecastWrong,
     /// A failover that `readiness` has promised fails, although its target is well.
@@ -111,12 +117,20 @@ impl Check {
             | Self::WriteMissed
             | Self::ForeignWrite
             | Self::StrayData => 1,
-            Self::AddressTwice | Self::AddressChanged | Self::TrunkTwice | Self::TrunkLost => 2,
+            Self::AddressTwice
+            | Self::AddressChanged
+            | Self::NameAstray
+            | Self::TrunkTwice
+            | Self::TrunkLost => 2,
             Self::OutdatedCopy | Self::OutdatedFailover | Self::NotCopiedAgain => 3,
-            Self::FewerCopies | Self::NeedlessFullCopy | Self::RemovalUntold | Self::RepositoryForgotten => 4,
+            Self::FewerCopies
+            | Self::NeedlessFullCopy
+            | Self::RemovalUntold
+            | Self::DrainUntold
+            | Self::RepositoryForgotten => 4,
             Self::StartedByItself | Self::StartedBesideSite | Self::SiteStartsOff | Self::RunsOn => 5,
             Self::StaysOff | Self::DeadEnd | Self::NoFailover | Self::MovedByCeph => 6,
-            Self::OffUntold => 7,
+            Self::OffUntold | Self::NameUntold => 7,
             Self::ForecastWrong | Self::PromiseBroken => 8,
             Self::WorseThanPlain | Self::NeedlessFailover | Self::FailoverToNowhere => 9,
         }

@@ -1,6 +1,7 @@
 //! Gets certificates by ACME (RFC 8555). The library speaks the protocol, through a [`Fetcher`].
 
 mod link;
+mod renewal;
 
 use std::time::Duration;
 
@@ -8,8 +9,8 @@ use anyhow::{Context, anyhow, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use instant_acme::{
-    Account, AccountBuilder, AuthorizationStatus, ChallengeType, Error, Identifier, Key, NewAccount,
-    NewOrder, OrderStatus, Problem, RetryPolicy,
+    Account, AccountBuilder, AuthorizationStatus, ChallengeType, Error, ExternalAccountKey, Identifier, Key,
+    NewAccount, NewOrder, OrderStatus, Problem, RetryPolicy,
 };
 use log_format::event::AcmeSettings;
 use log_format::time::Timestamp;
@@ -21,6 +22,7 @@ use rustls_pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use sha2::{Digest, Sha256};
 
 use self::link::Link;
+pub use self::renewal::Window;
 use super::Fetcher;
 
 /// How the authority is asked whether it has checked the proofs, and whether it has signed.
@@ -84,11 +86,18 @@ impl Authority {
     }
 
     /// Agrees to the authority's terms, and returns the key of an account with this contact. The
-    /// account of a former key stays unless it is closed, since CAA records may name it.
-    pub async fn register(&self, email: &str, former_key: Option<Vec<u8>>) -> anyhow::Result<Vec<u8>> {
+    /// account of a former key stays unless it is closed, since CAA records may name it. `binding` has
+    /// the id and the key of an external account (RFC 8555, 7.3.4).
+    pub async fn register(
+        &self,
+        email: &str,
+        former_key: Option<Vec<u8>>,
+        binding: Option<&(String, String)>,
+    ) -> anyhow::Result<Vec<u8>> {
+        let binding = binding.map(external_account).transpose()?;
         let address = format!("mailto:{email}");
         let contact = &[address.as_str()];
-        if let Some(key) = former_key {
+        if let Some(key) = former_key.filter(|_| binding.is_none()) {
             match self.account(&key).await {
                 Ok(account) => return account.update_contacts(contact).await.map(|()| key).map_err(explain),
                 Err(Error::Api(Problem { status: Some(400..=403), .. })) => {}
@@ -96,7 +105,8 @@ impl Authority {
             }
         }
         let new = NewAccount { contact, terms_of_service_agreed: true, only_return_existing: false };
-        let (_, made) = self.builder().create(&new, self.directory.clone(), None).await.map_err(explain)?;
+        let (_, made) =
+            self.builder().create(&new, self.directory.clone(), binding.as_ref()).await.map_err(explain)?;
         Ok(made.private_key().secret_pkcs8_der().to_vec())
     }
 
@@ -106,15 +116,41 @@ impl Authority {
 
     /// Finds the account of a key, or makes it again if the authority has forgotten it.
     async fn account(&self, key: &[u8]) -> Result<Account, Error> {
-        let both = (Key::from_pkcs8_der(key.into())?, PrivatePkcs8KeyDer::from(key.to_vec()).into());
-        Ok(self.builder().create_from_key(both, self.directory.clone()).await?.0)
+        let both = || {
+            Ok::<_, Error>((Key::from_pkcs8_der(key.into())?, PrivatePkcs8KeyDer::from(key.to_vec()).into()))
+        };
+        // An authority that binds accounts may take any other request for one without a binding.
+        match self.builder().from_key(both()?, self.directory.clone()).await {
+            Err(Error::Api(Problem { status: Some(400), .. })) => {
+                self.builder().create_from_key(both()?, self.directory.clone()).await
+            }
+            found => found,
+        }
+        .map(|(account, _)| account)
     }
 
-    /// Orders one certificate for these names.
-    pub async fn order(&self, account_key: &[u8], names: &[String]) -> anyhow::Result<Order> {
+    /// Orders one certificate for these names, in place of the `former` one.
+    pub async fn order(
+        &self,
+        account_key: &[u8],
+        names: &[String],
+        former: Option<&[u8]>,
+    ) -> anyhow::Result<Order> {
         let account = self.account(account_key).await.map_err(explain)?;
         let identifiers = Vec::from_iter(names.iter().cloned().map(Identifier::Dns));
-        let mut order = account.new_order(&NewOrder::new(&identifiers)).await.map_err(explain)?;
+        let plain = || NewOrder::new(&identifiers);
+        let replacing = match former.and_then(renewal::identifier) {
+            Some(former) => Some(account.new_order(&plain().replaces(former)).await),
+            None => None,
+        };
+        let mut order = match replacing {
+            Some(Err(error @ Error::Api(Problem { status: Some(429 | 500..), .. }))) => {
+                return Err(explain(error));
+            }
+            Some(Ok(order)) => order,
+            // It has no ARI, or knows that certificate under another account or as replaced.
+            Some(Err(_)) | None => account.new_order(&plain()).await.map_err(explain)?,
+        };
         ensure!(
             order.state().authorizations.len() <= names.len(),
             "the authority wants more proofs than names"
@@ -123,7 +159,6 @@ impl Authority {
         while let Some(own) = all.next().await.transpose().map_err(explain)? {
             let name = own.identifier().to_string();
             ensure!(names.contains(&name), "the authority wants a proof for {name}, which was not ordered");
-            // A token becomes the name of a file.
             let is_token = |text: &str| {
                 (1..=255).contains(&text.len())
                     && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
@@ -185,6 +220,15 @@ impl Order {
     }
 }
 
+/// Authorities show the key in either alphabet of Base64, with or without padding.
+fn external_account((id, key): &(String, String)) -> anyhow::Result<ExternalAccountKey> {
+    let key = URL_SAFE_NO_PAD.decode(key.trim().trim_end_matches('=').replace('+', "-").replace('/', "_"));
+    let key = key.ok().filter(|key| !key.is_empty());
+    let key =
+        key.context("the HMAC key of the external account is not Base64; copy it as the CA shows it")?;
+    Ok(ExternalAccountKey::new(id.trim().to_owned(), &key))
+}
+
 /// Keeps only the certificates of a chain, as RFC 8555, 11.4 asks.
 fn checked(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<Issued> {
     ensure!(chain.len() <= MAX_CHAIN_BYTES, "its chain has more than {MAX_CHAIN_BYTES} bytes");
@@ -220,7 +264,9 @@ fn explain(error: Error) -> anyhow::Error {
     };
     let kind = r#type.as_deref().and_then(|own| own.rsplit(':').next()).unwrap_or("no");
     let details = detail.into_iter().chain(subproblems.into_iter().filter_map(|own| own.detail));
-    anyhow!("the authority says {kind}: {}", Vec::from_iter(details).join("; "))
+    let advice =
+        if kind == "externalAccountRequired" { "; give --eab-key-id and --eab-key-stdin" } else { "" };
+    anyhow!("the authority says {kind}: {}{advice}", Vec::from_iter(details).join("; "))
 }
 
 #[cfg(test)]

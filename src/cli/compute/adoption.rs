@@ -105,7 +105,10 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
         }
     }
     let settle = |held: &&Holding| {
-        shown::wait_until_settled(host, &held.id).map(|vps| println!("{}", shown::format_location(&vps)))
+        shown::wait_until_settled(host, &held.id).map(|vps| {
+            println!("{}", shown::format_location(&vps));
+            super::forwards::print_lost(vps.lost.as_ref());
+        })
     };
     let mut failures = Vec::from_iter(started.iter().filter_map(|held| settle(held).err()));
     if !left_out.is_empty() {

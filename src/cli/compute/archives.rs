@@ -242,6 +242,7 @@ fn import(arguments: &Import) -> Result<(), Failure> {
     clear_status_line();
     let started: VpsTaskStarted = started?;
     print_dropped(&started.dropped);
+    super::forwards::print_lost(started.lost.as_ref());
     let task = Wait { no_wait: false }.wait_for_task(host, &started)?;
     task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task))
 }

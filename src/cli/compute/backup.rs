@@ -201,6 +201,7 @@ impl Backup {
         let point = resource_path("points", &self.find(true, |note| println!("{note}"))?);
         let started: VpsTaskStarted = send(&self.host, "POST", &format!("{point}/restore"), form)?;
         super::archives::print_dropped(&started.dropped);
+        super::forwards::print_lost(started.lost.as_ref());
         wait.wait_for_task(&self.host, &started)
     }
 

@@ -20,7 +20,7 @@ use crate::client::named;
 use crate::print::{or_dash, plain};
 use crate::progress::{clear_status_line, show_status_line};
 use crate::table::{Table, all_pages};
-use crate::{Failure, Host, output};
+use crate::{Failure, Host, output, secret};
 
 /// How often an order is looked at, and how many times: for ten minutes.
 const LOOKS: (Duration, usize) = (Duration::from_millis(500), 1_200);
@@ -87,6 +87,12 @@ pub struct Authority {
     /// /var/lib/palisade-engines/hooks on each host [default: by HTTP, on port 80]
     #[arg(long, value_name = "PROGRAM", requires = "directory")]
     dns_hook: Option<String>,
+    /// For a CA that asks for external account binding (EAB): the id of the key that it has given you
+    #[arg(long, value_name = "ID", requires_all = ["directory", "eab_key_stdin"])]
+    eab_key_id: Option<String>,
+    /// Read that HMAC key from standard input
+    #[arg(long, requires = "eab_key_id")]
+    eab_key_stdin: bool,
     #[command(flatten)]
     host: Host,
 }
@@ -152,18 +158,28 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     Ok(())
 }
 
-fn acme(Authority { directory, email, directory_ca, dns_hook, host }: &Authority) -> Result<(), Failure> {
+fn acme(
+    Authority { directory, email, directory_ca, dns_hook, eab_key_id, eab_key_stdin, host }: &Authority,
+) -> Result<(), Failure> {
     if let Some((directory, email)) = directory.clone().zip(email.clone()) {
         let read = |path: &PathBuf| {
             config::text_file::read_pem(path)
                 .map_err(|error| Failure::Usage(format!("read {}: {error}", path.display())))
         };
         let directory_ca = directory_ca.as_ref().map(read).transpose()?;
+        let eab_hmac_key = eab_key_stdin.then(|| secret::read("HMAC key", None)).transpose()?;
         submit(
             host,
             "PUT",
             "/acme",
-            &PutAcme { directory, email, directory_ca, dns_hook: dns_hook.clone() },
+            &PutAcme {
+                directory,
+                email,
+                directory_ca,
+                dns_hook: dns_hook.clone(),
+                eab_key_id: eab_key_id.clone(),
+                eab_hmac_key,
+            },
         )?;
     }
     let shown: Received<Acme> = get(host, "/acme")?;

@@ -117,6 +117,7 @@ pub(super) fn undelete_server(target: &VpsWaitArguments, new: Option<&String>) -
     };
     let vps = shown::wait_until_settled(host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
     println!("{}", shown::format_location(&vps));
+    super::forwards::print_lost(vps.lost.as_ref());
     Ok(())
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
-use api_types::compute::{DrainedVps, HostServers, MoveState, PostHostDrain};
+use api_types::compute::{DependenceCode, DrainedVps, HostServers, MoveState, PostHostDrain};
 use clap::Args;
 
 use super::idle::{OVERDUE, format_calls, format_wait, parse_deadline};
@@ -18,6 +18,8 @@ use crate::{Failure, Host, output};
 
 /// How long `undrain` waits for room on its host, which may have started a moment ago.
 const WAIT_FOR_ROOM: Duration = Duration::from_secs(15);
+/// How long `drain` waits for hooks after the last move. One is ended after two minutes.
+const WAIT_FOR_HOOKS: Duration = Duration::from_secs(150);
 
 #[derive(Args)]
 pub struct Arguments {
@@ -37,6 +39,15 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     parting::confirm_host(&arguments.host, &arguments.id)?;
     let Some(ended) = run(arguments, "drain", Duration::ZERO)? else { return Ok(()) };
     let name = plain(&ended.name);
+    if !ended.dependents.is_empty() {
+        ended.dependents.iter().for_each(|own| println!("{}; {}", plain(&own.detail), plain(&own.remedy)));
+        let count = servers(ended.dependents.len());
+        return Err(anyhow!(
+            "{name} has no servers, but is not drained: phones need it to reach {count}; keep it on until \
+             `palisade host drain {name}` no longer says so"
+        )
+        .into());
+    }
     println!("{name} is drained and takes no new servers; `palisade host undrain {name}` ends that");
     let waiting =
         Vec::from_iter(ended.drain.iter().filter(|vps| vps.awaits_copy).map(|vps| plain(&vps.name)));
@@ -97,7 +108,7 @@ fn follow(
     let is_done = |vps: &&DrainedVps| vps.state == MoveState::Done;
     let mut printed = BTreeSet::from_iter(begun.drain.iter().filter(is_done).map(|vps| vps.vps.clone()));
     let mut reported = printed.clone();
-    let (mut notes, start) = (Notes::default(), Instant::now());
+    let (mut notes, start, mut moved_at) = (Notes::default(), Instant::now(), None);
     poll(host, path, |now: &HostServers| {
         if now.draining != begun.draining {
             return None;
@@ -123,7 +134,13 @@ fn follow(
             MoveState::NoRoom => start.elapsed() < wait_for_room,
             MoveState::Queued | MoveState::Moving | MoveState::WaitingForCalls | MoveState::Other(_) => true,
         };
-        now.drain.iter().any(goes_on).then(|| progress(now).into())
+        if now.drain.iter().any(goes_on) {
+            return Some(progress(now).into());
+        }
+        let switching =
+            now.dependents.iter().find(|own| now.draining && own.code == DependenceCode::HookPending)?;
+        (moved_at.get_or_insert_with(Instant::now).elapsed() < WAIT_FOR_HOOKS)
+            .then(|| plain(&switching.detail).into())
     })
 }
 

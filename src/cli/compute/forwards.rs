@@ -1,15 +1,15 @@
 //! `palisade server forward`: ports of an outside address that lead to a virtual server.
 
-use api_types::compute::{PostVpsForward, VpsForward};
+use api_types::compute::{LostReachability, PostForwardsMove, PostVpsForward, VpsForward};
 use clap::{Args, Subcommand};
 use serde::Deserialize;
 
 use super::{List, NameArguments, resource_path, shown, submit, submit_empty};
-use crate::Failure;
 use crate::ask::{Received, get};
 use crate::client::named;
 use crate::print::plain;
 use crate::table::Table;
+use crate::{Failure, Host};
 
 const TABLE: Table<VpsForward, 6> = Table {
     headings: ["PROTOCOL", "AT", "PORTS", "TO PORTS", "HOST", "FOLLOWS"],
@@ -50,6 +50,15 @@ pub enum Command {
         #[command(flatten)]
         list: List,
     },
+    /// Put all forwards of a virtual server at another address, which its phones then need. A server
+    /// that has lost its forwards in a restore gets them back
+    Move {
+        #[command(flatten)]
+        vps: NameArguments,
+        /// An IPv4 address of a host or of a routed network [default: that of its host]
+        #[arg(long, value_name = "ADDRESS")]
+        at: Option<String>,
+    },
     /// Remove a forward of a virtual server
     Remove(Ports),
 }
@@ -80,16 +89,16 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
                 at: at.clone(),
             };
             submit(host, "POST", &format!("{}/forwards", resource_path("vps", name)), &form)?;
-            let (after, _) = shown::wait_until_changes_applied(host, name)?;
-            println!("{name} has the forwards {}", in_words(&after.forwards));
-            if let [VpsForward { follows: false, host: Some(owner), at, .. }] = after.forwards.as_slice() {
-                println!(
-                    "{} belongs to {}, so forwards there do not survive that host",
-                    plain(at),
-                    plain(&owner.name)
-                );
-            }
-            after.unreachable.iter().for_each(|own| println!("{}", plain(&own.detail)));
+            print_applied(host, name)?;
+        }
+        Command::Move { vps: NameArguments { name, host }, at } => {
+            submit(
+                host,
+                "POST",
+                &(resource_path("vps", name) + "/move-forwards"),
+                &PostForwardsMove { at: at.clone() },
+            )?;
+            print_applied(host, name)?;
         }
         Command::List { name, list: List { format, host } } => {
             let vps: WithForwards = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
@@ -103,6 +112,25 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
+    let (after, _) = shown::wait_until_changes_applied(host, name)?;
+    println!("{name} has the forwards {}", in_words(&after.forwards));
+    if let [VpsForward { follows: false, host: Some(owner), at, .. }] = after.forwards.as_slice() {
+        println!(
+            "{} belongs to {}, so forwards there do not survive that host",
+            plain(at),
+            plain(&owner.name)
+        );
+    }
+    after.unreachable.iter().for_each(|own| println!("{}", plain(&own.detail)));
+    Ok(())
+}
+
+/// Says which forwards and names a server has come without.
+pub(super) fn print_lost(lost: Option<&LostReachability>) {
+    lost.into_iter().flat_map(|own| &own.details).for_each(|detail| println!("{}", plain(detail)));
 }
 
 /// The forwards of one server, such as `udp 5070 to 5060, udp 10000-10199 at 203.0.113.7`.

@@ -124,6 +124,11 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     );
     rows.extend(vps.unreachable.as_ref().map(|own| ("unreachable", plain(&own.detail))));
     rows.extend((!vps.forwards.is_empty()).then(|| ("forwards", super::forwards::in_words(&vps.forwards))));
+    rows.extend(
+        (!vps.certificate_names.is_empty())
+            .then(|| ("certificate", plain(&vps.certificate_names.join(", ")))),
+    );
+    rows.extend(vps.lost.iter().flat_map(|own| &own.details).map(|detail| ("lacks", plain(detail))));
     let (name, failing) = (plain(&vps.name), vps.service.failing_accounts);
     rows.extend((0 < failing).then(|| {
         ("accounts", format!("{failing} cannot register; see `palisade server phones {name} --failing`"))

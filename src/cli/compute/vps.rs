@@ -683,5 +683,8 @@ fn change_settings(
         later += "; `palisade host balance` shows the moves that this needs";
     }
     println!("changed {name}{later}");
+    if changes.partition.is_some() {
+        super::forwards::print_lost(present()?.lost.as_ref());
+    }
     Ok(())
 }

@@ -1,87 +1,146 @@
-//! Answers the requests of ACME's proof by HTTP (RFC 8555, 8.3), for the seconds of one order.
-//!
-//! It runs as root on a public port, so it parses nothing: it compares a request's first bytes.
+//! Answers ACME's proofs by HTTP (RFC 8555, 8.3) on the wire, for the seconds of one order.
+//! docs/internals/certificates.md gives the reasons.
 
-use std::collections::VecDeque;
-use std::io::{ErrorKind, Read, Write};
-use std::net::{Ipv4Addr, Ipv6Addr, TcpListener, TcpStream};
-use std::os::fd::OwnedFd;
-use std::time::Duration;
+mod segments;
 
+use std::io::Write;
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use ipnet::IpNet;
 use log_format::event::Problem;
+use pcap::{Active, Capture, Direction, Linktype};
 
-use super::wake::inside;
-use crate::problem::IoContext;
-use crate::process::wait_for;
+use self::segments::{Answers, PATH};
+use super::netlink::{self, Link};
+use super::ports;
+use crate::context::CallContext;
+use crate::problem::{IoContext, failed, missing};
+use crate::program;
 
-const PORT: u16 = 80;
-/// Beyond these, the oldest connection is closed.
-const MAX_CONNECTIONS: usize = 32;
-const MAX_REQUEST_BYTES: usize = 4_096;
-/// The order before may still hold the port.
-const PORT_PATIENCE: Duration = Duration::from_secs(1);
+/// The most devices that are listened on. Those that lead outside come first.
+const MAX_DEVICES: usize = 64;
+/// Room for a request in one frame, and for those of a tick.
+const FRAME_BYTES: i32 = 2_048;
+const BUFFER_BYTES: i32 = 1 << 20;
+/// The most frames of a device that one tick reads.
+const MAX_FRAMES: usize = 4_096;
+/// So many bytes of a token tell its request from all others. nftables compares no more at once.
+const COMPARED_BYTES: usize = 16;
+/// The lengths that a TCP header can have, in words of 32 bits.
+const HEADER_WORDS: std::ops::RangeInclusive<usize> = 5..=15;
 
 pub(crate) struct Responder {
-    listener: TcpListener,
-    /// Each with what it has sent.
-    connections: VecDeque<(TcpStream, Vec<u8>)>,
+    captures: Vec<Capture<Active>>,
+    answers: Answers,
+    began: Instant,
 }
 
 impl Responder {
     /// How often to call [`Self::answer`].
     pub(crate) const TICK: Duration = Duration::from_millis(50);
+    /// How long the rules hide anything, if no service is left to remove them.
+    pub(crate) const LONGEST: Duration = Duration::from_secs(1_800);
 
-    /// Listens in the network of a container's process, or in that of the host.
-    pub(crate) fn listen(process: Option<&OwnedFd>) -> Result<Self, Problem> {
-        let bind = || {
-            TcpListener::bind((Ipv6Addr::UNSPECIFIED, PORT))
-                .or_else(|_| TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)))
-        };
-        let listen = || {
-            wait_for(PORT_PATIENCE, || bind().is_ok());
-            bind().and_then(|own| own.set_nonblocking(true).map(|()| own)).doing("listen on port 80")
-        };
-        let listener = process.map_or_else(listen, |process| inside(process, listen))?;
-        Ok(Self { listener, connections: VecDeque::new() })
-    }
-
-    /// Answers the requests that have come, and waits for none.
-    pub(crate) fn answer(&mut self, answers: &[String]) {
-        let new = self.listener.incoming().map_while(Result::ok).take(MAX_CONNECTIONS);
-        self.connections
-            .extend(new.filter(|own| own.set_nonblocking(true).is_ok()).map(|own| (own, Vec::new())));
-        self.connections.retain_mut(|(stream, request)| {
-            let read = (&*stream).take((MAX_REQUEST_BYTES - request.len()) as u64).read_to_end(request);
-            if request.ends_with(b"\r\n\r\n") {
-                let _gone = stream.write_all(response(request, answers).as_bytes());
-                return false;
-            }
-            read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+    /// Begins to answer at these addresses, and replaces `table` by the rules for that. `bridges`
+    /// are those on which a neighbour's request would pass.
+    pub(crate) fn begin(
+        table: &str,
+        (addresses, bridges): (Vec<IpNet>, &[String]),
+        answers: Vec<String>,
+    ) -> Result<Self, Problem> {
+        let mut links = netlink::links().doing("list the host's interfaces")?;
+        links.retain(|link| link.is_up && link.name != "lo" && link.kind != "ifb");
+        links.retain(|link| {
+            !ports::is_server_port(link) && !ports::is_probe_port(link) && !ports::is_tunnel(link)
         });
-        self.connections.drain(..self.connections.len().saturating_sub(MAX_CONNECTIONS));
+        links.sort_by_key(|link| (link.kind == "bridge", !bridges.contains(&link.name)));
+        let open = |link: &Link| listen(&link.name, bridges.contains(&link.name));
+        let (captures, errors): (Vec<_>, Vec<_>) =
+            links.iter().take(MAX_DEVICES).map(open).partition(Result::is_ok);
+        if captures.is_empty() {
+            let error = errors.into_iter().find_map(Result::err);
+            return Err(error.map_or_else(
+                || missing("the host has no network"),
+                |own| failed(format!("cannot listen: {own}")),
+            ));
+        }
+        nft(&(removal(table) + &script(table, &addresses, &answers)))?;
+        let (captures, answers) =
+            (captures.into_iter().flatten().collect(), Answers::new(addresses, answers));
+        Ok(Self { captures, answers, began: Instant::now() })
+    }
+
+    /// Answers the frames that have come, and waits for none.
+    pub(crate) fn answer(&mut self) {
+        for capture in &mut self.captures {
+            let has_ethernet = capture.get_datalink() == Linktype::ETHERNET;
+            for _ in 0..MAX_FRAMES {
+                let Ok(frame) = capture.next_packet() else { break };
+                if let Some(reply) = self.answers.reply(&frame, has_ethernet, self.began.elapsed()) {
+                    let _the_client_repeats_its_segment = capture.sendpacket(reply);
+                }
+            }
+        }
     }
 }
 
-/// An answer is its token, a dot, and the thumbprint of the account's key.
-fn response(request: &[u8], answers: &[String]) -> String {
-    let is_asked =
-        |(token, _)| request.starts_with(format!("GET /.well-known/acme-challenge/{token} ").as_bytes());
-    let found = answers.iter().find(|answer| answer.split_once('.').is_some_and(is_asked));
-    let (status, body) = found.map_or(("404 Not Found", ""), |answer| ("200 OK", answer));
-    format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}", body.len())
+/// The addresses of the host itself.
+pub(crate) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
+    let all = netlink::addresses().doing("list the host's addresses")?;
+    Ok(all.into_iter().map(|own| own.net.addr()).filter(|own| !own.is_loopback()).collect())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Removes the rules of an order.
+pub(crate) fn end(table: &str) -> Result<(), Problem> {
+    nft(&removal(table))
+}
 
-    #[test]
-    fn only_a_whole_token_gets_its_answer() {
-        let answers = ["abc.key".to_owned(), "def.key".to_owned()];
-        let get = |token| {
-            response(format!("GET /.well-known/acme-challenge/{token} HTTP/1.1").as_bytes(), &answers)
-        };
-        assert!(get("def").ends_with("\r\n\r\ndef.key"));
-        assert!(["", "ab", "abcd", "abc.key"].iter().all(|token| get(token).contains("404")));
+fn nft(script: &str) -> Result<(), Problem> {
+    program::write_to(
+        "nft",
+        program::command("nft").args(["--file", "-"]),
+        &CallContext::default(),
+        |input| input.write_all(script.as_bytes()),
+    )
+}
+
+fn listen(device: &str, is_promiscuous: bool) -> Result<Capture<Active>, pcap::Error> {
+    let wanted = Capture::from_device(device)?.immediate_mode(true).promisc(is_promiscuous);
+    let mut capture = wanted.snaplen(FRAME_BYTES).buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
+    capture.direction(Direction::In).and_then(|()| capture.filter("tcp dst port 80", true)).map(|()| capture)
+}
+
+fn removal(table: &str) -> String {
+    ["bridge", "inet"]
+        .map(|family| format!("add table {family} {table}\ndelete table {family} {table}\n"))
+        .concat()
+}
+
+/// Keeps the request for a token from any web server, and hides that port 80 is closed.
+fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
+    let mut requests = String::new();
+    for token in answers.iter().filter_map(|answer| answer.split('.').next()).filter(|own| !own.is_empty()) {
+        let start = String::from_iter(token.bytes().take(COMPARED_BYTES).map(|byte| format!("{byte:02x}")));
+        requests.extend(HEADER_WORDS.map(|words| {
+            let (offset, bits) = (32 * words + 8 * PATH.len(), 4 * start.len());
+            format!("tcp doff {words} @th,{offset},{bits} 0x{start} drop\n")
+        }));
     }
+    let sets = [4, 6].map(|version| {
+        let own = IpNet::aggregate(&addresses.to_vec()).into_iter().filter(|own| own.addr().is_ipv4() == (version == 4));
+        let own = Vec::from_iter(own.map(|own| own.to_string())).join(", ");
+        let (elements, seconds) =
+            (if own.is_empty() { own } else { format!("elements = {{ {own} }};") }, Responder::LONGEST.as_secs());
+        format!("set at{version} {{ type ipv{version}_addr; flags interval, timeout; timeout {seconds}s; {elements} }}\n")
+    });
+    let table_of = |(family, of_requests, of_refusals)| {
+        let words =
+            [("$FAMILY", family), ("$TABLE", table), ("$SETS", &sets.concat()), ("$TOKENS", &requests)];
+        let words = words.into_iter().chain([("$REQUESTS", of_requests), ("$REFUSALS", of_refusals)]);
+        words.fold(include_str!("challenges/rules.nft").to_owned(), |text, (word, value)| {
+            text.replace(word, value)
+        })
+    };
+    [("bridge", "forward", "prerouting"), ("inet", "prerouting", "postrouting")].map(table_of).concat()
 }

@@ -2,6 +2,7 @@
 //! docs/internals/routing.md gives the reasons.
 
 pub(crate) mod announced;
+mod errors;
 mod flows;
 mod routes;
 mod rules;

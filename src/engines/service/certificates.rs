@@ -1,24 +1,34 @@
 //! The parts of an order for a certificate that need root, or another program.
 
+use std::collections::BTreeMap;
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use engine_protocol::is_hook_name;
 use engine_protocol::session::{CertificateSession, Frame};
-use log_format::event::{EngineKind, Problem};
+use ipnet::IpNet;
+use log_format::event::{Problem, Reachability};
 use log_format::ids::VpsId;
 
 use super::routing::hooks::Hooks;
 use super::session::Session;
 use super::{Service, folder};
 use crate::context::CallContext;
-use crate::network::challenges::Responder;
+use crate::network::challenges::{self, Responder};
+use crate::network::filter::PortFiles;
 use crate::problem::{IoContext, failed, invalid, missing};
 use crate::program;
+use crate::records::held;
 
 /// A hook waits until the name servers have its record.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a proof stays up for a host that never ends its session.
-const MAX_PROOF_TIME: Duration = Duration::from_secs(1_800);
+const MAX_PROOF_TIME: Duration = Responder::LONGEST;
+const MAX_ANSWERS: usize = Reachability::MAX_NAMES;
+const MAX_ANSWER_BYTES: usize = 512;
+
+/// When the order began to which each of the two tables belongs.
+static ORDERS: Mutex<BTreeMap<String, Instant>> = Mutex::new(BTreeMap::new());
 
 impl Service {
     pub(super) fn serve_certificate(
@@ -28,7 +38,7 @@ impl Service {
     ) -> Result<(), Problem> {
         match request {
             CertificateSession::Key => send_key(session),
-            CertificateSession::Http(vps, answers) => self.prove_by_http(vps, &answers, session),
+            CertificateSession::Http(vps, answers) => self.prove_by_http(vps, answers, session),
             CertificateSession::Dns { hook, name, value } => {
                 session.accept()?;
                 let set = self.run_dns_hook(&hook, "present", &name, &value);
@@ -49,29 +59,49 @@ impl Service {
     fn prove_by_http(
         &self,
         vps: Option<VpsId>,
-        answers: &[String],
+        answers: Vec<String>,
         session: &Session,
     ) -> Result<(), Problem> {
-        let container = |vps| {
-            let run = self.runs.live().remove(&vps).ok_or_else(|| missing("the server does not run"))?;
-            let advice = "a machine needs a web server for /var/www/html, or the cluster a hook for DNS";
-            Some(run).filter(|run| run.engine == EngineKind::Lxc).ok_or_else(|| missing(advice))
-        };
-        let run = vps.map(container).transpose()?;
-        let (mut responder, began) =
-            (Responder::listen(run.as_ref().map(|run| &*run.pidfd))?, Instant::now());
-        session.accept()?;
-        // The socket would keep the network of a stopped container, with its address.
-        let is_running = || vps.is_none_or(|vps| self.runs.live().contains_key(&vps));
-        while !session.wait_for_cut(Responder::TICK) && began.elapsed() < MAX_PROOF_TIME && is_running() {
-            responder.answer(answers);
+        if MAX_ANSWERS < answers.len()
+            || !answers.iter().all(|own| own.len() <= MAX_ANSWER_BYTES && is_plain(own))
+        {
+            return Err(invalid("an order has up to 20 answers of letters, digits, dots, - and _"));
         }
-        Ok(())
+        // A frame with a guest's MAC address must leave no host but the guest's.
+        let is_running = || vps.is_none_or(|vps| self.runs.is_live(vps));
+        let place = match vps {
+            Some(vps) => {
+                let settings = PortFiles(&self.places.of(vps).folder).settings().filter(|_| is_running());
+                let cards = settings.ok_or_else(|| missing("the server does not run"))?.cards;
+                let addresses = cards.iter().flat_map(|card| &card.addresses).map(|own| own.addr().into());
+                (addresses.collect(), Vec::from_iter(cards.iter().map(|card| card.bridge.clone())))
+            }
+            None => {
+                let own = challenges::own_addresses()?.into_iter().map(IpNet::from);
+                (own.chain(self.router.passed_addresses()).collect(), Vec::new())
+            }
+        };
+        // A new order takes the table over from one whose leader has died.
+        let (table, began) =
+            (format!("palisade_acme{}_{}", u8::from(vps.is_some()), self.places.tag), Instant::now());
+        let mut responder = {
+            let mut orders = held(&ORDERS);
+            orders.insert(table.clone(), began);
+            Responder::begin(&table, (place.0, &place.1), answers)?
+        };
+        let outcome = session.accept();
+        while outcome.is_ok()
+            && !session.wait_for_cut(Responder::TICK)
+            && began.elapsed() < MAX_PROOF_TIME
+            && is_running()
+        {
+            responder.answer();
+        }
+        let orders = held(&ORDERS);
+        if orders.get(&table) == Some(&began) { outcome.and(challenges::end(&table)) } else { outcome }
     }
 
     fn run_dns_hook(&self, hook: &str, verb: &str, name: &str, value: &str) -> Result<(), Problem> {
-        let is_plain =
-            |word: &str| word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
         if !(is_hook_name(hook) && is_plain(name) && is_plain(value)) {
             return Err(invalid("a hook for DNS takes only letters, digits, dots, - and _"));
         }
@@ -86,6 +116,10 @@ impl Service {
             }
         })
     }
+}
+
+fn is_plain(word: &str) -> bool {
+    word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
 }
 
 /// Many desk phones accept only RSA, for which `ring` makes no keys.

@@ -1,6 +1,7 @@
 //! Keeps the host's routing, and announces an address only while its server runs under its lease.
 
 pub(super) mod hooks;
+mod pace;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -54,6 +55,14 @@ impl Router {
         held(&self.wanted).clone()
     }
 
+    /// The addresses of servers whose packets may pass this host: those with forwards that it holds,
+    /// and the routed ranges.
+    pub(super) fn passed_addresses(&self) -> Vec<ipnet::IpNet> {
+        let Some(routing) = self.wanted() else { return Vec::new() };
+        let routed = routing.networks.iter().filter(|own| own.is_routed).map(|own| own.range);
+        routing.held().map(|own| own.outside.address.into()).chain(routed).collect()
+    }
+
     /// Stores and applies a routing, and returns what the host sees of it.
     pub(super) fn route(&self, routing: Routing) -> Result<RoutingReport, Problem> {
         let (routing, mut outcome) = (Arc::new(routing), Ok(()));
@@ -62,16 +71,18 @@ impl Router {
             outcome = records::replace_without_sync(&self.path, &*routing);
         }
         let problem = outcome.and(self.follow()).err().or_else(|| held(&self.unannounced).clone());
-        let (results, missing_hooks) = {
+        let (results, missing_hooks, hook_limits) = {
             let hooks = held(&self.hooks);
             (
                 hooks.results(),
                 routing.hooks.iter().filter(|name| hooks.find(name).is_err()).cloned().collect(),
+                routing.hooks.iter().filter_map(|name| Some((name.clone(), hooks.limit_of(name)?))).collect(),
             )
         };
         Ok(RoutingReport {
             results,
             missing_hooks,
+            hook_limits,
             has_bgp: routing.networks.iter().any(|network| network.is_routed) && sockets::has_bgp_session(),
             silent: tunnels::silent_hosts(&routing)?,
             taken_ports: routing::taken_ports(&routing),
@@ -136,7 +147,7 @@ impl Service {
             let pause = if problem.is_some() { WATCH_INTERVAL } else { CLAIM_INTERVAL };
             *held(&self.router.unannounced) = problem;
             held(&self.router.hooks)
-                .follow(&routing.host_name, valid.into_iter().map(|(claim, _)| claim).collect());
+                .follow(&routing, &Vec::from_iter(valid.into_iter().map(|(claim, _)| claim)));
             thread::sleep(pause);
         }
     }

@@ -149,6 +149,8 @@ export function sampleServer(change: Partial<Vps> = {}): Vps {
     wanted: 'running',
     off_network: null,
     unreachable: null,
+    certificate_names: [],
+    lost: null,
     check: 'auto',
     service: sampleService(),
     recovery: null,

@@ -1,11 +1,13 @@
 //! API responses about all servers of one host: their leases, a drain, and the tasks that take them
 //! over or bring them back.
 
+use std::net::IpAddr;
+
 use api_types::Time;
-use api_types::compute::{DrainedVps, HostLease, HostServers, LeaseState, MoveState};
+use api_types::compute::{DrainedVps, HostDependent, HostLease, HostServers, LeaseState, MoveState};
 use log_format::event::Absence;
 use log_format::ids::HostId;
-use projections::decide::{DrainState, Rights, Vps};
+use projections::decide::{Dependence, DrainState, Rights, Vps};
 
 use super::task::is_overdue;
 use super::{ComputeView, escape_for_display, has_left, sees};
@@ -20,6 +22,19 @@ impl<'a> ComputeView<'a> {
             Some(Absence::ShutDown) => LeaseState::ShutDown,
         };
         let progress = self.compute.drain_progress(host).into_iter().filter(|(vps, _)| is_seen(vps));
+        let dependents = self.compute.dependents_of(host).into_iter().filter(|(vps, ..)| is_seen(vps));
+        let dependent = |(vps, address, why): (&Vps, IpAddr, Dependence)| {
+            let (detail, remedy) = self.dependence_in_words(host, vps, address, why);
+            let (code, address) = (why.name().into(), address.to_string());
+            HostDependent {
+                vps: vps.id.to_string(),
+                name: vps.profile.name.clone(),
+                code,
+                address,
+                detail,
+                remedy,
+            }
+        };
         HostServers {
             host: host.to_string(),
             name: self.host_name(host),
@@ -35,6 +50,7 @@ impl<'a> ComputeView<'a> {
             here: self.compute.servers().filter(|vps| vps.place.host == host && is_seen(vps)).count(),
             moved_away: self.compute.servers().filter(|vps| has_left(vps, host) && is_seen(vps)).count(),
             ties: if rights.reaches_all() { self.ties(host) } else { Vec::new() },
+            dependents: dependents.map(dependent).collect(),
         }
     }
 

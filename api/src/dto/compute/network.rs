@@ -4,7 +4,9 @@ use api_types::compute::{
     Fence, MissingBridge, MoveWarning, NetworkPath, Unreachable, VpsForward, VpsNetwork,
 };
 use log_format::event;
-use projections::alerts::{move_warning_in_words, unreachable_in_words};
+use projections::alerts::{
+    forwards_lost_in_words, move_warning_in_words, names_lost_in_words, unreachable_in_words,
+};
 use projections::decide::Vps;
 
 use super::{ComputeView, escape_for_display, hosts_for_servers};
@@ -149,4 +151,15 @@ impl ComputeView<'_> {
             next_free_address: next_free.map(|address| address.to_string()),
         }
     }
+}
+
+/// What a server has come without; `None` if nothing.
+pub(crate) fn lost_reachability(vps: &Vps) -> Option<api_types::compute::LostReachability> {
+    let words =
+        [forwards_lost_in_words(vps), names_lost_in_words(vps, &vps.lost.names)].into_iter().flatten();
+    (!vps.lost.is_empty()).then(|| api_types::compute::LostReachability {
+        forwards: vps.lost.outside().map(ToString::to_string),
+        names: vps.lost.names.clone(),
+        details: words.map(|(text, command)| format!("{text}; {command}")).collect(),
+    })
 }

@@ -86,17 +86,20 @@ impl<'a> ComputeView<'a> {
             used_bytes: Some(self.compute.bytes_of_source(&site.name)),
             newest_point_at: newest().map(|point| point.taken_at).max().map(Time::from),
             networks: self.networks_of_source(&site.name, terms),
-            servers: newest().map(|point| self.server_of_source(point)).collect(),
+            servers: newest().map(|point| self.server_of_source(point, terms)).collect(),
             ..Site::default()
         }
     }
 
-    fn server_of_source(self, newest: &event::Point) -> SiteServer {
+    fn server_of_source(self, newest: &event::Point, terms: &SourceTerms) -> SiteServer {
+        let theirs = self.compute.spec_at_source(newest);
+        let lost = self.compute.lost_in_takeover(&theirs, terms);
         let (points, here) = (|| self.compute.points_from_site(newest.vps), self.compute.vps(newest.vps));
         let told = self.compute.told_of(newest.vps);
         SiteServer {
             id: newest.vps.to_string(),
-            name: self.compute.spec_at_source(newest).name,
+            name: theirs.name,
+            would_lose: (!lost.is_empty()).then(|| lost.to_string()),
             newest_point_at: Some(newest.taken_at.into()),
             points: Some(points().count()),
             taken_over: here.is_some(),

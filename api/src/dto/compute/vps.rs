@@ -56,6 +56,8 @@ impl ComputeView<'_> {
             off_network: off_network.map(|cause| cause.name().into()),
             unreachable: self.unreachable(vps),
             forwards: self.forwards(vps),
+            certificate_names: profile.reachability().names.clone(),
+            lost: super::lost_reachability(vps),
             move_warnings: self.move_warnings(vps),
             state,
             since: vps.condition.1.into(),

@@ -77,6 +77,7 @@ pub(super) const REQUESTS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<compute::PostVpsClone>,
     SchemaGenerator::subschema_for::<compute::PostVpsAddress>,
     SchemaGenerator::subschema_for::<compute::PostVpsForward>,
+    SchemaGenerator::subschema_for::<compute::PostForwardsMove>,
     SchemaGenerator::subschema_for::<compute::PutVpsAddress>,
     SchemaGenerator::subschema_for::<compute::PostAdoption>,
     SchemaGenerator::subschema_for::<compute::PostHolding>,

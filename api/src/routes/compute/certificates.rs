@@ -4,7 +4,7 @@ use api_types::compute::{
     self as types, Acme, CertificateNames, CertificateState, PostCertificate, PutAcme, PutCertificateNames,
 };
 use http::StatusCode;
-use log_format::event::{AcmeSet, AcmeSettings, CredentialKind, Privilege};
+use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CredentialKind, Privilege};
 use log_format::time::Timestamp;
 use projections::decide::{
     Certificate, CertificateCommand, ComputeCommand, Refused, Rights, SYSTEM, check_acme, plain_dns_name,
@@ -52,7 +52,7 @@ fn state(own: Certificate<'_>, now: Timestamp) -> CertificateState {
         _ if own.record.issued.as_ref().is_some_and(|issued| issued.expires_at <= now) => {
             CertificateState::Expired
         }
-        _ if own.record.failed.is_some() => CertificateState::Failed,
+        _ if own.record.failed.is_some() || own.limited_until() > Some(now) => CertificateState::Failed,
         _ if own.server.is_none() => CertificateState::Issued,
         None => CertificateState::Installing,
         Some(seen) if seen.problem.is_some() => CertificateState::Failed,
@@ -69,8 +69,14 @@ fn row(own: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::C
         Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
         Some(_) | None => failed.problem.clone(),
     });
+    let is_held = own.limited_until() > Some(now);
+    let is_rate_limited =
+        is_held || own.record.failed.as_ref().is_some_and(CertificateFailed::is_rate_limited);
+    let of_order = of_order
+        .or_else(|| is_held.then(|| "a rate limit of the CA holds up new names of this domain".to_owned()));
     Some(types::Certificate {
-        names: own.record.names.clone(),
+        rate_limited: is_rate_limited,
+        names: own.names.to_vec(),
         vps: own.server.map(|vps| vps.profile.name.clone()),
         partition: partition.to_owned(),
         state: state(own, now),
@@ -134,7 +140,18 @@ async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
 
 async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
     need_all_partitions(call.rights()?)?;
-    let PutAcme { directory, email, directory_ca, dns_hook } = call.json().await?;
+    let PutAcme { directory, email, directory_ca, dns_hook, eab_key_id, eab_hmac_key } = call.json().await?;
+    let binding = match [eab_key_id, eab_hmac_key].map(|own| own.filter(|text| !text.trim().is_empty())) {
+        [Some(id), Some(key)] => call.hide_body().map(|()| Some((id, key)))?,
+        [None, None] => None,
+        [id, _] => {
+            let field = if id.is_none() { "eab_key_id" } else { "eab_hmac_key" };
+            return Err(ApiError::invalid_field(
+                field,
+                "an external account needs both its key's id and its HMAC key",
+            ));
+        }
+    };
     call.catch_up_with_log().await;
     let (directory, app) = (directory.trim().to_owned(), call.app.clone());
     let was_inside = |own: &AcmeSet| own.settings.directory == directory && own.settings.may_be_inside;
@@ -144,7 +161,7 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
     let settings =
         AcmeSettings { directory, email: plain_email(&email), directory_ca, dns_hook, may_be_inside };
     check_acme(&settings)?;
-    let key = app.ports.engines.register_acme(settings.clone()).await;
+    let key = app.ports.engines.register_acme(settings.clone(), binding).await;
     let key = key.map_err(|why| ApiError::invalid_field("directory", escape_for_display(&why)))?;
     submit(call, CertificateCommand::SetAccount(AcmeSet { settings, key })).await
 }

@@ -1,6 +1,6 @@
-//! Routes that add and remove the forwards of a virtual server.
+//! Routes that add, move and remove the forwards of a virtual server.
 
-use api_types::compute::PostVpsForward;
+use api_types::compute::{PostForwardsMove, PostVpsForward};
 use http::StatusCode;
 use log_format::event::{Forward, PortRange, Privilege, Protocol};
 use projections::decide::{ComputeCommand, RoutingCommand, SYSTEM, quoted};
@@ -13,6 +13,7 @@ use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/vps/{vps}/forwards", |call| Box::pin(add_forward(call))).may(Privilege::StorageEdit),
+    Route::post("/vps/{vps}/move-forwards", |call| Box::pin(move_forwards(call))).may(Privilege::StorageEdit),
     Route::delete("/vps/{vps}/forwards/{name}", |call| Box::pin(remove_forward(call)))
         .may(Privilege::StorageEdit),
 ];
@@ -34,6 +35,13 @@ async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
     let forward = Forward { protocol, ports, to_port: to_port.unwrap_or(ports.first) };
     call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::AddForward(vps, forward, at)))
         .await
+}
+
+async fn move_forwards(mut call: Call) -> Result<Response, ApiError> {
+    let vps = call.vps().await?;
+    let PostForwardsMove { at } = call.json().await?;
+    let at = at.map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7")).transpose()?;
+    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::MoveForwards(vps, at))).await
 }
 
 async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {

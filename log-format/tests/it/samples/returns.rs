@@ -17,6 +17,12 @@ pub(super) fn events() -> Vec<Event> {
     let users = vec![KeptUser { user: UserId::new([0xe8; 16]), profile }];
     let [old, new] = ["10.0.0.3", "10.0.0.33"].map(|address| address.parse().expect("an address"));
     let (peer, changed) = (Some((new, 7100).into()), vec![AddressChange { old, new }]);
+    let forward = Forward { protocol: Protocol::Udp, ports: PortRange::single(5070), to_port: 5060 };
+    let forwards =
+        Some(Forwards { outside: Outside { address: new, forwards: vec![forward] }, host: Some(host) });
+    let lost = Reachability { forwards, names: vec!["pbx.example.com".to_owned()] };
+    let (names, options) = (lost.names.clone(), vec![VpsOption::Reachability(lost.clone())]);
+    let remembered = VpsSpec { options, ..point.profile.clone() };
     let others = [
         PointKept { point }.into(),
         VpsKept { subject: subject(), point: id, until: AT }.into(),
@@ -29,6 +35,10 @@ pub(super) fn events() -> Vec<Event> {
         HostRenumbered { host, addresses: vec![new], peer, changed }.into(),
         RepositoryLocated { dataset: "vault".to_owned(), host, is_remote: true }.into(),
         WebhookTested { is_accepted: true }.into(),
+        ReachabilityLost { subject: subject(), lost }.into(),
+        ServerRemembered { vps: subject().id, profile: remembered }.into(),
+        RenewalRescheduled { server: Some(subject()), names, serial: "3f".to_owned(), renew_at: AT }.into(),
+        HookLimitFound { host, hook: "switch".to_owned(), requests_an_hour: Some(50) }.into(),
     ];
     let purges = PurgeCause::ALL.map(|cause| VpsPurged { subject: subject(), cause }.into());
     let outages = OutageCause::ALL.map(|cause| {

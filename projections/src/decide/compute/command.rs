@@ -321,6 +321,8 @@ pub enum Report {
     Serves(VpsId, super::ServiceReport),
     /// Whether the reporting host has the folder of this dataset's repository from another machine.
     Mounted(String, bool),
+    /// The requests an hour that this hook of the reporting host names.
+    HookLimit(String, Option<u32>),
 }
 
 /// A command about virtual servers.

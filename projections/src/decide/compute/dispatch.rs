@@ -36,6 +36,7 @@ pub(in crate::decide) fn decide(
         events.iter().try_for_each(|event| rules.check_quotas_for(event))?;
     }
     events.extend(rules.mail_about_losses(&events));
+    events.iter_mut().for_each(|event| model.compute.leave_reachability_out(event));
     Ok(events)
 }
 
@@ -123,6 +124,7 @@ fn dispatch_routing(rules: &Rules<'_>, asked: RoutingCommand) -> Decided {
         RoutingCommand::SetFence(name, fence) => rules.set_fence(&name, fence),
         RoutingCommand::AddForward(vps, forward, at) => rules.add_forward(vps, forward, at),
         RoutingCommand::RemoveForward(vps, protocol, ports) => rules.remove_forward(vps, protocol, ports),
+        RoutingCommand::MoveForwards(vps, at) => rules.move_forwards(vps, at),
     }
 }
 

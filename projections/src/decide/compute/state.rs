@@ -15,6 +15,7 @@ pub(super) mod kept;
 pub(super) mod networks;
 pub(super) mod outages;
 pub(super) mod partition_lists;
+mod reachability;
 pub(super) mod routine;
 pub(super) mod servers;
 pub(super) mod sites;
@@ -120,6 +121,9 @@ pub struct Vps {
     pub safety: Safety,
     /// The names of the schedules that select it, in order.
     pub(super) schedules: Vec<String>,
+    /// The forwards and names that have not come with it, until it gets them or a person gives them up.
+    #[serde(default)]
+    pub lost: log_format::event::Reachability,
 }
 
 impl Vps {

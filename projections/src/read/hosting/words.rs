@@ -7,7 +7,7 @@ use log_format::ids::HostId;
 use log_format::time::seconds_in_words;
 
 use super::Hosting;
-use crate::decide::{DrainState, FailoverHold, Job, MAX_FAILOVERS_AN_HOUR, ProtectionGap, Vps};
+use crate::decide::{Dependence, DrainState, FailoverHold, Job, MAX_FAILOVERS_AN_HOUR, ProtectionGap, Vps};
 
 impl<'a> Hosting<'a> {
     /// Why a server does not fail over by itself.
@@ -85,6 +85,46 @@ impl<'a> Hosting<'a> {
                 )
             }
         }
+    }
+
+    /// Why phones need a host to reach a server of another, and what ends that.
+    pub fn dependence_in_words(
+        self,
+        host: HostId,
+        vps: &Vps,
+        address: std::net::IpAddr,
+        why: Dependence,
+    ) -> (String, String) {
+        let (host, name) = (self.host_name(host), &vps.profile.name);
+        let network = self.compute.network_with(address).map_or("NAME", |network| &network.name);
+        let (what, remedy) = match why {
+            Dependence::ForwardAtHost => (
+                format!("has its forwards at {address}, an address of {host}"),
+                format!(
+                    "`palisade server forward move {name} --at ADDRESS` moves them, and its phones then need that address"
+                ),
+            ),
+            Dependence::SharedAddress => (
+                format!("has its forwards at {address}, which another server keeps at {host}"),
+                "move or stop that server".to_owned(),
+            ),
+            Dependence::HookPending => (
+                format!("is reached through {host} until the hook has switched {address}"),
+                "wait for the hook".to_owned(),
+            ),
+            Dependence::HookFailed => (
+                format!("is reached through {host}, since the hook fails to switch {address}"),
+                "`palisade network list` has its error; meanwhile switch the address at the provider"
+                    .to_owned(),
+            ),
+            Dependence::RouteStays => (
+                format!("may be reached through {host}, since nothing moves the route of {address}"),
+                format!(
+                    "switch the route at the provider, or run `palisade network set {network} --on-move HOOK`"
+                ),
+            ),
+        };
+        (format!("{name} {what}"), remedy)
     }
 
     /// Why a server does not leave a drained host, or does not return to it.

@@ -118,25 +118,44 @@ fn after_a_failover_the_certificate_stays_and_is_not_known_to_be_in_use() {
 }
 
 #[test]
-fn a_deleted_server_loses_its_key_and_leaves_its_names_to_its_restored_backup() {
-    for is_deleted_first in [true, false] {
-        let mut cluster = Cluster::new();
-        let [dataset, job] = backups(last(1), false);
-        cluster.certify().issue(90).grant(dataset);
-        cluster.grant(job);
-        let job = cluster.state().plans().next().unwrap().schedule.name.clone();
-        cluster.run(&job);
-        cluster.complete(clone_of(cluster.pbx, "trial"));
-        let is_backup = |point: &&Point| matches!(point.keeper, SnapshotPurpose::Backup(_));
-        let point = cluster.state().points().find(is_backup).unwrap().id;
-        let card = Some(NicRequest::default());
-        let mut steps = [
-            ComputeCommand::Restore { point, name: Some("again".to_owned()), card, with_trunks: false },
-            ComputeCommand::Delete(cluster.pbx),
-        ];
-        steps.rotate_left(is_deleted_first.into());
-        steps.into_iter().for_each(|step| cluster.complete(step));
-        assert_eq!(cluster.certificate().server.unwrap().profile.name, "again");
-        assert!(!cluster.state().secret_keys().contains(&SecretId::new([0xce; 16])));
+fn a_rate_limit_holds_up_the_new_names_of_its_domain_and_no_renewal() {
+    let mut cluster = Cluster::new();
+    cluster.observe("pbx", Condition::Running(None));
+    cluster.certify().issue(3);
+    let next =
+        |cluster: &Cluster| Some(cluster.state().certificate_to_order(cluster.world.now)?.names.concat());
+    ["a.example.com", "b.example.com"].into_iter().for_each(|name| _ = cluster.grant(add(name, None)));
+    cluster.world.pass(2 * DAY);
+    assert_eq!(next(&cluster).as_deref(), Some(NAME), "the renewal goes first");
+    cluster.tell(CertificateCommand::Failed(CertificateFailed {
+        server: None,
+        names: vec!["a.example.com".to_owned()],
+        at: cluster.world.now,
+        problem: format!("{}: too many", CertificateFailed::RATE_LIMITED),
+        hook_problem: None,
+        not_before: Some(cluster.after(DAY)),
+    }));
+    assert_eq!(next(&cluster).as_deref(), Some(NAME));
+    assert_eq!(next(cluster.issue(90)), None);
+    cluster.grant(add("a.example.net", None));
+    assert_eq!(next(&cluster).as_deref(), Some("a.example.net"));
+}
+
+#[test]
+fn an_authority_brings_a_renewal_forward_and_puts_none_off_until_the_end() {
+    let mut cluster = Cluster::new();
+    let issued = cluster.certify().issue(90).certificate().record.issued.clone().unwrap();
+    let window = |from, to| issued.renewal_in(&(cluster.after(from * DAY)..cluster.after(to * DAY)));
+    assert_eq!((window(59, 61), window(88, 89)), (None, None));
+    let (server, names, renew_at) = (issued.server.clone(), issued.names.clone(), window(1, 2).unwrap());
+    for (serial, days) in [("another", 60), ("90", 1)] {
+        let new = RenewalRescheduled {
+            server: server.clone(),
+            names: names.clone(),
+            serial: serial.to_owned(),
+            renew_at,
+        };
+        cluster.tell(CertificateCommand::Rescheduled(new));
+        assert_eq!(cluster.minutes_to_order() / (24 * 60), days);
     }
 }

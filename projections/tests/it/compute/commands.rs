@@ -92,6 +92,7 @@ fn reports() -> Vec<Report> {
         Report::Fencing(FencingReport::Key(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] })),
         Report::Serves(VPS, service()),
         Report::Mounted(text("vault"), true),
+        Report::HookLimit(text("switch"), Some(50)),
     ]
 }
 
@@ -434,12 +435,13 @@ fn move_batch() -> ComputeCommand {
     ComputeCommand::Batch(BatchCommand::Order(work, vec![VPS]))
 }
 
-fn further_routing_commands() -> [ComputeCommand; 3] {
+fn further_routing_commands() -> [ComputeCommand; 4] {
     let remove = RoutingCommand::RemoveForward(VPS, Protocol::Tcp, PortRange::single(5070));
     [
         routing::span("lan", true),
         routing::forward(VPS, (5070, 5070), 5060, None),
         ComputeCommand::Routing(remove),
+        ComputeCommand::Routing(RoutingCommand::MoveForwards(VPS, Some(routing::PUBLIC))),
     ]
 }
 

@@ -48,7 +48,7 @@ pub(super) fn forward(
     ComputeCommand::Routing(RoutingCommand::AddForward(vps, forward, at))
 }
 
-fn new_on(network: &str, name: &str, host: HostId) -> NewVps {
+pub(super) fn new_on(network: &str, name: &str, host: HostId) -> NewVps {
     NewVps {
         host: Some(host),
         card: NicRequest { network: Some(network.to_owned()), ..Default::default() },
@@ -80,7 +80,7 @@ impl Cluster {
         self.state().unreachable(self.vps(name)).map(|(_, cause)| cause)
     }
 
-    fn move_pbx(&mut self, to: HostId) {
+    pub(super) fn move_pbx(&mut self, to: HostId) {
         self.clean(to);
         self.complete(ComputeCommand::Move(self.pbx, Some(to)));
         self.observe("pbx", Condition::Running(None));

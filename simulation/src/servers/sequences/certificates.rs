@@ -25,16 +25,20 @@ impl World {
         .ok()?;
         let name = format!("sip{}.example.com", choice.prng.below(3));
         let line = format!("certificate add {name} --for {}", vps.profile.name);
-        self.ask(side, &line, ComputeCommand::Certificate(CertificateCommand::Add(name, Some(vps.id)))).ok()
+        self.ask(
+            side,
+            &line,
+            ComputeCommand::Certificate(CertificateCommand::Add(name.clone(), Some(vps.id))),
+        )
+        .ok()?;
+        self.note_name((side, vps.id), name);
+        Some(())
     }
 
     pub(super) fn check_certificates(&mut self, side: Side) {
         let mut seen = BTreeSet::new();
-        let twice = self
-            .state(side)
-            .certificates()
-            .flat_map(|own| &own.record.names)
-            .find(|name| !seen.insert(*name));
+        let twice =
+            self.state(side).certificates().flat_map(|own| own.names).find(|name| !seen.insert(*name));
         if let Some(name) = twice {
             self.find(Check::AddressTwice, format!("two servers have a certificate for {name}"));
         }

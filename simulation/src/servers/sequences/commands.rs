@@ -36,6 +36,7 @@ commands! {
     "SetFence": Asked::Routing(RoutingCommand::SetFence(..)) => DRAWN;
     "AddForward": Asked::Routing(RoutingCommand::AddForward(..)) => DRAWN;
     "RemoveForward": Asked::Routing(RoutingCommand::RemoveForward(..)) => DRAWN;
+    "MoveForwards": Asked::Routing(RoutingCommand::MoveForwards(..)) => DRAWN;
     "Create": Asked::Create(..) => DRAWN;
     "CreateAnywhere": Asked::CreateAnywhere(..) => DRAWN;
     "SetDefaults": Asked::SetDefaults(_) => DRAWN;

@@ -76,14 +76,33 @@ impl World {
             &line,
             ComputeCommand::Routing(RoutingCommand::AddForward(vps.id, forward, Some(PUBLIC))),
         )
-        .ok()
+        .ok()?;
+        self.note_forwards(vps.id);
+        Some(())
+    }
+
+    pub(super) fn move_forwards(&mut self, choice: &mut Choice) -> Option<()> {
+        let vps = choice
+            .server(self, Side::Source, |vps| vps.forwards().or(vps.lost.forwards.as_ref()).is_some())?;
+        let at = choice.chance(300).then_some(PUBLIC);
+        let line = format!(
+            "vps forward move {}{}",
+            vps.profile.name,
+            at.map(|at| format!(" --at {at}")).unwrap_or_default()
+        );
+        self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::MoveForwards(vps.id, at)))
+            .ok()?;
+        self.note_forwards(vps.id);
+        Some(())
     }
 
     pub(super) fn remove_forward(&mut self, choice: &mut Choice) -> Option<()> {
         let (vps, own) = choice.among(self.source.state().forwards(), |(vps, _)| vps.profile.name.clone())?;
         let forward = *own.outside.forwards.first()?;
         let line = format!("vps forward remove {} {forward}", vps.profile.name);
-        let remove = RoutingCommand::RemoveForward(vps.id, forward.protocol, forward.ports);
-        self.ask(Side::Source, &line, ComputeCommand::Routing(remove)).ok()
+        let (id, remove) = (vps.id, RoutingCommand::RemoveForward(vps.id, forward.protocol, forward.ports));
+        self.ask(Side::Source, &line, ComputeCommand::Routing(remove)).ok()?;
+        self.note_forwards(id);
+        Some(())
     }
 }

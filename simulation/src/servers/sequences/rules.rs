@@ -8,6 +8,7 @@ mod full_copies;
 mod holders;
 mod plain;
 mod power;
+mod reachability;
 mod returns;
 mod shared;
 
@@ -77,6 +78,7 @@ pub(super) struct Judge {
     pub(super) forecast: Option<Forecast>,
     pub(super) plain: plain::Paths,
     targets: full_copies::Targets,
+    grants: reachability::Grants,
 }
 
 impl World {
@@ -89,6 +91,7 @@ impl World {
 
     /// Looks at the entries that the logs have got since the last call.
     pub(super) fn read_news(&mut self) {
+        self.watch_names();
         for side in Side::BOTH {
             self.check_certificates(side);
             for event in std::mem::take(&mut self.cluster_mut(side).news) {
@@ -173,5 +176,7 @@ impl World {
         self.check_forecast();
         self.check_boots();
         self.check_forwards();
+        self.check_names();
+        self.check_drains();
     }
 }

@@ -126,6 +126,8 @@ impl World {
         let line = format!("backup restore {} --as {name}{options}{form}", describe(point));
         let server = self.add(side, (&name, &line), command)?;
         self.note_copy(server, (side, point.vps), &point.profile, with_trunks);
+        let is_found = self.state(side).facts(point).is_none_or(|facts| facts.is_found);
+        self.note_heir(server, (side, point.vps), is_found.then_some(&point.profile));
         self.give_up_left_behind(side, point);
         Some(server)
     }
@@ -156,6 +158,7 @@ impl World {
         let place = self.vps(server)?.place.clone();
         self.cluster_mut(side).engine(place.host)?.archives.insert(server.1, (place.pool, data));
         self.note_copy(server, (from, manifest.id), &spec, with_trunks);
+        self.note_heir(server, (from, manifest.id), Some(&spec));
         Some(())
     }
 

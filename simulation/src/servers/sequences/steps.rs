@@ -55,7 +55,11 @@ const SHARED_KINDS: &[(&str, u64, Play)] = &[
 const LAST_SHARED_KIND: (&str, u64, Play) = ("tend_orphans", 0, World::tend_orphans);
 
 /// The further kinds for the seeds that end in 600 to 699.
-const FURTHER_KINDS: &[(&str, u64, Play)] = &[("batch", 20, World::batch), ("certify", 12, World::certify)];
+const FURTHER_KINDS: &[(&str, u64, Play)] = &[
+    ("batch", 20, World::batch),
+    ("certify", 12, World::certify),
+    ("move_forwards", 8, World::move_forwards),
+];
 
 /// The further kinds for the seeds that end in 300 to 599, whose hosts run fence agents.
 const FENCING_KINDS: &[(&str, u64, Play)] = &[
@@ -171,6 +175,9 @@ pub fn draw(seed: u64) -> Vec<Step> {
         steps.insert(0, step("span_network"));
         steps.extend(["forward"; 3].map(&mut step));
     }
+    if (600..700).contains(&(seed % 1_000)) {
+        steps.extend(["certify"; 3].map(&mut step));
+    }
     if has_agents(seed) {
         steps.insert(0, step("start_agents"));
     }
@@ -212,12 +219,14 @@ pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
                 "resume" => &["suspend", "suspend"],
                 "undrain" => &["drain"],
                 "reinstall" => &["remove_job", "remove_job", "remove_job", "set_defaults", "heal"],
-                "remove_forward" => &["forward"],
+                "remove_forward" | "move_forwards" => &["forward"],
                 "fail_back" => &["take_over_all", "heal"],
                 "remove_dataset" => &["remove_job", "remove_job", "remove_job"],
                 _ => &[],
             };
-            let first = ["forward", "remove_forward", "set_hook"].contains(kind).then_some("span_network");
+            let first = ["forward", "remove_forward", "move_forwards", "set_hook"]
+                .contains(kind)
+                .then_some("span_network");
             let names = first.into_iter().chain(SET_UP).chain(before.iter().copied()).chain([*kind; 8]);
             names
                 .zip(1..)

@@ -8,6 +8,7 @@ use anyhow::{Context, ensure};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Bytes;
 use hyper::header::RETRY_AFTER;
+use hyper::http::response::Parts;
 use hyper::{Method, Request, Response};
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
 use log_format::time::Timestamp;
@@ -36,12 +37,18 @@ impl Link {
         retry_after(self.wait.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?, now)
     }
 
-    async fn exchange(&self, request: Request<BodyWrapper<Bytes>>) -> anyhow::Result<BytesResponse> {
+    /// A JSON document that needs no account.
+    pub(super) async fn get(&self, url: &str) -> anyhow::Result<Value> {
+        let asked = timeout(ANSWER_TIME, self.fetch(Request::get(url).body(Full::default())?)).await;
+        let (parts, body) = asked.map_err(|_| Reason::Late(ANSWER_TIME))??;
+        ensure!(parts.status.is_success(), "the server says {}", parts.status);
+        Ok(serde_json::from_slice(&body)?)
+    }
+
+    async fn fetch(&self, request: Request<Full<Bytes>>) -> anyhow::Result<(Parts, Vec<u8>)> {
         let target = Target::parse(&request.uri().to_string())
             .filter(Target::is_secure)
             .context("it is no URL with https://")?;
-        let (is_directory, (head, body)) = (request.method() == Method::GET, request.into_parts());
-        let request = Request::from_parts(head, Full::new(body.collect().await?.to_bytes()));
         let response = self.fetcher.send(&target, &self.fetcher.resolve(&target).await?, request).await?;
         let (mut parts, body) = response.into_parts();
         let wait = text(&parts.headers, &RETRY_AFTER);
@@ -50,7 +57,13 @@ impl Link {
             parts.headers.remove(RETRY_AFTER);
         }
         *self.wait.lock().unwrap_or_else(PoisonError::into_inner) = wait;
-        let mut body = read(Response::new(body), MAX_ANSWER_BYTES).await?;
+        Ok((parts, read(Response::new(body), MAX_ANSWER_BYTES).await?))
+    }
+
+    async fn exchange(&self, request: Request<BodyWrapper<Bytes>>) -> anyhow::Result<BytesResponse> {
+        let (is_directory, (head, body)) = (request.method() == Method::GET, request.into_parts());
+        let (parts, mut body) =
+            self.fetch(Request::from_parts(head, Full::new(body.collect().await?.to_bytes()))).await?;
         let mut json: Value = serde_json::from_slice(&body).unwrap_or_default();
         ensure!(
             parts.status.is_success() || (json.is_object() && !is_directory),

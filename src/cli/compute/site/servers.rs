@@ -115,6 +115,7 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
         let vps = shown::wait_until_settled(&chosen.site.host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
         println!("{}", shown::format_location(&vps));
         started.changes.iter().filter(|change| change.vps.id == vps.id).for_each(print_change);
+        crate::compute::forwards::print_lost(vps.lost.as_ref());
         runs_any = true;
         Ok(())
     });

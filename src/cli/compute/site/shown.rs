@@ -111,6 +111,14 @@ pub(super) fn print_site(site: &Site) {
     ]);
     println!("");
     SERVER_TABLE.print_text(&site.servers);
+    for (vps, lost) in site
+        .servers
+        .iter()
+        .filter(|vps| !vps.taken_over)
+        .filter_map(|vps| Some((vps, vps.would_lose.as_ref()?)))
+    {
+        println!("attention: a takeover would start {} without {}", plain(&vps.name), plain(lost));
+    }
     print_attention(site);
 }
 

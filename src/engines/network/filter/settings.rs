@@ -34,7 +34,7 @@ pub(crate) struct Settings {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Card {
     pub(crate) number: u8,
-    bridge: String,
+    pub(crate) bridge: String,
     pub(crate) vlan: Option<u16>,
     pub(crate) addresses: Vec<IpNet>,
     /// The MAC address that the card was last given.

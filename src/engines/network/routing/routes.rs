@@ -102,7 +102,9 @@ fn follow_rules(family: &str, wanted: &BTreeSet<String>) -> Result<(), Problem> 
     };
     let present =
         BTreeSet::from_iter(listed.lines().filter(is_own).map(|line| line.trim().replacen(":\t", " ", 1)));
-    let change = |verb, rule| ip(&format!("{family} rule {verb} priority {rule}")).map(drop);
-    wanted.difference(&present).try_for_each(|rule| change("add", rule))?;
-    present.difference(wanted).try_for_each(|rule| change("delete", rule))
+    // systemd-networkd removes the rules of all others. `ip` does not list that protocol.
+    let change =
+        |verb, rule, protocol| ip(&format!("{family} rule {verb} priority {rule}{protocol}")).map(drop);
+    wanted.difference(&present).try_for_each(|rule| change("add", rule, " protocol kernel"))?;
+    present.difference(wanted).try_for_each(|rule| change("delete", rule, ""))
 }

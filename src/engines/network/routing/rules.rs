@@ -8,6 +8,7 @@ use engine_protocol::{ForwardedServer, NAT_PORTS, Routing};
 use ipnet::IpNet;
 use log_format::event::{Forward, NetworkRouting, Protocol};
 
+use super::errors::{self, Sender};
 use super::tunnels::{BETWEEN_HOSTS, Underlay, VNI_PREFIX};
 use crate::network::netlink::Link;
 use crate::network::ports::TUNNEL_GROUP;
@@ -50,17 +51,25 @@ pub(super) fn script(
     let untracked = by_server("iifgroup $GROUP ip saddr", "from", routing.forwarded.iter().collect());
     let passed_on =
         by_server("iifname \"$BETWEEN_HOSTS\" ip daddr", "passed", routing.forwarded.iter().collect());
+    let held = Vec::from_iter(routing.held());
+    let error_chains = errors::inward(&held, taken, |address| name("errors", address));
+    let outside = BTreeMap::from_iter(
+        held.iter().map(|own| (own.outside.address, name("errors", own.outside.address))),
+    );
+    let errors_to_servers = jumps(&format!("{} ip daddr", errors::IS_ERROR), outside.into_iter());
     let words = [
         ("$EARLY", early(routing, links, taken)),
         ("$SETS", sets(routing)),
-        ("$CHAINS", inward + &String::from_iter(routing.forwarded.iter().map(chains_of))),
+        ("$CHAINS", inward + &String::from_iter(routing.forwarded.iter().map(chains_of)) + &error_chains),
         (
             "$RESTORE",
             by_server(&format!("meta mark & {REWRITTEN} != 0 ip daddr"), "restore", routing.held().collect()),
         ),
         (
             "$ARRIVING",
-            format!("{untracked}{passed_on}iifgroup $GROUP accept\n$IS_TOO_LONG accept\n{to_servers}"),
+            format!(
+                "{untracked}{passed_on}iifgroup $GROUP accept\n$IS_TOO_LONG accept\n{errors_to_servers}{to_servers}"
+            ),
         ),
         ("$TRACKED", tracked(routing, taken)),
         ("$FROM_HOSTS", underlay.peers.values().map(to_own).collect()),
@@ -192,7 +201,8 @@ fn early(routing: &Routing, links: &[Link], taken: &[(Protocol, u16)]) -> String
 }
 
 /// The chains that know a packet of a forward by the server's own address and port.
-fn chains_of(ForwardedServer { address, outside, .. }: &ForwardedServer) -> String {
+fn chains_of(server: &ForwardedServer) -> String {
+    let ForwardedServer { address, outside, .. } = server;
     let each = |field: &str, is_rewritten: bool, then: &str| {
         // Ranges carry the audio, and so come first.
         let mut forwards = outside.forwards.clone();
@@ -208,11 +218,22 @@ fn chains_of(ForwardedServer { address, outside, .. }: &ForwardedServer) -> Stri
     };
     let inside = |field| format!("ip {field} 169.254.0.0/16 accept\nip {field} @inside4 accept\n");
     let chains = [
-        ("from", inside("daddr") + &each("sport", false, "notrack accept")),
-        ("passed", inside("saddr") + &each("dport", false, "notrack accept")),
+        (
+            "from",
+            inside("daddr")
+                + &each("sport", false, "notrack accept")
+                + &errors::untracked(server, Sender::Server),
+        ),
+        (
+            "passed",
+            inside("saddr")
+                + &each("dport", false, "notrack accept")
+                + &errors::untracked(server, Sender::Outside),
+        ),
         (
             "answer",
             each("sport", true, &format!("ip saddr set {} accept", outside.address))
+                + &errors::outward(server)
                 + "ct state invalid drop\n",
         ),
         (

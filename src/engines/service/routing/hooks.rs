@@ -2,40 +2,46 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Read;
 use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::process::Command;
 use std::thread::{Builder, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use engine_protocol::{Claim, HookResult};
+use engine_protocol::{Claim, HookResult, Routing};
 use log_format::event::Problem;
 
+use super::pace::Pace;
 use crate::context::CallContext;
 use crate::problem::{IoContext, failed, missing};
+use crate::process::since_boot;
 use crate::program;
 
 /// A provider may take a minute to switch an address.
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// The pause after a first failure doubles up to the second one.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
 /// The most hooks that run at once.
 const MAX_RUNNING: usize = 64;
 /// The most characters of an error that are kept.
 const MAX_ERROR_CHARACTERS: usize = 1_000;
+/// The line with which a hook names its provider's limit, and the bytes in which it is looked for.
+const LIMIT_LINE: (&str, u64) = ("# palisade-requests-an-hour:", 4_096);
 
 pub(in crate::service) struct Hooks {
     folder: PathBuf,
     /// By the address and the turn of their claim.
     attempts: BTreeMap<(IpAddr, u64), Attempts>,
+    /// By the name of each hook that has a claim.
+    paces: BTreeMap<String, Pace>,
 }
 
+#[derive(Default)]
 struct Attempts {
     running: Option<(JoinHandle<Result<(), Problem>>, CallContext)>,
-    /// When the last run began or ended.
-    since: Instant,
-    pause: Duration,
+    /// When the last run began.
+    since: Duration,
+    failures: u32,
     result: Option<Result<(), String>>,
 }
 
@@ -47,33 +53,30 @@ impl Drop for Attempts {
 }
 
 impl Attempts {
-    fn end(&mut self, result: Result<(), Problem>) {
+    fn end(&mut self, result: Result<(), Problem>, pace: &mut Pace) {
+        pace.end(since_boot(), result.is_ok());
         let result = result
             .map_err(|problem| String::from_iter(problem.detail.trim().chars().take(MAX_ERROR_CHARACTERS)));
         if let Err(error) = &result {
             tracing::warn!(?error, "a hook has failed, and is repeated");
         }
-        (self.result, self.since, self.pause) =
-            (Some(result), Instant::now(), (2 * self.pause).clamp(PAUSES.0, PAUSES.1));
+        self.failures = self.failures.saturating_add(result.is_err().into());
+        self.result = Some(result);
     }
 
-    fn collect(&mut self) {
+    fn collect(&mut self, pace: &mut Pace) {
         if let Some((thread, _)) = self.running.take_if(|(thread, _)| thread.is_finished()) {
-            self.end(thread.join().unwrap_or_else(|_| Err(failed("a thread failed"))));
-        } else if let Some((_, context)) = self.running.take_if(|_| TIMEOUT <= self.since.elapsed()) {
+            self.end(thread.join().unwrap_or_else(|_| Err(failed("a thread failed"))), pace);
+        } else if let Some((_, context)) = self.running.take_if(|_| self.since + TIMEOUT <= since_boot()) {
             context.cancel();
-            self.end(Err(failed(format!("the hook has not ended within {} s", TIMEOUT.as_secs()))));
+            self.end(Err(failed(format!("the hook has not ended within {} s", TIMEOUT.as_secs()))), pace);
         }
-    }
-
-    fn is_due(&self) -> bool {
-        self.running.is_none() && self.result != Some(Ok(())) && self.pause <= self.since.elapsed()
     }
 }
 
 impl Hooks {
     pub(in crate::service) const fn new(folder: PathBuf) -> Self {
-        Self { folder, attempts: BTreeMap::new() }
+        Self { folder, attempts: BTreeMap::new(), paces: BTreeMap::new() }
     }
 
     /// The path of a hook, if only root can have put it there. A link could lead anywhere.
@@ -89,6 +92,15 @@ impl Hooks {
             "{} is no program that only root can change; use `install -m 700`",
             path.display()
         )))
+    }
+
+    /// The requests an hour that the head of a hook names.
+    pub(super) fn limit_of(&self, name: &str) -> Option<u32> {
+        let mut head = Vec::new();
+        fs::File::open(self.find(name).ok()?).ok()?.take(LIMIT_LINE.1).read_to_end(&mut head).ok()?;
+        String::from_utf8_lossy(&head)
+            .lines()
+            .find_map(|line| line.strip_prefix(LIMIT_LINE.0)?.trim().parse().ok())
     }
 
     /// In a PID namespace, the programs that a hook has started end with it.
@@ -108,26 +120,34 @@ impl Hooks {
         self.attempts.iter().filter_map(result).collect()
     }
 
-    /// Starts the hooks of these claims that are due, and ends all others.
-    pub(super) fn follow(&mut self, host: &str, claims: Vec<&Claim>) {
-        let mut before = std::mem::take(&mut self.attempts);
-        before.values_mut().for_each(Attempts::collect);
-        let mut running = before.values().filter(|own| own.running.is_some()).count();
-        for (claim, hook) in claims.into_iter().filter_map(|claim| Some((claim, claim.hook.as_ref()?))) {
-            let first =
-                || Attempts { running: None, since: Instant::now(), pause: Duration::ZERO, result: None };
-            let mut own = before.remove(&(claim.address, claim.turn)).unwrap_or_else(first);
-            if own.is_due() && running < MAX_RUNNING {
+    /// Starts the hooks of these claims whose turn it is, and ends all others. Of the addresses that
+    /// have failed least often, the first goes first.
+    pub(super) fn follow(&mut self, routing: &Routing, claims: &[&Claim]) {
+        let mut by_hook = BTreeMap::<&String, Vec<(&Claim, Attempts)>>::new();
+        let (mut attempts, mut paces) = (std::mem::take(&mut self.attempts), std::mem::take(&mut self.paces));
+        for (claim, hook) in claims.iter().filter_map(|claim| Some((*claim, claim.hook.as_ref()?))) {
+            let own = attempts.remove(&(claim.address, claim.turn)).unwrap_or_default();
+            by_hook.entry(hook).or_default().push((claim, own));
+        }
+        for (hook, mut all) in by_hook {
+            let (mut pace, now) = (paces.remove(hook).unwrap_or_default(), since_boot());
+            all.iter_mut().for_each(|(_, own)| own.collect(&mut pace));
+            let running = all.iter().filter(|(_, own)| own.running.is_some()).count();
+            let waiting =
+                all.iter_mut().filter(|(_, own)| own.running.is_none() && own.result != Some(Ok(())));
+            if let Some((claim, own)) = waiting.min_by_key(|(_, own)| own.failures)
+                && running < MAX_RUNNING
+                && pace.allows(now, (running, routing.failing_hosts.saturating_add(1)), own.failures == 0)
+            {
                 let context = CallContext::default();
-                match self.start(hook, host, claim, context.clone()) {
-                    Ok(thread) => {
-                        (own.running, own.since, running) =
-                            (Some((thread, context)), Instant::now(), running + 1)
-                    }
-                    Err(problem) => own.end(Err(problem)),
+                pace.start(now);
+                match self.start(hook, &routing.host_name, claim, context.clone()) {
+                    Ok(thread) => (own.running, own.since) = (Some((thread, context)), now),
+                    Err(problem) => own.end(Err(problem), &mut pace),
                 }
             }
-            self.attempts.insert((claim.address, claim.turn), own);
+            self.attempts.extend(all.into_iter().map(|(claim, own)| ((claim.address, claim.turn), own)));
+            self.paces.insert(hook.clone(), pace);
         }
     }
 

@@ -47,6 +47,8 @@ fn folder(host: &Host) -> RepositoryAccess {
 
 fn manifest(host: &Host, backup: u8) -> Box<Manifest> {
     Box::new(Manifest {
+        outside: None,
+        certificate_names: Vec::new(),
         format: Manifest::FORMAT,
         name: "pbx1".to_owned(),
         id: vps(1),

@@ -33,6 +33,7 @@ fn spanning(host: HostId) -> Routing {
         forwarded: Vec::new(),
         claims: Vec::new(),
         hooks: Vec::new(),
+        failing_hosts: 0,
     }
 }
 
@@ -62,6 +63,23 @@ fn pass(from: &UdpSocket, to: &str, receiver: &UdpSocket, length: usize) -> Stri
         source.is_some()
     });
     source.unwrap().1.to_string()
+}
+
+/// Each end closes a port, and the other learns that by ICMP. Linux checks the sum and the quotation.
+fn pass_errors(outside: &Host, (phone, pbx): (&UdpSocket, &UdpSocket)) {
+    let is_refused = |socket: &UdpSocket| {
+        let result = socket.send(b"?").and_then(|_| socket.recv(&mut [0; 4_096]));
+        result.is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
+    };
+    let asking = outside.as_user(|| UdpSocket::bind("0.0.0.0:0").unwrap());
+    asking.set_read_timeout(phone.read_timeout().unwrap()).unwrap();
+    asking.connect("198.51.100.1:5070").unwrap();
+    // A connected socket takes no datagram of another port.
+    pbx.connect("198.51.100.2:5099").unwrap();
+    wait_until("the phone hears of the closed port", || is_refused(&asking));
+    wait_until("the server hears of the closed port", || is_refused(pbx));
+    pbx.connect("198.51.100.2:5060").unwrap();
+    while pbx.take_error().unwrap().is_some() {}
 }
 
 #[test]
@@ -98,6 +116,7 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
         assert_eq!(pass(&phone, "198.51.100.1:5070", &pbx, length), to_phone);
         assert_eq!(pass(&pbx, to_phone, &phone, length), "198.51.100.1:5070");
     }
+    pass_errors(&outside, (&phone, &pbx));
     assert!(pass(&neighbour, to_phone, &phone, 2).starts_with("198.51.100.1:6"), "it has lost the port");
     one.run("nft flush ruleset");
     assert_eq!(pass(&phone, "198.51.100.1:5070", &pbx, 3), to_phone);

@@ -91,8 +91,12 @@ impl Remotes for EngineHost {
         async move { self.measure_link_to_site(&site).await }.boxed()
     }
 
-    fn register_acme(&self, settings: AcmeSettings) -> BoxFuture<'_, Result<Sealed, String>> {
-        self.register_account(settings).map(|key| key.map_err(|error| format!("{error:#}"))).boxed()
+    fn register_acme(
+        &self,
+        settings: AcmeSettings,
+        binding: Option<(String, String)>,
+    ) -> BoxFuture<'_, Result<Sealed, String>> {
+        self.register_account(settings, binding).map(|key| key.map_err(|error| format!("{error:#}"))).boxed()
     }
 
     fn check_repository(&self, location: String) -> BoxFuture<'_, Result<(), Problem>> {

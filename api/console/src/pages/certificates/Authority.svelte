@@ -18,7 +18,7 @@
   const LETS_ENCRYPT = 'https://acme-v02.api.letsencrypt.org/directory';
   const say = words.certificates;
   const sending = new Sending();
-  let form = $state<Record<keyof Acme, string> | null>(null);
+  let form = $state<Record<keyof Acme | 'eab_key_id' | 'eab_hmac_key', string> | null>(null);
 
   function edit(): void {
     sending.problem = null;
@@ -27,6 +27,8 @@
       email: acme.email ?? '',
       dns_hook: acme.dns_hook ?? '',
       directory_ca: acme.directory_ca ?? '',
+      eab_key_id: '',
+      eab_hmac_key: '',
     };
   }
 
@@ -68,6 +70,22 @@
       hint={say.hookHint}
       {sending}
       bind:value={form.dns_hook}
+    />
+    <Field
+      name="eab_key_id"
+      autocapitalize="off"
+      label={say.eabId}
+      hint={say.eabHint}
+      {sending}
+      bind:value={form.eab_key_id}
+    />
+    <Field
+      name="eab_hmac_key"
+      type="password"
+      autocomplete="off"
+      label={say.eabKey}
+      {sending}
+      bind:value={form.eab_hmac_key}
     />
     <Lines
       name="directory_ca"

@@ -36,7 +36,7 @@
 
 {#if own.problem !== null}<Loading of={own} />{/if}
 {#if own.value !== null}
-  {@const { lease, draining, deadline, drain, here, moved_away: away } = own.value}
+  {@const { lease, draining, deadline, drain, here, dependents, moved_away: away } = own.value}
   {@const offered = offers(own.value, isDown)}
   {#if here + away > 0 || offered.length > 0}
     <section aria-labelledby={id}>
@@ -45,9 +45,12 @@
         {say.here(here)}
         {#if here > 0}<a href="/vps?host={host.id}">{say.seeThem}</a>.{/if}
         {#if away > 0 && !draining}{say.movedAway(away)}{/if}
-        {#if draining}{here > 0 ? say.draining : say.drained}{/if}
+        {#if draining}{here + dependents.length > 0 ? say.draining : say.drained}{/if}
         {#if deadline !== null && isDrainAtWork(own.value)}{say.movesBy(shortTime(deadline, clock.now))}{/if}
       </p>
+      {#each draining ? dependents : [] as { vps, name, code, address } (vps)}
+        <p><a href="/vps/{vps}/network">{name}</a> {say.depends[code](address)}</p>
+      {/each}
       {#if here > 0 && lease.state === 'shut_down'}<p>{say.shutDown}</p>
       {:else if here > 0 && lease.long_lease_until !== null && clock.now < Date.parse(lease.long_lease_until)}<p>
           {say.stopped(shortTime(lease.long_lease_until, clock.now))}

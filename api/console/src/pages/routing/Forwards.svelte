@@ -10,6 +10,7 @@
   import Nothing from '../compute/Nothing.svelte';
   import { act, mayAct } from '../compute/writes';
   import ForwardForm from './ForwardForm.svelte';
+  import MoveForm from './MoveForm.svelte';
   import { nameOf } from './ports';
 
   const { vps, refused }: { vps: Vps; refused: string | null } = $props();
@@ -18,6 +19,8 @@
   const shared = words.compute;
   const mayChange = $derived(mayAct('storage.edit') && isProvider());
   let adding = $state(false);
+  let moving = $state(false);
+  const move = $derived(vps.forwards.length > 0 ? say.move : vps.lost?.forwards ? say.giveBack : null);
 
   async function remove(forward: Vps['forwards'][number]): Promise<void> {
     const path = `/vps/${vps.id}/forwards/${forward.protocol}:${forward.ports}`;
@@ -30,11 +33,14 @@
   }
 </script>
 
-{#if vps.forwards.length > 0 || (mayChange && vps.nics.length > 0)}
+{#if vps.forwards.length > 0 || vps.lost || (mayChange && vps.nics.length > 0)}
   <Section title={say.forwards}>
     {#snippet actions()}
       {#if mayChange}<Act kind="small" {refused} onclick={() => (adding = true)}>{say.add}</Act>{/if}
+      {#if mayChange && move}<Act kind="small" {refused} onclick={() => (moving = true)}>{move}</Act>{/if}
     {/snippet}
+    {#if vps.lost?.forwards}<p class="warn lost">{say.lost(vps.lost.forwards)}</p>{/if}
+    {#if vps.lost?.names.length}<p class="warn lost">{say.lostNames(vps.lost.names.join(', '))}</p>{/if}
     {#if vps.forwards.length === 0}
       <Nothing text={say.none} more={say.noneMore} />
     {:else}
@@ -84,6 +90,7 @@
   </Section>
 {/if}
 {#if adding}<ForwardForm {vps} onclose={() => (adding = false)} />{/if}
+{#if moving && move}<MoveForm {vps} title={move} onclose={() => (moving = false)} />{/if}
 
 <style>
   .warn {
@@ -97,5 +104,9 @@
 
   p {
     margin-top: 16px;
+  }
+
+  .lost {
+    margin: 0 0 16px;
   }
 </style>

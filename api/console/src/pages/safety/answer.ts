@@ -108,6 +108,8 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
     case 'standby_unreached':
     case 'address_stays':
       return link('networks', '/networks');
+    case 'hook_limit':
+      return link('servers', '/vps');
     case 'forward_at_host':
       return only !== undefined && second === undefined
         ? link('forwards', serverPage(only, 'network'))

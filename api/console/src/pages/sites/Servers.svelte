@@ -84,6 +84,9 @@
               {#if server.at_source && server.at_source !== 'running'}<div class="warn small">
                   {say.sourceStates[server.at_source]}
                 </div>{/if}
+              {#if server.would_lose && !server.taken_over}<div class="warn small">
+                  {say.wouldLose(server.would_lose)}
+                </div>{/if}
             </td>
             <td class="wide" data-label={say.newest}>
               {#if server.newest_point_at === null}<span class="dim">{say.noneYet}</span>{:else}<When

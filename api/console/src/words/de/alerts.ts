@@ -141,6 +141,14 @@ export const alerts: Words['alerts'] = {
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} nicht erreichbar.`,
       'Eine Adresse führt nicht zu ihrem Server. Die Seite eines Servers nennt den Grund.',
     ],
+    'forwards-lost': [
+      (names, n) => `${names} ${verb(n, 'hat', 'haben')} Weiterleitungen verloren.`,
+      'Telefone erreichen diese Ports nicht. Geben Sie sie auf der Seite des Servers zurück, oder verwerfen Sie den Alarm.',
+    ],
+    'certificate-name-lost': [
+      (names) => `Das Zertifikat von ${names} wird für einen früheren Namen nicht erneuert.`,
+      'Fügen Sie den Namen wieder hinzu, wenn er dorthin führen soll, oder verwerfen Sie den Alarm.',
+    ],
     'certificate-expired': [
       (names) => `Das Zertifikat von ${names} ist abgelaufen.`,
       'Browser und Telefone über TLS lehnen es ab. Die Liste der Zertifikate nennt den Grund.',

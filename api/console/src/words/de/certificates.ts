@@ -23,6 +23,10 @@ export const certificates: Words['certificates'] = {
   noAuthority: 'Wählen Sie zuerst eine Zertifizierungsstelle.',
   directory: 'ACME-Verzeichnis',
   email: 'Kontaktadresse',
+  eabId: 'EAB-Schlüssel-ID',
+  eabHint:
+    'Nur für eine CA, die External Account Binding verlangt. Der Schlüssel wird einmal benutzt und nicht gespeichert.',
+  eabKey: 'EAB-HMAC-Schlüssel',
   hook: 'Hook für DNS',
   hookHint:
     'Optional. Ein Programm, das root auf jedem Host in /var/lib/palisade-engines/hooks abgelegt hat.',

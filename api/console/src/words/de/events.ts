@@ -475,6 +475,9 @@ export const events: Words['events'] = {
           : `${of('vps')} wurde ${of('seconds')} s lang nicht gesehen.`,
     RepositoryLocated: ({ of }) =>
       `Der Ordner des Repositorys ${of('name')} liegt ${of('remote') === 'true' ? 'auf einem anderen Rechner' : 'auf dem Host selbst'}.`,
+    ReachabilityLost: ({ of }) => `${of('vps')} hat nicht mehr alle Weiterleitungen und Zertifikatsnamen.`,
+    RenewalRescheduled: ({ of }) => `Die CA wünscht eine andere Zeit für die Erneuerung von ${of('names')}.`,
+    HookLimitFound: ({ of }) => `Der Hook ${of('hook')} nennt ein anderes Limit seines Anbieters.`,
     WebhookTested: ({ of }) =>
       `Der Webhook hat eine Testnachricht ${of('accepted') === 'true' ? '' : 'nicht '}angenommen.`,
     PhonesCounted: ({ of }) => `Bei ${of('vps')} sind ${of('back')} von ${of('phones')} Telefonen zurück.`,

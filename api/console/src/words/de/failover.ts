@@ -59,6 +59,15 @@ export const failover: Words['failover'] = {
   shutDown: 'Die Maschine hat ihre Server gestoppt und ist heruntergefahren. Eine Übernahme wartet nicht.',
   draining: 'Er wird geräumt und nimmt keine neuen Server an.',
   drained: 'Er ist zur Wartung geräumt und nimmt keine neuen Server an.',
+  depends: {
+    forward_at_host: (at) =>
+      `hat seine Weiterleitungen an ${at}, einer Adresse dieses Hosts. Verlegen Sie sie.`,
+    shared_address: (at) =>
+      `hat seine Weiterleitungen an ${at}, das ein anderer Server auf diesem Host hält.`,
+    hook_pending: (at) => `wird über diesen Host erreicht, bis der Hook ${at} umgeleitet hat.`,
+    hook_failed: (at) => `wird über diesen Host erreicht, da der Hook ${at} nicht umleiten kann.`,
+    route_stays: (at) => `wird womöglich über diesen Host erreicht, da nichts die Route von ${at} verlegt.`,
+  },
   movesBy: (time) => `Ab ${time} ziehen die Server auch mit Gesprächen um.`,
 
   takeOverAll: 'Seine Server übernehmen',

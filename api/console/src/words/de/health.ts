@@ -175,6 +175,7 @@ export const health: Words['health'] = {
     log_upkeep: 'Gespeicherte Zustände und alte Kapitel des Logs',
     vps_bridges: 'Bridges der Netze',
     certificate_orders: 'Bestellung von Zertifikaten',
+    certificate_windows: 'Erneuerungshinweise der CA',
     console_certificates: 'Zertifikate der Konsole',
     vps_certificates: 'Zertifikate in Servern',
     vps_routing: 'Tunnel, Routen und Weiterleitungen',

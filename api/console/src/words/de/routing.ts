@@ -17,6 +17,12 @@ export const routing: Words['routing'] = {
   toNetworks: 'Zu den Netzen',
 
   forwards: 'Weiterleitungen',
+  move: 'Weiterleitungen verlegen',
+  giveBack: 'Weiterleitungen zurückgeben',
+  moved: (name) => `${name} hat seine Weiterleitungen an dieser Adresse.`,
+  moveMore: 'Seine Telefone und seine Namen im DNS brauchen dann diese Adresse.',
+  lost: (forwards) => `Dieser Server ist ohne seine Weiterleitungen ${forwards} gekommen.`,
+  lostNames: (names) => `Sein Zertifikat wird für ${names} nicht erneuert.`,
   none: 'Zu diesem Server wird kein Port weitergeleitet.',
   noneMore: 'Mit Weiterleitungen teilen sich mehrere Server eine öffentliche Adresse.',
   onlyProvider: 'Nur Ihr Anbieter kann Weiterleitungen ändern.',

@@ -95,6 +95,10 @@ export const safety: Words['safety'] = {
       (n) => `${have(n)} Weiterleitungen an der eigenen Adresse eines Hosts.`,
       'Weiterleitungen überstehen den Ausfall eines Hosts nur an einer Adresse, die umziehen kann.',
     ],
+    hook_limit: [
+      (n) => `${have(n)} eine Adresse, die der Anbieter erst nach einer Stunde umleiten würde.`,
+      'Ein Host hat mehr Adressen, als das Limit des Anbieters erlaubt. Verteilen Sie sie, oder lassen Sie das Limit erhöhen.',
+    ],
     misplaced: [
       (n) => `${many(n, 'Server ist', 'Server sind')} auf dem falschen Host.`,
       'Server, die getrennt bleiben sollen, teilen einen Host, oder zusammengehörige tun es nicht.',

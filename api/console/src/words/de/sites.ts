@@ -90,6 +90,7 @@ export const sites: Words['sites'] = {
   runsAt: (cluster) => `In ${cluster}`,
   runsHereAs: (name) => `Hier, als ${name}`,
   standsBy: 'Nicht hier',
+  wouldLose: (what) => `käme ohne ${what}`,
   sourceStates: {
     stopped: 'An seiner Quelle gestoppt',
     suspended: 'An seiner Quelle gesperrt',

@@ -121,6 +121,14 @@ const kinds = {
     (names, n) => `${names} ${verb(n, 'is', 'are')} not reachable.`,
     'An address does not lead to its server. The server’s page says why.',
   ],
+  'forwards-lost': [
+    (names, n) => `${names} ${verb(n, 'has', 'have')} come without forwards.`,
+    'Phones do not reach these ports. Give them back on the server’s page, or dismiss this alert.',
+  ],
+  'certificate-name-lost': [
+    (names) => `The certificate of ${names} is not renewed for a name that it had.`,
+    'Add the name again if it is to lead there, or dismiss this alert.',
+  ],
   'certificate-expired': [
     (names) => `The certificate of ${names} has expired.`,
     'Browsers and phones on TLS refuse it. The list of certificates says why it was not renewed.',

@@ -59,6 +59,13 @@ export const failover = {
   shutDown: 'The machine stopped its servers and shut down. A takeover does not wait.',
   draining: 'It is being drained, and takes no new servers.',
   drained: 'It is drained, and takes no new servers.',
+  depends: {
+    forward_at_host: (at: string) => `has its forwards at ${at}, an address of this host. Move them.`,
+    shared_address: (at: string) => `has its forwards at ${at}, which another server keeps on this host.`,
+    hook_pending: (at: string) => `is reached through this host until the hook has switched ${at}.`,
+    hook_failed: (at: string) => `is reached through this host, since the hook fails to switch ${at}.`,
+    route_stays: (at: string) => `may be reached through this host, since nothing moves the route of ${at}.`,
+  },
   movesBy: (time: string) => `At ${time} the servers move even if they have calls.`,
 
   takeOverAll: 'Take over its servers',

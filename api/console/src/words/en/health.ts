@@ -174,6 +174,7 @@ export const health = {
     log_upkeep: 'Saved states and old chapters of the log',
     vps_bridges: 'Bridges of the networks',
     certificate_orders: 'Orders of certificates',
+    certificate_windows: 'Renewal information of the CA',
     console_certificates: 'Certificates of the console',
     vps_certificates: 'Certificates in servers',
     vps_routing: 'Tunnels, routes and forwards',

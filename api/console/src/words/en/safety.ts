@@ -92,6 +92,10 @@ export const safety = {
       (n) => `${have(n)} forwards at a host’s own address.`,
       'Forwards survive a host only at an address that can move.',
     ],
+    hook_limit: [
+      (n) => `${have(n)} an address that the provider would switch only after an hour.`,
+      'A host has more addresses than the provider’s limit. Spread them over more hosts, or have the limit raised.',
+    ],
     misplaced: [
       (n) => `${are(n)} on the wrong host.`,
       'Servers that are to stay apart share a host, or those that belong together do not.',

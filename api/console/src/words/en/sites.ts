@@ -84,6 +84,7 @@ export const sites = {
   runsAt: (cluster: string) => `At ${cluster}`,
   runsHereAs: (name: string) => `Here, as ${name}`,
   standsBy: 'Not here',
+  wouldLose: (what: string) => `would come without ${what}`,
   sourceStates: {
     stopped: 'Stopped at its source',
     suspended: 'Suspended at its source',

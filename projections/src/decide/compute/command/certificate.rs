@@ -1,6 +1,8 @@
 //! The commands about certificates.
 
-use log_format::event::{AcmeSet, CertificateFailed, CertificateInstalled, CertificateIssued};
+use log_format::event::{
+    AcmeSet, CertificateFailed, CertificateInstalled, CertificateIssued, RenewalRescheduled,
+};
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
@@ -23,4 +25,6 @@ pub enum CertificateCommand {
     Failed(CertificateFailed),
     /// A host has looked at the certificate in its server.
     Installed(CertificateInstalled),
+    /// The leader has heard of another time for a renewal.
+    Rescheduled(RenewalRescheduled),
 }

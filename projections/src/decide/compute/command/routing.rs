@@ -37,4 +37,6 @@ pub enum RoutingCommand {
     RemoveForward(VpsId, Protocol, PortRange),
     /// Choose how the network with this name is fenced.
     SetFence(String, NetworkFence),
+    /// Put all forwards of a server at this address; without one, at that of its host.
+    MoveForwards(VpsId, Option<IpAddr>),
 }

@@ -90,6 +90,7 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn keep_point(&mut self, point: &Point, at: Timestamp) {
+        let point = &self.with_reachability(point);
         self.usage.note_server(&point.profile.partition, point.vps, at);
         let asked = self.job_that_created(point.id).and_then(|job| job.output_of(Step::Snapshot));
         let (order, answered_sip) = (self.revision(), asked == Some(&Output::Tried(true)));

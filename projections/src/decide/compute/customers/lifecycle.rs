@@ -323,9 +323,11 @@ impl Rules<'_> {
         self.compute.add_limits_for_quotas(&mut after);
         self.add_customers_limits(&mut after, &vps.place, None);
         let named = name_all_endpoints(&after);
-        Ok([vec![VpsChanged { vps: id, after, before: vps.profile.clone(), is_live: false }.into()], named]
-            .concat())
+        let (removals, lost) = self.leave_names_behind(vps, &after.partition);
+        let changed = VpsChanged { vps: id, after, before: vps.profile.clone(), is_live: false };
+        Ok([removals, vec![changed.into()], named, Vec::from_iter(lost)].concat())
     }
+
     fn power(&self, vps: &Vps, is_on: bool) -> Event {
         VpsPowerSet { subject: vps.subject(), is_on, grace_seconds: self.compute.grace_for_provider(vps) }
             .into()

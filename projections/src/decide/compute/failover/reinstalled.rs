@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Condition, Destination, Event, HostRenumbered, HostReplaced, JobKind, Leftover, LeftoverKind, Pool,
-    PoolRef, SiteRole, SnapshotPurpose, StoreKind,
+    Condition, Destination, Event, Forwards, HostRenumbered, HostReplaced, JobKind, Leftover, LeftoverKind,
+    Pool, PoolRef, SiteRole, SnapshotPurpose, StoreKind,
 };
 use log_format::ids::{Epoch, HostId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -97,27 +97,30 @@ impl Compute {
         (self.datasets.values_mut().map(|dataset| &mut dataset.place))
             .chain(self.sites.servers.values_mut().filter_map(|own| Some(&mut own.expected.as_mut()?.1)))
             .for_each(|place| _ = follow(place));
-        (self.routes.forwards.values_mut().filter_map(|own| own.host.as_mut()))
-            .chain(self.sites.by_name.values_mut().filter_map(|state| receiver_of(&mut state.site.role)))
+        self.change_forwards(|own| own.host == Some(former), |own| own.host.iter_mut().for_each(follow_id));
+        self.sites
+            .by_name
+            .values_mut()
+            .filter_map(|state| receiver_of(&mut state.site.role))
             .for_each(follow_id);
         self.follow_defaults();
     }
 
     /// Forwards at the address of a removed host go to the host that has that address now.
     pub(in crate::decide::compute) fn follow_addresses_of(&mut self, host: HostId, addresses: &[IpAddr]) {
-        for own in self.routes.forwards.values_mut().filter(|own| addresses.contains(&own.outside.address)) {
-            own.host = own.host.map(|_| host);
-        }
+        let is_there = |own: &Forwards| own.host.is_some() && addresses.contains(&own.outside.address);
+        self.change_forwards(is_there, |own| own.host = Some(host));
     }
 
     /// A container is told its outside address, and the host confirms the change.
     pub(in crate::decide::compute) fn apply_renumbered(&mut self, event: &HostRenumbered) {
-        for (id, own) in self.routes.forwards.iter_mut().filter(|(_, own)| own.host == Some(event.host)) {
-            let Some(change) = event.changed.iter().find(|change| change.old == own.outside.address) else {
-                continue;
-            };
-            own.outside.address = change.new;
-            if let Some(vps) = self.servers.get_mut(id).filter(|vps| vps.is_on) {
+        let new = |own: &Forwards| {
+            let change = event.changed.iter().find(|change| change.old == own.outside.address);
+            change.filter(|_| own.host == Some(event.host)).map(|change| change.new)
+        };
+        let renumber = |own: &mut Forwards| own.outside.address = new(own).unwrap_or(own.outside.address);
+        for id in self.change_forwards(|own| new(own).is_some(), renumber) {
+            if let Some(vps) = self.servers.get_mut(&id).filter(|vps| vps.is_on) {
                 (vps.generation, vps.is_reconciled, vps.is_outdated) = (vps.generation + 1, false, true);
             }
         }

@@ -119,7 +119,7 @@ impl Rules<'_> {
                 events.extend(name_all_endpoints(&vps.profile));
                 events.extend(self.add_restored_to_schedules(vps, *of));
                 if self.compute.is_undelete(job) {
-                    self.complete_undelete(vps, events, leftovers);
+                    self.complete_undelete(vps, leftovers);
                 }
             }
             JobKind::Delete => self.complete_deletion((job, vps), events, leftovers),

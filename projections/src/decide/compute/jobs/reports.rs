@@ -48,6 +48,7 @@ impl Rules<'_> {
             Report::FailOver(vps) => self.fail_over(vps),
             Report::Fault(observed) => self.record_fault(observed),
             Report::Hook(result) => self.record_hook(result),
+            Report::HookLimit(hook, limit) => self.record_hook_limit(hook, limit),
             Report::Fencing(report) => self.record_fencing(report),
             Report::PhonesBack(job, count) => self.record_phones_back(job, count),
             Report::Serves(vps, report) => self.record_service(vps, report),

@@ -69,6 +69,34 @@ impl Unreachable {
     }
 }
 
+/// Why a server's packets still pass a host that it has left.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Dependence {
+    /// Its forwards are at that host's own address.
+    ForwardAtHost,
+    /// Another server keeps the address of its forwards there.
+    SharedAddress,
+    /// The hook that switches its address has not ended yet.
+    HookPending,
+    /// That hook has failed.
+    HookFailed,
+    /// Neither a hook nor BGP moves the route.
+    RouteStays,
+}
+
+impl Dependence {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::ForwardAtHost => "forward_at_host",
+            Self::SharedAddress => "shared_address",
+            Self::HookPending => "hook_pending",
+            Self::HookFailed => "hook_failed",
+            Self::RouteStays => "route_stays",
+        }
+    }
+}
+
 /// What a start on another host would mean in one of a server's networks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MoveWarning {
@@ -131,9 +159,8 @@ impl Compute {
 
     /// The networks of these cards, and that of their server's outside address.
     fn networks_reaching<'a>(&'a self, cards: &[Nic]) -> impl Iterator<Item = &'a VpsNetwork> {
-        let moving = self.routes.forwards.iter().filter(|(_, own)| own.host.is_none());
         let outside =
-            moving.filter(move |(id, _)| self.vps(**id).is_some_and(|vps| vps.profile.nics == cards));
+            self.forwards().filter(move |(vps, own)| own.host.is_none() && vps.profile.nics == cards);
         let own = cards.iter().flat_map(|card| &card.addresses).filter_map(|own| self.network(&own.network));
         own.chain(outside.filter_map(|(_, own)| self.network_with(own.outside.address)))
     }
@@ -190,6 +217,37 @@ impl Compute {
         (outside.zip(self.trouble_of_forwards(vps)))
             .or_else(|| addresses.find_map(|address| Some((address, self.trouble_of_route(address)?))))
             .filter(|_| self.state_of(vps) == VpsState::Running)
+    }
+
+    /// The servers of other hosts that phones would lose with this one, each with the address and why.
+    pub fn dependents_of(&self, host: HostId) -> Vec<(&Vps, IpAddr, Dependence)> {
+        #[cfg(bug = "drain_forgets_forwards")]
+        if log_format::planted::is_on("drain_forgets_forwards") {
+            return Vec::new();
+        }
+        let others = self.servers().filter(|vps| vps.is_on && vps.place.host != host);
+        others
+            .filter_map(|vps| self.dependence(vps, host).map(|(address, why)| (vps, address, why)))
+            .collect()
+    }
+
+    fn dependence(&self, vps: &Vps, host: HostId) -> Option<(IpAddr, Dependence)> {
+        if let Some(own) = vps.forwards().filter(|own| self.forwarding_host(own) == Some(host)) {
+            let why = if own.host.is_some() { Dependence::ForwardAtHost } else { Dependence::SharedAddress };
+            return Some((own.outside.address, why));
+        }
+        vps.former_place.as_ref().filter(|former| former.host == host)?;
+        let outside = vps.forwards().map(|own| own.outside.address);
+        vps.profile.addresses().map(|own| own.address).chain(outside).find_map(|address| {
+            let why =
+                match (self.follows(self.network_with(address)?), &self.routes.holders.get(&address)?.hook) {
+                    (Follows::Hook, None) => Dependence::HookPending,
+                    (Follows::Hook, Some(Err(_))) => Dependence::HookFailed,
+                    (Follows::No, _) => Dependence::RouteStays,
+                    _ => return None,
+                };
+            Some((address, why))
+        })
     }
 
     fn trouble_of_route(&self, address: IpAddr) -> Option<Unreachable> {

@@ -2,59 +2,54 @@
 
 use std::net::IpAddr;
 
-use engine_protocol::{NAT_PORTS, Outside};
-use log_format::event::{Forward, ForwardSet, NetworkRouting, PortRange, Privilege, Protocol, VpsNetwork};
+use engine_protocol::NAT_PORTS;
+use log_format::event::{
+    Forward, ForwardSet, Forwards, NetworkRouting, PortRange, Privilege, Protocol, Reachability, VpsNetwork,
+    VpsSpec,
+};
 use log_format::ids::{HostId, VpsId};
 
 use crate::decide::access::reach::allow;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::networks::Forwards;
 use crate::decide::compute::state::{Compute, Vps};
 use crate::decide::{Refused, SYSTEM};
 
-/// The most forwards of one server.
-const MAX_FORWARDS: usize = 32;
 /// From here on, Linux gives ports to the connections that the host's own programs open.
 const FIRST_LOCAL_PORT: u16 = 32_768;
 /// SSH, BGP and the tunnels, whether they are in use at the moment or not.
 const HOST_PORTS: [(Protocol, u16); 3] =
     [(Protocol::Tcp, 22), (Protocol::Tcp, 179), (Protocol::Udp, NetworkRouting::PORT)];
 
-impl Compute {
-    /// The servers that have forwards.
-    pub fn forwards(&self) -> impl Iterator<Item = (&Vps, &Forwards)> {
-        self.routes.forwards.iter().filter_map(|(id, own)| Some((self.vps(*id)?, own)))
-    }
+/// Whether two forwards at one address share a port: outside, or at the server that has both.
+pub(in crate::decide::compute) fn collides(one: Forward, other: Forward, is_same_server: bool) -> bool {
+    one.protocol == other.protocol
+        && (one.ports.overlaps(other.ports) || (is_same_server && one.to_ports().overlaps(other.to_ports())))
+}
 
+impl Compute {
     /// The forwards of a server.
     pub fn forwards_of(&self, vps: VpsId) -> Option<&Forwards> {
-        self.routes.forwards.get(&vps)
+        self.vps(vps)?.forwards()
     }
 
     /// The servers with forwards at this address.
     pub fn servers_behind(&self, address: IpAddr) -> impl Iterator<Item = &Vps> {
-        let behind = self.routes.forwards.iter().filter(move |(_, own)| own.outside.address == address);
-        behind.filter_map(|(id, _)| self.vps(*id))
+        self.forwards().filter(move |(_, own)| own.outside.address == address).map(|(vps, _)| vps)
     }
 
     /// The address to which a server's forwards lead: its first one of IPv4, whose gateway gets the
     /// answers. `None` unless that gateway is a host, and the address is not reached by itself.
     pub fn inside_address(&self, vps: &Vps) -> Option<(&VpsNetwork, IpAddr)> {
-        let first = vps.profile.addresses().find(|own| own.address.is_ipv4())?;
-        let network = self.network(&first.network)?;
-        (self.has_tunnel(network) && !self.routing_of(network).is_routed).then_some((network, first.address))
+        self.inside_address_of(&vps.profile)
     }
 
-    pub(in crate::decide::compute) fn apply_forward(&mut self, set: &ForwardSet) {
-        let before = self.routes.forwards.remove(&set.subject.id);
-        let mut forwards = before.map(|own| own.outside.forwards).unwrap_or_default();
-        forwards.retain(|other| *other != set.forward);
-        forwards.extend(set.is_added.then_some(set.forward));
-        forwards.sort();
-        if !forwards.is_empty() {
-            let outside = Outside { address: set.at, forwards };
-            self.routes.forwards.insert(set.subject.id, Forwards { outside, host: set.host });
-        }
+    pub(in crate::decide::compute) fn inside_address_of(
+        &self,
+        spec: &VpsSpec,
+    ) -> Option<(&VpsNetwork, IpAddr)> {
+        let first = spec.addresses().find(|own| own.address.is_ipv4())?;
+        let network = self.network(&first.network)?;
+        (self.has_tunnel(network) && !self.routing_of(network).is_routed).then_some((network, first.address))
     }
 }
 
@@ -67,30 +62,54 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let vps = self.vps_for_forwards(id)?;
         let (name, known) = (&vps.profile.name, self.compute.forwards_of(id));
-        if self.compute.inside_address(vps).is_none() {
-            let advice = "needs its first IPv4 address in a network of the cluster's own that spans the hosts; \
-                          see `palisade network add NAME RANGE --nat`, or `palisade network set NAME --span on`";
-            return Err(Refused::invalid("vps", name, advice));
-        }
+        self.need_inside_address(vps)?;
         let (at, host) = match (known, at) {
             (Some(Forwards { outside, .. }), Some(other)) if other != outside.address => {
                 let advice = format!(
-                    "is not {}, the one outside address of {name}; remove its forwards first",
+                    "is not {}, the one outside address of {name}; `palisade server forward move {name} --at {other}` changes that",
                     outside.address
                 );
                 return Err(Refused::invalid("at", &other.to_string(), advice));
             }
             (Some(known), _) if known.outside.forwards.contains(&forward) => return Ok(Vec::new()),
-            (Some(known), _) if MAX_FORWARDS <= known.outside.forwards.len() => {
-                return Err(Refused::Full("forwards", MAX_FORWARDS));
+            (Some(known), _) if Reachability::MAX_FORWARDS <= known.outside.forwards.len() => {
+                return Err(Refused::Full("forwards", Reachability::MAX_FORWARDS));
             }
             (Some(known), _) => (known.outside.address, known.host),
-            (None, Some(at)) => (at, self.host_of_outside(vps, at)?),
+            (None, Some(at)) => (at, self.host_of_outside(&vps.profile, at)?),
             (None, None) => (self.address_of_host(vps.place.host)?, Some(vps.place.host)),
         };
         self.check_ports(forward, host.is_some())?;
         self.check_free_ports(id, forward, at)?;
         Ok(vec![ForwardSet { subject: vps.subject(), at, host, forward, is_added: true }.into()])
+    }
+
+    /// A server that has no forwards gets those that it has lost.
+    pub(in crate::decide::compute) fn move_forwards(&self, id: VpsId, at: Option<IpAddr>) -> Decided {
+        let vps = self.vps_for_forwards(id)?;
+        let own = vps.forwards().or(vps.lost.forwards.as_ref());
+        let own = own.ok_or_else(|| Refused::NotFound("forward of", vps.profile.name.clone()))?;
+        self.need_inside_address(vps)?;
+        let at = at.map_or_else(|| self.address_of_host(vps.place.host), Ok)?;
+        if vps.forwards().is_some_and(|known| known.outside.address == at) {
+            return Ok(Vec::new());
+        }
+        let host = self.host_of_outside(&vps.profile, at)?;
+        let set = |forward: &Forward| {
+            self.check_ports(*forward, host.is_some())?;
+            self.check_free_ports(id, *forward, at)?;
+            Ok(ForwardSet { subject: vps.subject(), at, host, forward: *forward, is_added: true }.into())
+        };
+        own.outside.forwards.iter().map(set).collect()
+    }
+
+    fn need_inside_address(&self, vps: &Vps) -> Result<(), Refused> {
+        let advice = "needs its first IPv4 address in a network of the cluster's own that spans the hosts; \
+                      see `palisade network add NAME RANGE --nat`, or `palisade network set NAME --span on`";
+        self.compute
+            .inside_address(vps)
+            .map(drop)
+            .ok_or_else(|| Refused::invalid("vps", &vps.profile.name, advice))
     }
 
     pub(in crate::decide::compute) fn remove_forward(
@@ -133,7 +152,7 @@ impl<'a> Rules<'a> {
     /// The host whose own address this is; `None` for an address of a routed network.
     pub(in crate::decide::compute) fn host_of_outside(
         &self,
-        vps: &Vps,
+        spec: &VpsSpec,
         at: IpAddr,
     ) -> Result<Option<HostId>, Refused> {
         let invalid = |advice: &str| Refused::invalid("at", &at.to_string(), advice);
@@ -145,7 +164,7 @@ impl<'a> Rules<'a> {
         }
         let is_usable = |network: &&VpsNetwork| {
             self.compute.routing_of(network).is_routed
-                && [SYSTEM, &vps.profile.partition].contains(&network.partition.as_str())
+                && [SYSTEM, &spec.partition].contains(&network.partition.as_str())
         };
         let network = self.compute.network_with(at).filter(is_usable).ok_or_else(|| {
             invalid(&format!(
@@ -154,10 +173,10 @@ impl<'a> Rules<'a> {
             ))
         })?;
         let is_shared = self.compute.servers_behind(at).next().is_some();
-        if is_shared { Ok(None) } else { self.check_address(&vps.profile, network, at).map(|_| None) }
+        if is_shared { Ok(None) } else { self.check_address(spec, network, at).map(|_| None) }
     }
 
-    fn check_ports(
+    pub(in crate::decide::compute) fn check_ports(
         &self,
         Forward { protocol, ports, to_port }: Forward,
         is_at_host: bool,
@@ -191,12 +210,7 @@ impl<'a> Rules<'a> {
         at: IpAddr,
     ) -> Result<(), Refused> {
         for (vps, own) in self.compute.forwards().filter(|(_, own)| own.outside.address == at) {
-            let collides = |old: &&Forward| {
-                old.protocol == new.protocol
-                    && (old.ports.overlaps(new.ports)
-                        || (vps.id == id && old.to_ports().overlaps(new.to_ports())))
-            };
-            if let Some(old) = own.outside.forwards.iter().find(collides) {
+            if let Some(old) = own.outside.forwards.iter().find(|old| collides(**old, new, vps.id == id)) {
                 let (ports, holder) = (old.to_ports(), self.describe_server_for_caller(vps));
                 let advice =
                     format!("overlaps {old} of {at}, which leads to {ports} of {holder}; choose other ports");

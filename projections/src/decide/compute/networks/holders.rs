@@ -3,14 +3,18 @@
 //! An address that servers share leaves its host only when none of them may run there. So the stop
 //! or the lease that precedes a server's start elsewhere also ends that host's announcement.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use engine_protocol::HookResult;
-use log_format::event::{AddressRouted, ComputeEvent, Condition, Event, NetworkRoutingSet, NicAddress};
+use log_format::event::{
+    AddressRouted, ComputeEvent, Condition, Event, Feature, Forwards, HookLimitFound, NetworkRoutingSet,
+    NicAddress,
+};
 use log_format::ids::{HostId, VpsId};
 
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::networks::{Forwards, Holder};
+use crate::decide::compute::state::networks::Holder;
 use crate::decide::compute::state::{Compute, Vps};
 
 /// The most characters of a hook's error that the log keeps.
@@ -43,6 +47,32 @@ impl Compute {
         })
     }
 
+    /// The requests an hour that the provider behind a hook takes: the least that any host's file names.
+    pub fn hook_limit(&self, hook: &str) -> Option<u32> {
+        self.routes.limits.get(hook)?.values().min().copied()
+    }
+
+    /// How many other hosts repeat a hook. An engine service of 0.2.0 would refuse any number but 0.
+    pub fn others_with_failing_hooks(&self, host: HostId) -> u32 {
+        let failing = self.routes.holders.values().filter(|own| matches!(own.hook, Some(Err(_))));
+        let others = failing.map(|own| own.host).filter(|own| *own != host && !self.is_away(*own));
+        let count = BTreeSet::from_iter(others.take_while(|_| self.has(Feature::Reachability))).len();
+        count.try_into().unwrap_or(u32::MAX)
+    }
+
+    /// Whether the log should get the limit that a host's hook names.
+    pub fn is_limit_news(&self, host: HostId, hook: &str, limit: Option<u32>) -> bool {
+        let known = self.routes.limits.get(hook).and_then(|by_host| by_host.get(&host));
+        self.has(Feature::Reachability) && known.copied() != limit
+    }
+
+    pub(in crate::decide::compute) fn apply_hook_limit(&mut self, found: &HookLimitFound) {
+        let by_host = self.routes.limits.entry(found.hook.clone()).or_default();
+        by_host.remove(&found.host);
+        by_host.extend(found.requests_an_hour.map(|limit| (found.host, limit)));
+        self.routes.limits.retain(|_, by_host| !by_host.is_empty());
+    }
+
     pub(in crate::decide::compute) fn apply_address_routed(&mut self, routed: &AddressRouted) {
         let result = routed.problem.clone().map_or(Ok(()), Err);
         self.routes.holders.entry(routed.address).and_modify(|holder| holder.hook = Some(result));
@@ -72,10 +102,7 @@ impl Compute {
             ComputeEvent::VpsPowerSet(set) => set.subject.id,
             ComputeEvent::VpsObserved(observed) => observed.subject.id,
             ComputeEvent::ForwardSet(set) => set.subject.id,
-            ComputeEvent::VpsRemoved(removed) => {
-                self.routes.forwards.remove(&removed.subject.id);
-                removed.subject.id
-            }
+            ComputeEvent::VpsRemoved(removed) => removed.subject.id,
             ComputeEvent::HostReplaced(replaced) => {
                 let moved = Vec::from_iter(self.servers_at(replaced.host).map(|vps| vps.id));
                 return moved.into_iter().for_each(|id| self.follow_server(id));
@@ -111,10 +138,11 @@ impl Compute {
             // Its host may not have heard yet that a server has lost its forwards.
             let last = before.as_ref().and_then(|before| self.vps(before.vps));
             let unconfirmed = last.filter(|vps| !is_elsewhere(vps) && may_run(vps) && !vps.is_reconciled);
+            let is_behind = |vps: &&Vps| vps.forwards().is_some_and(|own| own.outside.address == address);
             let chosen = match own.contains(&address) {
                 true => self.vps(id),
                 false if unconfirmed.is_some() => unconfirmed,
-                false => self.servers_behind(address).min_by_key(|vps| {
+                false => self.servers().filter(is_behind).min_by_key(|vps| {
                     (
                         !may_run(vps) || self.inside_address(vps).is_none(),
                         is_elsewhere(vps),
@@ -133,6 +161,17 @@ impl Compute {
 }
 
 impl Rules<'_> {
+    pub(in crate::decide::compute) fn record_hook_limit(
+        &self,
+        hook: String,
+        limit: Option<u32>,
+    ) -> Option<Vec<Event>> {
+        let host = self.command.origin.host;
+        let is_named = self.compute.routes.networks.values().any(|own| own.on_move.as_ref() == Some(&hook));
+        (is_named && self.compute.is_limit_news(host, &hook, limit))
+            .then(|| vec![HookLimitFound { host, hook, requests_an_hour: limit }.into()])
+    }
+
     pub(in crate::decide::compute) fn record_hook(&self, result: HookResult) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         self.compute.is_hook_news(host, &result).then(|| {

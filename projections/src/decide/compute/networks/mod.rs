@@ -5,7 +5,7 @@ mod bridges;
 mod claims;
 mod definition;
 pub(super) mod following;
-mod forwards;
+pub(super) mod forwards;
 mod holders;
 mod isolation;
 pub(super) mod nics;

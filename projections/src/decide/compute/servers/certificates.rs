@@ -2,7 +2,8 @@
 
 use engine_protocol::is_hook_name;
 use log_format::event::{
-    AcmeSettings, CertificateChange, CertificateChanged, CertificateNamesGiven, Event, Privilege, Subject,
+    AcmeSettings, CertificateChange, CertificateChanged, CertificateNamesGiven, Event, Privilege,
+    Reachability, Subject,
 };
 use log_format::ids::VpsId;
 
@@ -12,12 +13,10 @@ use crate::decide::compute::command::CertificateCommand;
 use crate::decide::compute::networks::routing::HOOK_ADVICE;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Vps;
-use crate::decide::compute::state::certificates::Certificate;
+use crate::decide::compute::state::certificates::{Certificate, is_among};
 use crate::decide::{Refused, SYSTEM, quoted};
 use crate::url::WebUrl;
 
-/// The most names of one server.
-const MAX_SERVER_NAMES: usize = 20;
 /// The most names of the console, and the most that a customer is given.
 const MAX_NAMES: usize = 200;
 /// The most orders that a customer causes in a week. All share the authority's limits.
@@ -32,7 +31,7 @@ pub fn plain_dns_name(typed: &str) -> String {
     typed.trim().trim_end_matches('.').to_ascii_lowercase()
 }
 
-fn is_dns_name(name: &str) -> bool {
+pub(super) fn is_dns_name(name: &str) -> bool {
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())
             && label.trim_matches('-') == label
@@ -42,8 +41,9 @@ fn is_dns_name(name: &str) -> bool {
     name.len() <= 253 && is_no_address && name.split('.').all(is_label)
 }
 
-fn is_among(given: &[String], name: &str) -> bool {
-    given.iter().any(|own| own == name || own.strip_prefix('*').is_some_and(|domain| name.ends_with(domain)))
+/// Why a server gets no certificate for a name that belongs to another customer.
+pub fn foreign_name_in_words(name: &str) -> String {
+    format!("{name} was given to another customer; see `palisade certificate names`")
 }
 
 /// Refuses settings with which no authority should be asked.
@@ -93,7 +93,18 @@ impl<'a> Rules<'a> {
             CertificateCommand::Add(name, vps) => self.add_certificate(plain_dns_name(&name), vps),
             CertificateCommand::Renew(name) => self.change_certificate(&name, CertificateChange::Renew),
             CertificateCommand::Remove(name) => self.change_certificate(&name, CertificateChange::Remove),
-            CertificateCommand::Issued(own) => report(is_wanted(&own.server, &own.names), own.into()),
+            CertificateCommand::Issued(own) => {
+                let server = own.server.as_ref().and_then(|server| self.compute.vps(server.id));
+                let is_foreign = |vps: &Vps| {
+                    own.names.iter().any(|name| self.compute.is_name_of_another(name, &vps.profile.partition))
+                };
+                report(is_wanted(&own.server, &own.names) && !server.is_some_and(is_foreign), own.into())
+            }
+            CertificateCommand::Rescheduled(own) => {
+                let known =
+                    own.names.iter().find_map(|name| self.compute.certificate(name)?.record.issued.as_ref());
+                report(known.is_some_and(|known| known.serial == own.serial), own.into())
+            }
             CertificateCommand::Failed(own) => report(is_wanted(&own.server, &own.names), own.into()),
             CertificateCommand::Installed(own) => {
                 let is_news = |known: Certificate<'_>| {
@@ -161,14 +172,17 @@ impl<'a> Rules<'a> {
                 "the engine service proves names, and no host has one; run `systemctl enable --now palisade-engines` on each",
             );
         }
+        if server.is_some_and(|vps| self.compute.is_name_of_another(&name, &vps.profile.partition)) {
+            return lack(&foreign_name_in_words(&name));
+        }
         let is_own = |known: &Certificate<'_>| known.server.map(|vps| vps.id) == id;
-        let count: usize = self.compute.certificates().filter(is_own).map(|own| own.record.names.len()).sum();
+        let count: usize = self.compute.certificates().filter(is_own).map(|own| own.names.len()).sum();
         match self.compute.certificate(&name) {
             Some(known) if !is_own(&known) => Err(Refused::Exists("certificate for", name)),
             // The same command tries again after a failure.
             Some(known) => Ok(if known.record.failed.is_some() { events } else { Vec::new() }),
-            None if id.is_some() && MAX_SERVER_NAMES <= count => {
-                Err(Refused::Full("names for this server", MAX_SERVER_NAMES))
+            None if id.is_some() && Reachability::MAX_NAMES <= count => {
+                Err(Refused::Full("names for this server", Reachability::MAX_NAMES))
             }
             None if MAX_NAMES <= count => Err(Refused::Full("names for the console", MAX_NAMES)),
             None => Ok(events),

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{
-    Event, Feature, ForwardSet, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept,
-    PoolRef, Privilege, Problem, ProblemCode, PurgeCause, SnapshotPurpose, Step, Subject, VpsAdded, VpsKept,
+    Event, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, PoolRef,
+    Privilege, Problem, ProblemCode, PurgeCause, SnapshotPurpose, Step, Subject, VpsAdded, VpsKept,
     VpsPurged, VpsRemoved, VpsSpec, VpsUndeleted,
 };
 use log_format::ids::VpsId;
@@ -13,6 +13,7 @@ use log_format::time::Timestamp;
 
 use super::lifecycle::MAX_SERVERS;
 use super::placement::Needs;
+use super::reachability::Origin;
 use crate::decide::compute::command::{NewRestore, NicRequest};
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::networks::nics::OldAddresses;
@@ -201,12 +202,14 @@ impl<'a> Rules<'a> {
         self.add_customers_limits(&mut profile, &place, Some(id));
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
         let is_on = is_on.unwrap_or(kept.vps.is_on);
+        let brought = self.bring_reachability((id, &profile), then, Origin::Log);
         let mut events = vec![
             VpsAdded { vps: id, profile, place: place.clone(), is_on }.into(),
             VpsUndeleted { subject: subject.clone(), epoch: kept.vps.epoch.next() }.into(),
         ];
         events.extend(self.start(Some(subject), place, JobKind::Restore { of: id, point: point.id })?);
         events.extend(self.list_in_schedules_again(id));
+        events.extend(brought);
         Ok(events)
     }
 
@@ -235,31 +238,12 @@ impl<'a> Rules<'a> {
         point.ok_or_else(|| Refused::Conflict("no_recovery_point", format!("the data of {name} is gone")))
     }
 
-    /// The end of an undelete: the server gets the forwards back that are still free.
-    pub(in crate::decide::compute) fn complete_undelete(
-        &self,
-        vps: &Vps,
-        events: &mut Vec<Event>,
-        leftovers: &mut Vec<Leftover>,
-    ) {
+    /// The end of an undelete.
+    pub(in crate::decide::compute) fn complete_undelete(&self, vps: &Vps, leftovers: &mut Vec<Leftover>) {
         let Some(kept) = self.compute.kept.servers.get(&vps.id) else { return };
         let is_spent = |point: &&Point| point.keeper == SnapshotPurpose::Deleted || point.id == kept.point;
         let spent = self.compute.points_of(vps.id).iter().filter(is_spent);
         leftovers.extend(spent.filter(|point| !self.is_read_by_others(point)).map(snapshot));
-        let Some(own) = kept.forwards.as_ref().filter(|_| self.compute.inside_address(vps).is_some()) else {
-            return;
-        };
-        let (subject, at) = (vps.subject(), own.outside.address);
-        let Ok(host) = self.host_of_outside(vps, at) else { return };
-        let free = own.outside.forwards.iter().filter(|own| self.check_free_ports(vps.id, **own, at).is_ok());
-        let set = |forward: &_| ForwardSet {
-            subject: subject.clone(),
-            at,
-            host,
-            forward: *forward,
-            is_added: true,
-        };
-        events.extend(free.map(|forward| set(forward).into()));
     }
 
     fn is_read_by_others(&self, point: &Point) -> bool {

@@ -188,7 +188,11 @@ impl<'a> Rules<'a> {
             self.refuse_foreign_network(&profile, "choose another with --network")?;
         }
         self.add_customers_limits(&mut profile, &place, Some(point.vps));
-        self.add_server(profile, place, true, JobKind::Restore { of: point.vps, point: point.id })
+        let brought =
+            self.bring_reachability((self.new_id(), &profile), &point.profile, self.origin_of(point));
+        let added =
+            self.add_server(profile, place, true, JobKind::Restore { of: point.vps, point: point.id })?;
+        Ok([added, brought].concat())
     }
 
     /// The pool in which a volume is made from a snapshot: the snapshot's own. Any host can fetch a

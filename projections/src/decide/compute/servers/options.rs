@@ -3,9 +3,11 @@
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, CopyEvery, Cpus, DEFAULT_PROCESSES, EngineKind, Mac,
-    OtherServers, Privilege, ServiceCheck, VpsOption, VpsSpec,
+    OtherServers, Privilege, Reachability, ServiceCheck, VpsOption, VpsSpec,
 };
 
+use super::certificates::is_dns_name;
+use crate::decide::compute::networks::forwards::collides;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::values::{CYCLES, NO_CYCLE, check_name};
 use crate::decide::{Calendar, Refused};
@@ -149,6 +151,8 @@ pub(in crate::decide::compute) fn is_looser(spec: &VpsSpec, option: &VpsOption) 
         | VpsOption::CpuModel(_)
         | VpsOption::Trunks(_)
         | VpsOption::Iso(_) => false,
+        // Settings grant none of it: see `reachability.rs`.
+        VpsOption::Reachability(_) => false,
         VpsOption::Priority(priority) => spec.priority() < *priority,
         VpsOption::CopyEvery(every) => *every != spec.copy_every(),
         VpsOption::Failover(mode) => *mode != spec.failover(),
@@ -183,6 +187,7 @@ const fn is_providers(option: &VpsOption) -> bool {
             | VpsOption::CpuModel(_)
             | VpsOption::Trunks(_)
             | VpsOption::Iso(_)
+            | VpsOption::Reachability(_)
     )
 }
 
@@ -199,6 +204,17 @@ fn normalised(mut option: VpsOption) -> VpsOption {
 
 fn value_in_words(option: &VpsOption) -> String {
     if let VpsOption::Disk(bytes) = option { bytes_in_words(*bytes) } else { option.to_string() }
+}
+
+fn flaw_of_reachability(own: &Reachability) -> Option<&'static str> {
+    let all = own.outside().map_or(&[][..], |outside| &outside.forwards);
+    let shares_port = |(at, one): (usize, &_)| all.iter().take(at).any(|other| collides(*one, *other, true));
+    let is_sound = all.len() <= Reachability::MAX_FORWARDS
+        && all.is_empty() == own.forwards.is_none()
+        && !all.iter().enumerate().any(shares_port)
+        && own.names.len() <= Reachability::MAX_NAMES
+        && own.names.iter().all(|name| is_dns_name(name) && *name == name.to_ascii_lowercase());
+    (!is_sound).then_some("cannot be used; a server has up to 32 forwards that share no port, and 20 names such as pbx.example.com")
 }
 
 /// What is wrong with an option that does not have its default value, and a right form.
@@ -261,6 +277,7 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
         (VpsOption::ApartFrom(others) | VpsOption::TogetherWith(others), _) => {
             (OtherServers::MAX < others.0.len()).then_some("are too many; name up to 16 servers")
         }
+        (VpsOption::Reachability(own), _) => flaw_of_reachability(own),
         (VpsOption::Priority(priority), _) => {
             (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
         }

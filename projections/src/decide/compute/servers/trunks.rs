@@ -16,8 +16,8 @@ impl Compute {
     pub(in crate::decide::compute) fn note_ancestor(&mut self, id: VpsId, of: VpsId) {
         let ancestor = self.ancestor_of(of);
         self.servers.entry(id).and_modify(|vps| vps.history.ancestor = ancestor);
-        if let Some(partition) = self.granted_to(of).map(|spec| spec.partition.clone()) {
-            self.pass_certificate_on(of, ancestor, &partition);
+        if let Some(spec) = self.last_granted(of).cloned() {
+            self.pass_certificate_on(&spec, ancestor);
         }
     }
 

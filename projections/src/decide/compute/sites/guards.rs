@@ -28,8 +28,12 @@ impl Compute {
         ids.retain(|_| self.has(Feature::CustomerTerms));
         ids.sort();
         ids.dedup();
-        let event =
-            |id: &VpsId| Some(ServerRemembered { vps: *id, profile: self.granted_to(*id)?.clone() }.into());
+        let event = |id: &VpsId| {
+            let mut profile = self.granted_to(*id)?.clone();
+            let own = self.last_granted(*id).map(|spec| spec.reachability().clone());
+            profile.set(VpsOption::Reachability(own.unwrap_or_default()));
+            Some(ServerRemembered { vps: *id, profile }.into())
+        };
         ids.into_iter().filter_map(event).collect()
     }
 

@@ -14,6 +14,7 @@ use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::options::check_option;
 use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::reachability::Origin;
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::values::{
     LONGEST_NAME, check_name, check_path, checked_grace, checked_memory, checked_rules,
@@ -173,7 +174,7 @@ impl Rules<'_> {
         let NewImport { new, host, pool, original, with_trunks } = import;
         self.rights.need(Privilege::VpsEdit)?;
         let (is_on, original) = (new.is_on, original.map(|id| self.compute.own_id_of(id)));
-        let mut spec = self.spec_of(new, original)?;
+        let (given, mut spec) = (new.spec.clone(), self.spec_of(new, original)?);
         self.refuse_second_unsized_import(&spec)?;
         self.compute.set_apart(&mut spec, original.unwrap_or(self.new_id()), with_trunks);
         let needs = Needs { pool: pool.as_deref(), ..Needs::with_capacity(&spec) };
@@ -194,8 +195,10 @@ impl Rules<'_> {
             Subject { id: self.new_id(), name: spec.name.clone(), partition: spec.partition.clone() };
         let original = original.filter(is_own);
         self.add_customers_limits(&mut spec, &place, original);
+        let brought = self.bring_reachability((subject.id, &spec), &given, Origin::Manifest(original));
         let original = original.filter(|_| self.compute.has(Feature::ImportOrigin));
         let mut events = self.add_server(spec, place, is_on, JobKind::Import)?;
+        events.extend(brought);
         events.extend(original.map(|original| VpsImported { subject, original }.into()));
         Ok(events)
     }
@@ -229,7 +232,7 @@ impl Rules<'_> {
             return Err(Refused::Conflict("already_exists", detail));
         }
         let is_on = new.is_on;
-        let mut profile = self.spec_of(new, Some(id))?;
+        let (given, mut profile) = (new.spec.clone(), self.spec_of(new, Some(id))?);
         self.compute.set_apart(&mut profile, id, false);
         self.place_on(place.host, Needs { pool: Some(&place.pool), ..Needs::of(&profile) })?;
         self.need_room_for_server()?;
@@ -237,9 +240,10 @@ impl Rules<'_> {
         self.add_customers_limits(&mut profile, &place, None);
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
         let named = name_all_endpoints(&profile);
+        let brought = self.bring_reachability((id, &profile), &given, Origin::Manifest(Some(id)));
         let added = VpsAdded { vps: id, profile, place, is_on };
         let adopted = VpsAdopted { subject, epoch: epoch.max(Epoch::new(1)) };
-        Ok([added.into(), adopted.into()].into_iter().chain(named).collect())
+        Ok([added.into(), adopted.into()].into_iter().chain(named).chain(brought).collect())
     }
 
     pub(in crate::decide::compute) fn adopt_points(

@@ -15,6 +15,7 @@ use crate::decide::compute::command::NicRequest;
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::reachability::Origin;
 use crate::decide::compute::state::{Compute, Vps, VpsState};
 use crate::decide::compute::values::LONGEST_NAME;
 use crate::decide::{MAX_FEED_NAME, MAX_FEED_SECONDS, MAX_FEEDS, Refused};
@@ -69,6 +70,8 @@ impl Compute {
         let is_sent = |point: &&Point| self.facts(point).is_some_and(|facts| facts.arrival.is_some());
         let sent = Some(point).filter(is_sent).or_else(|| self.points_from_site(point.vps).rfind(is_sent));
         let mut spec = sent.unwrap_or(point).profile.clone();
+        let newest = self.points_from_site(point.vps).rfind(is_sent).unwrap_or(point);
+        spec.set(VpsOption::Reachability(newest.profile.reachability().clone()));
         if let Some(told) = self.told_of(point.vps).and_then(|told| told.settings.as_ref()) {
             let card = |now: &Nic| {
                 let then = spec.nics.iter().find(|then| then.number == now.number);
@@ -138,7 +141,8 @@ impl<'a> Rules<'a> {
             let detail = format!("{} is taken over already, or is still being removed", from.profile.name);
             return Err(Refused::Conflict("taken_over", detail));
         }
-        let mut profile = self.spec_at_site((site, terms), id, &self.compute.spec_at_source(from))?;
+        let theirs = self.compute.spec_at_source(from);
+        let mut profile = self.spec_at_site((site, terms), id, &theirs)?;
         if self.compute.reason_to_leave_out(id) == Some(SourceState::Deleted) {
             self.compute.set_apart(&mut profile, id, false);
         }
@@ -147,6 +151,7 @@ impl<'a> Rules<'a> {
         self.need_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
+        let brought = self.bring_reachability((id, &profile), &theirs, Origin::Source(terms));
         let whereabouts = Whereabouts::AtSite;
         let mut events = vec![
             WhereaboutsSet { site: site.clone(), subject: subject.clone(), whereabouts }.into(),
@@ -154,6 +159,7 @@ impl<'a> Rules<'a> {
         ];
         events.extend(self.start(Some(subject), place, JobKind::Restore { of: id, point: from.id })?);
         events.extend(self.switch_lists(site, RuleMode::Enforce));
+        events.extend(brought);
         Ok(events)
     }
 

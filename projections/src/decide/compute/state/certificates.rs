@@ -5,19 +5,30 @@ use std::time::Duration;
 
 use log_format::event::{
     AcmeSet, CertificateChange, CertificateChanged, CertificateFailed, CertificateInstalled,
-    CertificateIssued, CertificateNamesGiven, Condition, Event, Subject,
+    CertificateIssued, CertificateNamesGiven, Condition, Event, Feature, RenewalRescheduled, Subject,
+    VpsSpec,
 };
 use log_format::ids::{SecretId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{Compute, Vps};
+use crate::decide::SYSTEM;
 
 /// The pause after a first failure doubles up to the second one. Let's Encrypt allows five failed
 /// proofs of a name in an hour.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(6 * 3_600));
 /// For how long an order counts against the customer who has caused it.
 const CHARGED_FOR: Duration = Duration::from_secs(7 * 86_400);
+
+/// Whether a name is one of these, or lies below one that begins with `*.`.
+pub(in crate::decide::compute) fn is_among(given: &[String], name: &str) -> bool {
+    given.iter().any(|own| own == name || own.strip_prefix('*').is_some_and(|domain| name.ends_with(domain)))
+}
+
+fn domain_of(name: &str) -> &str {
+    name.split_once('.').map_or(name, |(_, domain)| domain)
+}
 
 /// A server has one certificate for all its names, since Asterisk shows only one. The console has
 /// one for each name, so that a dead host's name holds up no other.
@@ -36,8 +47,6 @@ impl Owner {
 /// What the log knows of one certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CertificateRecord {
-    /// The names that it should have.
-    pub names: Vec<String>,
     /// The newest one that an authority has issued.
     pub issued: Option<CertificateIssued>,
     /// The last order, if it has failed.
@@ -51,11 +60,14 @@ pub struct CertificateRecord {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct Certificates {
     account: Option<AcmeSet>,
-    /// A deleted server keeps its names while it can be restored.
+    /// A server's names are in its settings.
     all: BTreeMap<Owner, CertificateRecord>,
     given: BTreeMap<String, Vec<String>>,
     /// When each customer has caused orders.
     charged: BTreeMap<String, Vec<Timestamp>>,
+    /// Until when the authority takes no first order below each domain.
+    #[serde(default)]
+    limited: BTreeMap<String, Timestamp>,
 }
 
 /// The certificate of the console, or of a server that exists.
@@ -63,9 +75,12 @@ pub(in crate::decide::compute) struct Certificates {
 pub struct Certificate<'a> {
     /// The server; `None`: the console.
     pub server: Option<&'a Vps>,
-    /// Its names and its orders.
+    /// The names that it should have.
+    pub names: &'a [String],
+    /// Its orders.
     pub record: &'a CertificateRecord,
     directory: &'a str,
+    limited: &'a BTreeMap<String, Timestamp>,
 }
 
 impl<'a> Certificate<'a> {
@@ -76,11 +91,11 @@ impl<'a> Certificate<'a> {
 
     /// When the authority is to be asked next.
     pub fn next_order(self) -> Timestamp {
-        let CertificateRecord { names, issued, failed, failures, wants_renewal, .. } = self.record;
+        let CertificateRecord { issued, failed, failures, wants_renewal, .. } = self.record;
         let suits = |issued: &&CertificateIssued| {
             !wants_renewal
                 && issued.directory == self.directory
-                && names.iter().all(|name| issued.names.contains(name))
+                && self.names.iter().all(|name| issued.names.contains(name))
         };
         let pause = failures
             .checked_sub(1)
@@ -88,7 +103,20 @@ impl<'a> Certificate<'a> {
         let retry = failed
             .as_ref()
             .and_then(|failed| pause.map(|pause| failed.at.after(pause)).max(failed.not_before));
-        issued.as_ref().filter(suits).map(|issued| issued.renew_at).max(retry).unwrap_or(Timestamp::ZERO)
+        let renewal = issued.as_ref().filter(suits).map(|issued| issued.renew_at);
+        renewal.max(retry).max(self.limited_until()).unwrap_or(Timestamp::ZERO)
+    }
+
+    /// Whether an authority has issued all its names before. Rate limits count the others.
+    pub fn is_renewal(self) -> bool {
+        let issued = self.record.issued.as_ref();
+        issued.is_some_and(|issued| self.names.iter().all(|name| issued.names.contains(name)))
+    }
+
+    /// Until when a rate limit, which any order for the same domain has met, holds it up.
+    pub fn limited_until(self) -> Option<Timestamp> {
+        let limits = self.names.iter().filter_map(|name| self.limited.get(domain_of(name)));
+        limits.max().copied().filter(|_| !self.is_renewal())
     }
 
     /// What the server's host has reported about the newest certificate in the present run.
@@ -118,6 +146,7 @@ impl Certificates {
             .account
             .replace(set.clone())
             .is_some_and(|old| old.settings.directory == set.settings.directory);
+        self.limited.retain(|_, _| is_same);
         for own in self.all.values_mut() {
             own.failures = 0;
             own.failed.take_if(|_| !is_same);
@@ -128,25 +157,31 @@ impl Certificates {
         self.given.insert(given.partition.clone(), given.names.clone());
     }
 
-    pub(super) fn apply_changed(&mut self, changed: &CertificateChanged, at: Timestamp) {
+    /// `has_names`: whether its owner has any afterwards.
+    fn apply_changed(&mut self, changed: &CertificateChanged, has_names: bool, at: Timestamp) {
         let CertificateChanged { server, name, change, is_charged } = changed;
         if let Some(server) = server.as_ref().filter(|_| *is_charged) {
             let times = self.charged.entry(server.partition.clone()).or_default();
             times.retain(|earlier| at.since(*earlier) < CHARGED_FOR);
             times.push(at);
         }
-        if *change != CertificateChange::Renew {
-            self.all.values_mut().for_each(|own| own.names.retain(|other| other != name));
-        }
-        let own = self.all.entry(Owner::of(server.as_ref(), std::slice::from_ref(name))).or_default();
+        let owner = Owner::of(server.as_ref(), std::slice::from_ref(name));
+        let mut own = self.all.remove(&owner).unwrap_or_default();
         own.failures = 0;
         match change {
-            CertificateChange::Add => own.names.push(name.clone()),
+            CertificateChange::Add => {}
             CertificateChange::Renew => own.wants_renewal = true,
             // That name may be the one that has failed.
             CertificateChange::Remove => own.failed = None,
         }
-        self.all.retain(|_, own| !own.names.is_empty());
+        self.all.extend(has_names.then_some((owner, own)));
+    }
+
+    pub(super) fn apply_rescheduled(&mut self, new: &RenewalRescheduled) {
+        let own = self.all.get_mut(&Owner::of(new.server.as_ref(), &new.names));
+        if let Some(issued) = own.and_then(|own| own.issued.as_mut()).filter(|own| own.serial == new.serial) {
+            issued.renew_at = new.renew_at;
+        }
     }
 
     pub(super) fn apply_issued(&mut self, issued: &CertificateIssued) {
@@ -157,6 +192,10 @@ impl Certificates {
     }
 
     pub(super) fn apply_failed(&mut self, failed: &CertificateFailed) {
+        self.limited.retain(|_, until| failed.at < *until);
+        if let Some(until) = failed.not_before.filter(|_| failed.is_rate_limited()) {
+            self.limited.extend(failed.names.iter().map(|name| (domain_of(name).to_owned(), until)));
+        }
         self.all.entry(Owner::of(failed.server.as_ref(), &failed.names)).and_modify(|own| {
             (own.failed, own.failures) = (Some(failed.clone()), own.failures.saturating_add(1));
         });
@@ -175,23 +214,56 @@ impl Compute {
         self.certificates.account.as_ref()
     }
 
+    /// Whether the log's level lets an authority choose the time of a renewal.
+    pub fn knows_renewal_windows(&self) -> bool {
+        self.has(Feature::Reachability)
+    }
+
     /// The console's certificates, and then those of servers.
     pub fn certificates(&self) -> impl Iterator<Item = Certificate<'_>> {
-        self.certificates.all.iter().filter_map(|(owner, record)| {
-            let server = if let Owner::Server(id) = owner { Some(self.vps(*id)?) } else { None };
-            Some(Certificate { server, record, directory: &self.acme()?.settings.directory })
-        })
+        self.certificates.all.iter().filter_map(|(owner, record)| self.certificate_with(owner, record))
+    }
+
+    fn certificate_with<'a>(
+        &'a self,
+        owner: &'a Owner,
+        record: &'a CertificateRecord,
+    ) -> Option<Certificate<'a>> {
+        let (server, names) = match owner {
+            Owner::Console(name) => (None, std::slice::from_ref(name)),
+            Owner::Server(id) => {
+                self.vps(*id).map(|vps| (Some(vps), vps.profile.reachability().names.as_slice()))?
+            }
+        };
+        let (directory, limited) = (&self.acme()?.settings.directory, &self.certificates.limited);
+        Some(Certificate { server, names, record, directory, limited })
     }
 
     /// The certificate that has this name.
     pub fn certificate(&self, name: &str) -> Option<Certificate<'_>> {
-        self.certificates().find(|own| own.record.names.iter().any(|other| other == name))
+        self.certificates().find(|own| own.names.iter().any(|other| other == name))
     }
 
     /// The certificate of a server.
     pub fn certificate_of(&self, id: VpsId) -> Option<Certificate<'_>> {
-        let record = self.certificates.all.get(&Owner::Server(id))?;
-        Some(Certificate { server: Some(self.vps(id)?), record, directory: &self.acme()?.settings.directory })
+        let (owner, record) = self.certificates.all.get_key_value(&Owner::Server(id))?;
+        self.certificate_with(owner, record)
+    }
+
+    /// Of the certificates that need an order, the most urgent: renewals by their end, then new names.
+    pub fn certificate_to_order(&self, now: Timestamp) -> Option<Certificate<'_>> {
+        let due = self.certificates().filter(|own| own.is_running() && own.next_order() <= now);
+        due.min_by_key(|own| {
+            let end = own.record.issued.as_ref().map(|issued| issued.expires_at);
+            (end.is_none(), own.record.failures, end, own.next_order())
+        })
+    }
+
+    /// Whether a name was given to another customer than this one. The provider may use any.
+    pub fn is_name_of_another(&self, name: &str, partition: &str) -> bool {
+        partition != SYSTEM
+            && !is_among(self.certificate_names(partition), name)
+            && self.certificates.given.iter().any(|(to, names)| to != SYSTEM && is_among(names, name))
     }
 
     /// The names that the provider has given to a customer.
@@ -199,28 +271,31 @@ impl Compute {
         self.certificates.given.get(partition).map_or(&[], Vec::as_slice)
     }
 
-    /// An event that adds each name. Of two for the same name, that of a deleted server is first.
+    /// An event that adds each name of a server, also of one that can be restored.
     pub(in crate::decide::compute) fn certificate_additions(&self) -> Vec<CertificateChanged> {
-        let mut additions = Vec::new();
-        for (owner, record) in &self.certificates.all {
-            let server = if let Owner::Server(id) = owner {
-                let Some(spec) = self.granted_to(*id) else { continue };
-                Some(Subject { id: *id, name: spec.name.clone(), partition: spec.partition.clone() })
-            } else {
-                None
-            };
-            additions.extend(record.names.iter().map(|name| CertificateChanged {
-                server: server.clone(),
-                name: name.clone(),
-                change: CertificateChange::Add,
-                is_charged: false,
-            }));
-        }
-        additions.sort_by_key(|own| own.server.as_ref().is_none_or(|server| self.vps(server.id).is_some()));
-        additions
+        let ids = self.servers.keys().chain(self.points.keys()).chain(self.terms.remembered.keys());
+        let specs = BTreeMap::from_iter(ids.filter_map(|id| Some((*id, self.last_granted(*id)?))));
+        let additions = specs.into_iter().flat_map(|(id, spec)| {
+            spec.reachability().names.iter().map(move |name| {
+                addition(
+                    Some(Subject { id, name: spec.name.clone(), partition: spec.partition.clone() }),
+                    name,
+                )
+            })
+        });
+        additions.collect()
     }
 
-    /// The events that give a new cluster the same account and names.
+    pub(super) fn apply_certificate_changed(&mut self, changed: &CertificateChanged, at: Timestamp) {
+        self.apply_name(changed);
+        let has_names =
+            changed.server.as_ref().map_or(changed.change != CertificateChange::Remove, |server| {
+                self.vps(server.id).is_some_and(|vps| !vps.profile.reachability().names.is_empty())
+            });
+        self.certificates.apply_changed(changed, has_names, at);
+    }
+
+    /// The events that give a new cluster the same account and names. Those of servers are in their grants.
     pub fn certificate_choices(&self) -> impl Iterator<Item = Event> {
         let given = self
             .certificates
@@ -228,37 +303,41 @@ impl Compute {
             .clone()
             .into_iter()
             .map(|(partition, names)| CertificateNamesGiven { partition, names }.into());
-        let additions = self.certificate_additions().into_iter().map(Event::from);
+        let of_console = self.certificates().take_while(|own| own.server.is_none()).flat_map(|own| own.names);
+        let additions = of_console.map(|name| addition(None, name).into());
         self.acme().cloned().map(Event::from).into_iter().chain(given).chain(additions)
     }
 
-    /// Gives the names of a deleted server to one that was restored from it. That one has the old
-    /// certificate on its disk, which would else end without a word.
-    pub(in crate::decide::compute) fn pass_certificate_on(
-        &mut self,
-        deleted: VpsId,
-        ancestor: VpsId,
-        partition: &str,
-    ) {
-        let Some(old) = self.certificates.all.get(&Owner::Server(deleted)) else { return };
-        let names = Vec::from_iter(old.names.iter().filter(|name| self.certificate(name).is_none()).cloned());
+    /// Up to 0.2.0, the names of a deleted server went to the newest one that was restored from it.
+    pub(in crate::decide::compute) fn pass_certificate_on(&mut self, deleted: &VpsSpec, ancestor: VpsId) {
+        let is_old = !self.has(Feature::Reachability);
+        #[cfg(bug = "trial_takes_name")]
+        let is_old = is_old || log_format::planted::is_on("trial_takes_name");
+        let had = deleted.reachability().names.iter().filter(|_| is_old);
+        let names = Vec::from_iter(had.filter(|name| self.certificate(name).is_none()).cloned());
+        if names.is_empty() {
+            return;
+        }
         let is_heir = |vps: &&Vps| {
             vps.history.ancestor == ancestor
-                && vps.profile.partition == partition
+                && vps.profile.partition == deleted.partition
                 && !vps.profile.nics.is_empty()
         };
-        let heir = self.servers().filter(is_heir).max_by_key(|vps| vps.created_at);
-        if let Some(heir) = heir.map(|vps| Owner::Server(vps.id)).filter(|_| !names.is_empty()) {
-            self.certificates.all.entry(heir).or_insert(CertificateRecord { names, ..Default::default() });
+        let heir = self.servers().filter(is_heir).max_by_key(|vps| vps.created_at).map(|vps| vps.id);
+        if let Some(heir) = heir.filter(|id| self.certificate_of(*id).is_none()) {
+            self.change_reachability(heir, |own| own.names = names);
+            self.certificates.all.insert(Owner::Server(heir), CertificateRecord::default());
         }
     }
 
-    /// Erases the key of a deleted server, and the names of all that cannot be restored.
+    /// Erases the key of a deleted server.
     pub(super) fn forget_certificate(&mut self, deleted: &Vps) {
-        self.pass_certificate_on(deleted.id, deleted.history.ancestor, &deleted.profile.partition);
-        let mut all = std::mem::take(&mut self.certificates.all);
-        all.entry(Owner::Server(deleted.id)).and_modify(|own| own.issued = None);
-        all.retain(|owner, _| !matches!(owner, Owner::Server(id) if self.granted_to(*id).is_none()));
-        self.certificates.all = all;
+        self.certificates.all.remove(&Owner::Server(deleted.id));
+        self.pass_certificate_on(&deleted.profile, deleted.history.ancestor);
     }
+}
+
+/// The event that gives a name to a server, or to the console, and counts against no customer.
+pub(in crate::decide::compute) fn addition(server: Option<Subject>, name: &str) -> CertificateChanged {
+    CertificateChanged { server, name: name.to_owned(), change: CertificateChange::Add, is_charged: false }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use log_format::event::{Absence, FenceStage, JobOutcome, VpsNetwork};
+use log_format::event::{Absence, FenceStage, Forwards, JobOutcome, VpsNetwork};
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
 
@@ -20,6 +20,7 @@ pub(super) struct Derived {
     fallen_silent: OnceLock<Vec<(HostId, Timestamp)>>,
     by_network: OnceLock<BTreeMap<String, BTreeSet<VpsId>>>,
     stages_due: OnceLock<Vec<(VpsId, FenceStage)>>,
+    forwarded: OnceLock<Vec<VpsId>>,
 }
 
 impl Compute {
@@ -66,6 +67,14 @@ impl Compute {
     /// The servers whose fencing by their gateway should begin or end now.
     pub(in crate::decide::compute) fn stages_due(&self) -> &[(VpsId, FenceStage)] {
         self.derived.stages_due.get_or_init(|| self.next_stages())
+    }
+
+    /// The servers that have forwards.
+    pub fn forwards(&self) -> impl Iterator<Item = (&Vps, &Forwards)> {
+        let with_forwards =
+            || self.servers().filter(|vps| vps.forwards().is_some()).map(|vps| vps.id).collect();
+        let all = self.derived.forwarded.get_or_init(with_forwards).iter().filter_map(|id| self.vps(*id));
+        all.filter_map(|vps| Some((vps, vps.forwards()?)))
     }
 
     /// The servers of a host.

@@ -80,7 +80,7 @@ impl Compute {
 
     fn follow_mail_event(&mut self, event: &MailEvent) {
         if let MailEvent::AlertDismissed(dismissed) = event {
-            self.apply_dismissal(AlertKind::from_name(&dismissed.kind));
+            self.apply_dismissal(AlertKind::from_name(&dismissed.kind), &dismissed.alert);
         } else if let MailEvent::AlertsRaised(raised) = event {
             raised.alerts.iter().for_each(|alert| _ = self.follow_alert(alert));
         } else if let MailEvent::NotificationsSet(set) = event {
@@ -88,7 +88,7 @@ impl Compute {
         }
     }
 
-    fn apply_dismissal(&mut self, kind: Option<AlertKind>) {
+    fn apply_dismissal(&mut self, kind: Option<AlertKind>, alert: &str) {
         if kind == Some(AlertKind::CephOrphans) {
             self.revision += 1;
             self.forget_orphans();
@@ -96,6 +96,8 @@ impl Compute {
             self.kept.gave_way.clear();
         } else if kind == Some(AlertKind::DeletedKept) {
             self.kept.begun_at = None;
+        } else if let Some(kind @ (AlertKind::ForwardsLost | AlertKind::CertificateNameLost)) = kind {
+            self.give_up_lost(kind, alert);
         }
     }
 
@@ -215,13 +217,9 @@ impl Compute {
             ComputeEvent::HostReplaced(replaced) => self.apply_host_replaced(replaced, at),
             ComputeEvent::NetworkRoutingSet(set) => self.apply_routing(set),
             ComputeEvent::AddressRouted(routed) => self.apply_address_routed(routed),
-            ComputeEvent::ForwardSet(set) => {
-                self.apply_forward(set);
-                // A container is told its outside address, and the host confirms the change.
-                if self.vps(set.subject.id).is_some_and(|vps| vps.is_on) {
-                    self.change_desired_state(set.subject.id, |vps| vps.is_outdated = true);
-                }
-            }
+            ComputeEvent::ForwardSet(set) => self.apply_forward(set),
+            ComputeEvent::ReachabilityLost(lost) => self.apply_lost(lost),
+            ComputeEvent::HookLimitFound(found) => self.apply_hook_limit(found),
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
             ComputeEvent::NetworkPolicySet(set) => {
                 self.policies.insert(set.name.to_ascii_lowercase(), set.policy.clone());
@@ -321,7 +319,8 @@ impl Compute {
             }
             ComputeEvent::AcmeSet(set) => self.certificates.apply_account(set),
             ComputeEvent::CertificateNamesGiven(given) => self.certificates.apply_given(given),
-            ComputeEvent::CertificateChanged(changed) => self.certificates.apply_changed(changed, at),
+            ComputeEvent::CertificateChanged(changed) => self.apply_certificate_changed(changed, at),
+            ComputeEvent::RenewalRescheduled(new) => self.certificates.apply_rescheduled(new),
             ComputeEvent::CertificateIssued(issued) => self.certificates.apply_issued(issued),
             ComputeEvent::CertificateFailed(failed) => self.certificates.apply_failed(failed),
             ComputeEvent::CertificateInstalled(installed) => self.certificates.apply_installed(installed),
@@ -439,6 +438,7 @@ impl Compute {
             former_addresses: Vec::new(),
             safety: Safety::default(),
             schedules: Vec::new(),
+            lost: Default::default(),
         };
         vps.history.had_job = self.plans().any(|plan| plan.copies_to_destination(&vps));
         self.retired.retain(|address| !profile.has_address(*address));
@@ -454,7 +454,9 @@ impl Compute {
         let Some(vps) = self.servers.get_mut(id) else { return };
         let primary_mac = |spec: &VpsSpec| spec.nics.first().map(|card| card.mac);
         vps.follow_addresses(after);
+        let granted = VpsOption::Reachability(vps.profile.reachability().clone());
         vps.profile = after.clone();
+        vps.profile.set(granted);
         vps.longest_grace = vps.longest_grace.max(after.grace_seconds);
         vps.is_mac_live = *is_live || (vps.is_mac_live && primary_mac(after) == primary_mac(before));
         vps.is_outdated |= applies_at_once;

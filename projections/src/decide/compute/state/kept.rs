@@ -12,7 +12,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::job::Job;
-use super::networks::Forwards;
 use super::partition_lists::PartitionLists;
 use super::terms::{Imposed, Limits};
 use super::{Compute, Vps};
@@ -35,7 +34,6 @@ pub struct KeptServer {
     pub(in crate::decide::compute) point: PointId,
     /// Whether a site may still run it, or it was a source's.
     pub(in crate::decide::compute) is_of_two_clusters: bool,
-    pub(in crate::decide::compute) forwards: Option<Forwards>,
     imposed: Option<Imposed>,
 }
 
@@ -194,7 +192,6 @@ impl Compute {
             until: *until,
             point: *point,
             is_of_two_clusters: self.taken_over_by(id).is_some() || self.source_server(id).is_some(),
-            forwards: self.forwards_of(id).cloned(),
             imposed: self.terms.of_servers.get(&id).cloned(),
         };
         self.kept.servers.insert(id, kept);

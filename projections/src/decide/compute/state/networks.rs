@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use engine_protocol::Outside;
 use log_format::event::{BridgeState, NetworkRouting};
 use log_format::ids::{HostId, VpsId};
 use serde::{Deserialize, Serialize};
@@ -22,18 +21,11 @@ pub(in crate::decide::compute) struct Bridges {
 pub(in crate::decide::compute) struct Routes {
     /// By the network's name in lower case. The networks of 0.1.0 have no entry.
     pub(in crate::decide::compute) networks: BTreeMap<String, NetworkRouting>,
-    pub(in crate::decide::compute) forwards: BTreeMap<VpsId, Forwards>,
+    /// The requests an hour that each hook names, as each host has it.
+    #[serde(default)]
+    pub(in crate::decide::compute) limits: BTreeMap<String, BTreeMap<HostId, u32>>,
     /// The addresses in use of the networks that are routed or have a hook.
     pub(in crate::decide::compute) holders: BTreeMap<IpAddr, Holder>,
-}
-
-/// The forwards of one server.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Forwards {
-    /// Their address and ports.
-    pub outside: Outside,
-    /// The host whose own address that is; `None`: it follows its servers.
-    pub host: Option<HostId>,
 }
 
 /// The host to which an address should lead.

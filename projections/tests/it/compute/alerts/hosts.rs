@@ -33,6 +33,24 @@ pub(super) const ROWS: &[Row] = &[
     }),
     (AlertKind::AddressUnreachable, fail_a_hook, |scene| _ = scene.cluster.end_hook(ONE, None)),
     (
+        AlertKind::ForwardsLost,
+        |scene| scene.cluster.restore_after_a_neighbour_took_the_port(),
+        |scene| {
+            let command = RoutingCommand::MoveForwards(scene.cluster.vps("pbx").id, None);
+            scene.cluster.grant(ComputeCommand::Routing(command));
+        },
+    ),
+    (
+        AlertKind::CertificateNameLost,
+        |scene| scene.cluster.hand_over_with_a_name(),
+        |scene| {
+            scene.cluster.grant(ComputeCommand::Certificate(CertificateCommand::Add(
+                "pbx.example.com".to_owned(),
+                None,
+            )));
+        },
+    ),
+    (
         AlertKind::AuthorityEnding,
         |scene| {
             scene.facts.authority_ends = Some(scene.cluster.world.now.after(projections::times::DAY * 364))

@@ -55,6 +55,7 @@ impl World {
         let outside = self.source.state().forwards_of(vps.id).map(|own| own.outside.address);
         let engine = self.source.site.engines.get(&vps.place.host);
         engine.is_some_and(|engine| engine.is_plugged_in(vps.id, self.now))
+            && !self.lacks_forward(vps)
             && vps
                 .profile
                 .addresses()
@@ -67,7 +68,7 @@ impl World {
     }
 
     /// The alerts that every host finds, and those that a server's own host finds.
-    fn alerts_about(&self, vps: &Vps) -> Vec<Alert> {
+    pub(super) fn alerts_about(&self, vps: &Vps) -> Vec<Alert> {
         let (views, host, now) = (&self.source.views, vps.place.host, self.source.clock());
         let cluster = ClusterView { this: host, leader: Some(host), ..ClusterView::from_log(views) };
         let is_broken =

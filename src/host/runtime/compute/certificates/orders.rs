@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use actuators::fetch::Fetcher;
 use actuators::fetch::acme::Authority;
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use api::ports::RunsOn;
 use engine_protocol::session::{CertificateSession, SessionRequest};
 use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CertificateIssued, Sealed, Subject};
-use projections::decide::{CertificateCommand, ComputeCommand, Vps};
+use projections::decide::{CertificateCommand, ComputeCommand, Vps, foreign_name_in_words};
 use tokio::time::timeout;
 
 use super::proofs::{Places, Proofs};
@@ -30,6 +30,9 @@ struct Due {
     account: AcmeSet,
     server: Option<Subject>,
     names: Vec<String>,
+    /// One of them that belongs to another customer.
+    foreign_name: Option<String>,
+    former: Option<CertificateIssued>,
     places: Places,
 }
 
@@ -54,12 +57,16 @@ impl BackgroundTask for CertificateOrderTask {
 impl CertificateOrderTask {
     fn due(&self) -> Option<Due> {
         let (now, compute) = (self.0.host.clocks.now().wall, &self.0.host.views().compute);
-        let due = compute.certificates().filter(|own| own.is_running() && own.next_order() <= now);
-        let own = due.min_by_key(|own| own.next_order())?;
+        let own = compute.certificate_to_order(now)?;
+        let is_foreign = |name: &&String| {
+            own.server.is_some_and(|vps| compute.is_name_of_another(name, &vps.profile.partition))
+        };
         Some(Due {
             account: compute.acme()?.clone(),
             server: own.server.map(Vps::subject),
-            names: own.record.names.clone(),
+            names: own.names.to_vec(),
+            foreign_name: own.names.iter().find(is_foreign).cloned(),
+            former: own.record.issued.clone(),
             places: Places::of(compute, own.server),
         })
     }
@@ -68,11 +75,13 @@ impl CertificateOrderTask {
         let (authority, mut proofs) =
             (self.0.authority(&due.account.settings), Proofs::new(&self.0, &due.places));
         let result = timeout(MAX_ORDER_TIME, self.order(&due, &authority, &mut proofs)).await;
-        let (at, hook_problem) = (self.0.host.clocks.now().wall, proofs.end().await);
+        let (at, hook_problem) = (self.0.host.clocks.now().wall, proofs.end());
         match result.context("the order takes too long").flatten() {
             Ok(issued) => CertificateCommand::Issued(issued),
             Err(error) => {
-                let first = if hook_problem.is_some() {
+                let first = if hook_problem.is_some()
+                    && !error.to_string().starts_with(CertificateFailed::RATE_LIMITED)
+                {
                     "the hook for DNS has failed, and so has HTTP: "
                 } else {
                     ""
@@ -97,7 +106,14 @@ impl CertificateOrderTask {
         authority: &Authority,
         proofs: &mut Proofs<'_>,
     ) -> anyhow::Result<CertificateIssued> {
-        let (engines, Due { account: AcmeSet { settings, key }, server, names, places }) = (&self.0, due);
+        let (engines, Due { account: AcmeSet { settings, key }, server, names, places, .. }) = (&self.0, due);
+        if let Some(name) = &due.foreign_name {
+            bail!(foreign_name_in_words(name));
+        }
+        let former = match due.former.as_ref().filter(|own| own.directory == settings.directory) {
+            Some(former) => engines.open_certificate(former).await.ok(),
+            None => None,
+        };
         let account_key = engines.secrets.open(key.clone(), ACCOUNT_KEY.to_owned()).await?;
         let (_, key) = engines
             .run_session(
@@ -106,7 +122,7 @@ impl CertificateOrderTask {
                 Vec::new(),
             )
             .await?;
-        let mut order = authority.order(&account_key, names).await?;
+        let mut order = authority.order(&account_key, names, former.as_deref()).await?;
         let in_dns = proofs.present(&order.challenges, settings.dns_hook.as_deref()).await?;
         order.validate(&in_dns).await?;
         let issued = order.finish(&key).await?;
@@ -127,7 +143,7 @@ impl CertificateOrderTask {
 }
 
 impl EngineHost {
-    fn authority(&self, settings: &AcmeSettings) -> Authority {
+    pub(super) fn authority(&self, settings: &AcmeSettings) -> Authority {
         Authority::new(&Fetcher::new(self.outside.clone(), self.host.hosts_addresses()), settings)
     }
 
@@ -135,6 +151,7 @@ impl EngineHost {
     pub(in crate::runtime::compute) async fn register_account(
         &self,
         settings: AcmeSettings,
+        binding: Option<(String, String)>,
     ) -> anyhow::Result<Sealed> {
         let former = self
             .host
@@ -147,7 +164,7 @@ impl EngineHost {
             Some(former) => self.secrets.open(former.key, ACCOUNT_KEY.to_owned()).await.ok(),
             None => None,
         };
-        let key = self.authority(&settings).register(&settings.email, former).await?;
+        let key = self.authority(&settings).register(&settings.email, former, binding.as_ref()).await?;
         Ok(self.secrets.seal(key, ACCOUNT_KEY.to_owned()).await?)
     }
 }

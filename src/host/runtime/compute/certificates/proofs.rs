@@ -6,28 +6,35 @@ use api::ports::GuestSession;
 use engine_protocol::session::{CertificateSession, Frame, SessionRequest};
 use futures_util::future::join_all;
 use log_format::ids::{HostId, VpsId};
-use projections::decide::{Compute, Vps};
+use projections::decide::{Compute, Follows, Vps};
 
-use super::{one_line, script};
+use super::one_line;
 use crate::runtime::compute::host::EngineHost;
-
-/// Scripts for a guest whose own web server has port 80. They read one answer from each line.
-const PUT_FILES: &str = "cd /var/www/html && umask 022 && mkdir -p .well-known/acme-challenge && \
-    while read -r line; do printf %s \"$line\" >\".well-known/acme-challenge/${line%.*}\"; done";
-const REMOVE_FILES: &str =
-    "while read -r line; do rm -f \"/var/www/html/.well-known/acme-challenge/${line%.*}\"; done";
 
 /// Where the names of a certificate may lead.
 pub(super) struct Places {
     server: Option<(HostId, VpsId)>,
-    /// For the console, and for a server whose forwards are at a host's own address.
+    /// The hosts that get the authority's requests before that server's does, or in its place.
     hosts: Vec<HostId>,
 }
 
 impl Places {
     pub(super) fn of(compute: &Compute, server: Option<&Vps>) -> Self {
-        let hosts = match server {
-            Some(vps) => Vec::from_iter(compute.forwards_of(vps.id).and_then(|own| own.host)),
+        // The provider sends a route that nothing moves to a host that the cluster does not know.
+        let has_unknown_way = |vps: &Vps| {
+            let mut all = vps
+                .profile
+                .addresses()
+                .map(|own| own.address)
+                .chain(vps.forwards().map(|own| own.outside.address));
+            all.any(|own| {
+                compute.network_with(own).is_some_and(|own| {
+                    compute.routing_of(own).is_routed && compute.follows(own) == Follows::No
+                })
+            })
+        };
+        let hosts = match server.filter(|vps| !has_unknown_way(vps)) {
+            Some(vps) => Vec::from_iter(vps.forwards().and_then(|own| compute.forwarding_host(own))),
             None => compute
                 .engine_hosts()
                 .filter(|host| !compute.is_away(*host) && compute.survey_of(*host).is_ok())
@@ -42,19 +49,17 @@ impl Places {
     }
 }
 
-/// A proof lasts as long as its session, so a leader that dies leaves no port and no record.
+/// A proof lasts as long as its session, so a leader that dies leaves no rule and no record.
 pub(super) struct Proofs<'a> {
     engines: &'a EngineHost,
     places: &'a Places,
     sessions: Vec<GuestSession>,
-    /// The answers that are files in the server.
-    files: Option<Vec<u8>>,
     hook_problem: Option<String>,
 }
 
 impl<'a> Proofs<'a> {
     pub(super) const fn new(engines: &'a EngineHost, places: &'a Places) -> Self {
-        Self { engines, places, sessions: Vec::new(), files: None, hook_problem: None }
+        Self { engines, places, sessions: Vec::new(), hook_problem: None }
     }
 
     /// Returns the names that are proven in DNS.
@@ -91,22 +96,16 @@ impl<'a> Proofs<'a> {
 
     /// One place is enough, since the name may lead just there.
     async fn serve(&mut self, answers: Vec<String>) -> anyhow::Result<()> {
-        let mut listeners = Vec::from_iter(self.places.hosts.iter().map(|host| (*host, None)));
-        if let Some((host, vps)) = self.places.server {
-            let lines = (answers.join("\n") + "\n").into_bytes();
-            match self.engines.run_session(host, script(vps, PUT_FILES), lines.clone()).await {
-                Ok((0, _)) => self.files = Some(lines),
-                Ok(_) | Err(_) => listeners.push((host, Some(vps))),
-            }
-        }
+        let of_server = self.places.server.map(|(host, vps)| (host, Some(vps)));
+        let listeners = self.places.hosts.iter().map(|host| (*host, None)).chain(of_server);
         let listen = |(host, vps)| {
             self.engines.open_session_at(
                 host,
                 SessionRequest::Certificate(CertificateSession::Http(vps, answers.clone())),
             )
         };
-        let mut opened = join_all(listeners.into_iter().map(listen)).await;
-        if self.files.is_none() && opened.iter().all(Result::is_err) {
+        let mut opened = join_all(listeners.map(listen)).await;
+        if opened.iter().all(Result::is_err) {
             opened.pop().transpose()?;
         }
         self.sessions.extend(opened.into_iter().flatten());
@@ -114,12 +113,7 @@ impl<'a> Proofs<'a> {
     }
 
     /// Takes all proofs down, and returns why the hook has failed.
-    pub(super) async fn end(self) -> Option<String> {
-        drop(self.sessions);
-        if let Some(((host, vps), lines)) = self.places.server.zip(self.files) {
-            let _they_prove_nothing_else =
-                self.engines.run_session(host, script(vps, REMOVE_FILES), lines).await;
-        }
+    pub(super) fn end(self) -> Option<String> {
         self.hook_problem
     }
 }

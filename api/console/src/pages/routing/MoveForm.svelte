@@ -1,0 +1,36 @@
+<!-- Another address for all forwards of a server, or for those that it has lost. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Vps } from '../compute/dto';
+  import { given } from '../compute/fields';
+  import Remark from '../compute/Remark.svelte';
+  import { done } from '../compute/writes';
+
+  const { vps, title, onclose }: { vps: Vps; title: string; onclose: () => void } = $props();
+
+  const say = words.routing;
+  const sending = new Sending();
+  let at = $state('');
+
+  async function send(): Promise<void> {
+    await api.write('POST', `/vps/${vps.id}/move-forwards`, { at: given(at) });
+    done(vps.name, say.moved(vps.name));
+    onclose();
+  }
+</script>
+
+<DialogForm
+  {title}
+  submit={title}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={() => sending.run(send)}
+  {onclose}
+>
+  <Field name="at" autocapitalize="off" first label={say.at} hint={say.atHint} {sending} bind:value={at} />
+  <Remark>{say.moveMore} {say.restarts}</Remark>
+</DialogForm>

@@ -1,0 +1,115 @@
+//! What leads phones to a server beside its addresses: its forwards, and the names of its certificate.
+
+use std::fmt;
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Fields, Forward, Subject, VpsOption, VpsSpec};
+use crate::ids::HostId;
+
+/// The address at which a server is reached through forwards.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Outside {
+    /// The address.
+    pub address: IpAddr,
+    /// The forwards, sorted.
+    pub forwards: Vec<Forward>,
+}
+
+impl fmt::Display for Outside {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let all = Vec::from_iter(self.forwards.iter().map(Forward::to_string));
+        write!(out, "{} at {}", all.join(", "), self.address)
+    }
+}
+
+/// The forwards of one server.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Forwards {
+    /// Their address and ports.
+    pub outside: Outside,
+    /// The host whose own address that is; `None`: it follows its servers.
+    pub host: Option<HostId>,
+}
+
+/// A server's forwards and the names of its certificate. Only `ForwardSet` and `CertificateChanged`
+/// give them to a server: in the settings of a copy they say what its original had.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub struct Reachability {
+    /// The forwards.
+    pub forwards: Option<Forwards>,
+    /// The names in DNS.
+    pub names: Vec<String>,
+}
+
+impl Reachability {
+    /// That of a server without forwards and names.
+    pub const NONE: &Self = &Self { forwards: None, names: Vec::new() };
+    /// The most forwards of one server.
+    pub const MAX_FORWARDS: usize = 32;
+    /// The most names of one server.
+    pub const MAX_NAMES: usize = 20;
+
+    /// Whether it has neither a forward nor a name.
+    pub const fn is_empty(&self) -> bool {
+        self.forwards.is_none() && self.names.is_empty()
+    }
+
+    /// The outside address with its forwards.
+    pub fn outside(&self) -> Option<&Outside> {
+        self.forwards.as_ref().map(|own| &own.outside)
+    }
+
+    /// Keeps the forwards for which `stays` is true, given their address.
+    pub fn retain_forwards(&mut self, mut stays: impl FnMut(IpAddr, &Forward) -> bool) {
+        self.forwards.take_if(|Forwards { outside: Outside { address, forwards }, .. }| {
+            forwards.retain(|own| stays(*address, own));
+            forwards.is_empty()
+        });
+    }
+}
+
+impl fmt::Display for Reachability {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let parts = self.outside().map(Outside::to_string).into_iter().chain(self.names.iter().cloned());
+        out.write_str(&Vec::from_iter(parts).join(", "))
+    }
+}
+
+impl VpsSpec {
+    /// The server's forwards and the names of its certificate.
+    pub fn reachability(&self) -> &Reachability {
+        VpsOption::reachability(&self.options).unwrap_or(Reachability::NONE)
+    }
+
+    /// Changes them.
+    pub fn change_reachability(&mut self, change: impl FnOnce(&mut Reachability)) {
+        let mut own = self.reachability().clone();
+        change(&mut own);
+        self.set(VpsOption::Reachability(own));
+    }
+
+    /// Takes them out.
+    pub fn drop_reachability(&mut self) {
+        self.options.retain(|option| !matches!(option, VpsOption::Reachability(_)));
+    }
+}
+
+/// A restore, an import, a takeover or a change of owner has left a server without forwards or names
+/// that it had before.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReachabilityLost {
+    /// The server.
+    pub subject: Subject,
+    /// What it lacks.
+    pub lost: Reachability,
+}
+
+impl ReachabilityLost {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.string("forwards", &self.lost.outside().map(Outside::to_string).unwrap_or_default());
+        out.strings("names", &self.lost.names);
+    }
+}

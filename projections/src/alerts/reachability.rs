@@ -1,0 +1,43 @@
+//! Servers that have come without their forwards, or without a name of their certificate.
+
+use log_format::event::Trunks;
+
+use super::{About, AlertKind, Findings};
+use crate::decide::Vps;
+use crate::read::Hosting;
+
+/// The forwards that a server lacks, and the command that gives them back.
+pub fn forwards_lost_in_words(vps: &Vps) -> Option<(String, String)> {
+    let (name, lost) = (&vps.profile.name, vps.lost.outside()?);
+    let command = match vps.forwards() {
+        None => format!("`palisade server forward move {name} --at ADDRESS` gives them to it there"),
+        Some(_) => format!("add others with `palisade server forward add {name}`"),
+    };
+    Some((format!("{name} has come without its forwards {lost}"), command))
+}
+
+/// These names that a server lacks, and the command that gives one back.
+pub fn names_lost_in_words(vps: &Vps, names: &[String]) -> Option<(String, String)> {
+    let (server, first) = (&vps.profile.name, names.first()?);
+    Some((
+        format!("the certificate in {server} is not renewed for {}", names.join(", ")),
+        format!("if that name is to lead there, run `palisade certificate add {first} --for {server}`"),
+    ))
+}
+
+/// A copy whose trunks are off stands beside its original, and needs neither.
+pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
+    let is_lacking = |vps: &&Vps| !vps.lost.is_empty() && vps.is_on && vps.profile.trunks() == Trunks::On;
+    for vps in shown.compute.servers().filter(is_lacking) {
+        let mut names = vps.lost.names.clone();
+        names.retain(|name| shown.compute.certificate(name).is_none());
+        let all = [
+            (AlertKind::ForwardsLost, forwards_lost_in_words(vps)),
+            (AlertKind::CertificateNameLost, names_lost_in_words(vps, &names)),
+        ];
+        for (kind, (text, command)) in all.into_iter().filter_map(|(kind, words)| Some((kind, words?))) {
+            let remedy = format!("{command}; if it needs none, dismiss this alert");
+            findings.found.push(About::server(vps).alert(kind, &text, &remedy));
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! Which forwards and names come with a server that is restored, imported, taken over or handed to
+//! another customer. What does not come is recorded, and so is an alert.
+
+use log_format::event::{
+    CertificateChange, CertificateChanged, Event, Feature, ForwardSet, Point, Reachability, ReachabilityLost,
+    SnapshotPurpose, SourceTerms, Subject, VpsSpec,
+};
+use log_format::ids::VpsId;
+
+use crate::decide::SYSTEM;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::certificates::{addition, is_among};
+use crate::decide::compute::state::{Compute, Vps};
+
+/// Whose word the forwards and names in a copy's settings are.
+#[derive(Clone, Copy)]
+pub(in crate::decide::compute) enum Origin<'a> {
+    /// That of this cluster's log.
+    Log,
+    /// That of a manifest, which names this server as its original.
+    Manifest(Option<VpsId>),
+    /// That of a source with these terms.
+    Source(&'a SourceTerms),
+}
+
+/// What `had` has and `got` lacks.
+fn beyond(had: &Reachability, got: &Reachability) -> Reachability {
+    let mut lost = had.clone();
+    lost.retain_forwards(|_, own| got.outside().is_none_or(|got| !got.forwards.contains(own)));
+    lost.names.retain(|name| !got.names.contains(name));
+    lost
+}
+
+impl Compute {
+    /// What a server of a source would lack after its takeover, by the networks and names of this cluster.
+    pub fn lost_in_takeover(&self, theirs: &VpsSpec, terms: &SourceTerms) -> Reachability {
+        beyond(theirs.reachability(), &self.granted_to_source(theirs, terms))
+    }
+
+    /// A source takes no port of a host. It gets a name only if that was given to it, or if the
+    /// name has to lead to its server before it is proven.
+    fn granted_to_source(&self, theirs: &VpsSpec, terms: &SourceTerms) -> Reachability {
+        let mut granted = theirs.reachability().clone();
+        granted.retain_forwards(|address, _| {
+            self.network_with(address).is_some_and(|network| {
+                let is_mapped = terms.networks.iter().any(|(_, own)| own.eq_ignore_ascii_case(&network.name));
+                self.routing_of(network).is_routed && (is_mapped || network.partition == terms.partition)
+            })
+        });
+        granted.names.retain(|name| {
+            let is_given = is_among(self.certificate_names(&terms.partition), name);
+            self.acme().is_some_and(|own| is_given || own.settings.dns_hook.is_none())
+        });
+        granted
+    }
+
+    /// Whether a name goes with a server from one owner to the next.
+    fn name_goes_along(&self, name: &str, from: &str, to: &str) -> bool {
+        #[cfg(bug = "handover_keeps_name")]
+        if log_format::planted::is_on("handover_keeps_name") {
+            return true;
+        }
+        match (from, to) {
+            _ if from == to || from == SYSTEM => !self.is_name_of_another(name, to),
+            (_, SYSTEM) => !is_among(self.certificate_names(from), name),
+            _ => is_among(self.certificate_names(to), name),
+        }
+    }
+}
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn origin_of(&self, point: &Point) -> Origin<'a> {
+        let is_foreign = matches!(point.keeper, SnapshotPurpose::FromSite(_))
+            || self.compute.facts(point).is_none_or(|facts| facts.is_found);
+        if is_foreign { Origin::Manifest(Some(point.vps)) } else { Origin::Log }
+    }
+
+    /// The events that follow the `VpsAdded` of the server `id`, whose copy has the settings `then`.
+    pub(in crate::decide::compute) fn bring_reachability(
+        &self,
+        (id, spec): (VpsId, &VpsSpec),
+        then: &VpsSpec,
+        origin: Origin<'_>,
+    ) -> Vec<Event> {
+        let is_off = spec.nics.is_empty() || !self.compute.has(Feature::Reachability);
+        #[cfg(bug = "restore_drops_forwards")]
+        let is_off = is_off || log_format::planted::is_on("restore_drops_forwards");
+        if is_off {
+            return Vec::new();
+        }
+        let (had, mut got) = self.granted_from(spec, then, origin);
+        let subject = Subject { id, name: spec.name.clone(), partition: spec.partition.clone() };
+        let forwards = self.take_free_forwards((&subject, spec), &mut got);
+        // DNS leads to the old address. After a takeover, a person changes it.
+        let has_address = match had.forwards {
+            _ if matches!(origin, Origin::Source(_)) => true,
+            Some(_) => !forwards.is_empty(),
+            None => then.addresses().next().is_none_or(|old| spec.has_address(old.address)),
+        };
+        let from = if let Origin::Log = origin { &then.partition } else { &spec.partition };
+        got.names.retain(|name| {
+            has_address
+                && self.compute.acme().is_some()
+                && self.compute.certificate(name).is_none()
+                && self.compute.name_goes_along(name, from, &spec.partition)
+        });
+        let names = Vec::from_iter(got.names.iter().map(|name| addition(Some(subject.clone()), name).into()));
+        forwards.into_iter().chain(names).chain(self.lost_event(subject, beyond(&had, &got))).collect()
+    }
+
+    /// What a copy's original had, and what of that the provider has granted.
+    fn granted_from(
+        &self,
+        spec: &VpsSpec,
+        then: &VpsSpec,
+        origin: Origin<'_>,
+    ) -> (Reachability, Reachability) {
+        let had = then.reachability().clone();
+        match origin {
+            Origin::Source(terms) => (had, self.compute.granted_to_source(then, terms)),
+            Origin::Manifest(original) if !self.keeps_settings => {
+                let known =
+                    original.filter(|_| self.is_provider()).and_then(|id| self.compute.last_granted(id));
+                match known.filter(|known| known.partition == spec.partition).map(VpsSpec::reachability) {
+                    Some(granted) if !granted.is_empty() => (granted.clone(), granted.clone()),
+                    Some(_) | None => (had, Reachability::default()),
+                }
+            }
+            Origin::Log | Origin::Manifest(_) => (had.clone(), had),
+        }
+    }
+
+    /// Leaves in `wanted` the forwards that a new server can have, and returns their events.
+    fn take_free_forwards(
+        &self,
+        (subject, spec): (&Subject, &VpsSpec),
+        wanted: &mut Reachability,
+    ) -> Vec<Event> {
+        let outside = wanted.outside().filter(|_| self.compute.inside_address_of(spec).is_some());
+        let host = outside.and_then(|outside| self.host_of_outside(spec, outside.address).ok());
+        let mut events = Vec::new();
+        wanted.retain_forwards(|at, &forward| {
+            let Some(host) = host else { return false };
+            let is_free = self.check_ports(forward, host.is_some()).is_ok()
+                && self.check_free_ports(subject.id, forward, at).is_ok();
+            if is_free {
+                events
+                    .push(ForwardSet { subject: subject.clone(), at, host, forward, is_added: true }.into());
+            }
+            is_free
+        });
+        events
+    }
+
+    /// The events that take from a server the names which its next owner may not have. They come
+    /// before its `VpsChanged`, and the record of the loss after it.
+    pub(in crate::decide::compute) fn leave_names_behind(
+        &self,
+        vps: &Vps,
+        to: &str,
+    ) -> (Vec<Event>, Option<Event>) {
+        let mut names = vps.profile.reachability().names.clone();
+        names.retain(|name| !self.compute.name_goes_along(name, &vps.profile.partition, to));
+        let removal = |name: &String| {
+            CertificateChanged { change: CertificateChange::Remove, ..addition(Some(vps.subject()), name) }
+                .into()
+        };
+        let (removals, subject) =
+            (names.iter().map(removal).collect(), Subject { partition: to.to_owned(), ..vps.subject() });
+        (removals, self.lost_event(subject, Reachability { forwards: None, names }))
+    }
+
+    fn lost_event(&self, subject: Subject, lost: Reachability) -> Option<Event> {
+        let is_news = !lost.is_empty() && self.compute.has(Feature::Reachability);
+        is_news.then(|| ReachabilityLost { subject, lost }.into())
+    }
+}

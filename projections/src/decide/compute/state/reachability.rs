@@ -1,0 +1,178 @@
+//! Keeps a server's forwards and names in its settings, and in those of its copies.
+
+use log_format::event::{
+    CertificateChange, CertificateChanged, ComputeEvent, Event, Feature, ForwardSet, Forwards, Outside,
+    Point, Reachability, ReachabilityLost, SnapshotPurpose, SubjectKind, VpsOption, VpsSpec,
+};
+use log_format::ids::{HostId, VpsId};
+
+use super::{Compute, Vps};
+use crate::alert_kinds::AlertKind;
+
+/// What a source says of its server is not this cluster's to change, nor its word.
+const fn is_of_source(point: &Point) -> bool {
+    matches!(point.keeper, SnapshotPurpose::FromSite(_))
+}
+
+impl Vps {
+    /// Its forwards.
+    pub fn forwards(&self) -> Option<&Forwards> {
+        self.profile.reachability().forwards.as_ref()
+    }
+}
+
+impl Compute {
+    /// Settings that every host of the cluster can read.
+    pub fn for_every_host(&self, mut spec: VpsSpec) -> VpsSpec {
+        if !self.has(Feature::Reachability) {
+            spec.drop_reachability();
+        }
+        spec
+    }
+
+    /// The settings in which this cluster has last granted a server forwards and names.
+    pub(in crate::decide::compute) fn last_granted(&self, id: VpsId) -> Option<&VpsSpec> {
+        let is_own =
+            |point: &&Point| !is_of_source(point) && self.facts(point).is_some_and(|own| !own.is_found);
+        let known = self.vps(id).or_else(|| Some(&self.kept.servers.get(&id)?.vps)).map(|vps| &vps.profile);
+        (known.or_else(|| self.points_of(id).iter().rfind(is_own).map(|point| &point.profile)))
+            .or_else(|| self.terms.remembered.get(&id))
+    }
+
+    /// Takes forwards and names out of the settings in an event. So no copy of settings grants
+    /// them, and the event needs no newer host. The fold adds those that the server has.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few events hold settings")]
+    pub(in crate::decide::compute) fn leave_reachability_out(&self, event: &mut Event) {
+        let Event::Compute(event) = event else { return };
+        match &mut **event {
+            ComputeEvent::VpsAdded(added) => added.profile.drop_reachability(),
+            ComputeEvent::VpsChanged(changed) => {
+                [&mut changed.before, &mut changed.after].into_iter().for_each(VpsSpec::drop_reachability);
+            }
+            ComputeEvent::PointKept(kept)
+                if !self.has(Feature::Reachability) || self.shown_by(&kept.point).is_some() =>
+            {
+                kept.point.profile.drop_reachability();
+            }
+            _ => {}
+        }
+    }
+
+    fn shown_by(&self, point: &Point) -> Option<&Reachability> {
+        self.vps(point.vps).filter(|_| !is_of_source(point)).map(|vps| vps.profile.reachability())
+    }
+
+    /// A new snapshot, with the forwards and names that its server has.
+    pub(in crate::decide::compute) fn with_reachability(&self, point: &Point) -> Point {
+        let mut point = point.clone();
+        if let Some(own) = self.shown_by(&point) {
+            point.profile.set(VpsOption::Reachability(own.clone()));
+        }
+        point
+    }
+
+    /// Changes them for a server and its copies, so that a restore brings what was last granted.
+    pub(in crate::decide::compute) fn change_reachability(
+        &mut self,
+        id: VpsId,
+        change: impl FnOnce(&mut Reachability),
+    ) {
+        let running = self.servers.get_mut(&id).map(|vps| &mut vps.profile);
+        let Some(spec) = running.or_else(|| self.terms.remembered.get_mut(&id)) else { return };
+        spec.change_reachability(change);
+        let option = VpsOption::Reachability(spec.reachability().clone());
+        let copies = self.points.get_mut(&id).into_iter().flatten().filter(|point| !is_of_source(point));
+        copies.for_each(|point| point.profile.set(option.clone()));
+    }
+
+    /// What the provider takes back must not return with a deleted server.
+    fn withdraw_from_deleted(&mut self, withdraw: impl Fn(&mut Reachability)) {
+        let gone = self.points.iter_mut().filter(|(id, _)| !self.servers.contains_key(id));
+        let copies = gone.flat_map(|(_, all)| all).filter(|point| !is_of_source(point));
+        (copies.map(|point| &mut point.profile))
+            .chain(self.kept.servers.values_mut().map(|kept| &mut kept.vps.profile))
+            .chain(self.terms.remembered.values_mut())
+            .filter(|spec| !spec.reachability().is_empty())
+            .for_each(|spec| spec.change_reachability(&withdraw));
+    }
+
+    pub(super) fn apply_forward(&mut self, set: &ForwardSet) {
+        let ForwardSet { subject, at, host, forward, is_added } = set;
+        self.change_reachability(subject.id, |own| {
+            let mut forwards = own.forwards.take().map(|own| own.outside.forwards).unwrap_or_default();
+            forwards.retain(|other| other != forward);
+            forwards.extend(is_added.then_some(*forward));
+            forwards.sort();
+            let outside = Outside { address: *at, forwards };
+            own.forwards = (!outside.forwards.is_empty()).then_some(Forwards { outside, host: *host });
+        });
+        if !is_added {
+            self.withdraw_from_deleted(|own| {
+                own.retain_forwards(|address, other| (address, other) != (*at, forward))
+            });
+        } else if let Some(vps) = self.servers.get_mut(&subject.id) {
+            vps.lost.retain_forwards(|_, lost| {
+                lost.protocol != forward.protocol || !lost.to_ports().overlaps(forward.to_ports())
+            });
+        }
+        // A container is told its outside address, and the host confirms the change.
+        if self.vps(subject.id).is_some_and(|vps| vps.is_on) {
+            self.change_desired_state(subject.id, |vps| vps.is_outdated = true);
+        }
+    }
+
+    /// Changes the forwards that match, and returns their servers.
+    pub(in crate::decide::compute) fn change_forwards(
+        &mut self,
+        is_meant: impl Fn(&Forwards) -> bool,
+        change: impl Fn(&mut Forwards),
+    ) -> Vec<VpsId> {
+        let meant = self.servers().filter(|vps| vps.forwards().is_some_and(&is_meant));
+        let meant = Vec::from_iter(meant.map(|vps| vps.id));
+        for id in &meant {
+            self.change_reachability(*id, |own| own.forwards.iter_mut().for_each(&change));
+        }
+        meant
+    }
+
+    pub(super) fn apply_name(
+        &mut self,
+        CertificateChanged { server, name, change, .. }: &CertificateChanged,
+    ) {
+        let withdraw = |own: &mut Reachability| own.names.retain(|other| other != name);
+        let id = server.as_ref().map(|server| server.id);
+        // From that level on, a restore that fails leaves the name to the next attempt.
+        if *change == CertificateChange::Remove
+            || (*change == CertificateChange::Add && !self.has(Feature::Reachability))
+        {
+            self.withdraw_from_deleted(withdraw);
+        }
+        let Some(id) = id.filter(|_| *change != CertificateChange::Renew) else { return };
+        self.change_reachability(id, |own| {
+            withdraw(own);
+            own.names.extend((*change == CertificateChange::Add).then(|| name.clone()));
+        });
+        self.servers.entry(id).and_modify(|vps| withdraw(&mut vps.lost));
+    }
+
+    pub(super) fn apply_lost(&mut self, ReachabilityLost { subject, lost }: &ReachabilityLost) {
+        let Some(own) = self.servers.get_mut(&subject.id).map(|vps| &mut vps.lost) else { return };
+        own.forwards = lost.forwards.clone().or(own.forwards.take());
+        own.names.retain(|name| !lost.names.contains(name));
+        own.names.splice(..0, lost.names.iter().cloned());
+        own.names.truncate(Reachability::MAX_NAMES);
+    }
+
+    /// A person gives up what the alert with this id names.
+    pub(super) fn give_up_lost(&mut self, kind: AlertKind, alert: &str) {
+        let is_meant = |vps: &&mut Vps| {
+            !vps.lost.is_empty()
+                && kind.id(SubjectKind::Server, HostId::default(), &vps.id.to_string()) == alert
+        };
+        match self.servers.values_mut().find(is_meant) {
+            Some(vps) if kind == AlertKind::ForwardsLost => vps.lost.forwards = None,
+            Some(vps) => vps.lost.names.clear(),
+            None => {}
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Forwards and names through restores, imports, takeovers and drains, and the limits of hooks.
+
+use log_format::ids::Level;
+use projections::plan::manifests::Manifests;
+use projections::readiness::GapKind;
+
+use super::routing::{PUBLIC, add_public, forward};
+use super::*;
+
+const NAME: &str = "pbx.example.com";
+const BOTH: &str = "udp 5060 at 203.0.113.0, pbx.example.com";
+
+impl Cluster {
+    /// pbx has a forward and a name, and a backup from before both.
+    fn reachable() -> (Self, PointId) {
+        let mut cluster = Self::new();
+        let point = cluster.back_pbx_up();
+        cluster.forward_pbx(None);
+        cluster.certify().issue(90);
+        (cluster, point)
+    }
+
+    fn back_pbx_up(&mut self) -> PointId {
+        backups(last(1), false).into_iter().for_each(|command| _ = self.grant(command));
+        let job = self.state().plans().next().unwrap().schedule.name.clone();
+        self.run(&job);
+        self.state().points().find(|point| matches!(point.keeper, SnapshotPurpose::Backup(_))).unwrap().id
+    }
+
+    fn restore_named(&mut self, point: PointId, name: &str) {
+        let (name, card) = (Some(name.to_owned()), Some(NicRequest::default()));
+        self.complete(ComputeCommand::Restore { point, name, card, with_trunks: false });
+    }
+
+    /// What a server has, and what it lacks.
+    fn has_and_lacks(&self, name: &str) -> [String; 2] {
+        [self.vps(name).profile.reachability(), &self.vps(name).lost].map(ToString::to_string)
+    }
+
+    pub(super) fn restore_after_a_neighbour_took_the_port(&mut self) {
+        let point = self.back_pbx_up();
+        self.forward_pbx(None);
+        self.complete(ComputeCommand::Delete(self.pbx));
+        let other = self.create(super::routing::new_on("lan", "other", ONE));
+        self.grant(forward(other, (5060, 5060), 5060, Some(PUBLIC)));
+        self.restore_named(point, "pbx");
+    }
+
+    pub(super) fn hand_over_with_a_name(&mut self) {
+        for partition in ["alpha", "bravo"] {
+            self.order(CommandBody::account(PartitionCreated { partition: partition.to_owned() }));
+        }
+        let give =
+            |to: &str, vps| ComputeCommand::Partition(to.to_owned(), PartitionCommand::TakeServer(vps));
+        self.grant(give("alpha", self.pbx));
+        self.grant(ComputeCommand::Certificate(CertificateCommand::GiveNames(
+            "alpha".to_owned(),
+            vec![NAME.to_owned()],
+        )));
+        self.certify();
+        self.grant(give("bravo", self.pbx));
+    }
+}
+
+#[test]
+fn a_restored_server_gets_what_was_last_granted_and_a_trial_beside_it_nothing() {
+    let (mut cluster, point) = Cluster::reachable();
+    cluster.grant(set_memory(cluster.pbx, 1 << 29));
+    cluster.restore_named(point, "trial");
+    cluster.complete(ComputeCommand::Delete(cluster.pbx));
+    assert!(!cluster.state().secret_keys().contains(&SecretId::new([0xce; 16])));
+    cluster.restore_named(point, "pbx");
+    assert_eq!([cluster.has_and_lacks("pbx"), cluster.has_and_lacks("trial")], [[BOTH, ""], ["", BOTH]]);
+}
+
+#[test]
+fn what_the_provider_takes_back_returns_with_no_older_server() {
+    let (mut cluster, point) = Cluster::reachable();
+    cluster.complete(ComputeCommand::Delete(cluster.pbx));
+    cluster.restore_named(point, "second");
+    let second = cluster.vps("second").id;
+    cluster.grant(ComputeCommand::Routing(RoutingCommand::RemoveForward(
+        second,
+        Protocol::Udp,
+        PortRange::single(5060),
+    )));
+    cluster.grant(ComputeCommand::Certificate(CertificateCommand::Remove(NAME.to_owned())));
+    cluster.complete(ComputeCommand::Delete(second));
+    cluster.restore_named(point, "third");
+    assert_eq!(cluster.has_and_lacks("third"), ["", ""]);
+}
+
+#[test]
+fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
+    let (source, _) = Cluster::reachable();
+    let manifests = Manifests { compute: source.state(), cluster: log_format::ids::ClusterId::new([1; 16]) };
+    let manifest = manifests.of_server(source.vps("pbx"));
+    assert!(manifest.options.iter().all(|option| option.level() < LEVEL), "0.2.0 reads it");
+    for (is_vouched, expected) in [(false, ["", BOTH]), (true, [BOTH, ""])] {
+        let (mut cluster, _) = Cluster::reachable();
+        cluster.complete(ComputeCommand::Purge(cluster.pbx));
+        let (spec, card) = (manifest.spec(), Some(NicRequest::default()));
+        let new = Newcomer { spec, name: Some("new".to_owned()), partition: None, card, is_on: true };
+        let import = Box::new(NewImport { new, host: None, pool: None, original: None, with_trunks: false });
+        let command = if is_vouched {
+            RemoteCommand::KeepSettings(Trusted::Import(import))
+        } else {
+            RemoteCommand::ImportCopy(import)
+        };
+        cluster.ask_remote(command).unwrap();
+        assert_eq!(cluster.has_and_lacks("new"), expected);
+    }
+}
+
+#[test]
+fn a_source_gets_forwards_at_a_routed_network_of_the_site_and_is_told_otherwise() {
+    let theirs = Cluster::reachable().0.vps("pbx").profile.clone();
+    let mut site = Cluster::as_site(None);
+    let terms = site.state().sites().next().unwrap().site.terms().unwrap().clone();
+    let lost = |site: &Cluster, terms| site.state().lost_in_takeover(&theirs, terms).to_string();
+    assert_eq!(lost(&site, &terms), BOTH);
+    site.certify().grant(add_public(None));
+    assert_eq!(lost(&site, &terms), "");
+    let of_customer = SourceTerms { partition: "acme".to_owned(), ..terms.clone() };
+    assert_eq!(lost(&site, &of_customer), "udp 5060 at 203.0.113.0");
+}
+
+#[test]
+fn a_name_stays_with_its_customer_when_his_server_goes_to_another() {
+    let mut cluster = Cluster::new();
+    cluster.hand_over_with_a_name();
+    assert_eq!(cluster.has_and_lacks("pbx"), ["", NAME]);
+    let add = CertificateCommand::Add(NAME.to_owned(), Some(cluster.pbx));
+    cluster.refuse(ComputeCommand::Certificate(add), "refused", "was given to another customer");
+}
+
+#[test]
+fn beside_hosts_of_the_last_release_a_server_with_forwards_changes_and_passes_its_name_on() {
+    let mut cluster = Cluster::at_level(Level::new(16));
+    cluster.forward_pbx(None);
+    let point = cluster.certify().back_pbx_up();
+    let events = cluster.grant(set_memory(cluster.pbx, 1 << 29));
+    assert!(events.iter().all(|event| event.level() <= Level::new(16)));
+    assert_eq!(cluster.has_and_lacks("pbx"), [BOTH, ""]);
+    cluster.complete(ComputeCommand::Delete(cluster.pbx));
+    cluster.restore_named(point, "again");
+    assert_eq!(cluster.has_and_lacks("again"), [NAME, ""]);
+}
+
+#[test]
+fn a_host_is_needed_until_the_hook_has_switched_and_the_forwards_have_left_its_address() {
+    let mut cluster = Cluster::new();
+    let why = |cluster: &Cluster| Vec::from_iter(cluster.state().dependents_of(ONE).iter().map(|own| own.2));
+    let move_to = |cluster: &mut Cluster, at| {
+        cluster.grant(ComputeCommand::Routing(RoutingCommand::MoveForwards(cluster.pbx, at)))
+    };
+    cluster.forward_pbx(Some("switch"));
+    move_to(&mut cluster, None);
+    cluster.move_pbx(TWO);
+    assert_eq!(why(&cluster), [Dependence::ForwardAtHost]);
+    move_to(&mut cluster, Some(PUBLIC));
+    assert_eq!(why(&cluster), [Dependence::HookPending]);
+    cluster.end_hook(TWO, Some("no answer"));
+    assert_eq!(
+        (why(&cluster), cluster.state().others_with_failing_hooks(ONE)),
+        (vec![Dependence::HookFailed], 1)
+    );
+    cluster.end_hook(TWO, None);
+    assert_eq!(why(&cluster), []);
+}
+
+#[test]
+fn a_host_with_more_addresses_than_its_hook_switches_in_an_hour_is_a_gap() {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.forward_pbx(Some("switch"));
+    let limit = |most| Report::HookLimit("switch".to_owned(), Some(most));
+    assert_eq!([0, 0].map(|most| cluster.report(TWO, limit(most)).len()), [1, 0]);
+    cluster.expect_gap(GapKind::HookLimit, "server move pbx --to HOST");
+    cluster.report(TWO, limit(1));
+    assert_eq!(cluster.state().hook_limit("switch"), Some(1));
+}

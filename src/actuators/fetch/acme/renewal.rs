@@ -1,0 +1,49 @@
+//! Asks an authority when a certificate should be renewed (ARI, RFC 9773). The library would sign in
+//! for each question, which needs no account.
+
+use anyhow::{Context, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use instant_acme::CertificateIdentifier;
+use log_format::time::Timestamp;
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject as _;
+use serde_json::Value;
+use x509_parser::extensions::ParsedExtension;
+
+use super::Authority;
+
+/// The time in which an authority wants a certificate renewed.
+pub type Window = std::ops::Range<Timestamp>;
+
+/// What names the first certificate of a PEM text to its authority.
+pub(super) fn identifier(pem: &[u8]) -> Option<CertificateIdentifier<'static>> {
+    let first = CertificateDer::from_pem_slice(pem).ok()?;
+    let (_, parsed) = x509_parser::parse_x509_certificate(&first).ok()?;
+    let issuer = parsed.extensions().iter().find_map(|own| {
+        let ParsedExtension::AuthorityKeyIdentifier(found) = own.parsed_extension() else { return None };
+        found.key_identifier.as_ref()
+    })?;
+    let [authority_key_identifier, serial] =
+        [issuer.0, parsed.raw_serial()].map(|own| URL_SAFE_NO_PAD.encode(own).into());
+    Some(CertificateIdentifier { authority_key_identifier, serial })
+}
+
+impl Authority {
+    /// The window for the first certificate of a PEM text; `None` if the authority offers none.
+    pub async fn renewal_window(&self, pem: &[u8]) -> anyhow::Result<Option<Window>> {
+        let directory = self.link.get(&self.directory).await?;
+        let Some((url, certificate)) =
+            directory.get("renewalInfo").and_then(Value::as_str).zip(identifier(pem))
+        else {
+            return Ok(None);
+        };
+        let answer = self.link.get(&format!("{}/{certificate}", url.trim_end_matches('/'))).await?;
+        let time = |path| answer.pointer(path).and_then(Value::as_str).and_then(Timestamp::parse);
+        let (start, end) = time("/suggestedWindow/start")
+            .zip(time("/suggestedWindow/end"))
+            .context("the authority names no window")?;
+        ensure!(start < end, "the authority's window ends before it begins");
+        Ok(Some(start..end))
+    }
+}

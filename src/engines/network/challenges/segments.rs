@@ -1,0 +1,191 @@
+//! The three segments with which a host answers a proof: SYN-ACK, the response, and a reset.
+//!
+//! It keeps no connection. Each reply follows from the segment that it answers, and a client whose
+//! reply is lost sends that segment again.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use etherparse::{NetSlice, PacketBuilder, SlicedPacket, TcpOptionElement, TcpSlice, TransportSlice};
+use ipnet::IpNet;
+
+/// What a request for a proof begins with.
+pub(super) const PATH: &str = "GET /.well-known/acme-challenge/";
+const PORT: u16 = 80;
+/// A SYN that is seen again after this time was repeated. Earlier, it has only passed a second device.
+const REPEATED_AFTER: Duration = Duration::from_millis(300);
+/// The most SYNs that are remembered. Then all are forgotten.
+const MAX_SYNS: usize = 65_536;
+const HOPS: u8 = 64;
+const WINDOW: u16 = 8_192;
+/// The bytes of the two addresses at the start of a frame.
+const MAC_BYTES: usize = 6;
+
+pub(super) struct Answers {
+    addresses: Vec<IpNet>,
+    /// Each is a token, a dot, and the thumbprint of the account's key.
+    all: Vec<String>,
+    /// When each SYN was first seen.
+    syns: BTreeMap<u64, Duration>,
+}
+
+enum Reply {
+    Accept(u32),
+    Respond(String),
+    Reset,
+}
+
+impl Answers {
+    pub(super) const fn new(addresses: Vec<IpNet>, all: Vec<String>) -> Self {
+        Self { addresses, all, syns: BTreeMap::new() }
+    }
+
+    /// The frame that answers this one, if the host has to.
+    pub(super) fn reply(&mut self, frame: &[u8], has_ethernet: bool, now: Duration) -> Option<Vec<u8>> {
+        let packet =
+            if has_ethernet { SlicedPacket::from_ethernet(frame) } else { SlicedPacket::from_ip(frame) }
+                .ok()?;
+        let Some(TransportSlice::Tcp(tcp)) = &packet.transport else { return None };
+        let (client, server, header, builder): (IpAddr, IpAddr, _, _) = match packet.net? {
+            NetSlice::Ipv4(own) => {
+                let (from, to) = (own.header().source(), own.header().destination());
+                (from.into(), to.into(), own.header().slice().as_ptr(), PacketBuilder::ipv4(to, from, HOPS))
+            }
+            NetSlice::Ipv6(own) => {
+                let (from, to) = (own.header().source(), own.header().destination());
+                (from.into(), to.into(), own.header().slice().as_ptr(), PacketBuilder::ipv6(to, from, HOPS))
+            }
+            NetSlice::Arp(_) => return None,
+        };
+        let is_ours =
+            tcp.destination_port() == PORT && self.addresses.iter().any(|own| own.contains(&server));
+        let reply = is_ours.then(|| self.choose((client, server), tcp, now))??;
+
+        let link = frame.get(..header.addr().checked_sub(frame.as_ptr().addr())?)?;
+        let mut bytes = link.to_vec();
+        bytes.get_mut(..2 * MAC_BYTES).into_iter().for_each(|macs| macs.rotate_left(MAC_BYTES));
+        let taken = u32::try_from(tcp.payload().len()).ok()? + u32::from(tcp.syn() || tcp.fin());
+        let segment = |number| {
+            builder
+                .tcp(PORT, tcp.source_port(), number, WINDOW)
+                .ack(tcp.sequence_number().wrapping_add(taken))
+        };
+        match reply {
+            Reply::Accept(number) => segment(number).syn().write(&mut bytes, &[]),
+            Reply::Reset => segment(tcp.acknowledgment_number()).rst().write(&mut bytes, &[]),
+            Reply::Respond(text) => {
+                // Where a web server has agreed on timestamps, a client may drop a segment without them.
+                let echo = tcp.options_iterator().flatten().find_map(|option| {
+                    let TcpOptionElement::Timestamp(theirs, ours) = option else { return None };
+                    Some(TcpOptionElement::Timestamp(ours, theirs))
+                });
+                let last = segment(tcp.acknowledgment_number()).psh().fin();
+                last.options(echo.as_slice()).ok()?.write(&mut bytes, text.as_bytes())
+            }
+        }
+        .ok()?;
+        Some(bytes)
+    }
+
+    fn choose(&mut self, ends: (IpAddr, IpAddr), tcp: &TcpSlice<'_>, now: Duration) -> Option<Reply> {
+        // All hosts of an order choose the same number, and nobody without its tokens can.
+        let flow =
+            BuildHasherDefault::<DefaultHasher>::default().hash_one((&self.all, ends, tcp.source_port()));
+        let first = flow as u32;
+        if tcp.rst() || tcp.syn() == tcp.ack() {
+            return None;
+        } else if tcp.syn() {
+            if MAX_SYNS <= self.syns.len() {
+                self.syns.clear();
+            }
+            let seen_at = *self.syns.entry(flow ^ u64::from(tcp.sequence_number())).or_insert(now);
+            return (REPEATED_AFTER <= now.saturating_sub(seen_at)).then_some(Reply::Accept(first));
+        }
+        let asked = tcp.payload().strip_prefix(PATH.as_bytes()).unwrap_or_default();
+        let is_asked = |(token, _): (&str, &str)| {
+            asked.strip_prefix(token.as_bytes()).is_some_and(|rest| rest.starts_with(b" "))
+        };
+        if let Some(body) = self.all.iter().find(|answer| answer.split_once('.').is_some_and(is_asked)) {
+            let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close", body.len());
+            return Some(Reply::Respond(format!("{head}\r\n\r\n{body}")));
+        }
+        // A visitor whom the host has accepted in place of a closed port learns that now.
+        (tcp.acknowledgment_number() == first.wrapping_add(1) && !tcp.payload().is_empty())
+            .then_some(Reply::Reset)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use etherparse::{PacketHeaders, TcpHeader, VlanId};
+
+    use super::*;
+
+    const SERVER: [u8; 4] = [192, 0, 2, 20];
+    const LATER: Duration = Duration::from_secs(1);
+
+    fn answers() -> Answers {
+        Answers::new(vec![IpAddr::from(SERVER).into()], vec!["abc.key".to_owned(), "def.key".to_owned()])
+    }
+
+    /// A SYN, or else a request that acknowledges `taken`.
+    fn frame(to: [u8; 4], taken: Option<u32>, request: &str) -> Vec<u8> {
+        let link = PacketBuilder::ethernet2([2; 6], [4; 6]).single_vlan(VlanId::try_new(7).unwrap());
+        let (segment, mut bytes) =
+            (link.ipv4([203, 0, 113, 80], to, 50).tcp(40_000, 80, 1_000, 500), Vec::new());
+        match taken {
+            Some(number) => segment.ack(number).write(&mut bytes, request.as_bytes()).unwrap(),
+            None => segment.syn().write(&mut bytes, &[]).unwrap(),
+        }
+        bytes
+    }
+
+    fn read(reply: &[u8]) -> (TcpHeader, String) {
+        assert_eq!(
+            reply[..16],
+            [2, 2, 2, 2, 2, 2, 4, 4, 4, 4, 4, 4, 0x81, 0, 0, 7],
+            "back, in the same VLAN"
+        );
+        let packet = PacketHeaders::from_ethernet_slice(reply).unwrap();
+        (
+            packet.transport.unwrap().tcp().unwrap(),
+            String::from_utf8_lossy(packet.payload.slice()).into_owned(),
+        )
+    }
+
+    #[test]
+    fn only_a_whole_token_at_an_address_of_the_order_gets_its_answer() {
+        let get = |to, token| {
+            answers().reply(&frame(to, Some(77), &format!("{PATH}{token} HTTP/1.1")), true, LATER)
+        };
+        let (header, text) = read(&get(SERVER, "def").unwrap());
+        assert!(text.ends_with("\r\n\r\ndef.key") && header.fin && header.sequence_number == 77);
+        assert!(["", "ab", "abcd", "abc.key"].iter().all(|token| get(SERVER, token).is_none()));
+        assert_eq!(get([192, 0, 2, 21], "def"), None);
+    }
+
+    #[test]
+    fn only_a_repeated_syn_is_accepted_and_any_other_request_is_then_reset() {
+        let (mut answers, syn) = (answers(), frame(SERVER, None, ""));
+        assert_eq!([0, 50].map(|ms| answers.reply(&syn, true, Duration::from_millis(ms))), [None, None]);
+        let (accepted, _) = read(&answers.reply(&syn, true, LATER).unwrap());
+        assert!(accepted.syn && accepted.acknowledgment_number == 1_001);
+        let page = |taken| frame(SERVER, Some(taken), "GET / HTTP/1.1");
+        assert!(read(&answers.reply(&page(accepted.sequence_number + 1), true, LATER).unwrap()).0.rst);
+        assert_eq!(answers.reply(&page(77), true, LATER), None, "a web server has accepted that one");
+    }
+
+    #[test]
+    fn no_cut_or_changed_frame_is_a_panic() {
+        let whole = frame(SERVER, Some(77), &format!("{PATH}def HTTP/1.1"));
+        for at in 0..whole.len() {
+            assert_eq!(answers().reply(&whole[..at], true, LATER), None);
+            for byte in [0, 0x45, 0x60, 0xff] {
+                let changed = [&whole[..at], &[byte], &whole[at + 1..]].concat();
+                assert!(answers().reply(&changed, at % 2 == 0, LATER).is_none_or(|reply| reply.len() < 300));
+            }
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Writes the rules that pass the ICMP errors about a forward's packets, without connection tracking.
+//!
+//! An error quotes the packet that has caused it, and nftables rewrites that quotation only as raw
+//! bytes, with no regard for the checksum. So each rule puts the difference into the unused field
+//! of the ICMP header, and the sum stays right.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use engine_protocol::ForwardedServer;
+use log_format::event::{Forward, PortRange, Protocol};
+
+/// "Destination unreachable" or "time exceeded", whose unused field is free, about a packet that
+/// has its ports right behind a header without options.
+/// The types 3 and 11 differ in one bit.
+pub(super) const IS_ERROR: &str = "ip protocol icmp ip frag-off & 0x3fff == 0 @th,0,8 & 0xf7 == 3 \
+                                   @th,32,16 0 @th,64,8 0x45 @th,112,16 & 0x1fff == 0";
+const UNUSED: &str = "@th,32,16";
+const QUOTED_PROTOCOL: &str = "@th,136,8";
+
+/// Who has sent an error.
+#[derive(Clone, Copy)]
+pub(super) enum Sender {
+    /// A router or a phone: it quotes a packet from the server.
+    Outside,
+    /// The server: it quotes a packet to itself.
+    Server,
+}
+
+impl Sender {
+    /// Where the quotation has the server's address, and where its port.
+    const fn fields(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Outside => ("@th,160,32", "@th,224,16"),
+            Self::Server => ("@th,192,32", "@th,240,16"),
+        }
+    }
+
+    fn quotes(self, protocol: Protocol, (address, ports): (IpAddr, PortRange)) -> String {
+        let ((at_address, at_port), number) = (self.fields(), if protocol == Protocol::Tcp { 6 } else { 17 });
+        format!("{QUOTED_PROTOCOL} {number} {at_address} {:#x} {at_port} {ports}", bits(address))
+    }
+
+    /// The rule, without its verdict, that turns one end of a forward into the other in a quotation.
+    fn rewrites(self, forward: &Forward, from: (IpAddr, PortRange), to: (IpAddr, PortRange)) -> String {
+        let (at_address, at_port) = self.fields();
+        let port = if from.1 == to.1 { String::new() } else { format!("{at_port} set {}", to.1.first) };
+        let difference = difference((bits(from.0), from.1.first), (bits(to.0), to.1.first));
+        format!(
+            "{} {at_address} set {:#x} {port} {UNUSED} set {difference}",
+            self.quotes(forward.protocol, from),
+            bits(to.0)
+        )
+    }
+}
+
+const fn bits(address: IpAddr) -> u32 {
+    if let IpAddr::V4(address) = address { address.to_bits() } else { 0 }
+}
+
+/// What must be added to an Internet checksum's sum when an address and a port change (RFC 1624).
+fn difference(from: (u32, u16), to: (u32, u16)) -> u64 {
+    const MODULUS: u64 = 0xffff;
+    let sum = |(address, port): (u32, u16)| (u64::from(address) + u64::from(port)) % MODULUS;
+    (sum(from) + MODULUS - sum(to)) % MODULUS
+}
+
+/// A chain for each outside address, which hands its errors to the servers. `taken` has the host's
+/// own ports.
+pub(super) fn inward(
+    held: &[&ForwardedServer],
+    taken: &[(Protocol, u16)],
+    name: impl Fn(IpAddr) -> String,
+) -> String {
+    let mut chains = BTreeMap::<_, String>::new();
+    for ForwardedServer { address, outside, is_at_host, .. } in held {
+        let rules = chains.entry(outside.address).or_insert_with(|| {
+            let own = |(protocol, port): &(Protocol, u16)| {
+                Sender::Outside.quotes(*protocol, (outside.address, PortRange::single(*port))) + " accept\n"
+            };
+            taken.iter().filter(|_| *is_at_host).map(own).collect()
+        });
+        rules.extend(outside.forwards.iter().map(|own| {
+            let rule =
+                Sender::Outside.rewrites(own, (outside.address, own.ports), (*address, own.to_ports()));
+            format!("{rule} ip daddr set {address} notrack accept\n")
+        }));
+    }
+    chains.into_iter().map(|(address, rules)| format!("chain {} {{\n{rules}}}\n", name(address))).collect()
+}
+
+/// The rules that give a server's errors its outside address.
+pub(super) fn outward(ForwardedServer { address, outside, .. }: &ForwardedServer) -> String {
+    let rule = |own: &Forward| {
+        let rule = Sender::Server.rewrites(own, (*address, own.to_ports()), (outside.address, own.ports));
+        format!("{IS_ERROR} {rule} ip saddr set {} accept\n", outside.address)
+    };
+    outside.forwards.iter().map(rule).collect()
+}
+
+/// The rules that keep the errors about a server's own ports out of connection tracking.
+pub(super) fn untracked(
+    ForwardedServer { address, outside, .. }: &ForwardedServer,
+    sender: Sender,
+) -> String {
+    let rule = |own: &Forward| {
+        format!(
+            "ip protocol icmp {} notrack accept\n",
+            sender.quotes(own.protocol, (*address, own.to_ports()))
+        )
+    };
+    outside.forwards.iter().map(rule).collect()
+}

@@ -1,0 +1,69 @@
+//! When the next hook may ask its provider, whose limit counts for the whole account. It does no IO.
+
+use std::time::Duration;
+
+/// While nothing fails, hooks start so far apart. A provider that refuses at once is then asked once.
+const SPACING: Duration = Duration::from_millis(250);
+/// The pause after a failure is half the time for which hooks have failed, within these bounds.
+const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(180));
+/// The longest pause before an address that was not tried yet. The fault may be another address's own.
+const PAUSE_FOR_UNTRIED: Duration = Duration::from_secs(30);
+
+/// The runs of one hook on this host. Times are those since the boot.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Pace {
+    started_at: Option<Duration>,
+    /// The first and the last failure since the last success.
+    failed: Option<(Duration, Duration)>,
+}
+
+impl Pace {
+    /// Whether a further run may start. `hosts` repeat the hook, this one included.
+    pub(super) fn allows(self, now: Duration, (running, hosts): (usize, u32), is_untried: bool) -> bool {
+        let Some((first, last)) = self.failed else {
+            return self.started_at.is_none_or(|at| at + SPACING <= now);
+        };
+        let pause = (last.saturating_sub(first) / 2).clamp(PAUSES.0, PAUSES.1);
+        let pause = if is_untried { pause.min(PAUSE_FOR_UNTRIED) } else { pause };
+        running == 0 && pause.saturating_mul(hosts) <= now.saturating_sub(last)
+    }
+
+    pub(super) const fn start(&mut self, now: Duration) {
+        self.started_at = Some(now);
+    }
+
+    pub(super) fn end(&mut self, now: Duration, has_succeeded: bool) {
+        self.failed = (!has_succeeded).then(|| (self.failed.map_or(now, |(first, _)| first), now));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The requests of one host for its addresses, and when the last is switched, if the provider
+    /// fails for the first `fault` seconds.
+    fn requests(addresses: usize, hosts: u32, fault: u64) -> (usize, u64) {
+        let (mut pace, mut count, mut left, mut now) = (Pace::default(), 0, addresses, Duration::ZERO);
+        while 0 < left {
+            if pace.allows(now, (0, hosts), count < addresses) {
+                let has_succeeded = fault <= now.as_secs();
+                pace.start(now);
+                pace.end(now, has_succeeded);
+                (count, left) = (count + 1, left - usize::from(has_succeeded));
+            }
+            now += Duration::from_millis(50);
+        }
+        (count, now.as_secs())
+    }
+
+    #[test]
+    fn a_fault_of_the_provider_leaves_most_of_its_50_requests_an_hour() {
+        assert_eq!(requests(40, 1, 0), (40, 9));
+        let (count, seconds) = requests(40, 1, 60);
+        assert!(count <= 50 && seconds <= 100, "{count} in {seconds} s");
+        let (count, seconds) = requests(4, 5, 60);
+        assert!(5 * count <= 50 && seconds <= 200, "{count} of each host in {seconds} s");
+        assert!(requests(1, 1, 3_600).0 <= 35);
+    }
+}

@@ -1,0 +1,74 @@
+//! The leader asks the authority when it wants each certificate renewed, which is early after a
+//! revocation (ARI, RFC 9773).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::ports::RunsOn;
+use log_format::event::{AcmeSettings, CertificateIssued, RenewalRescheduled};
+use log_format::ids::SecretId;
+use log_format::time::Timestamp;
+use projections::decide::{CertificateCommand, ComputeCommand};
+
+use crate::runtime::compute::host::EngineHost;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+/// The wait that an authority asks for counts within these bounds.
+const WAITS: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(86_400));
+/// The wait if it asks for none, or does not answer.
+const USUAL_WAIT: Duration = Duration::from_secs(6 * 3_600);
+const LOOK_EVERY: Duration = Duration::from_secs(10);
+
+pub(crate) struct RenewalWindowTask {
+    engines: Arc<EngineHost>,
+    /// When the authority is asked next about each certificate.
+    looks: BTreeMap<SecretId, Timestamp>,
+}
+
+impl BackgroundTask for RenewalWindowTask {
+    const NAME: &'static str = "certificate_windows";
+    const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let now = self.engines.host.clocks.now().wall;
+        let Some((settings, issued)) = self.due(now) else { return TaskOutcome::ok(Next::After(LOOK_EVERY)) };
+        let (authority, next) = (self.engines.authority(&settings), Next::After(Self::PAUSE));
+        let window =
+            async { authority.renewal_window(&self.engines.open_certificate(&issued).await?).await }.await;
+        let wait = authority.not_before(now).map_or(USUAL_WAIT, |at| at.since(now).clamp(WAITS.0, WAITS.1));
+        self.looks.insert(issued.pem.key, now.after(wait));
+        // Without an answer, the time that the certificate's life gives stays.
+        let window =
+            window.inspect_err(|error| tracing::warn!("no renewal information: {error:#}")).ok().flatten();
+        let Some(renew_at) = window.and_then(|window| issued.renewal_in(&window)) else {
+            return TaskOutcome::ok(next);
+        };
+        let CertificateIssued { server, names, serial, .. } = issued;
+        let report = CertificateCommand::Rescheduled(RenewalRescheduled { server, names, serial, renew_at });
+        match self.engines.submit_and_await(ComputeCommand::Certificate(report)).await {
+            Ok(_) => TaskOutcome::ok(next),
+            Err(problem) => TaskOutcome::failed(next, problem.detail),
+        }
+    }
+}
+
+impl RenewalWindowTask {
+    pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
+        Self { engines, looks: BTreeMap::new() }
+    }
+
+    fn due(&mut self, now: Timestamp) -> Option<(AcmeSettings, CertificateIssued)> {
+        let (views, before) = (self.engines.host.views(), std::mem::take(&mut self.looks));
+        let settings = &views.compute.acme().filter(|_| views.compute.knows_renewal_windows())?.settings;
+        let all = views.compute.certificates().filter_map(|own| own.record.issued.as_ref());
+        let all = Vec::from_iter(all.filter(|own| own.directory == settings.directory && now < own.renew_at));
+        // An authority that finds each new certificate overdue causes no more than one order in that time.
+        let first = |own: &CertificateIssued| {
+            (own.pem.key, before.get(&own.pem.key).copied().unwrap_or(now.after(WAITS.0)))
+        };
+        self.looks = all.iter().copied().map(first).collect();
+        let due = all.into_iter().find(|own| self.looks.get(&own.pem.key).is_some_and(|at| *at <= now))?;
+        Some((settings.clone(), due.clone()))
+    }
+}
