@@ -64,6 +64,9 @@ pub struct StreamCounts {
     pub duplicates: u32,
     /// The gaps in the sequence.
     pub bursts: u32,
+    /// The highest sequence number; `None` from an engine service of 0.2.0.
+    #[serde(default)]
+    pub sequence: Option<u16>,
     /// One for each of [`CLOCK_RATES`].
     pub timings: [Timing; 4],
 }

@@ -68,6 +68,10 @@ pub struct Signal {
     pub from_tag: String,
     /// The user of To.
     pub to: String,
+    /// The user of the Request-URI; empty for a response.
+    pub target: String,
+    /// The cause in the Reason of a BYE: one of Q.850 is below 128, and one of SIP is a status.
+    pub reason: Option<u16>,
     /// Whether To has a tag.
     pub has_to_tag: bool,
     /// The host of the peer's side: that of From if it has sent the request, and else that of To.
@@ -114,9 +118,14 @@ impl Signal {
                 StartLine::Request { method, .. } => name(method),
                 StartLine::Response { status, reason, .. } => format!("{status} {}", name(reason)),
             },
-            from: name(from.user()),
+            from: user(from.user()),
             from_tag: name(from.tag().unwrap_or_default()),
-            to: name(to.user()),
+            to: user(to.user()),
+            target: match message.start {
+                StartLine::Request { uri, .. } => user(Uri::user_of(uri)),
+                StartLine::Response { .. } => String::new(),
+            },
+            reason: (message.method() == Some(b"BYE")).then(|| reason(message)).flatten(),
             has_to_tag: to.tag().is_some(),
             peer_host: name(Uri::read(if is_peers_request { from.uri } else { to.uri }).host),
             user_name: message.credentials().and_then(|credentials| credentials.username).map(name),
@@ -131,6 +140,21 @@ impl Signal {
     pub const fn is_peers_request(&self) -> bool {
         self.status.is_some() == self.hop.is_sent
     }
+}
+
+/// The first cause of RFC 3326.
+fn reason(message: &Message<'_>) -> Option<u16> {
+    let header = message.headers().find(|header| header.name.eq_ignore_ascii_case(b"reason"))?;
+    let mut parameters = std::str::from_utf8(header.value).ok()?.split([';', ',']);
+    parameters.find_map(|parameter| {
+        let (name, value) = parameter.split_once('=')?;
+        name.trim().eq_ignore_ascii_case("cause").then(|| value.trim().parse().ok())?
+    })
+}
+
+/// Without its parameters, and without the digits that are dialled after a pause.
+fn user(bytes: &[u8]) -> String {
+    name(bytes.split(|byte| b";,".contains(byte)).next().unwrap_or_default())
 }
 
 fn name(bytes: &[u8]) -> String {

@@ -1,94 +1,197 @@
 //! Whose fault bad sound is. A system passes on what it gets, so bad audio that leaves it blames
 //! the server only if it has arrived better.
 
-use api_types::compute::{Blame, CallFinding, CallFindingCode as Code, ServerStrain};
+use api_types::compute::{AudioState as State, Blame, CallFinding, CallFindingCode as Code, ServerStrain};
 
 use crate::call::Call;
 use crate::leg::Leg;
-use crate::rounded;
-use crate::stream::{BAD_PERCENT, Tally};
+use crate::rating::{Harm, cost_of_delay};
+use crate::timeline::{MIN_PACKETS, Span, Timeline, Worst};
+use crate::{rounded, second};
 
+/// A peer must report so many percent more than twice what has left, for the way to be the cause.
+const ON_THE_WAY_PERCENT: f64 = 2.0;
 /// The share of a call's time, in percent, from which throttling is a cause, and other waiting.
 const THROTTLED_PERCENT: u64 = 1;
 const WAITING_PERCENT: u64 = 10;
 
 type Verdict = (Blame, CallFinding);
 
+/// Where bad audio has become so.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    BeforeArrival,
+    InTheSystem,
+    OnTheWayOut,
+}
+
+/// A bad stretch, traced to the leg and the direction that show its origin.
+#[derive(Clone, Copy)]
+struct Trace<'a> {
+    origin: Origin,
+    place: usize,
+    leg: &'a Leg,
+    worst: Worst,
+}
+
 /// `None` if the call has sounded well, or nothing is known.
 pub(crate) fn find(call: &Call) -> Option<Verdict> {
-    let worse = leaves_worse(call);
+    silence(call).or_else(|| impairment(call))
+}
+
+fn side(call: &Call, leg: &Leg) -> Blame {
+    match call.is_side_known(leg) {
+        true if leg.is_phone => Blame::Phone,
+        true => Blame::Carrier,
+        false => Blame::Unknown,
+    }
+}
+
+fn finding(call: &Call, code: Code, leg: usize, (from, until): Span) -> CallFinding {
+    let (from_second, until_second) = (second(call.began, from), second(call.began, until));
+    CallFinding { code, leg, from_second, until_second, ..CallFinding::default() }
+}
+
+/// A direction that nobody has heard. Each cause explains those that follow it.
+fn silence(call: &Call) -> Option<Verdict> {
+    let first = |state, direction: fn(&Leg) -> &Timeline| {
+        call.answered().find_map(|(place, leg)| Some((place, leg, direction(leg).fault(&state)?.span)))
+    };
+    let overlaps = |one: Span, other: Span| one.0 < other.1 && other.0 < one.1;
+    let others = |place, span| {
+        let lasts = move |leg: &Leg| {
+            overlaps(span, (leg.answered.unwrap_or(span.1), leg.ended.map_or(span.1, |own| own.0)))
+        };
+        call.answered().filter(move |(other, leg)| *other != place && lasts(leg))
+    };
+    if let Some((place, leg, span)) = first(State::Misdirected, |leg| &leg.hearing.leaving) {
+        let [sent_to, comes_from] = [0, 1].map(|end| Some(leg.hearing.astray?.get(end)?.to_string()));
+        return Some((
+            side(call, leg),
+            CallFinding { sent_to, comes_from, ..finding(call, Code::Misdirected, place, span) },
+        ));
+    }
+    if let Some((place, leg, span)) = first(State::Missing, |leg| &leg.hearing.arriving) {
+        let is_silent = |other: &Leg| {
+            other.hearing.arriving.fault(&State::Missing).is_some_and(|own| overlaps(own.span, span))
+        };
+        let is_all = others(place, span).any(|(_, other)| is_silent(other))
+            || (leg.hearing.leaving.packets + leg.hearing.arriving.packets == 0
+                && others(place, span).count() == 0);
+        let (blame, code) =
+            if is_all { (Blame::Unknown, Code::NoAudio) } else { (side(call, leg), Code::PeerSilent) };
+        return Some((blame, finding(call, code, place, span)));
+    }
+    if let Some((place, leg, span)) = first(State::Unheard, |leg| &leg.hearing.leaving) {
+        return Some((side(call, leg), finding(call, Code::Unheard, place, span)));
+    }
+    let (place, _, span) = first(State::Missing, |leg| &leg.hearing.leaving)?;
+    let has_source = others(place, span).next().is_some();
+    let (blame, code) =
+        if has_source { (Blame::Server, Code::ServerSilent) } else { (Blame::Unknown, Code::NoneLeaves) };
+    Some((blame, finding(call, code, place, span)))
+}
+
+fn impairment(call: &Call) -> Option<Verdict> {
+    let trip = call.round_trip_ms();
+    let directions =
+        call.answered().flat_map(|(place, leg)| leg.hearing.directions().map(|own| (place, leg, own)));
+    let bad = Vec::from_iter(
+        directions
+            .filter(|(.., (own, _))| MIN_PACKETS <= own.packets && own.grade.is_bad(own.worst_harm(), trip)),
+    );
+    let harmed = bad.iter().filter(|(.., (own, _))| cost_of_delay(trip) < own.grade.cost(own.worst_harm()));
+    let traces =
+        Vec::from_iter(harmed.map(|(place, leg, (_, is_inbound))| trace(call, (*place, leg), *is_inbound)));
+    let worst = |origin| {
+        let own = traces.iter().filter(|trace| trace.origin == origin);
+        own.max_by(|one, other| one.worst.harm.percent().total_cmp(&other.worst.harm.percent()))
+    };
+    let inside = worst(Origin::InTheSystem).map(|trace| in_the_system(call, trace));
     // Pressure is common on a busy host. These two are evidence by themselves.
     let is_proven = |(_, found): &Verdict| {
         matches!(found.cause, Some(ServerStrain::Throttling | ServerStrain::FullBuffers))
     };
-    one_way(call)
-        .or(worse.clone().filter(is_proven))
-        .or_else(|| arrives_bad(call))
-        .or(worse)
-        .or_else(|| lost_on_the_way(call))
+    let on_the_way = |trace: &Trace<'_>| (side(call, trace.leg), figures(call, Code::LostOnTheWay, trace));
+    (inside.clone().filter(is_proven))
+        .or_else(|| worst(Origin::BeforeArrival).map(|trace| before_arrival(call, trace, &traces)))
+        .or(inside)
+        .or_else(|| worst(Origin::OnTheWayOut).map(on_the_way))
+        .or_else(|| delayed(call).filter(|_| !bad.is_empty()))
 }
 
-fn legs(call: &Call) -> impl Iterator<Item = (usize, &Leg)> {
-    call.legs.iter().enumerate().filter(|(_, leg)| leg.answered.is_some())
+fn trace<'a>(call: &'a Call, (place, leg): (usize, &'a Leg), is_inbound: bool) -> Trace<'a> {
+    let (left, reported) = (leg.hearing.leaving.worst, leg.hearing.leaving.worst_reported);
+    let source = left.source.filter(|(_, arrived)| explains(*arrived, left.harm));
+    let (origin, (place, leg), worst) =
+        match source.and_then(|(place, _)| Some((place, call.legs.get(place)?))) {
+            _ if is_inbound => (Origin::BeforeArrival, (place, leg), leg.hearing.arriving.worst),
+            _ if 2.0 * left.harm.percent() + ON_THE_WAY_PERCENT <= reported.harm.percent() => {
+                (Origin::OnTheWayOut, (place, leg), reported)
+            }
+            Some(source) => (Origin::BeforeArrival, source, source.1.hearing.arriving.worst),
+            None => (Origin::InTheSystem, (place, leg), left),
+        };
+    Trace { origin, place, leg, worst }
 }
 
-const fn side(leg: &Leg) -> Blame {
-    if leg.is_phone { Blame::Phone } else { Blame::Carrier }
-}
-
-fn finding(code: Code, leg: usize, tally: Tally) -> CallFinding {
-    let (loss_percent, jitter_ms) = (rounded(tally.missed_percent(), 1), rounded(tally.jitter_ms(), 1));
-    CallFinding { code, leg, loss_percent, jitter_ms, cause: None, amount: 0 }
-}
-
-fn one_way(call: &Call) -> Option<Verdict> {
-    let unserved = legs(call).find(|(_, leg)| leg.is_system_silent());
-    let is_silent = |leg: &Leg| leg.is_peer_silent() || (unserved.is_some() && leg.tally(true).packets == 0);
-    match legs(call).find(|(_, leg)| is_silent(leg)) {
-        Some((place, leg)) => Some((side(leg), finding(Code::PeerSilent, place, Tally::default()))),
-        None => {
-            unserved.map(|(place, _)| (Blame::Server, finding(Code::ServerSilent, place, Tally::default())))
-        }
+fn figures(call: &Call, code: Code, Trace { origin, place, leg, worst }: &Trace<'_>) -> CallFinding {
+    let timeline =
+        if *origin == Origin::BeforeArrival { &leg.hearing.arriving } else { &leg.hearing.leaving };
+    CallFinding {
+        loss_percent: rounded(worst.harm.missed_percent(), 1),
+        jitter_ms: rounded(worst.harm.jitter_ms, 1),
+        ..finding(call, code, *place, timeline.around(worst.span))
     }
 }
 
-fn arrives_bad(call: &Call) -> Option<Verdict> {
-    let harm = |leg: &Leg| leg.tally(true).missed_percent() + leg.tally(true).jitter_ms() / 5.0;
-    let bad = || legs(call).filter(|(_, leg)| leg.tally(true).is_bad());
-    let (place, worst) = bad().max_by(|(_, one), (_, other)| harm(one).total_cmp(&harm(other)))?;
-    let has_rival =
-        bad().any(|(_, leg)| leg.hop.peer.ip() != worst.hop.peer.ip() && harm(worst) < 3.0 * harm(leg));
-    let (blame, code) = if worst.hearing.troubled < 2 * worst.hearing.troubled_with_others {
+fn before_arrival(call: &Call, worst: &Trace<'_>, all: &[Trace<'_>]) -> Verdict {
+    let has_rival = all.iter().filter(|other| other.origin == Origin::BeforeArrival).any(|other| {
+        other.leg.hop.peer.ip() != worst.leg.hop.peer.ip()
+            && worst.worst.harm.percent() < 3.0 * other.worst.harm.percent()
+    });
+    let (blame, code) = if worst.leg.hearing.troubled < 2 * worst.leg.hearing.troubled_with_others {
         (Blame::Uplink, Code::ManyArriveBad)
     } else if has_rival {
         (Blame::Unknown, Code::BothArriveBad)
     } else {
-        (side(worst), Code::ArrivesBad)
+        (side(call, worst.leg), Code::ArrivesBad)
     };
-    Some((blame, finding(code, place, worst.tally(true))))
+    (blame, figures(call, code, worst))
 }
 
-fn leaves_worse(call: &Call) -> Option<Verdict> {
-    let is_alone = legs(call).count() == 1;
-    let (place, leg) = legs(call).find(|(place, leg)| {
-        let (left, mut sources) =
-            (leg.tally(false), legs(call).filter(|(other, _)| is_alone || other != place));
-        left.is_bad() && !sources.any(|(_, source)| explains(source.tally(true), left))
-    })?;
+fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
+    let is_alone = trace.worst.source.is_none_or(|(place, _)| place == trace.place);
     let (cause, amount) = cause(call).unzip();
     // Its source may be a leg that was not joined, as in a conference, or lie outside a capture.
     let may_have_other_source = (is_alone || call.is_guess()) && call.has_troubled_neighbours;
-    if cause.is_none() && (may_have_other_source || (is_alone && call.strain.is_none())) {
-        return Some((Blame::Unknown, finding(Code::LeavesBad, place, leg.tally(false))));
+    let is_proven = matches!(cause, Some(ServerStrain::Throttling | ServerStrain::FullBuffers));
+    if (may_have_other_source && !is_proven) || (is_alone && call.strain.is_none()) {
+        return (Blame::Unknown, figures(call, Code::LeavesBad, trace));
     }
-    let found = finding(Code::LeavesWorse, place, leg.tally(false));
-    Some((Blame::Server, CallFinding { cause, amount: amount.unwrap_or(0), ..found }))
+    (
+        Blame::Server,
+        CallFinding { cause, amount: amount.unwrap_or(0), ..figures(call, Code::LeavesWorse, trace) },
+    )
+}
+
+/// The side that has two thirds of the round trip.
+fn delayed(call: &Call) -> Option<Verdict> {
+    let (trip, of) = (call.round_trip_ms(), |leg: &Leg| leg.hearing.reports.lasting_trip_ms());
+    let (place, leg) = call.answered().max_by(|(_, one), (_, other)| of(one).total_cmp(&of(other)))?;
+    let found = CallFinding {
+        code: Code::Delayed,
+        leg: place,
+        round_trip_ms: Some(trip.round()),
+        ..CallFinding::default()
+    };
+    Some((if 2.0 * trip <= 3.0 * of(leg) { side(call, leg) } else { Blame::Unknown }, found))
 }
 
 /// A system that numbers packets again turns their loss into jitter.
-fn explains(arrived: Tally, left: Tally) -> bool {
+fn explains(arrived: Harm, left: Harm) -> bool {
     left.missed_percent() <= 1.5 * arrived.missed_percent() + 1.0
-        && left.jitter_ms() <= 1.5 * arrived.jitter_ms() + 0.6 * arrived.missed_percent() + 8.0
+        && left.jitter_ms <= 1.5 * arrived.jitter_ms + 0.6 * arrived.missed_percent() + 8.0
 }
 
 fn cause(call: &Call) -> Option<(ServerStrain, u64)> {
@@ -102,13 +205,4 @@ fn cause(call: &Call) -> Option<(ServerStrain, u64)> {
         (ServerStrain::CpuPressure, time(strain.cpu_pressure, WAITING_PERCENT)),
     ];
     causes.into_iter().find_map(|(cause, amount)| Some((cause, amount?)))
-}
-
-fn lost_on_the_way(call: &Call) -> Option<Verdict> {
-    legs(call).find_map(|(place, leg)| {
-        let (reported, left) = (leg.reports.loss_percent()?, leg.tally(false));
-        let found =
-            CallFinding { loss_percent: rounded(reported, 1), ..finding(Code::LostOnTheWay, place, left) };
-        (2.0 * left.missed_percent() + BAD_PERCENT <= reported).then(|| (side(leg), found))
-    })
 }

@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
-use api_types::compute::{AudioStream, CallEnder, CallFindingCode, CallRecord, CallState};
+use api_types::compute::{
+    AudioStream, CallEnder, CallFailure, CallFailureCode, CallFindingCode, CallLeg, CallRecord, CallState,
+};
 use engine_protocol::audio::Strain;
 use log_format::time::Timestamp;
 use sensors::signalling::Signal;
 
 use crate::leg::Leg;
-use crate::{blame, index, sentences};
+use crate::timeline::MIN_PACKETS;
+use crate::{blame, failure, index, second, sentences};
 
 /// The most legs of a call. Further phones of a group get calls of their own.
 pub(crate) const MAX_LEGS: usize = 64;
@@ -21,6 +24,8 @@ const AFTERMATH: Duration = Duration::from_secs(6);
 /// How long it lasts without a message or audio: before a response, while it rings, and answered.
 const TIMEOUTS: [Duration; 3] =
     [Duration::from_secs(33), Duration::from_secs(600), Duration::from_secs(4 * 3_600)];
+/// The same for an answered call whose audio bypasses the system, and so cannot keep it alive.
+const BYPASSED_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 
 pub(crate) struct Call {
     id: String,
@@ -36,6 +41,10 @@ pub(crate) struct Call {
     pub(crate) has_troubled_neighbours: bool,
     /// Whether the store has a first record of it.
     pub(crate) is_announced: bool,
+    /// Whether the last reading has found that its audio bypasses the system.
+    pub(crate) is_bypassed: bool,
+    /// Whether it is of a capture file that does not show which end is the system.
+    pub(crate) is_system_assumed: bool,
 }
 
 impl Call {
@@ -50,6 +59,8 @@ impl Call {
             strain: None,
             has_troubled_neighbours: false,
             is_announced: false,
+            is_bypassed: false,
+            is_system_assumed: false,
         }
     }
 
@@ -58,7 +69,9 @@ impl Call {
         let first = self.legs.first().filter(|first| first.is_inbound && first.ended.is_none())?;
         let is_passed_on = self.legs.iter().skip(1).any(|leg| leg.ended.is_none());
         let is_bridged = self.legs.iter().skip(1).any(|leg| leg.ended.is_none() && leg.answered.is_some());
-        let is_fresh = first.answered.is_none() && invite.hop.at.since(self.active) < PASSED_ON;
+        // The phones of a group are all shown the same caller.
+        let is_alike = self.legs.iter().skip(1).all(|leg| leg.ended.is_some() || leg.caller() == invite.from);
+        let is_fresh = first.answered.is_none() && is_alike && invite.hop.at.since(self.active) < PASSED_ON;
         let has_caller = is_same_number(&self.from, &invite.from);
         let has_callee = is_same_number(&self.to, &invite.to) || self.to == account;
         let fits = !is_bridged && (has_caller || is_fresh || (has_callee && !is_passed_on));
@@ -89,7 +102,12 @@ impl Call {
     pub(crate) fn add(&mut self, leg: Leg, first: &Signal) {
         if self.has_overtaken(first) {
             let legs = Vec::from_iter([leg].into_iter().chain(self.legs.drain(..)));
-            *self = Self { legs, active: self.active, ..Self::new(first) };
+            *self = Self {
+                legs,
+                active: self.active,
+                is_system_assumed: self.is_system_assumed,
+                ..Self::new(first)
+            };
         } else {
             self.legs.push(leg);
         }
@@ -104,6 +122,7 @@ impl Call {
         self.legs.iter().all(|leg| match leg.ended {
             // A person may have to type the password.
             Some((at, _)) => (if leg.is_challenged() { TIMEOUTS[0] } else { AFTERMATH }) <= now.since(at),
+            None if leg.answered.is_some() && self.is_bypassed => BYPASSED_TIMEOUT <= now.since(self.active),
             None if leg.answered.is_some() => TIMEOUTS[2] <= now.since(self.active),
             None if leg.has_response && !has_caller_gone => TIMEOUTS[1] <= now.since(self.active),
             None => TIMEOUTS[0] <= now.since(self.active),
@@ -114,26 +133,58 @@ impl Call {
     pub(crate) fn is_guess(&self) -> bool {
         let [first, others @ ..] = &self.legs[..] else { return false };
         let shares_audio = |leg: &Leg| {
-            leg.streams.iter().any(|one| {
-                first.streams.iter().any(|own| own.id.ssrc == one.id.ssrc && own.is_inbound != one.is_inbound)
+            leg.hearing.streams.iter().any(|one| {
+                first
+                    .hearing
+                    .streams
+                    .iter()
+                    .any(|own| own.id.ssrc == one.id.ssrc && own.is_inbound != one.is_inbound)
             })
         };
         others.iter().any(|leg| leg.call_id != first.call_id && !shares_audio(leg))
     }
 
-    fn state(&self, first: &Leg, is_final: bool) -> CallState {
+    /// Whether it is certain that a leg's peer is a phone, or a carrier. A file with one leg may
+    /// show the system's own side of a trunk.
+    pub(crate) fn is_side_known(&self, leg: &Leg) -> bool {
+        leg.is_side_known() && (leg.is_phone || !self.is_system_assumed || 1 < self.legs.len())
+    }
+
+    /// The legs on which people have talked, with their positions.
+    pub(crate) fn answered(&self) -> impl Iterator<Item = (usize, &Leg)> {
+        self.legs.iter().enumerate().filter(|(_, leg)| leg.answered.is_some())
+    }
+
+    /// From one end to the other and back, as far as RTCP tells it.
+    pub(crate) fn round_trip_ms(&self) -> f64 {
+        let trips = self.answered().map(|(_, leg)| leg.hearing.reports.lasting_trip_ms());
+        let (longest, next) = trips.fold((0.0, 0.0), |(longest, next): (f64, f64), trip| {
+            (longest.max(trip), next.max(longest.min(trip)))
+        });
+        longest + next
+    }
+
+    /// That of the worst stretch of any direction.
+    fn mos(&self) -> Option<f64> {
+        let directions = self.answered().flat_map(|(_, leg)| leg.hearing.directions());
+        let heard = directions.filter(|(timeline, _)| MIN_PACKETS <= timeline.packets);
+        heard.map(|(own, _)| own.grade.mos(own.worst_harm(), self.round_trip_ms())).reduce(f64::min)
+    }
+
+    fn state(&self, first: &Leg, failure: Option<&CallFailure>, is_final: bool) -> CallState {
+        // A caller who gives up on a phone that never responds, or on an announcement of a refusal,
+        // has not simply hung up.
+        let has_callee = self.legs.iter().skip(1).any(|leg| leg.has_response && !leg.is_refused());
+        let refusal = failure.filter(|own| own.code == CallFailureCode::Refused).and_then(|own| own.status);
         match (first.answered, first.ended, first.status) {
+            (Some(_), Some(_), _) if self.legs.iter().any(Leg::is_dropped) => CallState::Dropped,
             (Some(_), Some(_), _) => CallState::Completed,
             (Some(_), None, _) if !is_final => CallState::Talking,
             (None, None, _) | (None, _, Some(401 | 407)) if !is_final => CallState::Ringing,
             (_, None, _) if first.has_response => CallState::Unknown,
-            // A caller who gives up on a phone that never responds has not simply hung up.
-            _ if first.is_cancelled
-                && (self.legs.len() == 1 || self.legs.iter().skip(1).any(|leg| leg.has_response)) =>
-            {
-                CallState::Cancelled
-            }
+            _ if first.is_cancelled && (self.legs.len() == 1 || has_callee) => CallState::Cancelled,
             (.., Some(486 | 600)) => CallState::Busy,
+            _ if first.is_cancelled && matches!(refusal, Some(486 | 600)) => CallState::Busy,
             _ => CallState::Failed,
         }
     }
@@ -153,8 +204,13 @@ impl Call {
     /// The record of a call that goes on at `now`; `None`: nothing more will be seen of it.
     pub(crate) fn record(&self, now: Option<Timestamp>) -> CallRecord {
         let Some(first) = self.legs.first() else { return CallRecord::default() };
-        let (legs, state) =
-            (Vec::from_iter(self.legs.iter().map(Leg::shown)), self.state(first, now.is_none()));
+        let (until, ended_by) = (now.unwrap_or(self.active), self.ended_by(first));
+        let legs = Vec::from_iter(self.legs.iter().map(|leg| CallLeg {
+            side_is_guess: !self.is_side_known(leg),
+            ..leg.shown((self.began, until), self.round_trip_ms(), now.is_none())
+        }));
+        let failure = failure::find(self, ended_by.as_ref(), now);
+        let state = self.state(first, failure.as_ref(), now.is_none());
         let figures = |figure: fn(&AudioStream) -> Option<f64>| {
             let streams = || legs.iter().flat_map(|leg| &leg.streams);
             // A few packets before a change of the source say nothing about the call.
@@ -162,7 +218,19 @@ impl Call {
             streams().filter(move |stream| enough <= stream.packets).filter_map(figure)
         };
         let (blame, finding) = blame::find(self).unzip();
-        let end = first.ended.map(|(at, _)| at).or(now).unwrap_or(self.active);
+        let code = finding.as_ref().map(|own| &own.code);
+        let one_way = matches!(
+            code,
+            Some(
+                CallFindingCode::PeerSilent
+                    | CallFindingCode::ServerSilent
+                    | CallFindingCode::NoneLeaves
+                    | CallFindingCode::Misdirected
+                    | CallFindingCode::Unheard
+            )
+        );
+        // Nobody can talk in such a call, however well its one direction sounds.
+        let mos = if one_way || code == Some(&CallFindingCode::NoAudio) { Some(1.0) } else { self.mos() };
         let carrier = self.legs.iter().filter(|leg| !leg.is_phone).max_by_key(|leg| leg.answered.is_some());
         let is_ringing = state == CallState::Ringing;
         let mut record = CallRecord {
@@ -171,26 +239,23 @@ impl Call {
             from: self.from.clone(),
             to: self.to.clone(),
             status: first.status.filter(|_| !is_ringing),
-            seconds: first.answered.map_or(0, |at| end.since(at).as_secs_f64().round() as u32),
-            ended_by: self.ended_by(first).filter(|_| !is_ringing),
+            seconds: first.answered.map_or(0, |at| second(at, first.ended.map_or(until, |(end, _)| end))),
+            ended_by: ended_by.filter(|_| !is_ringing),
             state,
             trunk: carrier.map(trunk),
             joined_by_guess: self.is_guess(),
-            mos: figures(|stream| Some(stream.mos)).reduce(f64::min),
+            mos,
             loss_percent: figures(|stream| Some(stream.loss_percent)).reduce(f64::max),
             jitter_ms: figures(|stream| stream.jitter_ms).reduce(f64::max),
-            one_way: finding.as_ref().is_some_and(|own| {
-                matches!(own.code, CallFindingCode::PeerSilent | CallFindingCode::ServerSilent)
-            }),
+            one_way,
             blame,
             finding,
+            failure,
             detail: String::new(),
             legs,
             server: None,
             system: first.hop.system.ip().to_string(),
         };
-        // Nobody can talk in such a call, however well its one direction sounds.
-        record.mos = if record.one_way { Some(1.0) } else { record.mos };
         record.detail = sentences::of_call(&record);
         record
     }

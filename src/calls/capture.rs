@@ -12,6 +12,7 @@ use sensors::signalling::{Hop, Signal, Tapped};
 
 use crate::counter::{Counter, Header};
 use crate::ledger::{Ledger, mark_bad_uplink};
+use crate::timeline::MIN_PACKETS;
 use crate::{micros, rtcp};
 
 /// The most telephone systems, and the most streams at a time.
@@ -31,6 +32,8 @@ pub struct CapturedCalls {
     reports: Vec<(StreamId, ReportHead)>,
     read_at: Timestamp,
     now: Timestamp,
+    /// Whether there was any RTP so far. Many captures have SIP alone.
+    has_audio: bool,
     /// The packets that were beyond the bounds.
     pub skipped: u64,
 }
@@ -39,12 +42,17 @@ impl CapturedCalls {
     /// Returns the calls that were over before this packet.
     pub fn take(&mut self, (hop, bytes): Tapped<'_>) -> Vec<CallRecord> {
         let is_due = READ_EVERY <= hop.at.since(self.read_at).max(self.read_at.since(hop.at));
-        let ended = if is_due { self.read(hop.at) } else { Vec::new() };
-        self.now = hop.at;
+        let mut ended = if is_due { self.read(hop.at) } else { Vec::new() };
+        // A silence is a reading of its own.
+        if READ_EVERY <= hop.at.since(std::mem::replace(&mut self.now, hop.at)) {
+            ended.extend(self.read(hop.at));
+        }
         let id = |ssrc| StreamId { source: hop.peer, destination: hop.system, ssrc };
         if let Some(header) = Header::read(bytes) {
             if self.counters.len() < MAX_STREAMS || self.counters.contains_key(&id(header.ssrc)) {
-                self.counters.entry(id(header.ssrc)).or_default().count(&header, micros(hop.at));
+                let counter = self.counters.entry(id(header.ssrc)).or_default();
+                counter.count(&header, micros(hop.at));
+                self.has_audio |= MIN_PACKETS <= counter.counts.packets.into();
             } else {
                 self.skipped += 1;
             }
@@ -73,7 +81,7 @@ impl CapturedCalls {
         }
         if signal.status.is_none() && matches!(signal.method.as_str(), "INVITE" | "REGISTER") {
             if self.systems.len() < MAX_SYSTEMS {
-                self.systems.entry(hop.system.ip()).or_insert_with(|| (hop.system.port(), Ledger::default()));
+                self.systems.entry(hop.system.ip()).or_insert_with(|| (hop.system.port(), Ledger::assumed()));
             }
             self.skipped += u64::from(!self.systems.contains_key(&hop.system.ip()));
         }
@@ -85,7 +93,13 @@ impl CapturedCalls {
     fn read(&mut self, next: Timestamp) -> Vec<CallRecord> {
         let streams = self.counters.iter().map(|(id, counter)| (*id, counter.counts)).collect();
         let (now, reports) = (self.now, std::mem::take(&mut self.reports));
-        let audio = ServerAudio { now: micros(now), streams, reports, ..ServerAudio::default() };
+        let audio = ServerAudio {
+            now: micros(now),
+            streams,
+            reports,
+            is_partial: !self.has_audio,
+            ..ServerAudio::default()
+        };
         for (address, (_, ledger)) in
             self.systems.iter_mut().filter(|(_, (_, ledger))| ledger.open_calls(now).len() != 0)
         {

@@ -4,6 +4,7 @@
 use engine_protocol::audio::{CLOCK_RATES, StreamCounts, Timing};
 
 const COMFORT_NOISE: u8 = 13;
+const G729: u8 = 18;
 const FIRST_DYNAMIC: u8 = 96;
 const MAX_DROPOUT: u32 = 3_000;
 const MAX_MISORDER: u32 = 64;
@@ -54,15 +55,21 @@ impl Counter {
     pub(crate) fn count(&mut self, header: &Header, now: u64) {
         self.count_sequence(header.sequence, now);
         let (counts, kind) = (&mut self.counts, header.payload_type);
-        counts.last = now;
-        if FIRST_DYNAMIC <= kind
+        let is_noise = kind == COMFORT_NOISE || (kind == G729 && header.payload_bytes % 10 == 2);
+        (counts.last, counts.sequence) = (now, Some(self.sequence));
+        if self.stamp.is_some()
+            && FIRST_DYNAMIC <= kind
             && kind != counts.payload_type
             && [4, 8, 14, 20].contains(&header.payload_bytes)
         {
             return;
         }
-        if let Some((stamp, at)) = self.stamp.replace((header.stamp, now)) {
-            let is_regular = !(header.has_marker || kind == COMFORT_NOISE || counts.is_in_silence);
+        let before = self.stamp.replace((header.stamp, now));
+        if !is_noise && kind != counts.payload_type && FIRST_DYNAMIC <= kind.max(counts.payload_type) {
+            counts.timings.iter_mut().for_each(|timing| timing.most_jitter = 0);
+            self.running = Default::default();
+        } else if let Some((stamp, at)) = before {
+            let is_regular = !(header.has_marker || is_noise || counts.is_in_silence);
             let ticks = i64::from(header.stamp.wrapping_sub(stamp).cast_signed());
             let timings = counts.timings.iter_mut().zip(&mut self.running).zip(CLOCK_RATES);
             for ((timing, running), rate) in
@@ -73,7 +80,7 @@ impl Counter {
                 count_timing(timing, running, change, is_regular);
             }
         }
-        counts.is_in_silence = kind == COMFORT_NOISE;
+        counts.is_in_silence = is_noise;
         counts.payload_type = if counts.is_in_silence { counts.payload_type } else { kind };
     }
 

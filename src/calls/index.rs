@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use api_types::compute::{Blame, CallFilter, CallRecord, CallState, PeerSide, QualityPoint, TracedMessage};
 use log_format::time::Timestamp;
 
-use crate::micros;
+use crate::{failure, micros};
 
 /// The digits of an id that are the milliseconds since 1970, and all its digits.
 const TIME_DIGITS: usize = 11;
@@ -33,7 +33,7 @@ pub(crate) fn dialog_key(sip_call_id: &str) -> String {
 pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
     let point = |is_bad: bool, mos: Option<f64>| QualityPoint {
         calls: 1,
-        failed: (call.state == CallState::Failed).into(),
+        failed: matches!(call.state, CallState::Failed | CallState::Dropped).into(),
         bad: is_bad.into(),
         measured: mos.is_some().into(),
         mos,
@@ -59,8 +59,12 @@ pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
 pub(crate) fn keys_of_call(call: &CallRecord, is_last: bool) -> String {
     let mut keys = BTreeSet::from([format!("n{}", call.from), format!("n{}", call.to)]);
     keys.extend(call.legs.iter().flat_map(|leg| [format!("a{}", leg.account), dialog_key(&leg.call_id)]));
+    let numbers = call.legs.iter().flat_map(|leg| [&leg.from, &leg.to, &leg.dialled]);
+    keys.extend(numbers.filter(|own| !own.is_empty()).map(|own| format!("n{own}")));
     if is_last {
-        keys.extend(matches!(call.state, CallState::Failed | CallState::Busy).then(|| "f".to_owned()));
+        keys.extend(failure::is_failed(call).then(|| "f".to_owned()));
+        let failed = call.legs.iter().filter(|leg| !leg.inbound && failure::has_failed(leg));
+        keys.extend(failed.flat_map(|leg| [&leg.account, &leg.to]).map(|own| format!("x{own}")));
         keys.extend(call.blame.as_ref().map(|_| "b".to_owned()));
         keys.extend(shares(call).into_iter().map(|(side, address, point)| {
             let side = side.map_or('s', |side| if side == PeerSide::Phone { 'p' } else { 't' });
@@ -68,6 +72,11 @@ pub(crate) fn keys_of_call(call: &CallRecord, is_last: bool) -> String {
         }));
     }
     joined(&call.id, keys)
+}
+
+/// Whether these are the keys of a call's last record.
+pub(crate) fn is_last(keys: &str) -> bool {
+    keys.contains("\tqs")
 }
 
 pub(crate) fn read_share(key: &str) -> Option<Share<'_>> {
@@ -128,12 +137,17 @@ impl<'a> Wanted<'a> {
         let (CallFilter { call, account, failed, bad, since_micros, before, .. }, (id, keys)) =
             (self.filter, keys.split_once('\t')?);
         let values = |letter: char| keys.split('\t').filter_map(move |key| key.strip_prefix(letter));
+        // A phone that has not rung is found although another one has answered.
+        let is_asked = |own: &str| {
+            account.as_deref() == Some(own)
+                || self.number.as_deref().is_some_and(|number| own.contains(number))
+        };
         let fits = before.as_deref().is_none_or(|before| id < before)
             && *since_micros <= time_of(id)?
             && call.as_deref().is_none_or(|call| call == id || keys.split('\t').any(|key| Some(key) == self.dialog.as_deref()))
-            && (!failed || values('f').next().is_some())
+            && (!failed || values('f').next().is_some() || values('x').any(is_asked))
             && (!bad || values('b').next().is_some())
-            && self.number.as_deref().is_none_or(|number| values('n').any(|own| own.contains(number)))
+            && self.number.as_deref().is_none_or(|number| values('n').chain(values('x')).any(|own| own.contains(number)))
             // A call to an account that is not registered has no leg of it.
             && account.as_deref().is_none_or(|account| values('a').chain(values('n')).any(|own| own == account));
         fits.then_some(id)

@@ -13,11 +13,13 @@ use sensors::signalling::{Signal, Transport};
 use crate::accounts::Accounts;
 use crate::call::{Call, MAX_LEGS};
 use crate::leg::Leg;
-use crate::micros;
+use crate::{failure, micros};
 pub use audio::mark_bad_uplink;
 
 /// The most open legs. Beyond it, the oldest calls are recorded as they stand, unanswered first.
 const MAX_OPEN_LEGS: usize = 12_288;
+/// The same for all systems of a host. The one that has most makes room.
+const MAX_LEGS_OF_A_HOST: usize = 2 * MAX_OPEN_LEGS;
 /// The newest calls among which a new leg looks for its caller.
 const MAX_CANDIDATES: usize = 2_048;
 /// A call that lasts so long gets a first record, which outlives a crash of the host.
@@ -46,6 +48,8 @@ pub struct Harvest {
 pub struct Ledger {
     /// Its accounts.
     pub accounts: Accounts,
+    /// Whether it is of a capture file in which no phone has registered at the system yet.
+    is_assumed: bool,
     /// By a number that grows.
     calls: BTreeMap<u64, Call>,
     last_number: u64,
@@ -58,6 +62,11 @@ pub struct Ledger {
 }
 
 impl Ledger {
+    /// The ledger of an address that a capture file seems to show as a telephone system.
+    pub(crate) fn assumed() -> Self {
+        Self { is_assumed: true, ..Self::default() }
+    }
+
     /// Takes a message. Without `keeps_calls`, it only counts for the accounts.
     pub fn take(&mut self, signal: Signal, keeps_calls: bool) {
         if self.is_repeated(&signal) {
@@ -66,11 +75,14 @@ impl Ledger {
         let is_registration = signal.method == "REGISTER";
         if is_registration && signal.is_peers_request() {
             self.accounts.follow(&signal);
+            self.is_assumed = false;
         }
         if !keeps_calls {
             return;
         }
-        self.make_room();
+        if MAX_OPEN_LEGS <= self.open_legs {
+            self.make_room();
+        }
         if let Some(account) = self.follow(&signal) {
             return self.harvest.of_calls.push(traced(signal, account));
         }
@@ -131,19 +143,20 @@ impl Ledger {
         };
         let number = known.unwrap_or_else(|| {
             self.last_number += 1;
-            self.calls.insert(self.last_number, Call::new(first));
+            let mut call = Call::new(first);
+            call.is_system_assumed = self.is_assumed;
+            self.calls.insert(self.last_number, call);
             self.last_number
         });
         self.by_call_id.insert(first.call_id.clone(), number);
         number
     }
 
+    /// Records an eighth of the calls as they stand.
     fn make_room(&mut self) {
-        if MAX_OPEN_LEGS <= self.open_legs {
-            let rank = |call: &Call| {
-                (!call.has_ended(), call.legs.iter().any(|leg| leg.answered.is_some()), call.active)
-            };
-            let mut ranks = Vec::from_iter(self.calls.values().map(rank));
+        let rank = |call: &Call| (!call.has_ended(), call.answered().next().is_some(), call.active);
+        let mut ranks = Vec::from_iter(self.calls.values().map(rank));
+        if !ranks.is_empty() {
             let last = *ranks.select_nth_unstable(self.calls.len() / 8).1;
             self.close(|call| rank(call) <= last);
         }
@@ -160,6 +173,19 @@ impl Ledger {
     /// Records the calls that have begun by this time as they stand, since their system has ended.
     pub fn interrupt(&mut self, at: Timestamp) {
         self.close(|call| call.began <= at);
+    }
+
+    /// The same for all calls, since their server has gone to another host.
+    pub fn cut(&mut self) {
+        let earlier = self.harvest.ended.len();
+        self.interrupt(Timestamp::MAX);
+        let open = self.harvest.ended.split_off(earlier);
+        self.harvest.ended.extend(open.into_iter().map(|call| failure::cut(call, None)));
+    }
+
+    /// When the oldest call began that has a first record, and no last one yet.
+    pub fn oldest_announced(&self) -> Option<Timestamp> {
+        self.calls.values().filter(|call| call.is_announced).map(|call| call.began).min()
     }
 
     /// What is new since the last call.
@@ -182,6 +208,14 @@ impl Ledger {
     /// The calls that the store does not have in their last form yet.
     pub fn open_calls(&self, now: Timestamp) -> impl ExactSizeIterator<Item = CallRecord> {
         self.calls.values().map(move |call| call.record(Some(now)))
+    }
+}
+
+/// Keeps the open calls of all systems of a host within one bound.
+pub fn bound_together<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
+    let mut ledgers = Vec::from_iter(ledgers);
+    while MAX_LEGS_OF_A_HOST < ledgers.iter().map(|ledger| ledger.open_legs).sum() {
+        ledgers.iter_mut().max_by_key(|ledger| ledger.open_legs).into_iter().for_each(|own| own.make_room());
     }
 }
 

@@ -1,25 +1,28 @@
 //! The part of a call between the telephone system and one peer.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use api_types::compute::{CallLeg, PeerSide};
+use api_types::compute::{AudioState, CallFailureCode, CallLeg, LegOutcome, PeerSide};
 use engine_protocol::audio::{StreamCounts, StreamId};
 use log_format::time::Timestamp;
 use sensors::signalling::{Hop, Media, Signal};
 
 use crate::accounts::Accounts;
-use crate::rounded;
-use crate::rtcp::Reports;
-use crate::stream::{Stream, Tally};
+use crate::hearing::Hearing;
+use crate::timeline::Span;
+use crate::{rounded, second};
 
-/// The most streams of a leg, and the most addresses for audio of each of its ends.
-const MAX_STREAMS: usize = 12;
+/// The most addresses for audio of each end.
 const MAX_ADDRESSES: usize = 4;
-/// Audio in one direction only is a fault after so long, if the other end has never sent any.
-const ONE_WAY: Duration = Duration::from_millis(4_500);
-/// The same if it has stopped without comfort noise, sends no RTCP, and does not go on.
-const CUT_OFF: Duration = Duration::from_secs(10);
+/// An answer that was sent so often, over eleven seconds, has got no ACK (RFC 3261, 13.3.1.4).
+const UNACKNOWLEDGED: u8 = 6;
+/// A request within a call has failed if its sender hangs up after so long without a response.
+const NO_RESPONSE: Duration = Duration::from_secs(5);
+/// The causes of Q.850 that name a fault of the network or a timeout.
+const FAULTS: [u16; 8] = [27, 34, 38, 41, 42, 44, 47, 102];
+/// A telephone number has at least so many digits. An extension has fewer.
+const FULL_NUMBER: usize = 7;
 
 /// What one end has said in SDP.
 #[derive(Default)]
@@ -28,20 +31,8 @@ pub(crate) struct Offers {
     pub(crate) addresses: Vec<SocketAddr>,
 }
 
-/// What the readings of a leg's audio have shown.
-#[derive(Default)]
-pub(crate) struct Hearing {
-    /// Whether the last reading has had new packets from the peer, and for it.
-    pub(crate) has_arrived: bool,
-    pub(crate) has_left: bool,
-    is_in_silence: bool,
-    /// For how long audio has only left, and only arrived.
-    pub(crate) only_leaving: Duration,
-    only_arriving: Duration,
-    /// The readings at which it arrived with trouble, and those at which most audio of the host did.
-    pub(crate) troubled: u32,
-    pub(crate) troubled_with_others: u32,
-}
+/// Why an answered leg has not worked: whether by the peer, and with which status or cause.
+pub(crate) type Fault = (CallFailureCode, bool, Option<u16>);
 
 pub(crate) struct Leg {
     /// Its first message.
@@ -51,6 +42,8 @@ pub(crate) struct Leg {
     pub(crate) is_inbound: bool,
     pub(crate) is_phone: bool,
     pub(crate) account: String,
+    /// The users of From, To and the Request-URI.
+    numbers: [String; 3],
     pub(crate) peer_host: String,
     user_agent: String,
     /// That of the INVITE that opens it.
@@ -63,9 +56,14 @@ pub(crate) struct Leg {
     pub(crate) is_cancelled: bool,
     pub(crate) own: Offers,
     pub(crate) far: Offers,
-    pub(crate) streams: Vec<Stream>,
-    pub(crate) reports: Reports,
-    pub(crate) hearing: Hearing,
+    /// Whether its audio may have changed its way since the last reading.
+    pub(crate) has_changed: bool,
+    /// The last answer to an INVITE: its CSeq, whether it is the peer's, and how often it was sent.
+    answer: (u32, bool, u8),
+    /// A request within the call without a response: its CSeq, whether it is the peer's, and its time.
+    pending: Option<(u32, bool, Timestamp)>,
+    pub(crate) fault: Option<Fault>,
+    pub(crate) hearing: Box<Hearing>,
 }
 
 impl Leg {
@@ -80,6 +78,7 @@ impl Leg {
             is_inbound,
             is_phone: account.is_some(),
             account: account.unwrap_or(user).to_owned(),
+            numbers: [&first.from, &first.to, &first.target].map(String::clone),
             peer_host: first.peer_host.clone(),
             user_agent: String::new(),
             cseq: first.cseq,
@@ -90,10 +89,17 @@ impl Leg {
             is_cancelled: false,
             own: Offers::default(),
             far: Offers::default(),
-            streams: Vec::new(),
-            reports: Reports::default(),
-            hearing: Hearing::default(),
+            has_changed: false,
+            answer: (0, false, 0),
+            pending: None,
+            fault: None,
+            hearing: Box::default(),
         }
+    }
+
+    /// The user in From.
+    pub(crate) const fn caller(&self) -> &str {
+        self.numbers[0].as_str()
     }
 
     /// Whether a message can be this leg's. At a proxy, the legs of a call share their Call-ID.
@@ -113,7 +119,12 @@ impl Leg {
                 offers.addresses.truncate(MAX_ADDRESSES - 1);
                 offers.addresses.insert(0, media.address);
             }
-            offers.last = Some(media.clone());
+            let way = |media: &Media| (media.address, media.is_two_way);
+            self.has_changed |= offers.last.replace(media.clone()).as_ref().map(way) != Some(way(media));
+        }
+        let before = (self.answered, self.ended);
+        if self.answered.is_some() && self.ended.is_none() {
+            self.watch(signal);
         }
         let is_opening = self.answered.is_none() && signal.cseq == self.cseq;
         match (signal.method.as_str(), signal.status) {
@@ -130,6 +141,7 @@ impl Leg {
                 self.has_response = true;
                 if (200..300).contains(&status) {
                     (self.status, self.answered, self.ended) = (Some(status), Some(at), None);
+                    self.answer = (signal.cseq, is_peers, 1);
                 } else if 300 <= status {
                     (self.status, self.ended) = (Some(status), self.ended.or(Some((at, is_peers))));
                 }
@@ -142,6 +154,66 @@ impl Leg {
             }
             _ => {}
         }
+        self.has_changed |= before != (self.answered, self.ended);
+    }
+
+    /// Looks for what breaks a leg that is answered.
+    fn watch(&mut self, signal: &Signal) {
+        let (at, is_peers, cseq) = (signal.hop.at, !signal.hop.is_sent, signal.cseq);
+        match (signal.method.as_str(), signal.status) {
+            ("INVITE" | "UPDATE", None) => self.pending = self.pending.or(Some((cseq, is_peers, at))),
+            ("INVITE" | "UPDATE", Some(status)) => {
+                self.pending.take_if(|(own, is_peers_own, _)| *own <= cseq && *is_peers_own != is_peers);
+                if status == 481 {
+                    self.fault = Some((CallFailureCode::EndedByFault, is_peers, Some(status)));
+                } else if status == 408 {
+                    // A proxy says so for a peer that is silent.
+                    self.pending = Some((cseq, !is_peers, at.before(NO_RESPONSE)));
+                } else if signal.method == "INVITE" && (200..300).contains(&status) {
+                    let (own, is_peers_own, times) = self.answer;
+                    let times =
+                        if (own, is_peers_own) == (cseq, is_peers) { times.saturating_add(1) } else { 1 };
+                    self.answer = (cseq, is_peers, times);
+                    if UNACKNOWLEDGED <= times {
+                        self.fault = Some((CallFailureCode::NoAcknowledgement, !is_peers, None));
+                    }
+                }
+            }
+            ("BYE", None) => {
+                let gave_up = |(_, own, since): (u32, bool, Timestamp)| {
+                    own == is_peers && NO_RESPONSE <= at.since(since)
+                };
+                let cause =
+                    signal.reason.filter(|cause| FAULTS.contains(cause) || matches!(cause, 408 | 500..600));
+                let fault = if self.pending.is_some_and(gave_up) {
+                    Some((CallFailureCode::NoRefresh, !is_peers, None))
+                } else {
+                    cause.map(|cause| (CallFailureCode::EndedByFault, is_peers, Some(cause)))
+                };
+                self.fault = self.fault.take().or(fault);
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether a fault has ended it. Without an ACK, that is so if the side that answered hangs up.
+    pub(crate) fn is_dropped(&self) -> bool {
+        self.fault.as_ref().zip(self.ended).is_some_and(|((code, by_peer, _), (_, is_ended_by_peer))| {
+            *code != CallFailureCode::NoAcknowledgement || *by_peer != is_ended_by_peer
+        })
+    }
+
+    /// Whether the side that was called has turned it down.
+    pub(crate) const fn is_refused(&self) -> bool {
+        !self.is_cancelled && matches!(self.status, Some(300..))
+    }
+
+    /// Without an account, only a whole telephone number tells a carrier from an unknown phone.
+    pub(crate) fn is_side_known(&self) -> bool {
+        let is_full = |number: &str| FULL_NUMBER <= number.bytes().filter(u8::is_ascii_digit).count();
+        let [from, to, _] = &self.numbers;
+        let is_withheld = self.is_inbound && !from.contains(|own: char| own.is_ascii_digit());
+        self.is_phone || is_full(&self.account) || (is_withheld && is_full(to))
     }
 
     /// Whether its last response only asks for a password.
@@ -149,13 +221,49 @@ impl Leg {
         matches!(self.status, Some(401 | 407))
     }
 
-    pub(crate) fn is_held(&self) -> bool {
-        [&self.own, &self.far].iter().any(|offers| offers.last.as_ref().is_none_or(|media| !media.is_two_way))
+    pub(crate) fn is_encrypted(&self) -> bool {
+        [&self.own, &self.far]
+            .iter()
+            .all(|offers| offers.last.as_ref().is_some_and(|media| media.is_encrypted))
+    }
+
+    /// Whether SDP sends the peer's audio to the system with these addresses, and not past it.
+    pub(crate) fn is_anchored(&self, addresses: &[IpAddr]) -> bool {
+        self.own.last.as_ref().is_some_and(|media| {
+            // Behind NAT, a system names an address that it does not have.
+            let mut ends = self
+                .hearing
+                .streams
+                .iter()
+                .map(|own| if own.is_inbound { own.id.destination } else { own.id.source });
+            addresses.contains(&media.address.ip()) || ends.any(|own| own.port() == media.address.port())
+        })
+    }
+
+    /// Its part of a time, and what a lack of packets means in it.
+    pub(crate) fn expects(
+        &self,
+        (from, until): Span,
+        addresses: &[IpAddr],
+        is_whole: bool,
+    ) -> (Span, Option<AudioState>) {
+        let is_two_way = |offers: &Offers| offers.last.as_ref().is_some_and(|media| media.is_two_way);
+        let silence = self.answered.map(|_| {
+            match is_two_way(&self.own) && is_two_way(&self.far) && self.is_anchored(addresses) {
+                true if is_whole => AudioState::Missing,
+                true => AudioState::Unknown,
+                false => AudioState::Paused,
+            }
+        });
+        let had_early_media = self.hearing.arriving.packets + self.hearing.leaving.packets != 0;
+        let begin = self.answered.filter(|_| !had_early_media).unwrap_or(self.hop.at);
+        ((from.max(begin), self.ended.map_or(until, |(at, _)| at.min(until))), silence)
     }
 
     /// Whether audio from this address is the peer's, and no stranger's.
     pub(crate) fn is_peer(&self, address: SocketAddr) -> bool {
         let sent_to = self
+            .hearing
             .streams
             .iter()
             .map(|stream| if stream.is_inbound { stream.id.source } else { stream.id.destination });
@@ -168,82 +276,55 @@ impl Leg {
             .any(|known| known.ip() == address.ip())
     }
 
-    pub(crate) fn count(&mut self, id: StreamId, is_inbound: bool, [before, now]: [&StreamCounts; 2]) {
-        let is_it = |stream: &Stream| stream.id == id && stream.is_inbound == is_inbound;
-        let in_direction = self.streams.iter().filter(|stream| stream.is_inbound == is_inbound).count();
-        if !self.streams.iter().any(is_it) && in_direction < MAX_STREAMS / 2 {
-            self.streams.push(Stream::new(id, is_inbound, now.first));
-        }
+    /// Adds what a reading has counted of a stream. It is named with its direction and that reading.
+    pub(crate) fn count(&mut self, stream: (StreamId, bool, u64), [before, now]: [&StreamCounts; 2]) {
         // The receiver chooses the numbers of the payload types.
-        let offers = if is_inbound { [&self.own, &self.far] } else { [&self.far, &self.own] };
+        let offers = if stream.1 { [&self.own, &self.far] } else { [&self.far, &self.own] };
         let mut codecs = offers.into_iter().flat_map(|offers| &offers.last).flat_map(|media| &media.codecs);
-        let codec = codecs.find(|codec| codec.payload_type == now.payload_type);
-        // Streams beyond the bound count towards the last one of their direction.
-        let own = self.streams.iter_mut().filter(|stream| stream.is_inbound == is_inbound);
-        own.max_by_key(|stream| is_it(stream)).into_iter().for_each(|stream| stream.add(before, now, codec));
-        if is_inbound {
-            (self.hearing.has_arrived, self.hearing.is_in_silence) = (true, now.is_in_silence);
-        } else {
-            self.hearing.has_left = true;
+        self.hearing.count(
+            stream,
+            [before, now],
+            codecs.find(|codec| codec.payload_type == now.payload_type),
+        );
+    }
+
+    fn outcome(&self, is_final: bool) -> LegOutcome {
+        match &self.fault {
+            Some((CallFailureCode::NoAcknowledgement, ..)) => LegOutcome::Unacknowledged,
+            Some(_) => LegOutcome::Dropped,
+            None if self.answered.is_some() => LegOutcome::Answered,
+            None if !is_final && (self.ended.is_none() || self.is_challenged()) => LegOutcome::Ringing,
+            None if self.is_refused() => LegOutcome::Refused,
+            None => LegOutcome::Unanswered,
         }
     }
 
-    /// Ends a reading. `two_way` is the time since the last one in which audio was to flow both ways.
-    pub(crate) fn listen(&mut self, two_way: Duration) {
-        self.hearing.troubled += u32::from(self.arrives_troubled());
-        let Hearing { has_arrived, has_left, is_in_silence, only_leaving, only_arriving, .. } =
-            &mut self.hearing;
-        if *has_arrived || *is_in_silence {
-            *only_leaving = Duration::ZERO;
-        } else if *has_left {
-            *only_leaving += two_way;
-        }
-        if *has_arrived && !*has_left {
-            *only_arriving += two_way;
-        }
-    }
-
-    pub(crate) fn arrives_troubled(&self) -> bool {
-        self.hearing.has_arrived
-            && self.streams.iter().rfind(|stream| stream.is_inbound).is_some_and(Stream::is_troubled)
-    }
-
-    pub(crate) fn is_peer_silent(&self) -> bool {
-        (if self.tally(true).packets == 0 { ONE_WAY } else { CUT_OFF }) <= self.hearing.only_leaving
-    }
-
-    pub(crate) fn is_system_silent(&self) -> bool {
-        self.tally(false).packets == 0 && ONE_WAY <= self.hearing.only_arriving
-    }
-
-    /// All audio of one direction.
-    pub(crate) fn tally(&self, is_inbound: bool) -> Tally {
-        let streams = self.streams.iter().filter(|stream| stream.is_inbound == is_inbound);
-        streams.fold(Tally::default(), |sum, stream| sum.plus(stream.total))
-    }
-
-    pub(crate) fn shown(&self) -> CallLeg {
-        let round_trip_ms = self.reports.round_trip_micros.map(|micros| rounded(micros as f64 / 1_000.0, 1));
-        let reported_loss_percent = self.reports.loss_percent().map(|percent| rounded(percent, 2));
+    /// `span` is that of its call so far, and `round_trip_ms` that between the call's ends.
+    pub(crate) fn shown(&self, (began, until): Span, round_trip_ms: f64, is_final: bool) -> CallLeg {
+        let ([from, to, dialled], reports) = (self.numbers.clone(), &self.hearing.reports);
+        let (streams, timeline) = self.hearing.shown(began, round_trip_ms);
         CallLeg {
             call_id: self.call_id.clone(),
             inbound: self.is_inbound,
             side: if self.is_phone { PeerSide::Phone } else { PeerSide::Carrier },
+            side_is_guess: !self.is_side_known(),
+            from,
+            to,
+            dialled,
+            outcome: Some(self.outcome(is_final)),
+            responded: self.has_response,
+            ended: self.ended.is_some(),
+            seconds: self.answered.map_or(0, |at| second(at, self.ended.map_or(until, |(end, _)| end))),
             address: self.hop.peer.ip().to_string(),
             port: self.hop.peer.port(),
             account: self.account.clone(),
             user_agent: self.user_agent.clone(),
             status: self.status,
-            encrypted: [&self.own, &self.far]
-                .iter()
-                .all(|offers| offers.last.as_ref().is_some_and(|media| media.is_encrypted)),
-            round_trip_ms,
-            reported_loss_percent,
-            streams: self
-                .streams
-                .iter()
-                .map(|stream| stream.shown(reported_loss_percent, round_trip_ms))
-                .collect(),
+            encrypted: self.is_encrypted(),
+            round_trip_ms: reports.round_trip_ms().map(|trip| rounded(trip, 1)),
+            reported_loss_percent: reports.loss_percent().map(|percent| rounded(percent, 2)),
+            streams,
+            timeline,
         }
     }
 }

@@ -1,19 +1,23 @@
 //! The records of calls. None of this is in the log; docs/internals/calls.md gives the reasons.
 //!
 //! A [`Ledger`] takes the SIP messages and the counted audio of one telephone system, and gives
-//! the records of its calls. A [`Store`] keeps those in files, and is the only shell of this crate.
+//! the records of its calls. A [`Store`] keeps those in files, and copies their summaries.
 //! [`CapturedCalls`] feeds ledgers from a capture file.
 
 mod accounts;
 mod blame;
 mod call;
 mod capture;
+mod copies;
 mod counter;
+mod failure;
 #[doc(hidden)]
 pub mod fuzzing;
+mod hearing;
 mod index;
 mod ledger;
 mod leg;
+mod rating;
 mod rtcp;
 mod search;
 mod sentences;
@@ -21,17 +25,24 @@ mod store;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod timeline;
 mod trend;
 
 pub use accounts::Accounts;
 pub use capture::CapturedCalls;
-pub use ledger::{Harvest, Ledger, mark_bad_uplink};
+pub use copies::{Held, Lack, Part};
+pub use ledger::{Harvest, Ledger, bound_together, mark_bad_uplink};
 pub use search::Search;
 pub use store::{Folder, Losses, Store};
 pub use trend::{Streak, Trend};
 
 fn rounded(number: f64, decimals: i32) -> f64 {
     (number * 10_f64.powi(decimals)).round() / 10_f64.powi(decimals)
+}
+
+/// The whole seconds between two times.
+fn second(from: log_format::time::Timestamp, until: log_format::time::Timestamp) -> u32 {
+    until.since(from).as_secs_f64().round() as u32
 }
 
 const fn micros(at: log_format::time::Timestamp) -> u64 {

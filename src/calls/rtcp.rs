@@ -1,4 +1,4 @@
-//! Reads the heads of RTCP reports (RFC 3550, 6.4), for the far end's loss and the round trip.
+//! Reads the heads of RTCP reports (RFC 3550, 6.4), for what a peer receives and the round trip.
 
 use std::collections::VecDeque;
 
@@ -23,15 +23,30 @@ const fn kind(head: &ReportHead) -> u32 {
     head.words[0] >> 16 & 0xff
 }
 
+/// What a peer says about the time since its last report.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Report {
+    /// Whether any of the system's audio has reached it.
+    pub(crate) hears: bool,
+    /// The loss in percent and the jitter in milliseconds, unless they are encrypted.
+    pub(crate) figures: Option<(f64, f64)>,
+    /// All packets that it has sent so far, if it says so.
+    pub(crate) packets: Option<u32>,
+}
+
 /// The reports on one leg.
 #[derive(Default)]
 pub(crate) struct Reports {
     /// The middle of the NTP time in the system's last reports, and when they have left.
     awaited: VecDeque<(u32, u64)>,
     last_received: u64,
+    /// The source that the last report was about, and the highest sequence number in it.
+    highest: Option<(u32, u32)>,
     /// The sum of the fractions that the peer has reported as lost, and their number.
     loss: (u64, u64),
-    pub(crate) round_trip_micros: Option<u64>,
+    last_trip_micros: Option<u64>,
+    /// The longest round trip that two reports in a row have shown.
+    lasting_trip_micros: Option<u64>,
 }
 
 impl Reports {
@@ -43,25 +58,42 @@ impl Reports {
         }
     }
 
-    /// Returns whether the report is new. An encrypted block names no stream that `is_ours`.
-    pub(crate) fn received(&mut self, head: &ReportHead, is_ours: impl Fn(u32) -> bool) -> bool {
+    /// `None` unless the report is new. `sent` has the SSRC and the clock rate of what the system
+    /// sends now. An encrypted block names another one.
+    pub(crate) fn received(&mut self, head: &ReportHead, sent: Option<(u32, u32)>) -> Option<Report> {
         if head.at <= self.last_received {
-            return false;
+            return None;
         }
         self.last_received = head.at;
-        let block = head.words.get(if kind(head) == SENDER_REPORT { 7.. } else { 2.. });
-        if let Some(&[ssrc, loss, _, _, echo, waited, ..]) = block
-            && head.words[0] >> 24 & 0x1f != 0
-            && is_ours(ssrc)
+        let (is_sender, has_block) = (kind(head) == SENDER_REPORT, head.words[0] >> 24 & 0x1f != 0);
+        let mut report =
+            Report { hears: has_block, figures: None, packets: is_sender.then_some(head.words[5]) };
+        if let Some(&[ssrc, loss, highest, jitter, echo, waited, ..]) =
+            head.words.get(if is_sender { 7.. } else { 2.. })
+            && let Some((_, rate)) = sent.filter(|(own, _)| has_block && *own == ssrc)
         {
+            report.hears = self.highest.replace((ssrc, highest)) != Some((ssrc, highest));
+            let jitter_ms = if rate == 0 { 0.0 } else { f64::from(jitter) * 1_000.0 / f64::from(rate) };
+            report.figures = Some((f64::from(loss >> 24) / 2.56, jitter_ms));
             self.loss = (self.loss.0 + u64::from(loss >> 24), self.loss.1 + 1);
             let left = self.awaited.iter().find(|(time, _)| *time == echo && echo != 0);
             let trip =
                 left.map(|(_, at)| head.at.saturating_sub(at + u64::from(waited) * 1_000_000 / 65_536));
-            self.round_trip_micros =
-                trip.filter(|trip| *trip < MAX_ROUND_TRIP_MICROS).or(self.round_trip_micros);
+            if let Some(trip) = trip.filter(|trip| *trip < MAX_ROUND_TRIP_MICROS) {
+                let lasting = self.last_trip_micros.replace(trip).map(|last| last.min(trip));
+                self.lasting_trip_micros = self.lasting_trip_micros.max(lasting);
+            }
         }
-        true
+        Some(report)
+    }
+
+    /// The round trip by which a call is judged. One slow report does not count.
+    pub(crate) fn lasting_trip_ms(&self) -> f64 {
+        self.lasting_trip_micros.unwrap_or(0) as f64 / 1_000.0
+    }
+
+    pub(crate) fn round_trip_ms(&self) -> Option<f64> {
+        self.lasting_trip_micros.or(self.last_trip_micros).map(|micros| micros as f64 / 1_000.0)
     }
 
     pub(crate) fn loss_percent(&self) -> Option<f64> {

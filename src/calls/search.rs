@@ -53,14 +53,20 @@ impl Search {
 
     /// What is lacking since this time, of what should still be kept.
     pub fn losses(&self, since: u64) -> Losses {
-        let losses = self.files.losses;
+        let losses = &self.files.losses;
         let within = |at, kind: Kind| if at < self.horizon(kind).max(since) { 0 } else { at };
         Losses {
             calls_until: within(losses.calls_until, Kind::Summaries),
             messages_until: within(losses.messages_until, Kind::OfCalls),
             registrations_until: within(losses.registrations_until, Kind::OfAccounts),
             skipped_at: within(losses.skipped_at, Kind::Summaries),
-            ..losses
+            skipped: losses.skipped,
+            lacks: losses
+                .lacks
+                .iter()
+                .filter(|own| within(own.until, Kind::Summaries) != 0)
+                .copied()
+                .collect(),
         }
     }
 
@@ -130,15 +136,32 @@ impl Search {
                 }
             });
         }
-        let found = &found;
-        let stored = BTreeSet::from_iter(found.values()).into_iter().flat_map(|block| {
-            self.unpack(Kind::Summaries, *block)
-                .into_iter()
-                .filter(move |call: &CallRecord| found.get(&call.id) == Some(block))
-        });
         let open = open.into_iter().filter(|call| wanted.id(&index::keys_of_call(call, true)).is_some());
-        let all = BTreeMap::from_iter(stored.chain(open).map(|call| (call.id.clone(), call)));
+        let all = BTreeMap::from_iter(self.records(&found).chain(open).map(|call| (call.id.clone(), call)));
         all.into_values().rev().take(filter.limit).collect()
+    }
+
+    /// The calls since this time that have a first record, and no last one.
+    pub(crate) fn unended(&self, since: u64) -> Vec<CallRecord> {
+        let mut found = BTreeMap::<String, Block>::new();
+        for (start, _) in Vec::from_iter(self.spans(Kind::Summaries, since)).into_iter().rev() {
+            self.scan(Kind::Summaries, start, "", |block, keys| match keys.split_once('\t') {
+                Some((id, _)) if index::is_last(keys) => _ = found.remove(id),
+                Some((id, _)) if Some(since - since % 1_000) <= index::time_of(id) => {
+                    _ = found.insert(id.to_owned(), block)
+                }
+                _ => {}
+            });
+        }
+        self.records(&found).collect()
+    }
+
+    /// The calls with these ids, each from its block.
+    fn records(&self, found: &BTreeMap<String, Block>) -> impl Iterator<Item = CallRecord> {
+        BTreeSet::from_iter(found.values()).into_iter().flat_map(move |block| {
+            let calls = self.unpack(Kind::Summaries, *block).into_iter();
+            calls.filter(move |call: &CallRecord| found.get(&call.id) == Some(block))
+        })
     }
 
     /// The messages of a call after this time, and whether earlier ones were left out.

@@ -1,9 +1,11 @@
 //! Why an account or a call has failed, in plain words.
 
 use api_types::compute::{
-    AccountFailure, CallEnder, CallFinding, CallFindingCode as Code, CallLeg, CallRecord, CallState,
-    PeerSide, ServerStrain,
+    AccountFailure, CallFailure, CallFailureCode, CallFinding, CallFindingCode as Code, CallLeg, CallRecord,
+    CallState, LegOutcome, PeerSide, ServerStrain,
 };
+
+const SYSTEM: &str = "the telephone system";
 
 pub(crate) const fn of_account(cause: &AccountFailure) -> &'static str {
     match cause {
@@ -24,30 +26,67 @@ pub(crate) const fn of_account(cause: &AccountFailure) -> &'static str {
 }
 
 pub(crate) fn of_call(call: &CallRecord) -> String {
-    if let Some(finding) = &call.finding {
-        return call.legs.get(finding.leg).map(|leg| of_audio(finding, leg)).unwrap_or_default();
-    }
-    let callee = call.legs.iter().rfind(|leg| !leg.inbound);
-    match (&call.state, call.status, callee) {
-        (CallState::Failed, _, Some(leg)) if leg.status.is_none() => {
-            format!("No response came from {}.", peer(leg))
+    let failure = call.failure.as_ref().and_then(|own| Some(of_failure(own, call.legs.get(own.leg)?, call)));
+    let audio = call.finding.as_ref().and_then(|own| Some(of_audio(own, call.legs.get(own.leg)?)));
+    let plain = match (&call.state, call.mos) {
+        (CallState::Cancelled, _) => "The caller hung up before an answer.",
+        (CallState::Unknown, _) => "The end of the call was not seen.",
+        (CallState::Completed, None) => "Too little audio was counted, so the quality is unknown.",
+        _ => "",
+    };
+    let told = Vec::from_iter(failure.into_iter().chain(audio));
+    if told.is_empty() { plain.to_owned() } else { told.join(" ") }
+}
+
+fn of_failure(
+    CallFailure { code, by_peer, status, .. }: &CallFailure,
+    leg: &CallLeg,
+    call: &CallRecord,
+) -> String {
+    let (who, status) = (if *by_peer { peer(leg) } else { SYSTEM.to_owned() }, status.unwrap_or(0));
+    let has_callee = call.legs.iter().any(|leg| !leg.inbound && leg.outcome == Some(LegOutcome::Answered));
+    let instead = match call.status {
+        _ if has_callee => "; another one answered",
+        Some(200..300) => "; the system answered",
+        _ => "",
+    };
+    let dropped = if call.state == CallState::Dropped {
+        format!("Dropped after {} s", leg.seconds)
+    } else {
+        "The call will not last".to_owned()
+    };
+    match code {
+        CallFailureCode::NoResponse => format!("No response came from {who}{instead}."),
+        CallFailureCode::Refused => format!("Refused by {who} with {status}{}{instead}.", meaning(status)),
+        CallFailureCode::NoAcknowledgement if *by_peer => {
+            format!("{dropped}: no ACK came from {who}; look at NAT and SIP ALG.")
         }
-        (CallState::Failed, None, _) => "No response came from the telephone system.".to_owned(),
-        (CallState::Failed | CallState::Busy, Some(status), _) => {
-            let refuser = callee.filter(|_| call.ended_by == Some(CallEnder::Callee));
-            let status = refuser.and_then(|leg| leg.status).unwrap_or(status);
+        CallFailureCode::NoAcknowledgement => {
+            format!("{dropped}: no ACK reached {}; look at NAT and SIP ALG.", peer(leg))
+        }
+        CallFailureCode::NoRefresh => {
             format!(
-                "Refused by {} with {status}{}.",
-                refuser.map_or("the telephone system".to_owned(), peer),
-                meaning(status)
+                "{dropped}: {who} did not respond to a refresh of the session; look at NAT and session timers."
             )
         }
-        (CallState::Cancelled, ..) => "The caller hung up before an answer.".to_owned(),
-        (CallState::Unknown, ..) => "The end of the call was not seen.".to_owned(),
-        (CallState::Completed, ..) if call.mos.is_none() => {
-            "No audio was counted, so the quality is unknown.".to_owned()
+        CallFailureCode::EndedByFault => {
+            format!("{dropped}: {who} ended it with cause {status}{}.", fault(status))
         }
-        _ => String::new(),
+        CallFailureCode::Cut => "Cut by a failover or a move of its server.".to_owned(),
+        CallFailureCode::Other(_) => String::new(),
+    }
+}
+
+const fn fault(cause: u16) -> &'static str {
+    match cause {
+        27 => ", the destination is out of order",
+        34 | 42 | 47 => ", the network is congested",
+        38 => ", the network is out of order",
+        41 => ", a temporary failure",
+        44 => ", the channel is unavailable, as after a time without RTP",
+        102 | 408 => ", a timer ran out",
+        481 => ", it no longer knew the call",
+        _ => "",
     }
 }
 
@@ -73,17 +112,24 @@ const fn meaning(status: u16) -> &'static str {
 fn peer(leg: &CallLeg) -> String {
     if leg.side == PeerSide::Phone {
         format!("the phone {} at {}", leg.account, leg.address)
+    } else if leg.side_is_guess {
+        format!("the peer at {}", leg.address)
     } else {
         format!("the carrier at {}", leg.address)
     }
 }
 
-fn of_audio(
-    CallFinding { code, loss_percent, jitter_ms, cause, amount, .. }: &CallFinding,
-    leg: &CallLeg,
-) -> String {
+fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
+    let CallFinding { code, loss_percent, jitter_ms, cause, amount, .. } = found;
     let (peer, figures) = (peer(leg), format!("{loss_percent} % lost or late and {jitter_ms} ms of jitter"));
-    let side = if leg.side == PeerSide::Phone { "The phone's network" } else { "The carrier" };
+    let [from, until] =
+        [found.from_second, found.until_second].map(|own| format!("{}:{:02}", own / 60, own % 60));
+    let when = format!("from {from} to {until}");
+    let side = match (&leg.side, leg.side_is_guess) {
+        (PeerSide::Phone, _) => "The phone's network",
+        (_, true) => "A phone or a carrier",
+        _ => "The carrier",
+    };
     let cause = match cause {
         Some(ServerStrain::Throttling) => format!("its limit of processors throttled it for {amount} ms"),
         Some(ServerStrain::CpuPressure) => format!("it waited {amount} ms for a processor"),
@@ -92,27 +138,52 @@ fn of_audio(
         Some(ServerStrain::FullBuffers) => format!("its full socket buffers dropped {amount} packets"),
         Some(ServerStrain::Other(_)) | None => "no cause was seen outside it".to_owned(),
     };
+    let undecided = "The evidence does not decide";
     match code {
-        Code::ArrivesBad => format!("{side}: audio from {peer} arrived with {figures}."),
+        Code::ArrivesBad => format!("{side}: {when}, audio from {peer} arrived with {figures}."),
         Code::ManyArriveBad => format!(
-            "The uplink: audio from {peer} arrived with {figures}, while that of most other peers was bad too."
+            "The uplink: {when}, audio from {peer} arrived with {figures}, while that of most other peers was bad too."
         ),
-        Code::BothArriveBad => format!(
-            "The evidence does not decide: audio arrived bad from both ends, from {peer} with {figures}."
-        ),
+        Code::BothArriveBad => {
+            format!("{undecided}: audio arrived bad from both ends; {when}, that of {peer} had {figures}.")
+        }
         Code::LeavesWorse => {
-            format!("The server: audio for {peer} left worse than it had arrived, with {figures}; {cause}.")
+            format!(
+                "The server: {when}, audio for {peer} left worse than it had arrived, with {figures}; {cause}."
+            )
         }
-        Code::LeavesBad => format!(
-            "The evidence does not decide: audio for {peer} had {figures}, and its source was not seen."
-        ),
-        Code::LostOnTheWay => {
-            format!("{side}: audio left well, and {peer} reported {loss_percent} % of it as lost.")
+        Code::LeavesBad => {
+            format!("{undecided}: {when}, audio for {peer} had {figures}, and its source was not seen.")
         }
+        Code::LostOnTheWay => format!("{side}: {when}, audio left well, and {peer} reported {figures}."),
         Code::PeerSilent => {
-            format!("{side}: one-way audio, as none arrived from {peer}; look at NAT and firewalls.")
+            format!("{side}: one-way audio {when}, as none arrived from {peer}; look at NAT and firewalls.")
         }
-        Code::ServerSilent => format!("The server: one-way audio, as it sent none to {peer}."),
+        Code::ServerSilent => format!("The server: one-way audio {when}, as it sent none to {peer}."),
+        Code::NoneLeaves => {
+            format!("{undecided}: {when}, no audio left for {peer}, and its source was not seen.")
+        }
+        Code::NoAudio => {
+            format!(
+                "No audio arrived from {peer} or from any other end {when}; look at firewalls and the ports for RTP."
+            )
+        }
+        Code::Misdirected => format!(
+            "{side}: one-way audio {when}, as audio for {peer} goes to {}, but comes from {}; look at NAT, SIP ALG \
+             and symmetric RTP.",
+            found.sent_to.as_deref().unwrap_or_default(),
+            found.comes_from.as_deref().unwrap_or_default()
+        ),
+        Code::Unheard => {
+            format!(
+                "{side}: one-way audio {when}, as {peer} reported that none reached it; look at NAT and firewalls."
+            )
+        }
+        Code::Delayed => format!(
+            "People talk over each other: the round trip took {} ms, of which {} ms were to {peer}.",
+            found.round_trip_ms.unwrap_or(0.0),
+            leg.round_trip_ms.unwrap_or(0.0).round()
+        ),
         Code::Other(_) => String::new(),
     }
 }

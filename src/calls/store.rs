@@ -14,6 +14,7 @@ use log_format::event::CallRetention;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::copies::Lack;
 use crate::ledger::Harvest;
 use crate::{index, micros};
 
@@ -70,7 +71,7 @@ pub struct Folder {
 }
 
 /// What a folder lacks. Times are microseconds since 1970, and 0 for never.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Losses {
     /// A full store has dropped calls up to this time.
@@ -83,13 +84,22 @@ pub struct Losses {
     pub skipped: u64,
     /// When the last of them came.
     pub skipped_at: u64,
+    /// What former hosts of a server have not handed over.
+    pub lacks: Vec<Lack>,
 }
 
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Segment {
-    bytes: u64,
+    /// The bytes of its index, and of its blocks.
+    pub(crate) lengths: [u64; 2],
     /// Whether this process has begun it, and every write has succeeded.
-    is_open: bool,
+    pub(crate) is_open: bool,
+}
+
+impl Segment {
+    const fn bytes(&self) -> u64 {
+        self.lengths[0] + self.lengths[1]
+    }
 }
 
 /// The files of one folder.
@@ -97,7 +107,7 @@ pub(crate) struct Segment {
 pub(crate) struct Files {
     path: PathBuf,
     /// By the time of their first write.
-    segments: BTreeMap<(Kind, u64), Segment>,
+    pub(crate) segments: BTreeMap<(Kind, u64), Segment>,
     pub(crate) losses: Losses,
 }
 
@@ -109,7 +119,9 @@ impl Files {
             let Some((start, kind)) = name.trim_end_matches(".index").split_once('.') else { continue };
             if let Some(key) = Kind::ALL.into_iter().find(|own| own.facts().0 == kind).zip(start.parse().ok())
             {
-                segments.entry(key).or_default().bytes += entry.metadata().map_or(0, |file| file.len());
+                let [index, blocks] = &mut segments.entry(key).or_default().lengths;
+                *(if name.ends_with(".index") { index } else { blocks }) =
+                    entry.metadata().map_or(0, |file| file.len());
             }
         }
         Self { path, segments, losses: losses.unwrap_or_default() }
@@ -138,7 +150,7 @@ impl Files {
         compressor.include_checksum(true)?;
         let block = compressor.compress(&serde_json::to_vec(records)?)?;
         let is_usable =
-            |start, own: &Segment| own.is_open && own.bytes < most && now < start + SEGMENT_MICROS;
+            |start, own: &Segment| own.is_open && own.bytes() < most && now < start + SEGMENT_MICROS;
         // Segments that begin in one step are a microsecond apart.
         let start = match self.segments.range((kind, 0)..=(kind, now + STEP_MICROS)).next_back() {
             Some(((_, start), own)) if is_usable(*start, own) => *start,
@@ -150,7 +162,7 @@ impl Files {
         let mut blocks = create(&blocks, OpenOptions::new().append(true))?;
         let offset = blocks.metadata()?.len();
         let lines = String::from_iter(keys.iter().map(|keys| format!("{offset} {} {keys}\n", block.len())));
-        segment.bytes += (block.len() + lines.len()) as u64;
+        segment.lengths = [segment.lengths[0] + lines.len() as u64, offset + block.len() as u64];
         blocks.write_all(&block)?;
         create(&index, OpenOptions::new().append(true))?.write_all(lines.as_bytes())?;
         segment.is_open = true;
@@ -159,10 +171,10 @@ impl Files {
 
     fn remove(&mut self, kind: Kind, start: u64) -> io::Result<u64> {
         self.paths(kind, start).iter().try_for_each(|path| unless_missing(fs::remove_file(path)))?;
-        Ok(self.segments.remove(&(kind, start)).map_or(0, |segment| segment.bytes))
+        Ok(self.segments.remove(&(kind, start)).map_or(0, |segment| segment.bytes()))
     }
 
-    fn save_losses(&self) -> io::Result<()> {
+    pub(crate) fn save_losses(&self) -> io::Result<()> {
         let draft = self.path.join("losses.new");
         create(&draft, OpenOptions::new().write(true).truncate(true))?
             .write_all(&serde_json::to_vec(&self.losses)?)?;
@@ -198,10 +210,10 @@ impl Store {
 
     /// The bytes of all segments.
     pub fn bytes(&self) -> u64 {
-        self.folders.values().flat_map(|files| files.segments.values()).map(|segment| segment.bytes).sum()
+        self.folders.values().flat_map(|files| files.segments.values()).map(Segment::bytes).sum()
     }
 
-    fn files(&mut self, folder: &Folder) -> &mut Files {
+    pub(crate) fn files(&mut self, folder: &Folder) -> &mut Files {
         let path = || self.root.join(format!("{}@{}", folder.system, folder.partition));
         self.folders.entry(folder.clone()).or_insert_with(|| Files { path: path(), ..Files::default() })
     }
@@ -278,7 +290,7 @@ impl Store {
         for (folder, files) in &self.folders {
             for kind in Kind::ALL {
                 let bytes: u64 =
-                    files.segments.range((kind, 0)..=(kind, u64::MAX)).map(|(_, own)| own.bytes).sum();
+                    files.segments.range((kind, 0)..=(kind, u64::MAX)).map(|(_, own)| own.bytes()).sum();
                 *customers.entry(&folder.partition).or_default() += bytes;
                 parts.push((folder, kind, bytes * kind.facts().1));
             }
@@ -297,7 +309,7 @@ fn entries(folder: &Path) -> impl Iterator<Item = (String, fs::DirEntry)> + use<
 }
 
 /// Opens a file, and makes it and its two folders if they are missing.
-fn create(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
+pub(crate) fn create(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
     match options.mode(0o600).custom_flags(NO_LINK).open(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         opened => return opened,

@@ -4,11 +4,11 @@ mod store;
 
 use std::net::SocketAddr;
 
-use api_types::compute::{AccountFailure, Blame, CallEnder, CallRecord, CallState};
+use api_types::compute::{AccountFailure, Blame, CallEnder, CallFilter, CallRecord, CallState, LegOutcome};
 use log_format::time::Timestamp;
 use sensors::signalling::{Hop, Signal, Transport};
 
-use crate::{CapturedCalls, Ledger, Streak, from_micros};
+use crate::{CapturedCalls, Ledger, Streak, from_micros, index};
 
 const SYSTEM: u8 = 1;
 const PHONE: u8 = 2;
@@ -149,6 +149,78 @@ fn the_side_at_which_audio_gets_bad_is_blamed() {
         let call = bridged("sendrecv", of_phone, of_carrier);
         assert!(call.blame == Some(blame) && call.detail.contains(words), "{words}: {}", call.detail);
     }
+}
+
+#[test]
+fn a_call_is_as_bad_as_its_worst_ten_seconds_and_says_when() {
+    let gap: Fate = |number| (!(400..550).contains(&number)).then_some((0, 0));
+    let call = bridged("sendrecv", [gap, CLEAN], [CLEAN, gap]);
+    assert!(call.mos < Some(2.0) && call.detail.contains("from 0:09 to 0:12"), "{call:?}");
+    let arriving = call.legs[0].timeline.iter().filter(|own| own.inbound);
+    assert_eq!(Vec::from_iter(arriving.map(|own| own.state.as_str())), ["good", "bad", "good"]);
+}
+
+#[test]
+fn audio_that_goes_to_another_port_than_it_comes_from_is_one_way() {
+    let mut wire = Wire::default();
+    wire.leg(PHONE, "sendrecv", [CLEAN; 2]);
+    wire.0
+        .iter_mut()
+        .filter(|packet| packet.1 == end(PHONE, 4_004))
+        .for_each(|packet| packet.1.set_port(61_000));
+    let call = wire.calls().remove(0);
+    assert!(
+        call.one_way && call.detail.contains("goes to 10.0.0.2:4004, but comes from 10.0.0.2:61000"),
+        "{call:?}"
+    );
+}
+
+#[test]
+fn a_call_whose_answer_gets_no_ack_is_dropped() {
+    let mut wire = Wire::default();
+    wire.leg(PHONE, "sendrecv", [CLEAN; 2]);
+    let answer = wire.0[1].clone();
+    wire.0.extend(
+        [550, 1_550, 3_550, 7_550, 11_550].map(|millis| (millis, answer.1, answer.2, answer.3.clone())),
+    );
+    let bye = String::from_utf8(message("BYE", "1 BYE", PHONE, "")).unwrap().replace("tag=1", "tag=2");
+    wire.0[2] = (20_200, answer.1, answer.2, bye.into());
+    let call = wire.calls().remove(0);
+    assert_eq!((call.state, &call.legs[0].outcome), (CallState::Dropped, &Some(LegOutcome::Unacknowledged)));
+    assert!(call.detail.starts_with("Dropped after 20 s: no ACK came from the phone 101"), "{}", call.detail);
+}
+
+#[test]
+fn a_leg_without_a_response_is_found_behind_an_answer() {
+    let mut wire = Wire::default();
+    let invite =
+        String::from_utf8(message("INVITE", "1 INVITE", 9, "")).unwrap().replace("0301234567", "104");
+    wire.0.push((10, end(SYSTEM, 5060), end(9, 5060), invite.into()));
+    let call = wire.leg(PHONE, "sendrecv", [CLEAN; 2]).calls().remove(0);
+    assert_eq!(call.detail, "No response came from the peer at 10.0.0.9; the system answered.");
+    let filter = CallFilter { number: Some("104".to_owned()), failed: true, ..CallFilter::default() };
+    assert!(index::Wanted::new(&filter).id(&index::keys_of_call(&call, true)).is_some());
+}
+
+#[test]
+fn a_call_that_rings_takes_no_leg_of_another_caller() {
+    let mut ledger = Ledger::default();
+    for (peer, is_sent, caller) in [(CARRIER, false, "101"), (PHONE, true, "101"), (9, true, "0405550123")] {
+        let (system, text) =
+            (end(SYSTEM, 5060), String::from_utf8(message("INVITE", "1 INVITE", peer, "")).unwrap());
+        let hop =
+            Hop { at: at(peer.into()), system, peer: end(peer, 5060), is_sent, transport: Transport::Udp };
+        ledger.take(Signal::read(text.replace("101", caller).as_bytes(), hop).unwrap(), true);
+    }
+    assert_eq!(Vec::from_iter(ledger.open_calls(at(20)).map(|call| call.legs.len())), [2, 1]);
+}
+
+#[test]
+fn a_callers_text_stays_text_in_csv() {
+    let mut line = String::new();
+    CallRecord { from: "=1+1".to_owned(), to: "a,\"b".to_owned(), ..CallRecord::default() }
+        .push_csv(&mut line);
+    assert!(line.contains("'=1+1") && line.contains(",\"a,\"\"b\","), "{line}");
 }
 
 #[test]

@@ -102,6 +102,8 @@ pub struct CallAnswer {
     pub series: Vec<QualitySeries>,
     /// What it lacks, without its name and without words.
     pub gaps: Vec<CallGap>,
+    /// The times that the former hosts of its servers have not handed over.
+    pub lacks: Vec<(HostId, CallGap)>,
 }
 
 /// Asks the cluster's hosts. The implementation limits the time.

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::VpsName;
-use crate::Time;
+use crate::{Time, csv};
 
 /// One call, with all its legs. A figure is null if no audio was counted.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -25,7 +25,7 @@ pub struct CallRecord {
     pub trunk: Option<String>,
     /// Whether only times and numbers say that the legs belong together.
     pub joined_by_guess: bool,
-    /// The estimated MOS of the worst stream, from 1 to 4.5.
+    /// The estimated MOS of the worst ten seconds, from 1 to 4.5.
     pub mos: Option<f64>,
     /// The highest loss of a stream.
     pub loss_percent: Option<f64>,
@@ -35,6 +35,8 @@ pub struct CallRecord {
     /// Whose fault the bad sound was; null if it was not bad.
     pub blame: Option<Blame>,
     pub finding: Option<CallFinding>,
+    /// What went wrong with one of its legs, also if another one took the call.
+    pub failure: Option<CallFailure>,
     /// Why the call failed or sounded bad, in one sentence with the evidence.
     pub detail: String,
     /// The caller's leg first.
@@ -43,6 +45,56 @@ pub struct CallRecord {
     pub server: Option<VpsName>,
     /// The address of the telephone system.
     pub system: String,
+}
+
+impl CallRecord {
+    /// The first line of a file of calls.
+    pub const CSV_HEADING: &str = "id,at,server,system,from,to,trunk,state,blame,ended_by,detail,status,\
+        seconds,mos,loss_percent,jitter_ms\n";
+
+    /// Adds its line to such a file.
+    pub fn push_csv(&self, out: &mut String) {
+        let texts = [
+            self.id.as_str(),
+            &self.at.0,
+            self.server.as_ref().map_or("", |server| &server.name),
+            &self.system,
+            &self.from,
+            &self.to,
+            self.trunk.as_deref().unwrap_or_default(),
+            self.state.as_str(),
+            self.blame.as_ref().map_or("", Blame::as_str),
+            self.ended_by.as_ref().map_or("", CallEnder::as_str),
+            &self.detail,
+        ];
+        for text in texts {
+            csv::push_text(text, out);
+            out.push(',');
+        }
+        let figures = [
+            self.status.map(f64::from),
+            Some(self.seconds.into()),
+            self.mos,
+            self.loss_percent,
+            self.jitter_ms,
+        ];
+        out.push_str(&figures.map(|figure| figure.map(|own| own.to_string()).unwrap_or_default()).join(","));
+        out.push('\n');
+    }
+}
+
+/// Why a leg did not come about, or did not last.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct CallFailure {
+    pub code: CallFailureCode,
+    /// The position of the leg, from 0.
+    pub leg: usize,
+    /// Whether it is the leg's peer that has refused, ended or not responded, and not the system.
+    pub by_peer: bool,
+    /// The status of a refusal, or the cause in a BYE: below 128 that is one of Q.850.
+    pub status: Option<u16>,
 }
 
 /// The evidence for the blame.
@@ -61,6 +113,14 @@ pub struct CallFinding {
     pub cause: Option<ServerStrain>,
     /// Milliseconds, or packets for full buffers.
     pub amount: u64,
+    /// When it was bad, in seconds from the beginning of the call. Both are 0 for a whole call.
+    pub from_second: u32,
+    pub until_second: u32,
+    /// For `misdirected`: where the system sends the audio, and where the peer's comes from.
+    pub sent_to: Option<String>,
+    pub comes_from: Option<String>,
+    /// For `delayed`: the round trip from one end of the call to the other.
+    pub round_trip_ms: Option<f64>,
 }
 
 /// The part of a call between the telephone system and one phone or carrier.
@@ -72,6 +132,20 @@ pub struct CallLeg {
     /// Whether the peer has called the system.
     pub inbound: bool,
     pub side: PeerSide,
+    /// Whether nothing shows that the peer is a carrier, apart from its lack of an account.
+    pub side_is_guess: bool,
+    /// The users in From and To of its INVITE, and in the Request-URI.
+    pub from: String,
+    pub to: String,
+    pub dialled: String,
+    /// Null in a record of 0.2.0.
+    pub outcome: Option<LegOutcome>,
+    /// Whether the side that was called has responded at all.
+    pub responded: bool,
+    /// Whether its end was seen.
+    pub ended: bool,
+    /// The time from its answer to its end.
+    pub seconds: u32,
     /// The peer's address.
     pub address: String,
     pub port: u16,
@@ -85,6 +159,23 @@ pub struct CallLeg {
     /// What the peer reports by RTCP as lost on its way there.
     pub reported_loss_percent: Option<f64>,
     pub streams: Vec<AudioStream>,
+    /// The audio of both directions, each in the order of time.
+    pub timeline: Vec<AudioStretch>,
+}
+
+/// A time in which the audio of one direction of a leg was the same.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct AudioStretch {
+    /// Whether it goes to the system.
+    pub inbound: bool,
+    /// Seconds from the beginning of the call.
+    pub from_second: u32,
+    pub until_second: u32,
+    pub state: AudioState,
+    /// The address and port at the peer's end; null without packets.
+    pub peer: Option<String>,
 }
 
 /// One RTP stream, as it has passed the server's port.
@@ -111,7 +202,7 @@ pub struct AudioStream {
     pub jitter_ms: Option<f64>,
     pub mean_jitter_ms: Option<f64>,
     pub mos: f64,
-    /// The MOS of its worst five seconds.
+    /// The MOS of the worst ten seconds of its direction.
     pub worst_mos: f64,
 }
 
@@ -123,6 +214,8 @@ pub struct CallGap {
     pub code: CallGapCode,
     /// The host's name; empty for `off` and `messages_off`, and for a customer.
     pub host: String,
+    /// For `not_copied`: from when records are missing; null if no copy is known.
+    pub since: Option<Time>,
     /// Until when records are missing.
     pub until: Option<Time>,
     /// The messages that an overload has cost.
@@ -137,7 +230,7 @@ pub struct CallFilter {
     /// A call's id, or the Call-ID of one of its legs.
     pub call: Option<String>,
     pub account: Option<String>,
-    /// A part of the caller's or the callee's number.
+    /// A part of any number of any leg.
     pub number: Option<String>,
     pub failed: bool,
     pub bad: bool,
@@ -334,7 +427,7 @@ pub struct PatchCallSettings {
 }
 
 words! {
-    /// How far a call has come. `unknown`: its end was not seen.
+    /// How far a call has come. `dropped`: a fault has ended it. `unknown`: its end was not seen.
     CallState {
         Ringing = "ringing",
         Talking = "talking",
@@ -342,6 +435,60 @@ words! {
         Cancelled = "cancelled",
         Busy = "busy",
         Failed = "failed",
+        Dropped = "dropped",
+        Unknown = "unknown",
+    }
+}
+
+words! {
+    /// What has become of a leg.
+    LegOutcome {
+        Ringing = "ringing",
+        Answered = "answered",
+        Refused = "refused",
+        /// It was cancelled, or got no final response.
+        Unanswered = "unanswered",
+        /// Its answer was repeated, as no ACK came.
+        Unacknowledged = "unacknowledged",
+        /// A fault has ended it.
+        Dropped = "dropped",
+        /// Its server has gone to another host.
+        Cut = "cut",
+    }
+}
+
+words! {
+    /// What went wrong with a leg.
+    CallFailureCode {
+        NoResponse = "no_response",
+        Refused = "refused",
+        /// No ACK came for an answer.
+        NoAcknowledgement = "no_acknowledgement",
+        /// A request within the call, such as the refresh of its session, got no response.
+        NoRefresh = "no_refresh",
+        /// It was ended with a cause that names a fault.
+        EndedByFault = "ended_by_fault",
+        /// A failover or a move has cut it.
+        Cut = "cut",
+    }
+}
+
+words! {
+    /// What one direction of a leg carries.
+    AudioState {
+        Good = "good",
+        Bad = "bad",
+        /// No packets, for a reason: comfort noise, a mute, or nothing to pass on.
+        Quiet = "quiet",
+        /// SDP expects none here: hold, fax, or audio that bypasses the system.
+        Paused = "paused",
+        /// SDP expects audio, and none flows.
+        Missing = "missing",
+        /// It goes to another address than the peer sends from.
+        Misdirected = "misdirected",
+        /// It leaves, and the peer reports that none arrives.
+        Unheard = "unheard",
+        /// It could not be counted.
         Unknown = "unknown",
     }
 }
@@ -374,12 +521,22 @@ words! {
         LeavesWorse = "leaves_worse",
         /// It leaves bad, and its source was not seen.
         LeavesBad = "leaves_bad",
-        /// It leaves well, and the peer reports loss.
+        /// It leaves well, and the peer reports loss or jitter.
         LostOnTheWay = "lost_on_the_way",
         /// None arrives from this leg's peer.
         PeerSilent = "peer_silent",
         /// The server sends none to this leg's peer.
         ServerSilent = "server_silent",
+        /// None leaves for this leg's peer, and its source was not seen.
+        NoneLeaves = "none_leaves",
+        /// None arrives from either end.
+        NoAudio = "no_audio",
+        /// It goes to another address than this leg's peer sends from.
+        Misdirected = "misdirected",
+        /// It leaves, and this leg's peer reports that none arrives.
+        Unheard = "unheard",
+        /// It takes too long from one end to the other.
+        Delayed = "delayed",
     }
 }
 
@@ -407,6 +564,8 @@ words! {
         Overload = "overload",
         /// A file of the store cannot be read.
         Damaged = "damaged",
+        /// The server has left a host whose last calls had not been copied.
+        NotCopied = "not_copied",
     }
 }
 

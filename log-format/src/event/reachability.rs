@@ -1,4 +1,4 @@
-//! What leads phones to a server beside its addresses: its forwards, and the names of its certificate.
+//! What leads phones to a server beside its addresses: its forwards and certificate names.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -96,7 +96,7 @@ impl VpsSpec {
     }
 }
 
-/// A restore, an import, a takeover or a change of owner has left a server without forwards or names
+/// A restore, an import, a takeover or a new owner has left a server without forwards or names
 /// that it had before.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReachabilityLost {

@@ -10,6 +10,11 @@ const HARMLESS: [&str; 9] =
     ["username", "realm", "nonce", "uri", "algorithm", "qop", "nc", "cnonce", "opaque"];
 /// Headers with the words of people.
 const TEXTS: [&str; 3] = ["subject", "s", "user-to-user"];
+/// Parameters of URIs with digits after a number (RFC 3966), push tokens (RFC 8599) or passwords.
+const PRIVATE: [&str; 10] =
+    ["postd", "pn-prid", "pn-param", "pn-tok", "pn-token", "password", "passwd", "pwd", "secret", "token"];
+/// What stands before the user of a URI.
+const SCHEMES: [&str; 3] = ["sip:", "sips:", "://"];
 /// Lines of SDP whose rest is a key.
 const KEYS: [&str; 3] = ["k=", "a=key-mgmt:", "a=ice-pwd:"];
 
@@ -22,6 +27,7 @@ pub(super) fn blanked(message: &[u8], may_have_sdp: bool) -> String {
         let end =
             rest.windows(2).position(|pair| matches!(pair, [b'\n', next] if !matches!(next, b' ' | b'\t')));
         let (header, after) = rest.split_at_mut(end.map_or(rest.len(), |end| end + 1));
+        blank_uris(header);
         blank_header(header);
         rest = after;
     }
@@ -48,6 +54,34 @@ fn blank_header(header: &mut [u8]) {
         let parameters = value.get_mut(blanks + scheme..).unwrap_or_default();
         parameters.split_mut(|byte| *byte == b',' || byte.is_ascii_whitespace()).for_each(blank_parameter);
     }
+}
+
+fn blank_uris(header: &mut [u8]) {
+    for uri in header.split_mut(|byte| b"<>\"".contains(byte) || byte.is_ascii_whitespace()) {
+        if uri.contains(&b'@') {
+            blank_user(uri);
+        }
+        for parameter in uri.split_mut(|byte| b";?&@".contains(byte)).skip(1) {
+            if let Some((_, value)) = split(parameter, b'=').filter(|(name, _)| is_among(name, &PRIVATE)) {
+                blank(value);
+            }
+        }
+    }
+}
+
+/// The password before the `@`, and what is dialled after a pause.
+fn blank_user(uri: &mut [u8]) -> Option<()> {
+    let scheme =
+        |start| SCHEMES.into_iter().find(|scheme| uri.get(start..).is_some_and(|own| begins(own, scheme)));
+    let (start, scheme) = (0..uri.len()).find_map(|start| Some((start, scheme(start)?)))?;
+    let (is_url, rest) = (scheme == "://", uri.get_mut(start + scheme.len()..)?);
+    let at = rest.iter().position(|byte| *byte == b'@')?;
+    let user = rest.get_mut(..at)?;
+    let start = user.iter().position(|byte| *byte == b':' || (*byte == b',' && !is_url))?;
+    let secret = user.get_mut(start + 1..)?;
+    // Otherwise the colon begins a port, and the `@` lies in a parameter or a path.
+    let port_ends_with = secret.iter().find(|byte| !byte.is_ascii_digit());
+    port_ends_with.is_none_or(|byte| !b";?/".contains(byte)).then(|| blank(secret))
 }
 
 fn blank_parameter(parameter: &mut [u8]) {
@@ -106,6 +140,10 @@ mod tests {
             ("proxy-authorization : DIGEST realm=kept,\r\n RESPONSE =\r\n\t\"SECRET\"\r\n\r\n", false),
             ("Authorization: Basic SECRET==\nTo: kept\n\n", false),
             ("Authentication-Info: rspauth=\"SECRET\", qop=kept\r\n\r\n", false),
+            ("Contact: <sips:kept:SECRET@a;pn-prid=SECRET>, <sip:1,,SECRET@a>\r\n\r\n", false),
+            ("Call-Info: <https://door:SECRET@a/b?Token=SECRET&c=kept>\r\n\r\n", false),
+            ("Refer-To: <tel:+49;postd=SECRET>, <sip:1;postd=SECRET@kept>\r\n\r\n", false),
+            ("Route: <sip:a:5060;b=kept@c>\r\nm:sip:1:SECRET@a\r\n\r\n", false),
             ("s: SECRET\r\nTo: kept\r\n\r\nv=0\r\ns=SECRET\r\nSignal=SECRET", false),
             (
                 "\r\nv=0\r\nk=clear:SECRET\r\na=crypto:1 kept inline:SECRET;inline:SECRET\r\na=ice-pwd:SECRET",

@@ -9,6 +9,8 @@ const MAX_CODECS: usize = 24;
 const MAX_CODEC_NAME: usize = 16;
 /// The most lines that are read.
 const MAX_LINES: usize = 512;
+/// With this port, an empty address means that ICE will find one (RFC 8840, 4.1.3), and no hold.
+const DISCARD_PORT: u16 = 9;
 
 /// The first audio stream of a session description.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,7 +40,7 @@ pub struct Codec {
 pub(super) fn read(body: &[u8]) -> Option<Media> {
     let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
     let mut media = Media { address, is_two_way: true, is_encrypted: false, codecs: Vec::new() };
-    let (mut has_media, mut is_skipping, mut is_held) = (false, false, false);
+    let [mut has_media, mut is_skipping, mut is_held, mut has_no_address] = [false; 4];
     let lines = body.split(|byte| *byte == b'\n').take(MAX_LINES);
     for (kind, value) in lines.filter_map(|line| std::str::from_utf8(line).ok()?.trim().split_once('=')) {
         let mut words = value.split([' ', '/']).filter(|word| !word.is_empty());
@@ -56,7 +58,7 @@ pub(super) fn read(body: &[u8]) -> Option<Media> {
             ("c", _) => {
                 if let Some(address) = words.nth(1).and_then(|address| address.parse::<IpAddr>().ok()) {
                     media.address.set_ip(address.to_canonical());
-                    is_held |= address.is_unspecified();
+                    has_no_address = address.is_unspecified();
                 }
             }
             ("a", way @ ("sendrecv" | "sendonly" | "recvonly" | "inactive")) => {
@@ -67,6 +69,7 @@ pub(super) fn read(body: &[u8]) -> Option<Media> {
             _ => {}
         }
     }
+    is_held |= has_no_address && media.address.port() != DISCARD_PORT;
     media.is_two_way &= !is_held && media.address.port() != 0;
     has_media.then_some(media)
 }
@@ -105,5 +108,6 @@ mod tests {
         ] {
             assert!(!read(body.as_bytes()).unwrap().is_two_way, "{body}");
         }
+        assert!(read(b"c=IN IP4 0.0.0.0\nm=audio 9 RTP/SAVPF 0").unwrap().is_two_way);
     }
 }

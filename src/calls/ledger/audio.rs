@@ -2,14 +2,17 @@
 //! SDP is wrong.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+use api_types::compute::AudioState;
 use engine_protocol::audio::{ServerAudio, Strain, StreamCounts, StreamId};
 use log_format::time::Timestamp;
 
 use super::Ledger;
+use crate::call::Call;
 use crate::leg::Leg;
+use crate::timeline::Span;
 
 /// The clocks of messages and of audio may differ, and a phone may go on sending, for so long.
 const SLACK: Duration = Duration::from_secs(2);
@@ -17,7 +20,7 @@ const SLACK: Duration = Duration::from_secs(2);
 const MAX_LEGS_OF_A_PORT: usize = 16;
 /// Audio from an address that nothing names counts after so many packets, if no other comes.
 const UNNAMED_PACKETS: u32 = 50;
-/// The fewest peers whose bad audio blames the uplink. They must be two thirds of all, too.
+/// The fewest peers whose bad audio blames the uplink. They must have two thirds of all legs, too.
 const UPLINK_PEERS: usize = 3;
 
 /// The number of a call, and the position of its leg.
@@ -26,6 +29,7 @@ type Place = (u64, usize);
 /// The last reading.
 #[derive(Default)]
 pub(super) struct Readings {
+    number: u64,
     at: Timestamp,
     /// The streams that have found their leg. The others count whole, once they have.
     counts: BTreeMap<StreamId, StreamCounts>,
@@ -38,7 +42,7 @@ struct Ports<'a>(BTreeMap<u16, Vec<Place>>, &'a [IpAddr]);
 impl Ledger {
     /// Takes a reading of the audio of the system with these addresses.
     pub fn hear(&mut self, audio: &ServerAudio, addresses: &[IpAddr], now: Timestamp) {
-        let ports = self.begin_reading(addresses);
+        let (ports, reading) = (self.begin_reading(addresses), self.readings.number);
         let time = |micros| now.before(Duration::from_micros(audio.now.saturating_sub(micros)));
         let former = std::mem::take(&mut self.readings.counts);
         // What the system sends shows where its peers really are, so that comes first.
@@ -52,9 +56,9 @@ impl Ledger {
                 let leg = place.flatten().and_then(|place| self.leg(place, span.1)).filter(|leg| {
                     !is_inbound
                         || leg.is_peer(id.source)
-                        || (UNNAMED_PACKETS <= counts.packets && leg.tally(true).packets == 0)
+                        || (UNNAMED_PACKETS <= counts.packets && leg.hearing.arriving.packets == 0)
                 });
-                if leg.map(|leg| leg.count(*id, is_inbound, [&before, counts])).is_some() {
+                if leg.map(|leg| leg.count((*id, is_inbound, reading), [&before, counts])).is_some() {
                     self.readings.counts.insert(*id, *counts);
                 } else if 0 < before.packets {
                     self.readings.counts.entry(*id).or_insert(before);
@@ -64,7 +68,7 @@ impl Ledger {
         for is_inbound in [false, true] {
             self.hear_reports(audio, &ports, is_inbound, now);
         }
-        self.end_reading(audio, now);
+        self.end_reading(audio, addresses, now);
     }
 
     fn hear_reports(&mut self, audio: &ServerAudio, ports: &Ports<'_>, is_inbound: bool, now: Timestamp) {
@@ -76,23 +80,26 @@ impl Ledger {
                 [*id, StreamId { source: below(id.source), destination: below(id.destination), ..*id }];
             let place = ways.iter().find_map(|way| self.place_of(ports, (way, is_inbound), (at, at)));
             let Some(leg) = place.and_then(|place| self.leg(place, at)) else { continue };
-            let is_ours = |ssrc| leg.streams.iter().any(|own| !own.is_inbound && own.id.ssrc == ssrc);
             if !is_inbound {
-                leg.reports.sent(head);
-            } else if leg.is_peer(id.source)
-                && leg.reports.received(head, is_ours)
-                && 0 < leg.tally(true).packets
-            {
-                leg.hearing.only_leaving = Duration::ZERO;
+                leg.hearing.reports.sent(head);
+            } else if leg.is_peer(id.source) {
+                let is_encrypted = leg.is_encrypted();
+                leg.hearing.take_report(head, is_encrypted);
             }
         }
     }
 
     fn begin_reading<'a>(&mut self, addresses: &'a [IpAddr]) -> Ports<'a> {
         let mut ports = BTreeMap::<u16, Vec<Place>>::new();
+        self.readings.number += 1;
         for (number, call) in self.calls.iter_mut().rev() {
+            let has_changed = call.legs.iter().any(|leg| leg.has_changed);
             for (position, leg) in call.legs.iter_mut().enumerate() {
-                (leg.hearing.has_arrived, leg.hearing.has_left) = (false, false);
+                leg.has_changed = false;
+                if has_changed {
+                    leg.hearing.arriving.unsettle();
+                    leg.hearing.leaving.unsettle();
+                }
                 leg.own
                     .addresses
                     .iter()
@@ -116,7 +123,7 @@ impl Ledger {
             // A phone that has missed or refused the BYE goes on with its stream.
             let fits = (addresses.contains(&own.ip()) || leg.own.addresses.contains(&own))
                 && leg.hop.at <= until.after(SLACK)
-                && (is_in_time || leg.streams.iter().any(|known| known.id == *id));
+                && (is_in_time || leg.hearing.streams.iter().any(|known| known.id == *id));
             fits.then(|| {
                 (
                     (is_in_time, leg.hop.at <= until),
@@ -136,30 +143,53 @@ impl Ledger {
         call.legs.get_mut(position)
     }
 
-    fn end_reading(&mut self, audio: &ServerAudio, now: Timestamp) {
+    fn end_reading(&mut self, audio: &ServerAudio, addresses: &[IpAddr], now: Timestamp) {
         let since = std::mem::replace(&mut self.readings.at, now);
         let strains = std::mem::replace(&mut self.readings.strain, audio.strain).zip(audio.strain);
-        let troubled = self.calls.values().filter(|call| call.legs.iter().any(Leg::arrives_troubled)).count();
+        self.calls.values_mut().for_each(|call| listen(call, (since, now), addresses, !audio.is_partial));
+        let is_troubled = |call: &Call| call.legs.iter().any(|leg| leg.hearing.arrives_troubled());
+        let troubled = self.calls.values().filter(|call| is_troubled(call)).count();
         for call in self.calls.values_mut() {
-            let is_held =
-                call.legs.iter().any(|leg| leg.ended.is_none() && (leg.answered.is_none() || leg.is_held()));
-            for leg in &mut call.legs {
-                let begin = leg
-                    .answered
-                    .filter(|_| !is_held && !leg.is_held() && !audio.is_partial)
-                    .map(|at| at.max(since));
-                leg.listen(
-                    begin.map_or(Duration::ZERO, |begin| leg.ended.map_or(now, |(at, _)| at).since(begin)),
-                );
-            }
-            if call.legs.iter().any(|leg| leg.hearing.has_arrived || leg.hearing.has_left) {
-                call.has_troubled_neighbours |=
-                    usize::from(call.legs.iter().any(Leg::arrives_troubled)) < troubled;
+            if call.legs.iter().any(|leg| leg.hearing.arriving.has_flowed || leg.hearing.leaving.has_flowed) {
+                call.has_troubled_neighbours |= usize::from(is_troubled(call)) < troubled;
                 call.strain = strains
                     .map(|(before, after)| grown(call.strain.unwrap_or_default(), before, after))
                     .or(call.strain);
             }
         }
+    }
+}
+
+/// Adds the time since the last reading to the timelines of a call.
+fn listen(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole: bool) {
+    let expected = Vec::from_iter(call.legs.iter().map(|leg| leg.expects(span, addresses, is_whole)));
+    for (leg, (span, silence)) in call.legs.iter_mut().zip(&expected) {
+        leg.hearing.end_arriving(*span, silence.clone());
+    }
+    let talking = expected.iter().zip(call.legs.iter().enumerate());
+    let talking =
+        Vec::from_iter(talking.filter(|((span, silence), _)| span.0 < span.1 && silence.is_some()).map(
+            |((_, silence), (place, leg))| {
+                let arriving = &leg.hearing.arriving;
+                let speaks = *silence == Some(AudioState::Missing) && arriving.has_speech;
+                (place, speaks, arriving.harm())
+            },
+        ));
+    let is_anchored = call.answered().map(|(_, leg)| leg.is_anchored(addresses)).max();
+    call.is_bypassed = is_anchored == Some(false);
+    for ((place, leg), (span, silence)) in call.legs.iter_mut().enumerate().zip(expected) {
+        // A leg that is alone may get its own audio back, or a prompt, and then just be listened to.
+        let sources = || talking.iter().filter(|(other, ..)| *other != place || talking.len() == 1);
+        let is_owed = sources()
+            .any(|(other, speaks, _)| *speaks && (*other != place || leg.hearing.leaving.packets == 0));
+        let silence =
+            silence.map(|own| if own == AudioState::Missing && !is_owed { AudioState::Quiet } else { own });
+        let source = sources().max_by(|one, other| one.2.percent().total_cmp(&other.2.percent()));
+        leg.hearing.end_leaving(
+            (span, silence),
+            source.map(|(place, _, harm)| (*place, *harm)),
+            leg.is_phone,
+        );
     }
 }
 
@@ -177,28 +207,37 @@ fn grown(sum: Strain, before: Strain, after: Strain) -> Strain {
 /// Notes it on the calls of a host if most audio has arrived bad at the last reading. Where several
 /// systems have calls, most must show it, since a customer chooses his peers.
 pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
-    let ([mut peers, mut bad_peers], [mut systems, mut bad_systems]): (
-        [BTreeSet<IpAddr>; 2],
-        [BTreeSet<usize>; 2],
-    ) = Default::default();
-    let mut troubled = Vec::new();
+    let (mut bad_peers, [mut systems, mut bad_systems]): (BTreeSet<IpAddr>, [BTreeSet<usize>; 2]) =
+        Default::default();
+    let (mut legs, mut troubled) = (0, Vec::new());
     for (system, ledger) in ledgers.enumerate() {
-        for leg in
-            ledger.calls.values_mut().flat_map(|call| &mut call.legs).filter(|leg| leg.hearing.has_arrived)
-        {
-            peers.insert(leg.hop.peer.ip());
+        let own = ledger.calls.values_mut().flat_map(|call| &mut call.legs);
+        for leg in own.filter(|leg| leg.hearing.arriving.has_flowed) {
+            legs += 1;
             systems.insert(system);
-            if leg.arrives_troubled() {
-                bad_peers.insert(leg.hop.peer.ip());
+            if leg.hearing.arrives_troubled() {
+                bad_peers.insert(if leg.is_phone {
+                    leg.hop.peer.ip()
+                } else {
+                    network_of(leg.hop.peer.ip())
+                });
                 bad_systems.insert(system);
                 troubled.push(leg);
             }
         }
     }
     if UPLINK_PEERS <= bad_peers.len()
-        && 2 * peers.len() <= 3 * bad_peers.len()
+        && 2 * legs <= 3 * troubled.len()
         && systems.len() < 2 * bad_systems.len()
     {
         troubled.into_iter().for_each(|leg| leg.hearing.troubled_with_others += 1);
+    }
+}
+
+/// A carrier has several addresses, mostly in one /24 or /48.
+const fn network_of(address: IpAddr) -> IpAddr {
+    match address {
+        IpAddr::V4(own) => IpAddr::V4(Ipv4Addr::from_bits(own.to_bits() >> 8 << 8)),
+        IpAddr::V6(own) => IpAddr::V6(Ipv6Addr::from_bits(own.to_bits() >> 80 << 80)),
     }
 }

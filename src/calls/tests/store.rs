@@ -5,11 +5,11 @@
 use std::fs;
 use std::path::PathBuf;
 
-use api_types::compute::CallFilter;
 use log_format::event::CallRetention;
+use log_format::ids::HostId;
 
 use super::*;
-use crate::{Folder, Harvest, Search, Store, index};
+use crate::{Folder, Harvest, Lack, Search, Store};
 
 const DAY: u64 = 86_400_000;
 
@@ -126,4 +126,25 @@ fn a_damaged_block_costs_only_its_calls_and_is_told() {
     fs::write(&path, bytes).unwrap();
     let search = search(&store, "acme", DAY);
     assert_eq!((search.calls(&all(), Vec::new()), search.has_met_damage.get()), (harvest.ended, true));
+}
+
+#[test]
+fn a_copy_in_small_parts_has_all_calls_and_cuts_those_that_went_on() {
+    let ((_first, mut source), (_second, mut copy), own) =
+        (Scratch::new("source"), Scratch::new("copy"), folder("acme"));
+    let mut wire = Wire::default();
+    wire.leg(10, "sendrecv", [CLEAN; 2]).0.remove(2);
+    source.add(&own, &Harvest { announced: wire.calls(), ..refused() }, at(30_000)).unwrap();
+    while copy.revision(&own) != source.revision(&own) {
+        let parts = source.parts(&own, &copy.held(&own, CallRetention::USUAL, at(40_000)), &mut 100).unwrap();
+        assert!(!parts.is_empty());
+        (0..2).for_each(|_| copy.take_parts(&own, &parts).unwrap());
+    }
+    let (host, since) = (HostId::new(1), crate::micros(at(40_000)));
+    let lack = Lack { host, since, until: since + 9, open_since: crate::micros(at(0)) };
+    copy.change_lacks(&own, |lacks| lacks.push(lack)).unwrap();
+    copy.cut(&own, host, CallRetention::USUAL, at(60_000)).unwrap();
+    let calls = search(&copy, "acme", 60_000).calls(&all(), Vec::new());
+    assert_eq!(Vec::from_iter(calls.iter().map(|call| call.state.as_str())), ["dropped", "failed"]);
+    assert_eq!(calls[0].legs[0].outcome, Some(LegOutcome::Cut));
 }

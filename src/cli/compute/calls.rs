@@ -5,7 +5,7 @@ mod trace;
 use api_types::compute::{
     CallGap, CallList, CallQuality, CallRecord, CallSettings, PatchCallSettings, PeerSide, QualitySeries,
 };
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 use log_format::time::Timestamp;
 
 pub(super) use self::trace::{TraceOptions, trace};
@@ -117,10 +117,10 @@ pub struct ListOptions {
     /// Only the calls of this account
     #[arg(long)]
     account: Option<String>,
-    /// Only calls from or to this number, or a part of one
+    /// Only calls with a leg from or to this number, or a part of one
     #[arg(long)]
     number: Option<String>,
-    /// Only calls that were refused, or got no response
+    /// Only calls that were refused, got no response or were dropped; with a number or an account, also if only its leg was
     #[arg(long)]
     failed: bool,
     /// Only calls that sounded bad
@@ -129,12 +129,20 @@ pub struct ListOptions {
     /// Only calls since this time, such as 2h, today or 2026-03-01
     #[arg(long, value_name = "TIME", value_parser = when::beginning)]
     since: Option<Timestamp>,
-    /// The most calls; without it, 50 as text and 10,000 as JSON
+    /// The most calls; without it, 50 as text and 10,000 otherwise
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     limit: Option<u32>,
     /// Output format
     #[arg(long, default_value = "text")]
-    format: Format,
+    format: ListFormat,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum ListFormat {
+    Text,
+    Json,
+    Jsonl,
+    Csv,
 }
 
 #[derive(Args)]
@@ -164,7 +172,8 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 pub(super) fn list((host, system): Scope<'_>, options: &ListOptions) -> Result<(), Failure> {
-    let limit = options.limit.unwrap_or(if options.format == Format::Json { 10_000 } else { 50 }) as usize;
+    let limit =
+        options.limit.unwrap_or(if options.format == ListFormat::Text { 50 } else { 10_000 }) as usize;
     let (since, mut calls) = (options.since.map(when::exact), Vec::<Received<CallRecord>>::new());
     let last = loop {
         let query = query_string(&[
@@ -184,10 +193,15 @@ pub(super) fn list((host, system): Scope<'_>, options: &ListOptions) -> Result<(
             break rest;
         }
     };
-    if system.1.is_none() && options.format == Format::Text {
-        print_with_systems(&calls);
-    } else {
-        CALL_TABLE.print(&calls, options.format);
+    match options.format {
+        ListFormat::Text if system.1.is_none() => print_with_systems(&calls),
+        ListFormat::Text => CALL_TABLE.print(&calls, Format::Text),
+        ListFormat::Json | ListFormat::Jsonl => CALL_TABLE.print(&calls, Format::Json),
+        ListFormat::Csv => {
+            let mut text = CallRecord::CSV_HEADING.to_owned();
+            calls.iter().for_each(|call| call.push_csv(&mut text));
+            println!("{}", text.trim_end());
+        }
     }
     if last.more {
         eprintln!("there are older calls; --limit shows more");

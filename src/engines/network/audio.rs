@@ -138,6 +138,7 @@ fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
         expected: word(value, 116),
         duplicates: word(value, 120),
         bursts: word(value, 124),
+        sequence: Some(word(value, 136) as u16),
         payload_type: word(value, 128) as u8,
         is_in_silence: word(value, 140) != 0,
     };

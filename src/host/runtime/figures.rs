@@ -6,12 +6,11 @@
 //! /proc ─> machine ─> load ────────────────────────────┴─> reports ─> API, other hosts
 //! ```
 
-pub(crate) mod handover;
 mod load;
 mod machine;
 mod rates;
 pub(crate) mod reports;
-mod ring;
+pub(crate) mod ring;
 pub(crate) mod sampler;
-mod store;
+pub(crate) mod store;
 pub(crate) mod usage;

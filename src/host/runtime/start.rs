@@ -45,7 +45,6 @@ use super::compute::state_backup::StateBackupTask;
 use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::compute::watch::WatchTask;
 use super::driver::{self, Outlets};
-use super::figures::handover::HandoverTask;
 use super::figures::reports::FigureReports;
 use super::figures::sampler::SamplerTask;
 use super::figures::usage::UsageTask;
@@ -59,6 +58,7 @@ use super::firewall::worker;
 use super::handle::HostHandle;
 use super::health::alerts::AlertListTask;
 use super::health::call_task::CallTask;
+use super::health::handover::task::HandoverTask;
 use super::health::monitor::ServiceMonitor;
 use super::health::reports::HealthReports;
 use super::identity::{Addresses, CertificateFiles};
@@ -417,7 +417,7 @@ impl Startup<'_> {
         self.start_task(ServiceMonitor::new(self.config, Arc::clone(&services.health), Arc::clone(sensors)));
         self.start_task(CallTask::new(self.config, Arc::clone(self.host), Arc::clone(sensors)));
         self.start_task(SamplerTask::new(Arc::clone(&services.figures), services.health.clone()));
-        self.start_task(HandoverTask::new(Arc::clone(&services.figures)));
+        self.start_task(HandoverTask::new(&services.health, sensors, &services.figures));
         self.start_task(UsageTask::new(self.config, Arc::clone(&services.figures), services.health.clone()));
         Arc::clone(&services.engines)
     }

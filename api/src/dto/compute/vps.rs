@@ -39,6 +39,10 @@ impl ComputeView<'_> {
             partition_display_name: self.display_name(&vps.profile.partition),
             troubles: self.rows(std::iter::once(vps)).into_iter().flat_map(|row| row.troubles).collect(),
             safety: self.safety(vps, false),
+            unreachable: self.unreachable(vps),
+            forwards: self.forwards(vps),
+            certificate_names: vps.profile.reachability().names.clone(),
+            lost: super::lost_reachability(vps),
             ..self.settings_and_state(vps)
         }
     }
@@ -54,10 +58,6 @@ impl ComputeView<'_> {
             booted: state != ServerState::Unknown && self.compute.state_of(vps) == VpsState::Running,
             service: self.service(vps, &state),
             off_network: off_network.map(|cause| cause.name().into()),
-            unreachable: self.unreachable(vps),
-            forwards: self.forwards(vps),
-            certificate_names: profile.reachability().names.clone(),
-            lost: super::lost_reachability(vps),
             move_warnings: self.move_warnings(vps),
             state,
             since: vps.condition.1.into(),

@@ -6,7 +6,9 @@ mod settings;
 
 use std::collections::BTreeMap;
 
-use api_types::compute::{CallFilter, CallList, CallQuality, CallTrace, QualityPoint, QualitySeries};
+use api_types::compute::{
+    CallFilter, CallList, CallQuality, CallRecord, CallTrace, QualityPoint, QualitySeries,
+};
 use http::StatusCode;
 use log_format::event::Privilege;
 use projections::decide::Refused;
@@ -38,6 +40,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 /// The calls of a page: unless the request says, and at most.
 const USUAL_CALLS: usize = 50;
 const MAX_CALLS: usize = 200;
+/// The same for a file.
+const MAX_EXPORTED: usize = 10_000;
 /// The longest account, number or Call-ID to look for.
 const MAX_TEXT_BYTES: usize = 256;
 const HOUR_MICROS: u64 = 3_600_000_000;
@@ -56,6 +60,7 @@ struct ListQuery {
     since: Option<String>,
     before: Option<String>,
     limit: Option<usize>,
+    format: Option<String>,
 }
 
 fn text(parameter: &str, typed: Option<String>) -> Result<Option<String>, ApiError> {
@@ -71,10 +76,18 @@ fn text(parameter: &str, typed: Option<String>) -> Result<Option<String>, ApiErr
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let ListQuery { vps, system, account, number, failed, bad, since, before, limit } = call.query()?;
-    let limit = limit.unwrap_or(USUAL_CALLS);
-    if !(1..=MAX_CALLS).contains(&limit) {
-        return Err(ApiError::invalid_parameter("limit", format!("{limit} is not from 1 to {MAX_CALLS}")));
+    let ListQuery { vps, system, account, number, failed, bad, since, before, limit, format } =
+        call.query()?;
+    let (is_csv, usual, most) = match format.as_deref() {
+        None | Some("json") => (false, USUAL_CALLS, MAX_CALLS),
+        Some("csv") => (true, MAX_EXPORTED, MAX_EXPORTED),
+        Some(other) => {
+            return Err(ApiError::invalid_parameter("format", format!("{other:?} is neither json nor csv")));
+        }
+    };
+    let limit = limit.unwrap_or(usual);
+    if !(1..=most).contains(&limit) {
+        return Err(ApiError::invalid_parameter("limit", format!("{limit} is not from 1 to {most}")));
     }
     let time = |typed: String| {
         let advice = || {
@@ -96,6 +109,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         limit: limit + 1,
     };
     let answer = ask(&mut call, Scope { vps, system }, CallQuestion::List(filter)).await?;
+    if is_csv {
+        let mut text = CallRecord::CSV_HEADING.to_owned();
+        answer.calls.iter().for_each(|(_, call)| call.push_csv(&mut text));
+        return Ok(named(respond::text_of("text/csv; charset=utf-8", text), "calls.csv"));
+    }
     let items = answer.calls.into_iter().map(|(_, call)| call).collect();
     respond::json(StatusCode::OK, &CallList { items, more: answer.more, gaps: answer.gaps })
 }

@@ -1,4 +1,4 @@
-//! Asks an authority when a certificate should be renewed (ARI, RFC 9773). The library would sign in
+//! Asks an authority when to renew a certificate (ARI, RFC 9773). The library would sign in
 //! for each question, which needs no account.
 
 use anyhow::{Context, ensure};

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
-use api_types::compute::{AudioStream, CallRecord, CallState, CallTrace, TracedMessage};
+use api_types::compute::{AudioStream, CallLeg, CallRecord, CallState, CallTrace, TracedMessage};
 use clap::Args;
 
 use super::{Scope, mos_cell, print_gaps};
@@ -26,7 +26,7 @@ const OVERLAP_MICROS: u64 = 10_000_000;
 const RUNG: usize = 34;
 
 const STREAM_TABLE: Table<AudioStream, 9> = Table {
-    headings: ["AUDIO FROM", "TO", "CODEC", "PACKETS", "LOST", "LATE", "JITTER", "MOS", "WORST 5 S"],
+    headings: ["AUDIO FROM", "TO", "CODEC", "PACKETS", "LOST", "LATE", "JITTER", "MOS", "WORST 10 S"],
     row: |stream| {
         [
             plain(&stream.source),
@@ -38,6 +38,29 @@ const STREAM_TABLE: Table<AudioStream, 9> = Table {
             or_dash(stream.jitter_ms.map(|jitter| format!("{jitter:.1} ms"))),
             mos_cell(Some(stream.mos)),
             mos_cell(Some(stream.worst_mos)),
+        ]
+    },
+    empty: "",
+};
+
+const LEG_TABLE: Table<CallLeg, 6> = Table {
+    headings: ["LEG", "ADDRESS", "OUTCOME", "SECONDS", "AUDIO FROM IT", "AUDIO TO IT"],
+    row: |leg| {
+        let status = leg.status.filter(|status| 300 <= *status).map(|status| format!(" {status}"));
+        let audio = |is_inbound| {
+            let stretches = leg.timeline.iter().filter(|own| own.inbound == is_inbound);
+            let told = Vec::from_iter(
+                stretches.map(|own| format!("{}-{} {}", own.from_second, own.until_second, own.state)),
+            );
+            plain(&or_dash(Some(told.join(", ")).filter(|told| !told.is_empty())))
+        };
+        [
+            plain(&format!("{} {}", if leg.inbound { "from" } else { "to" }, leg.account)),
+            plain(&leg.address),
+            plain(&or_dash(leg.outcome.as_ref())) + &status.unwrap_or_default(),
+            leg.seconds.to_string(),
+            audio(true),
+            audio(false),
         ]
     },
     empty: "",
@@ -170,6 +193,8 @@ const fn peer(message: &TracedMessage) -> &String {
 }
 
 fn print_call(call: &CallRecord) {
+    println!("");
+    LEG_TABLE.print_text(&call.legs);
     let streams = Vec::from_iter(call.legs.iter().flat_map(|leg| leg.streams.clone()));
     if !streams.is_empty() {
         println!("");

@@ -23,7 +23,7 @@ static long (*const delete)(void *map, const void *key) = (void *)3;
 static u64 (*const nanoseconds)(void) = (void *)5;
 static long (*const load)(const void *frame, u32 offset, void *to, u32 length) = (void *)26;
 
-enum { ETHERNET = 14, UDP = 17, FIRST_PORT = 1024, COMFORT_NOISE = 13, FIRST_DYNAMIC = 96 };
+enum { ETHERNET = 14, UDP = 17, FIRST_PORT = 1024, COMFORT_NOISE = 13, G729 = 18, FIRST_DYNAMIC = 96 };
 enum { SENDER_REPORT = 200, RECEIVER_REPORT = 201 };
 /* Steps of the sequence that mean a restart (RFC 3550, A.1), and the shortest time of a packet. */
 enum { MAX_DROPOUT = 3000, MAX_MISORDER = 64, SHORTEST_US = 2000 };
@@ -151,13 +151,20 @@ INLINE void count_timing(struct timing *t, i64 change, int is_regular)
 
 INLINE void count(struct stream *s, const struct udp_rtp *head, u32 payload, u64 now)
 {
-	u32 type = head->type & 0x7f, stamp = __builtin_bswap32(head->stamp), is_noise = type == COMFORT_NOISE;
+	u32 type = head->type & 0x7f, stamp = __builtin_bswap32(head->stamp);
+	/* A frame of G.729 has ten bytes, and one of its own comfort noise has two. */
+	u32 is_noise = type == COMFORT_NOISE || (type == G729 && payload % 10 == 2);
 
 	count_sequence(s, __builtin_bswap16(head->sequence), now - s->last_us);
 	/* DTMF repeats its timestamp. An event has four bytes, and SRTP adds a tag of 4, 10 or 16. */
-	if (type >= FIRST_DYNAMIC && type != s->type && (payload == 4 || payload == 8 || payload == 14 || payload == 20))
+	if (s->stamp_us && type >= FIRST_DYNAMIC && type != s->type && (payload == 4 || payload == 8 || payload == 14 || payload == 20))
 		return;
-	if (s->stamp_us) {
+	if (!is_noise && type != s->type && (type >= FIRST_DYNAMIC || s->type >= FIRST_DYNAMIC)) {
+		/* The new codec may have another clock, whose jitter was wrong so far. */
+#pragma unroll
+		for (int rate = 0; rate < RATES; rate++)
+			s->timings[rate].most_jitter = s->timings[rate].jitter = s->timings[rate].delay = 0;
+	} else if (s->stamp_us) {
 		i64 elapsed = now - s->stamp_us, at_8k = (int)(stamp - s->stamp) * 125LL;
 		int is_regular = !(head->type >> 7 | is_noise | s->was_noise);
 

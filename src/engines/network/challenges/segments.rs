@@ -14,7 +14,7 @@ use ipnet::IpNet;
 /// What a request for a proof begins with.
 pub(super) const PATH: &str = "GET /.well-known/acme-challenge/";
 const PORT: u16 = 80;
-/// A SYN that is seen again after this time was repeated. Earlier, it has only passed a second device.
+/// A SYN seen again after this time was repeated. Earlier, it has only passed a second device.
 const REPEATED_AFTER: Duration = Duration::from_millis(300);
 /// The most SYNs that are remembered. Then all are forgotten.
 const MAX_SYNS: usize = 65_536;
@@ -111,7 +111,7 @@ impl Answers {
             let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close", body.len());
             return Some(Reply::Respond(format!("{head}\r\n\r\n{body}")));
         }
-        // A visitor whom the host has accepted in place of a closed port learns that now.
+        // A visitor that the host has accepted in place of a closed port learns that now.
         (tcp.acknowledgment_number() == first.wrapping_add(1) && !tcp.payload().is_empty())
             .then_some(Reply::Reset)
     }

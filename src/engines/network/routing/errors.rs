@@ -1,4 +1,4 @@
-//! Writes the rules that pass the ICMP errors about a forward's packets, without connection tracking.
+//! Writes the rules that pass a forward's ICMP errors, without connection tracking.
 //!
 //! An error quotes the packet that has caused it, and nftables rewrites that quotation only as raw
 //! bytes, with no regard for the checksum. So each rule puts the difference into the unused field

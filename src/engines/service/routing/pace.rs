@@ -1,12 +1,12 @@
-//! When the next hook may ask its provider, whose limit counts for the whole account. It does no IO.
+//! When the next hook may ask its provider, whose limit counts for the whole account. Pure.
 
 use std::time::Duration;
 
-/// While nothing fails, hooks start so far apart. A provider that refuses at once is then asked once.
+/// While nothing fails, hooks start so far apart. So a provider that refuses is asked once.
 const SPACING: Duration = Duration::from_millis(250);
 /// The pause after a failure is half the time for which hooks have failed, within these bounds.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(180));
-/// The longest pause before an address that was not tried yet. The fault may be another address's own.
+/// The longest pause before an address that was not tried yet. The fault may be another's.
 const PAUSE_FOR_UNTRIED: Duration = Duration::from_secs(30);
 
 /// The runs of one hook on this host. Times are those since the boot.

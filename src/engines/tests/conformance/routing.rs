@@ -65,7 +65,7 @@ fn pass(from: &UdpSocket, to: &str, receiver: &UdpSocket, length: usize) -> Stri
     source.unwrap().1.to_string()
 }
 
-/// Each end closes a port, and the other learns that by ICMP. Linux checks the sum and the quotation.
+/// Each end closes a port, and the other learns that by ICMP. Linux checks sum and quotation.
 fn pass_errors(outside: &Host, (phone, pbx): (&UdpSocket, &UdpSocket)) {
     let is_refused = |socket: &UdpSocket| {
         let result = socket.send(b"?").and_then(|_| socket.recv(&mut [0; 4_096]));

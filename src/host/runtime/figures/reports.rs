@@ -1,7 +1,7 @@
 //! Hands this host's histories and its load to the API and to other hosts.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use api::ports::{Figures, HistoryStep, LatestFigures};
@@ -23,7 +23,6 @@ use tokio::time::timeout;
 
 use super::load;
 use super::machine::Machine;
-use super::ring::History;
 use super::store::{HOST, Store};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
@@ -34,8 +33,6 @@ const PEER_REQUEST_PREFIX: &[u8] = b"figures:";
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long the list of hosts waits for a load that needs no sample.
 const RECENT_LOAD_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// How long a host may take to fetch and store a history that it is offered.
-const OFFER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the figures of a minute are shown when no newer ones come.
 const LATEST_LASTS: Duration = Duration::from_secs(180);
 /// How long a host's load is shown, as stale, when no newer one comes.
@@ -45,10 +42,6 @@ const LOAD_LASTS: Duration = Duration::from_secs(3_600);
 enum PeerRequest {
     History(VpsId, HistoryStep),
     Load,
-    /// The sender has a history of this server of the receiver. A request has no room for it, so
-    /// the receiver fetches it, and answers `true` once it is stored.
-    Offer(VpsId),
-    Fetch(VpsId),
     Usage,
     HostHistory(HistoryStep),
     RecentLoad,
@@ -89,6 +82,11 @@ impl FigureReports {
         *lock(&self.usage) = usage;
     }
 
+    /// Its holder may wait for a disk.
+    pub(crate) fn store(&self) -> MutexGuard<'_, Store> {
+        lock(&self.store)
+    }
+
     /// Works with the files on a thread that may block.
     pub(super) async fn with_store<T: Send + 'static>(
         &self,
@@ -111,7 +109,7 @@ impl FigureReports {
         if self.host.views().hosts.get(from).is_none_or(|row| row.role == HostRole::SensorOnly) {
             return Some(Err(Rejection::SensorOnly { host: from }.to_string()));
         }
-        let (this, now) = (self.host.identity.host, self.host.clocks.now().wall);
+        let this = self.host.identity.host;
         let json = match request {
             Err(_) => return Some(Err("this version does not know the question".to_owned())),
             Ok(PeerRequest::History(vps, step)) => serde_json::to_vec(&self.history(this, vps, step).await),
@@ -119,25 +117,8 @@ impl FigureReports {
             Ok(PeerRequest::RecentLoad) => serde_json::to_vec(&self.recent_load(this).await),
             Ok(PeerRequest::Usage) => serde_json::to_vec(&self.open_usage(this).await),
             Ok(PeerRequest::Load) => serde_json::to_vec(&self.load(this).await),
-            Ok(PeerRequest::Offer(vps)) => serde_json::to_vec(&self.take(from, vps).await.is_some()),
-            Ok(PeerRequest::Fetch(vps)) => {
-                serde_json::to_vec(&self.with_store(move |store| store.read(vps).history(now)).await)
-            }
         };
         Some(json.map(Bytes::from).map_err(|error| error.to_string()))
-    }
-
-    /// Offers a server's history to its host, and returns whether that host has stored it.
-    pub(super) async fn offer(&self, to: HostId, vps: VpsId) -> bool {
-        self.ask(to, PeerRequest::Offer(vps), OFFER_TIMEOUT).await == Some(true)
-    }
-
-    /// Fetches and stores the history that another host has offered, if the server is here.
-    async fn take(&self, from: HostId, vps: VpsId) -> Option<()> {
-        self.host.views().compute.vps(vps).filter(|vps| vps.place.host == self.host.identity.host)?;
-        let history: History = self.ask(from, PeerRequest::Fetch(vps), ANSWER_TIMEOUT).await?;
-        let now = self.host.clocks.now().wall;
-        self.with_store(move |store| store.merge(vps, &history, now)).await?.ok()
     }
 
     async fn ask<T: DeserializeOwned>(

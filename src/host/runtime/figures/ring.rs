@@ -42,12 +42,22 @@ pub(super) struct Point {
     pub(super) values: Values,
 }
 
-/// A whole history, as one host hands it to another.
+/// What one host hands to another of a history.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct History {
+pub(crate) struct History {
     minutes: Vec<Point>,
     hours: Vec<Point>,
 }
+
+impl History {
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.minutes.is_empty() && self.hours.is_empty()
+    }
+}
+
+/// The minutes and the hours that a ring lacks: the first number of each, and a bit for each step.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Gaps([(u32, Vec<u32>); 2]);
 
 impl Values {
     const fn to_array(self) -> [Option<u64>; 7] {
@@ -151,7 +161,7 @@ pub(super) fn written_for(minute: u32) -> [Range<usize>; 2] {
 }
 
 /// The bytes of both rings.
-pub(super) struct Ring(pub(super) Vec<u8>);
+pub(crate) struct Ring(pub(super) Vec<u8>);
 
 impl Ring {
     pub(super) fn empty() -> Self {
@@ -186,8 +196,28 @@ impl Ring {
         window(now, step).filter_map(|number| self.get(step, number)).collect()
     }
 
-    pub(super) fn history(&self, now: Timestamp) -> History {
-        History { minutes: self.points(HistoryStep::Minute, now), hours: self.points(HistoryStep::Hour, now) }
+    pub(crate) fn gaps(&self, now: Timestamp) -> Gaps {
+        Gaps([HistoryStep::Minute, HistoryStep::Hour].map(|step| {
+            let lacks = Vec::from_iter(window(now, step).map(|number| self.get(step, number).is_none()));
+            let word = |bits: &[bool]| bits.iter().rfold(0, |word, bit| word << 1 | u32::from(*bit));
+            (window(now, step).start, lacks.chunks(u32::BITS as usize).map(word).collect())
+        }))
+    }
+
+    /// What it has for another ring's gaps, and whether that is anything. Its last minutes come in
+    /// any case, since both hosts measure a part of the minute of a move.
+    pub(crate) fn history(&self, Gaps([of_minutes, of_hours]): &Gaps, now: Timestamp) -> (History, bool) {
+        let fills = |(first, words): &(u32, Vec<u32>), point: &Point| {
+            let bit = |place: u32| Some(words.get((place / u32::BITS) as usize)? >> (place % u32::BITS) & 1);
+            point.number.checked_sub(*first).and_then(bit) == Some(1)
+        };
+        let (mut minutes, mut hours) =
+            (self.points(HistoryStep::Minute, now), self.points(HistoryStep::Hour, now));
+        let last = minutes.last().map_or(0, |point| point.number);
+        hours.retain(|point| fills(of_hours, point));
+        let is_news = !hours.is_empty() || minutes.iter().any(|point| fills(of_minutes, point));
+        minutes.retain(|point| fills(of_minutes, point) || last <= point.number + 1);
+        (History { minutes, hours }, is_news)
     }
 
     /// Fills the gaps from another host's history. To merge it a second time changes nothing.
@@ -261,6 +291,10 @@ mod tests {
         assert_eq!((values.cpu, values.calls), (Some(2), Some(1)));
     }
 
+    fn all_of(ring: &Ring, now: Timestamp) -> History {
+        ring.history(&Ring::empty().gaps(now), now).0
+    }
+
     #[test]
     fn any_damaged_byte_costs_only_its_slot() {
         let mut ring = ring_of([sample(START, 1), sample(START + 1, 2)]);
@@ -269,8 +303,8 @@ mod tests {
             assert_eq!(ring.points(Minute, at(START + 1)), [sample(START + 1, 2)]);
             ring.0[place] ^= 1;
         }
-        assert_eq!(Ring::empty().history(Timestamp::ZERO), History::default());
-        assert_eq!(Ring(vec![0xff; 100]).history(Timestamp::MAX), History::default());
+        assert_eq!(all_of(&Ring::empty(), Timestamp::ZERO), History::default());
+        assert_eq!(all_of(&Ring(vec![0xff; 100]), Timestamp::MAX), History::default());
     }
 
     #[test]
@@ -278,10 +312,11 @@ mod tests {
         let samples = |minutes: Range<u32>| minutes.map(|minute| sample(minute, u64::from(minute % 97)));
         let (moved, end) = (START + MINUTES + 100, START + MINUTES + 130);
         let (old, mut new) = (ring_of(samples(START..moved)), ring_of(samples(moved..end)));
-        let whole = ring_of(samples(START..end)).history(at(end));
-        for _ in 0..2 {
-            new.merge(&old.history(at(end)), at(end));
-            assert_eq!(new.history(at(end)), whole);
+        let whole = all_of(&ring_of(samples(START..end)), at(end));
+        for is_first in [true, false] {
+            let (history, is_news) = old.history(&new.gaps(at(end)), at(end));
+            new.merge(&history, at(end));
+            assert_eq!((is_news, &all_of(&new, at(end))), (is_first, &whole));
         }
     }
 

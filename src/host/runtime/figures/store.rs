@@ -20,8 +20,10 @@ const FOLDER: &str = "figures";
 pub(super) const HOST: &str = "host";
 /// The most files that are listed.
 const MAX_FILES: usize = 65_536;
+/// A merge writes only the pages that it has changed.
+const PAGE_BYTES: usize = 4_096;
 
-pub(super) struct Store {
+pub(crate) struct Store {
     folder: PathBuf,
     /// The buffer for samples, of which each uses a few slots.
     scratch: Ring,
@@ -37,13 +39,13 @@ impl Store {
     }
 
     /// The servers that have a file.
-    pub(super) fn servers(&self) -> Vec<VpsId> {
+    pub(crate) fn servers(&self) -> Vec<VpsId> {
         let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten().take(MAX_FILES);
         entries.filter_map(|entry| VpsId::parse(entry.file_name().to_str()?)).collect()
     }
 
     /// A ring. What cannot be read of it is a gap.
-    pub(super) fn read(&self, owner: impl Display) -> Ring {
+    pub(crate) fn read(&self, owner: impl Display) -> Ring {
         let mut bytes = Vec::with_capacity(RING_BYTES);
         if let Ok(file) = OpenOptions::new().read(true).custom_flags(NO_LINK).open(self.path(owner)) {
             let _as_far_as_it_goes = file.take(RING_BYTES as u64).read_to_end(&mut bytes);
@@ -83,16 +85,23 @@ impl Store {
         ring::written_for(sample.number).into_iter().try_for_each(write)
     }
 
-    /// Adds another host's history durably, since that host then removes its own.
-    pub(super) fn merge(&mut self, vps: VpsId, other: &History, now: Timestamp) -> io::Result<()> {
+    /// Adds another host's history durably, since that host may then remove its own.
+    pub(crate) fn merge(&mut self, vps: VpsId, other: &History, now: Timestamp) -> io::Result<()> {
         let (file, mut ring) = (self.open(vps)?, Ring::empty());
         file.read_exact_at(&mut ring.0, 0)?;
+        self.scratch.0.clone_from(&ring.0);
         ring.merge(other, now);
-        file.write_all_at(&ring.0, 0)?;
+        let pages =
+            ring.0.chunks(PAGE_BYTES).zip(self.scratch.0.chunks(PAGE_BYTES)).zip((0..).step_by(PAGE_BYTES));
+        let mut changed = pages.filter(|((new, old), _)| new != old).peekable();
+        if changed.peek().is_none() {
+            return Ok(());
+        }
+        changed.try_for_each(|((page, _), offset)| file.write_all_at(page, offset))?;
         file.sync_all()
     }
 
-    pub(super) fn remove(&mut self, vps: VpsId) -> io::Result<()> {
+    pub(crate) fn remove(&mut self, vps: VpsId) -> io::Result<()> {
         fs::remove_file(self.path(vps))
     }
 }

@@ -4,6 +4,7 @@ use api::ports::{CallAnswer, CallQuery, CallQuestion};
 use api_types::compute::{CallFilter, CallGap, CallGapCode};
 use calls::Search;
 use log_format::time::Timestamp;
+use projections::decide::RecordedSystem;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::sensing::calls::Terms;
@@ -48,6 +49,15 @@ pub(super) fn answer(
                 *since
             }
         };
+        let is_own =
+            |id| host.views().compute.vps(id).is_some_and(|vps| vps.place.host == host.identity.host);
+        if matches!((system, question), (RecordedSystem::Server(id), CallQuestion::List(_) | CallQuestion::Quality { .. }) if is_own(*id))
+        {
+            answer.lacks.extend(search.losses(since).lacks.into_iter().map(|lack| {
+                let (since, until) = ((lack.since != 0).then(|| time(lack.since)), Some(time(lack.until)));
+                (lack.host, CallGap { code: CallGapCode::NotCopied, since, until, ..CallGap::default() })
+            }));
+        }
         for gap in gaps(&search, question, since) {
             match answer.gaps.iter_mut().find(|known| known.code == gap.code) {
                 Some(known) => {
@@ -82,9 +92,17 @@ fn gaps(search: &Search, question: &CallQuestion, since: u64) -> impl Iterator<I
     let lost = [dropped, (CallGapCode::Overload, losses.skipped_at, losses.skipped)]
         .into_iter()
         .filter(|(_, until, _)| *until != 0);
-    let time = |micros: u64| Some(Timestamp::from_nanos(micros.saturating_mul(1_000)).into());
     let damage =
         search.has_met_damage.get().then(|| CallGap { code: CallGapCode::Damaged, ..CallGap::default() });
-    lost.map(move |(code, until, count)| CallGap { code, until: time(until), count, ..CallGap::default() })
-        .chain(damage)
+    lost.map(move |(code, until, count)| CallGap {
+        code,
+        until: Some(time(until)),
+        count,
+        ..CallGap::default()
+    })
+    .chain(damage)
+}
+
+fn time(micros: u64) -> api_types::Time {
+    Timestamp::from_nanos(micros.saturating_mul(1_000)).into()
 }

@@ -19,6 +19,7 @@ use projections::read::ReadModels;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+use super::monitor::has_come_live;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::calls::{Step, Terms};
@@ -128,6 +129,11 @@ impl CallTask {
         let followed =
             own.map(|vps| RecordedSystem::Server(vps.id)).chain(named.filter(|named| known.contains(named)));
         step.systems = followed.filter_map(|system| Some((system, Terms::of(&views, system)?))).collect();
+        let is_cut = |system: &RecordedSystem| {
+            !step.systems.contains_key(system)
+                && matches!(system, RecordedSystem::Server(id) if !has_come_live(&views.compute, *id, now))
+        };
+        step.cut = known.iter().copied().filter(is_cut).collect();
         let servers = step
             .systems
             .iter()

@@ -16,7 +16,6 @@ use engine_protocol::{
 };
 use engines::Client;
 use futures_util::FutureExt;
-use futures_util::future::join_all;
 use log_format::event::{
     DEFAULT_SIP_PORT, HostFault, OutageCause, PhonesBack, ServiceCheck, SubjectKind, VpsOption,
 };
@@ -37,7 +36,6 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::alerts::record;
-use super::handover::{Exported, Handover};
 use super::phones::{Blocks, addresses_in, addresses_of};
 use super::reports::HealthReports;
 use super::uptime::{Sign, Uptime};
@@ -127,9 +125,6 @@ pub(crate) struct ServiceMonitor {
     engines: Client,
     servers: BTreeMap<VpsId, Watched>,
     asking: Option<JoinHandle<Vec<(VpsId, Reply)>>>,
-    handover: Handover,
-    /// The questions to other hosts that are on their way, and when they were asked.
-    fetching: Option<(JoinHandle<Vec<Exported>>, Duration)>,
     /// The commands of an earlier look that are on their way. Looks go on without a leader.
     recording: Option<JoinHandle<()>>,
     tracker: Tracker,
@@ -158,7 +153,7 @@ impl BackgroundTask for ServiceMonitor {
         let look = self.look(vitals.as_ref(), &log_since);
         let is_starting =
             look.health.servers.values().any(|seen| seen.condition == Some(ServerCondition::Starting))
-                || log_since.keys().any(|id| self.handover.awaits(*id));
+                || log_since.keys().any(|id| self.shared.knowledge().awaits(*id));
         let interval = if is_starting { LOOK_INTERVAL_WHILE_STARTING } else { LOOK_INTERVAL };
         self.looked = (revision, began + interval);
         self.act_on(look);
@@ -176,8 +171,6 @@ impl ServiceMonitor {
             engines: Client::at(config.engines.clone()),
             servers: BTreeMap::new(),
             asking: None,
-            handover: Handover::default(),
-            fetching: None,
             recording: None,
             looked: (0, Duration::ZERO),
         }
@@ -189,25 +182,16 @@ impl ServiceMonitor {
         if let Ok(Ok(EngineResponse::Vitals(vitals))) = answer { Some(vitals) } else { None }
     }
 
-    /// Takes over what is known of servers that have come, and asks about those that could.
-    fn follow_servers(&mut self) {
-        let (shared, host) = (Arc::clone(&self.shared), Arc::clone(&self.shared.host));
-        let (this, now) = (host.identity.host, host.clocks.now().monotonic);
-        if let Some((fetching, asked_at)) = self.fetching.take_if(|(fetching, _)| fetching.is_finished()) {
-            self.handover.keep(fetching.now_or_never().and_then(Result::ok).unwrap_or_default(), asked_at);
-        }
-        let arrived = self.handover.take_arrived(&host.views().compute, this, now);
+    /// Takes over what is known of servers that have come.
+    fn follow_servers(&self) {
+        let host = &self.shared.host;
+        let arrived = {
+            let compute = &host.views().compute;
+            self.shared.knowledge().take_arrived(compute, host.identity.host, host.clocks.now().monotonic)
+        };
         for (id, bytes) in arrived {
             let is_live = has_come_live(&host.views().compute, id, host.clocks.now().wall);
-            self.sensors.import(&host, id, if is_live { Arrival::Live } else { Arrival::Cold }, &bytes);
-        }
-        let due = self.handover.due(&host.views().compute, this, now);
-        if self.fetching.is_none() && !due.is_empty() {
-            let fetching = tokio::spawn(async move {
-                let questions = due.into_iter().map(|(host, servers)| shared.knowledge(host, servers));
-                join_all(questions).await.into_iter().flatten().flatten().collect()
-            });
-            self.fetching = Some((fetching, now));
+            self.sensors.import(host, id, if is_live { Arrival::Live } else { Arrival::Cold }, &bytes);
         }
     }
 
@@ -294,14 +278,10 @@ impl ServiceMonitor {
         };
         let back = summary.back.clone();
         let (mut service, mut phones) = blocks.service(&about, &addresses, state, summary);
-        let (audio, peers) = call_facts::of_system(
-            blocks,
-            &self.sensors.calls,
-            RecordedSystem::Server(vps.id),
-            &about,
-            &mut service,
-        );
-        phones.back = PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.handover.awaits(vps.id)));
+        let system = RecordedSystem::Server(vps.id);
+        let (audio, peers) = call_facts::of_system(blocks, &self.sensors.calls, system, &about, &mut service);
+        phones.back =
+            PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.shared.knowledge().awaits(vps.id)));
         let (endings, gauges) =
             (own.and_then(|own| endings(own, now.wall)), own.map(|own| own.gauges).unwrap_or_default());
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
@@ -411,7 +391,7 @@ impl ServiceMonitor {
                 .and_modify(|own| own.ledger.interrupt(began));
         }
         let is_young = run.is_some_and(|run| run < YOUNG_RUN)
-            && !self.handover.awaits(vps.id)
+            && !self.shared.knowledge().awaits(vps.id)
             && (watched.has_restarted || !has_come_live(compute, vps.id, now.wall));
         if is_young {
             let last =
@@ -512,7 +492,7 @@ fn is_new_at_site(compute: &Compute, vps: &Vps, run: Option<Duration>) -> bool {
 }
 
 /// Whether a server has lately moved to its host while it ran.
-fn has_come_live(compute: &Compute, id: VpsId, now: Timestamp) -> bool {
+pub(super) fn has_come_live(compute: &Compute, id: VpsId, now: Timestamp) -> bool {
     compute
         .vps(id)
         .and_then(|vps| compute.last_interruption(vps, now))

@@ -1,7 +1,7 @@
 //! Hands what this host has seen of its telephone systems to the API and to other hosts.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use actuators::geo::Geo;
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::handover::{self, Exported};
+use super::handover::{self, Asked, Exported, Knowledge, Stores, Told};
 use super::{call_answers, phones};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
@@ -42,7 +42,9 @@ enum PeerRequest {
     Report,
     Phones(PhoneQuery),
     Calls(CallQuery),
-    /// What is known of the phones and trunks of these servers.
+    /// What is known of the phones and trunks of some servers, and the files of some.
+    Handover(Vec<VpsId>, Vec<Asked>),
+    /// The first of these alone, as 0.2.0 asks and answers.
     Knowledge(Vec<VpsId>),
 }
 
@@ -50,13 +52,25 @@ pub(crate) struct HealthReports {
     pub(super) host: Arc<HostHandle>,
     pub(super) geo: Geo,
     sensors: OnceLock<Arc<SensorState>>,
+    stores: OnceLock<Arc<Stores>>,
+    knowledge: Mutex<Knowledge>,
     /// The last report of each member, this host too, with its time by the monotonic clock.
     reports: Mutex<BTreeMap<HostId, (Duration, Arc<HostHealth>)>>,
 }
 
 impl HealthReports {
     pub(crate) fn new(host: Arc<HostHandle>, geo: Geo) -> Self {
-        Self { host, geo, sensors: OnceLock::new(), reports: Mutex::default() }
+        let (sensors, stores, knowledge, reports) = Default::default();
+        Self { host, geo, sensors, stores, knowledge, reports }
+    }
+
+    pub(super) fn use_stores(&self, stores: Arc<Stores>) {
+        self.stores.get_or_init(|| stores);
+    }
+
+    /// What other hosts have told of the phones of servers. Who takes the views too takes those first.
+    pub(super) fn knowledge(&self) -> MutexGuard<'_, Knowledge> {
+        lock(&self.knowledge)
     }
 
     pub(super) fn use_sensors(&self, sensors: Arc<SensorState>) {
@@ -90,6 +104,10 @@ impl HealthReports {
             _ if only_senses => return Some(Err(Rejection::SensorOnly { host: from }.to_string())),
             (Err(_), _) => return Some(Err("this version does not know the question".to_owned())),
             (_, None) => return Some(Err("this host has just started".to_owned())),
+            (Ok(PeerRequest::Handover(servers, asked)), Some(sensors)) => {
+                let told = self.stores.get().map(|stores| stores.tell(from, &asked));
+                serde_json::to_vec(&(handover::export(&self.host, sensors, &servers), told))
+            }
             (Ok(PeerRequest::Knowledge(servers)), Some(sensors)) => {
                 serde_json::to_vec(&handover::export(&self.host, sensors, &servers))
             }
@@ -104,9 +122,22 @@ impl HealthReports {
         Some(json.map(Bytes::from).map_err(|error| error.to_string()))
     }
 
-    /// What another host knows of the first of these servers, as many as fit into an answer.
-    pub(super) async fn knowledge(&self, host: HostId, servers: Vec<VpsId>) -> Option<Vec<Exported>> {
-        self.ask(host, PeerRequest::Knowledge(servers), PHONES_TIMEOUT).await
+    /// What another host has of the first of these servers, as many as fit into an answer.
+    pub(super) async fn handover(
+        &self,
+        host: HostId,
+        phones: Vec<VpsId>,
+        files: Vec<Asked>,
+    ) -> (Vec<Exported>, Option<Vec<Told>>) {
+        let asking = async {
+            match self.ask(host, PeerRequest::Handover(phones.clone(), files), PHONES_TIMEOUT).await {
+                None if !phones.is_empty() => {
+                    Some((self.ask(host, PeerRequest::Knowledge(phones), PHONES_TIMEOUT).await?, None))
+                }
+                answer => answer,
+            }
+        };
+        timeout(PHONES_TIMEOUT, asking).await.ok().flatten().unwrap_or_default()
     }
 
     async fn ask<T: DeserializeOwned>(

@@ -1,7 +1,7 @@
 //! The host's records of calls: the messages that sensors hand over, the ledger of each telephone
 //! system, and the store. Who takes both locks takes that of the store first.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
@@ -88,6 +88,8 @@ pub(crate) struct Step {
     pub(crate) now: Timestamp,
     /// The systems that this host follows.
     pub(crate) systems: BTreeMap<RecordedSystem, Terms>,
+    /// The servers that have left this host, and have not taken their calls along.
+    pub(crate) cut: BTreeSet<RecordedSystem>,
     pub(crate) messages: Vec<(RecordedSystem, Waiting)>,
     /// Phones that may have registered unseen, such as at a former host.
     pub(crate) phones: Vec<(RecordedSystem, Vec<sensors::service::Phone>)>,
@@ -168,7 +170,7 @@ impl CallRecords {
     /// Follows what has happened, and writes what is complete. Returns whether there was any.
     pub(crate) fn step(&self, step: Step) -> io::Result<bool> {
         let (mut store, now) = (self.store(), step.now);
-        let harvests = self.recordings().follow(step);
+        let (harvests, left) = self.recordings().follow(step);
         let (Some(store), mut outcome) = (store.as_mut(), Ok(false)) else { return Ok(false) };
         for (folder, harvest, mut skipped) in harvests {
             let records = harvest.of_calls.len() + harvest.of_accounts.len() + harvest.ended.len();
@@ -178,6 +180,7 @@ impl CallRecords {
             let noted = if skipped == 0 { Ok(()) } else { store.note_skipped(&folder, skipped, now) };
             outcome = written.and(noted).and(outcome).map(|has_written| has_written || 0 < records);
         }
+        left.iter().for_each(|folder| store.seal(folder));
         outcome
     }
 }
@@ -191,17 +194,25 @@ fn entry(waiting: &mut BTreeMap<IpAddr, Waiting>, address: IpAddr) -> Option<&mu
 }
 
 impl Recordings {
+    /// Returns what is to be written, and the folders of the systems that have left.
     fn follow(
         &mut self,
-        Step { now, systems, messages, phones, audio }: Step,
-    ) -> Vec<(Folder, Harvest, u64)> {
+        Step { now, systems, cut, messages, phones, audio }: Step,
+    ) -> (Vec<(Folder, Harvest, u64)>, Vec<Folder>) {
         self.now = now;
         let has_left = |system: &RecordedSystem, own: &mut Recording| {
             let same = systems.get(system).filter(|terms| terms.folder == own.terms.folder);
             same.map(|terms| own.terms.clone_from(terms)).is_none()
         };
-        let mut gone = Vec::from_iter(self.systems.extract_if(.., has_left).map(|(_, own)| own));
-        gone.iter_mut().for_each(|own| own.ledger.interrupt(Timestamp::MAX));
+        let mut gone = Vec::new();
+        for (system, mut own) in self.systems.extract_if(.., has_left) {
+            if cut.contains(&system) {
+                own.ledger.cut()
+            } else {
+                own.ledger.interrupt(Timestamp::MAX)
+            }
+            gone.push(own);
+        }
         for (system, terms) in systems {
             self.systems.entry(system).or_insert_with(|| Recording {
                 terms,
@@ -227,16 +238,15 @@ impl Recordings {
         for (system, signal) in signals {
             self.systems.entry(system).and_modify(|own| own.ledger.take(signal, own.terms.keeps_calls()));
         }
+        calls::bound_together(self.systems.values_mut().map(|own| &mut own.ledger));
         let audio = BTreeMap::from_iter(audio.into_iter().map(|own| (RecordedSystem::Server(own.vps), own)));
         calls::mark_bad_uplink(self.systems.iter_mut().filter_map(|(system, own)| {
             own.ledger.hear(audio.get(system)?, &own.terms.addresses, now);
             Some(&mut own.ledger)
         }));
-        self.systems
-            .values_mut()
-            .chain(&mut gone)
-            .filter_map(|own| own.harvest(&mut self.uplink, now))
-            .collect()
+        let all = self.systems.values_mut().chain(&mut gone);
+        let harvests = all.filter_map(|own| own.harvest(&mut self.uplink, now)).collect();
+        (harvests, gone.into_iter().map(|own| own.terms.folder).collect())
     }
 }
 

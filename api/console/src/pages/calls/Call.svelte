@@ -1,4 +1,4 @@
-<!-- One call: its verdict, its legs with their audio, and its messages. -->
+<!-- One call: its verdict, its legs with their audio over time, and its messages. -->
 <script lang="ts">
   import { words } from '../../words';
   import { query } from '../../lib/api';
@@ -13,6 +13,7 @@
   import Legs from './Legs.svelte';
   import type { Scope } from './links';
   import Messages from './Messages.svelte';
+  import Timeline from './Timeline.svelte';
   import { isFaulty, lasts, lengthOf, verdictOf } from './verdict';
 
   const { scope, id }: { scope: Scope; id: string } = $props();
@@ -46,6 +47,7 @@
     ]}
   />
   <Legs {scope} {call} />
+  <Timeline legs={call.legs} />
 {/if}
 {#if trace.value !== null}
   <Messages

@@ -12,11 +12,12 @@
   const say = words.calls;
 </script>
 
-{#each gaps as { code, host, until, count }, place (place)}
+{#each gaps as { code, host, since, until, count }, place (place)}
   {@const isChosen = code === 'off' || code === 'messages_off'}
   <Remark tone={isChosen ? 'plain' : 'warn'}>
     {say.gaps[code](host || say.aHost, count)}
-    {#if until !== null}{say.gapUntil(shortTime(until, clock.now))}{/if}
+    {#if since && until}{say.gapBetween(shortTime(since, clock.now), shortTime(until, clock.now))}
+    {:else if until}{say.gapUntil(shortTime(until, clock.now))}{/if}
     {#if isChosen && may('host.read')}<a href="/settings/calls">{words.titles.callRetention}</a>{/if}
   </Remark>
 {/each}

@@ -32,8 +32,10 @@
     [say.worstMos, ({ worst_mos: mos }) => decimal(mos)],
   ];
 
-  function notesOf({ status, encrypted, round_trip_ms: trip, reported_loss_percent: loss }: Leg): string {
+  function notesOf(leg: Leg): string {
+    const { outcome, status, encrypted, round_trip_ms: trip, reported_loss_percent: loss } = leg;
     return [
+      outcome && say.outcomes[outcome],
       status !== null && `SIP ${status}`,
       encrypted && say.encrypted,
       trip !== null && say.roundTrip(millis(trip)),
@@ -54,7 +56,7 @@
         <tr>
           <th scope="row" class="wide">
             <span class="dim">{leg.inbound ? say.enders.caller : say.enders.callee}:</span>
-            {say.sides[leg.side]}
+            {leg.side === 'carrier' && leg.side_is_guess ? say.eitherSide : say.sides[leg.side]}
             {#if leg.account !== ''}<a class="mono" href={callsPage(scope, { account: leg.account })}>
                 <bdi>{visible(leg.account)}</bdi>
               </a>{/if}

@@ -17,13 +17,13 @@
   import { sinceOf, steady } from './list';
   import { isFaulty, lengthOf, verdictOf } from './verdict';
 
-  const { path, isOfAll }: { path: string; isOfAll: boolean } = $props();
+  const { filter, isOfAll }: { filter: api.Params; isOfAll: boolean } = $props();
 
   const say = words.calls;
   const since = sinceOf(route.params, clock.read());
   const page = route.params.get('page');
   const isFiltered = ['number', 'account', 'show', 'range', 'page'].some((name) => route.params.has(name));
-  const latest = new Polled<CallList>(() => path, {
+  const latest = new Polled<CallList>(() => `/calls${api.query(filter)}`, {
     fetch: (path, signal) => api.get(path, { since }, signal),
   });
   let shown = $state.raw<CallList | null>(null);
@@ -94,6 +94,12 @@
   <p class="filters">
     {#if page !== null}{@render turn(say.newest, null)}{/if}
     {#if shown.more}{@render turn(say.older, shown.items.at(-1)?.id ?? null)}{/if}
+    {#if shown.items.length > 0}<a
+        href={api.download('/calls', { ...filter, since, format: 'csv' })}
+        download
+      >
+        {say.csv}
+      </a>{/if}
   </p>
 {/if}
 

@@ -21,7 +21,7 @@
     (['call', 'trace', 'quality'] as const).find((name) => !isOfAll && route.params.has(name)),
   );
   const subject = $derived(route.params.get(view ?? '') ?? '');
-  const listPath = $derived(`/calls${query({ ...scope, ...filterOf(route.params) })}`);
+  const filter = $derived({ ...scope, ...filterOf(route.params) });
   /** A system that is named by its network has no page with phones. */
   const isNetwork = $derived(scope.system?.includes('/'));
   $effect(() => (isNetwork ? void failing.load() : undefined));
@@ -37,7 +37,7 @@
 {#if view === undefined}
   {#if isNetwork && failing.Component !== null}<failing.Component {scope} />{/if}
   <Filters {isOfAll} />
-  {#key `${listPath} ${route.params.get('range')}`}<List path={listPath} {isOfAll} />{/key}
+  {#key `${query(filter)} ${route.params.get('range')}`}<List {filter} {isOfAll} />{/key}
 {:else}
   {#key `${query(scope)} ${view} ${subject}`}
     <p><a href={route.with({ [view]: null, step: null })} {@attach arrive}>{words.calls.toList}</a></p>

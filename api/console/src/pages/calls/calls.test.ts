@@ -4,6 +4,7 @@ import { extended, isRefusal, MAX_MESSAGES, rungsOf, textOf } from './ladder';
 import { filterOf, sinceOf, steady } from './list';
 import { countLine, mosLine } from './quality';
 import { changeOf, erases } from './retention';
+import { endOf, lanesOf } from './timeline';
 import { verdictOf } from './verdict';
 
 const PHONE = {
@@ -37,6 +38,26 @@ test('a failed call names who refused it, with the status that began it', () => 
   ]);
 });
 
+test('a failed leg is named, also behind an answer', () => {
+  const legs = [PHONE, { ...CARRIER, side_is_guess: true }];
+  expect([
+    said({ state: 'completed', legs, failure: { code: 'no_response', leg: 1, by_peer: true, status: null } }),
+    said({ state: 'dropped', failure: { code: 'no_acknowledgement', leg: 0, by_peer: true, status: null } }),
+  ]).toEqual([
+    'Answered by the telephone system. No response came from the peer 192.0.2.9.',
+    'Dropped. No ACK came from phone 101 (2001:db8::7). Look at NAT and SIP ALG.',
+  ]);
+});
+
+test('only a direction with audio has a lane', () => {
+  const stretch = { inbound: false, from_second: 2, until_second: 9, state: 'good', peer: null } as const;
+  const lanes = lanesOf([
+    { ...PHONE, timeline: [stretch] },
+    { ...CARRIER, timeline: [] },
+  ]);
+  expect([lanes.map(({ inbound }) => inbound), endOf(lanes)]).toEqual([[false], 9]);
+});
+
 test('bad sound has its side, its evidence and its cause', () => {
   const finding = {
     code: 'leaves_worse',
@@ -45,9 +66,14 @@ test('bad sound has its side, its evidence and its cause', () => {
     jitter_ms: 30,
     cause: 'throttling',
     amount: 1200,
+    from_second: 5,
+    until_second: 65,
+    sent_to: null,
+    comes_from: null,
+    round_trip_ms: null,
   } as const;
   expect(said({ blame: 'server', finding })).toMatch(
-    /^Bad sound: .* server .* phone 101 .* 7 % .* 30 ms .* throttled .* 1,200 ms\.$/,
+    /^Bad sound: .* server .* phone 101 .* 7 % .* 30 ms .* from 0:05 to 1:05.* throttled .* 1,200 ms\.$/,
   );
 });
 

@@ -24,50 +24,78 @@ const DECLINED = 603;
 export const percent = (value: number): string => `${decimal(value)}\u00a0%`;
 export const millis = (value: number): string => `${decimal(value)}\u00a0ms`;
 export const lasts = ({ state }: Call): boolean => state === 'ringing' || state === 'talking';
-export const isFaulty = ({ state, blame }: Call): boolean => state === 'failed' || blame !== null;
+export const isFaulty = ({ state, blame }: Call): boolean =>
+  state === 'failed' || state === 'dropped' || blame !== null;
+/** A second of a call, such as 1:05. */
+export const clockOf = (second: number): string =>
+  `${Math.floor(second / 60)}:${String(second % 60).padStart(2, '0')}`;
 export const lengthOf = ({ state, seconds }: Call): string =>
   seconds > 0 || state === 'completed' ? duration(seconds * 1000) : '';
 
 export function verdictOf(call: Call): { what: string; why: string } {
   const say = words.calls;
-  if (call.blame !== null)
-    return {
-      what: `${call.one_way ? say.oneWay : say.badSound}: ${say.blames[call.blame]}.`,
-      why: evidence(call),
-    };
-  if (call.state === 'failed') return failure(call);
+  const why = [failureOf(call), evidence(call)].filter(Boolean).join(' ');
+  if (call.blame !== null && call.state !== 'dropped')
+    return { what: `${call.one_way ? say.oneWay : say.badSound}: ${say.blames[call.blame]}.`, why };
+  if (call.state === 'failed') return { what: say.failed(call.status), why };
   if (call.status === DECLINED) return { what: say.declined, why: '' };
-  const why = call.state === 'completed' && call.ended_by !== null ? say.hungUp[call.ended_by] : '';
-  return { what: say.states[call.state], why };
+  if (call.state === 'busy') return { what: say.states.busy, why: '' };
+  const hasCallee = call.legs.some(({ inbound, outcome }) => !inbound && outcome === 'answered');
+  if (call.state === 'completed' && why !== '' && !hasCallee) return { what: say.systemAnswered, why };
+  const end = call.state === 'completed' && call.ended_by !== null ? say.hungUp[call.ended_by] : '';
+  return { what: say.states[call.state], why: why || end };
 }
 
 function evidence({ finding, legs }: Call): string {
   const say = words.calls;
-  if (finding === null) return '';
+  if (!finding) return '';
+  const { code, cause, from_second: from, until_second: until } = finding;
+  const peer = peerOf(legs[finding.leg]);
+  if (code === 'delayed') return say.delayed(peer, millis(finding.round_trip_ms ?? 0));
   const figures = say.figures(percent(finding.loss_percent), millis(finding.jitter_ms));
-  const seen = say.findings[finding.code](peerOf(legs[finding.leg]), figures, percent(finding.loss_percent));
-  return finding.cause === null ? seen : `${seen} ${say.strains[finding.cause](finding.amount)}`;
+  return [
+    code === 'misdirected'
+      ? say.misdirected(peer, finding.sent_to ?? '', finding.comes_from ?? '')
+      : say.findings[code](peer, figures),
+    until > 0 && say.when(clockOf(from), clockOf(until)),
+    cause !== null && say.strains[cause](finding.amount),
+  ]
+    .filter(Boolean)
+    .join(' ');
 }
 
-function failure({ status, ended_by: ender, legs }: Call): { what: string; why: string } {
+function failureOf(call: Call): string {
   const say = words.calls;
-  const callee = legs.findLast(({ inbound }) => !inbound);
-  if (callee?.status === null) return { what: say.failed(status), why: say.noResponse(peerOf(callee)) };
-  if (status === null) return { what: say.failed(status), why: say.noResponse(say.theSystem) };
-  // A system often gives the caller another status than it got from the callee.
-  const [who, first] =
-    ender === 'callee' ? [peerOf(callee), callee?.status ?? status] : [say.theSystem, status];
-  const reason = REASONS.find(([, statuses]) => statuses.includes(first))?.[0];
-  return {
-    what: say.failed(status),
-    why: `${say.refusedBy(who, first === status ? null : first)}${reason === undefined ? '' : `: ${say.reasons[reason]}`}.`,
-  };
+  if (!call.failure) return call.state === 'failed' ? byStatuses(call) : '';
+  const { code, leg, by_peer: isByPeer, status } = call.failure;
+  const who = isByPeer ? peerOf(call.legs[leg]) : say.theSystem;
+  if (code === 'refused') return refusal(who, status ?? 0, call);
+  if (code === 'no_acknowledgement' && !isByPeer) return say.ackLost(peerOf(call.legs[leg]));
+  return say.failures[code](who, status ?? 0);
+}
+
+/** A record of 0.2.0 names no failure. */
+function byStatuses(call: Call): string {
+  const say = words.calls;
+  const callee = call.legs.findLast(({ inbound }) => !inbound);
+  if (callee?.status === null) return say.noResponse(peerOf(callee));
+  if (call.status === null) return say.noResponse(say.theSystem);
+  return call.ended_by === 'callee'
+    ? refusal(peerOf(callee), callee?.status ?? call.status, call)
+    : refusal(say.theSystem, call.status, call);
+}
+
+/** A system often gives the caller another status than it got from the callee. */
+function refusal(who: string, status: number, call: Call): string {
+  const say = words.calls;
+  const reason = REASONS.find(([, statuses]) => statuses.includes(status))?.[0];
+  const refused = say.refusedBy(who, status === call.status ? null : status);
+  return reason === undefined ? `${refused}.` : `${refused}: ${say.reasons[reason]}.`;
 }
 
 function peerOf(leg: Leg | undefined): string {
   const say = words.calls;
   if (leg === undefined) return say.thePeer;
-  return leg.side === 'carrier'
-    ? say.theCarrier(leg.address)
-    : say.thePhone(visible(leg.account), leg.address);
+  if (leg.side === 'phone') return say.thePhone(visible(leg.account), leg.address);
+  return leg.side_is_guess ? say.theAddress(leg.address) : say.theCarrier(leg.address);
 }

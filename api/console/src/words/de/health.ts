@@ -161,7 +161,7 @@ export const health: Words['health'] = {
     direct_alerts: 'Alarme ohne Leader',
     engine_survey: 'Erfassung von Engines und Pools',
     figures: 'Messwerte von Host und Servern',
-    histories: 'Verläufe umgezogener Server',
+    histories: 'Telefone, Verläufe und Anrufe anderer Hosts',
     hostnames: 'Nie gesperrte Adressen',
     manifests: 'Manifeste in den Pools',
     point_inventory: 'Bestand der Kopien',

@@ -17,7 +17,7 @@ export const calls = {
   range: 'Time range',
   shows: {
     all: 'All calls',
-    failed: 'Failed or busy',
+    failed: 'Failed, busy or dropped',
     bad: 'Bad sound',
   },
   ranges: {
@@ -31,6 +31,7 @@ export const calls = {
   older: 'Older calls',
   newest: 'Newest calls',
   toList: 'Back to the calls',
+  csv: 'Download as CSV',
   none: 'No call is on record.',
   noneFound: 'No call matches.',
   noneFoundMore: 'A call that never reached the telephone system is not listed.',
@@ -42,11 +43,13 @@ export const calls = {
     calls_dropped: (host: string) => `${host} has dropped calls, since its store was full.`,
     messages_dropped: (host: string) => `${host} has dropped messages, since its store was full.`,
     damaged: (host: string) => `${host} cannot read some of its records.`,
+    not_copied: (host: string) => `${host} had records that were not copied before the server left it.`,
     overload: (host: string, n: number) =>
       `${host} has missed ${many(n, 'message', 'messages')} in an overload.`,
   },
   aHost: 'A host',
   gapUntil: (time: string) => `This concerns the time until ${time}.`,
+  gapBetween: (since: string, until: string) => `This concerns the time from ${since} to ${until}.`,
 
   states: {
     ringing: 'Ringing.',
@@ -54,6 +57,7 @@ export const calls = {
     completed: 'Answered.',
     cancelled: 'Cancelled before an answer.',
     busy: 'Busy.',
+    dropped: 'Dropped.',
     unknown: 'Its end was not seen.',
   },
   declined: 'Declined.',
@@ -69,6 +73,17 @@ export const calls = {
   failed: (status: number | null) => `Failed${sip(status)}.`,
   noResponse: (peer: string) => `No final response came from ${peer}.`,
   refusedBy: (peer: string, status: number | null) => `Refused by ${peer}${sip(status)}`,
+  failures: {
+    no_response: (peer: string) => `No response came from ${peer}.`,
+    no_acknowledgement: (peer: string) => `No ACK came from ${peer}. Look at NAT and SIP ALG.`,
+    no_refresh: (peer: string) =>
+      `A refresh of the session got no response from ${peer}. Look at NAT and session timers.`,
+    ended_by_fault: (peer: string, cause: number) => `It was ended by ${peer}, with the cause ${cause}.`,
+    cut: () => 'A failover or a move of its server cut it.',
+  },
+  ackLost: (peer: string) => `No ACK reached ${peer}. Look at NAT and SIP ALG.`,
+  systemAnswered: 'Answered by the telephone system.',
+  theAddress: (address: string) => `the peer ${address}`,
   reasons: {
     password: 'the password is missing or wrong',
     credit: 'the account has no credit',
@@ -103,11 +118,20 @@ export const calls = {
       `The audio to ${peer} leaves the server worse than it arrived: ${figures}.`,
     leaves_bad: (peer: string, figures: string) =>
       `The audio to ${peer} leaves the server bad, and its source was not seen: ${figures}.`,
-    lost_on_the_way: (peer: string, _figures: string, loss: string) =>
-      `The audio leaves the server intact, but ${peer} reports ${loss} as lost.`,
-    peer_silent: (peer: string) => `No audio arrives from ${peer}.`,
+    lost_on_the_way: (peer: string, figures: string) =>
+      `The audio leaves the server intact, but ${peer} reports ${figures}.`,
+    peer_silent: (peer: string) => `No audio arrives from ${peer}. Look at NAT and firewalls.`,
     server_silent: (peer: string) => `The server sends no audio to ${peer}.`,
+    none_leaves: (peer: string) => `No audio leaves for ${peer}, and its source was not seen.`,
+    no_audio: () => 'No audio arrives from any end. Look at firewalls and the ports for RTP.',
+    unheard: (peer: string) =>
+      `Audio leaves, but ${peer} reports that none arrives. Look at NAT and firewalls.`,
   },
+  misdirected: (peer: string, to: string, from: string) =>
+    `The audio for ${peer} goes to ${to}, but its own comes from ${from}. Look at NAT, SIP ALG and symmetric RTP.`,
+  delayed: (peer: string, trip: string) =>
+    `The round trip takes ${trip}. Its longest part is the one to ${peer}.`,
+  when: (from: string, until: string) => `This lasted from ${from} to ${until}.`,
   strains: {
     throttling: (ms: number) => `Its processor limit throttled the server for ${count.format(ms)}\u00a0ms.`,
     cpu_pressure: (ms: number) => `The server waited ${count.format(ms)}\u00a0ms for a processor.`,
@@ -132,6 +156,27 @@ export const calls = {
     phone: 'phone',
     carrier: 'carrier',
   },
+  eitherSide: 'phone or carrier',
+  outcomes: {
+    ringing: 'ringing',
+    answered: 'answered',
+    refused: 'refused',
+    unanswered: 'unanswered',
+    unacknowledged: 'no ACK',
+    dropped: 'dropped',
+    cut: 'cut by a failover or a move',
+  },
+  timeline: 'Audio over time',
+  audioStates: {
+    good: 'good',
+    bad: 'lost or late',
+    quiet: 'silence',
+    paused: 'none expected, as on hold',
+    missing: 'missing',
+    misdirected: 'sent to the wrong address',
+    unheard: 'does not arrive',
+    unknown: 'not counted',
+  },
   encrypted: 'encrypted',
   roundTrip: (time: string) => `round trip ${time}`,
   reportedLoss: (loss: string) => `reports ${loss} lost`,
@@ -142,7 +187,7 @@ export const calls = {
   bursts: 'Bursts',
   late: 'Late',
   jitter: 'Jitter, mean / max',
-  worstMos: 'Worst 5 s',
+  worstMos: 'Worst 10 s',
   mosScale: 'The MOS is an estimate from 1 (bad) to 4.5.',
   listeningOnly: 'Without a round trip it is the listening quality, which leaves delay out.',
   noAudio: 'No audio was counted. It may have bypassed the telephone system.',

@@ -160,7 +160,7 @@ export const health = {
     direct_alerts: 'Alerts without a leader',
     engine_survey: 'Survey of engines and pools',
     figures: 'Figures of host and servers',
-    histories: 'Histories of moved servers',
+    histories: 'Phones, graphs and calls from other hosts',
     hostnames: 'Addresses that are never blocked',
     manifests: 'Manifests in the pools',
     point_inventory: 'Inventory of copies',

@@ -4,13 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use api_types::compute::{CallGap, CallGapCode, VpsName};
+use api_types::Time;
+use api_types::compute::{CallGap, CallGapCode, CallState, QualitySeries, VpsName};
 use futures_util::future::join_all;
 use log_format::event::Privilege;
 use log_format::ids::HostId;
 use projections::decide::{CommandBody, ComputeCommand, HostState, RecordedSystem, Refused, Rights, SYSTEM};
 use projections::read::ReadModels;
 
+use crate::app::App;
 use crate::auth::{check_origin, lock};
 use crate::dto::list_entry::parse_network;
 use crate::error::ApiError;
@@ -23,6 +25,9 @@ use crate::routes::compute::phones::answering_hosts;
 const RECORD_LASTS: Duration = Duration::from_secs(600);
 /// The most readings that are remembered. Further ones are recorded each time.
 const MAX_READINGS: usize = 16_384;
+
+/// The most calls that a host is asked for at once.
+const MAX_ASKED: usize = 201;
 
 /// The system that a request names; neither: all that the caller may see.
 pub(super) struct Scope {
@@ -65,11 +70,18 @@ impl Scope {
 }
 
 /// The hosts that may have records of some of these systems, with those. The log does not keep all
-/// hosts of a server, so any may have had one that has ever moved.
-fn by_host(views: &ReadModels, systems: &Systems) -> Vec<(HostId, Systems)> {
+/// hosts of a server, so any may have had one that has ever moved. A standby has copies.
+fn by_host(
+    views: &ReadModels,
+    systems: &Systems,
+    is_answering: impl Fn(HostId) -> bool,
+) -> Vec<(HostId, Systems)> {
     let may_have = |host, system: RecordedSystem| match system {
         RecordedSystem::Server(id) => views.compute.vps(id).is_some_and(|vps| {
-            vps.place.host == host || (vps.former_place.is_some() && views.compute.host(host).is_some())
+            vps.place.host == host
+                || (vps.former_place.is_some() && views.compute.host(host).is_some())
+                || (!is_answering(vps.place.host)
+                    && views.compute.recoveries(vps).any(|own| own.host == host))
         }),
         RecordedSystem::Named(_) => true,
     };
@@ -91,17 +103,7 @@ pub(super) async fn ask(
         if let CallQuestion::List(filter) = &question { Some(filter.limit.saturating_sub(1)) } else { None };
     let has_messages = matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..));
     let systems = scope.systems(&app.ports.reads.views(), call.rights()?, limit.is_some())?;
-    let asked = by_host(&app.ports.reads.views(), &systems);
-    let answering = answering_hosts(&app);
-    let answers = join_all(asked.into_iter().map(|(host, systems)| {
-        let (health, query) = (
-            &app.ports.health,
-            answering.contains(&host).then(|| CallQuery { systems, question: question.clone() }),
-        );
-        async move { (host, if let Some(query) = query { health.calls(host, query).await } else { None }) }
-    }));
-    let answers = answers.await;
-    let mut all = merge(&app.ports.reads.views(), call.rights()?, answers);
+    let mut all = gather(&app, call.rights()?, &systems, &question).await;
     all.more |= limit.is_some_and(|limit| limit < all.calls.len());
     all.calls.truncate(limit.unwrap_or(1));
     all.gaps.extend(switched_off(&app.ports.reads.views(), &systems, has_messages));
@@ -119,31 +121,106 @@ pub(super) async fn ask(
     record(call, read, has_messages).await.map(|()| all)
 }
 
-fn merge(views: &ReadModels, rights: &Rights, answers: Vec<(HostId, Option<CallAnswer>)>) -> CallAnswer {
-    // Several hosts may see the traffic of one named system.
-    let (mut all, mut seen_by) = (CallAnswer::default(), BTreeMap::new());
+/// A long list is asked for in pages.
+async fn gather(app: &App, rights: &Rights, systems: &Systems, question: &CallQuestion) -> CallAnswer {
+    let CallQuestion::List(filter) = question else { return ask_hosts(app, rights, systems, question).await };
+    let (mut page, mut all) = (filter.clone(), CallAnswer::default());
+    loop {
+        page.limit = MAX_ASKED.min(filter.limit - all.calls.len());
+        let mut answer = ask_hosts(app, rights, systems, &CallQuestion::List(page.clone())).await;
+        let is_last = answer.calls.len() < page.limit;
+        all.calls.extend(answer.calls.drain(..).take(page.limit));
+        page.before = all.calls.last().map(|(_, call)| call.id.clone());
+        if is_last || filter.limit <= all.calls.len() {
+            return CallAnswer { calls: all.calls, ..answer };
+        }
+    }
+}
+
+async fn ask_hosts(app: &App, rights: &Rights, systems: &Systems, question: &CallQuestion) -> CallAnswer {
+    let answering = answering_hosts(app);
+    let asked = by_host(&app.ports.reads.views(), systems, |host| answering.contains(&host));
+    let answers = join_all(asked.into_iter().map(|(host, systems)| {
+        let query = answering.contains(&host).then(|| CallQuery { systems, question: question.clone() });
+        async move {
+            (host, if let Some(query) = query { app.ports.health.calls(host, query).await } else { None })
+        }
+    }));
+    let answers = answers.await;
+    let (views, has_messages) =
+        (app.ports.reads.views(), matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..)));
+    let name = |host| {
+        views.hosts.get(host).filter(|_| rights.has(Privilege::HostRead)).map(|row| row.name.visible())
+    };
+    let named = |host, gap| CallGap { host: name(host).unwrap_or_default(), ..gap };
+    // The host of a server has all summaries, or says which it lacks.
+    let is_needed = |host| {
+        has_messages
+            || systems.iter().any(|(system, _)| host_of(&views, *system).is_none_or(|own| own == host))
+    };
+    let has_answered = |host| answers.iter().any(|(own, answer)| *own == host && answer.is_some());
+    let mut gaps = Vec::new();
+    for (host, answer) in &answers {
+        let away = CallGap { code: CallGapCode::HostAway, ..CallGap::default() };
+        gaps.extend((answer.is_none() && is_needed(*host)).then(|| named(*host, away)));
+        gaps.extend(answer.iter().flat_map(|own| &own.gaps).map(|gap| named(*host, gap.clone())));
+    }
+    let lacks = answers.iter().flat_map(|(_, answer)| answer).flat_map(|own| &own.lacks);
+    gaps.extend(joined(lacks.filter(|(host, _)| !has_answered(*host))).map(|(host, gap)| named(host, gap)));
+    let is_server = systems.iter().all(|(system, _)| host_of(&views, *system).is_some());
+    CallAnswer { gaps, ..merge(&views, answers, is_server) }
+}
+
+fn host_of(views: &ReadModels, system: RecordedSystem) -> Option<HostId> {
+    match system {
+        RecordedSystem::Server(id) => views.compute.vps(id).map(|vps| vps.place.host),
+        RecordedSystem::Named(_) => None,
+    }
+}
+
+/// One gap for each lost host, from the earliest of its times to the latest.
+fn joined<'a>(lacks: impl Iterator<Item = &'a (HostId, CallGap)>) -> impl Iterator<Item = (HostId, CallGap)> {
+    let (mut all, text) =
+        (BTreeMap::<HostId, CallGap>::new(), |time: &Option<Time>| time.clone().map(|own| own.0));
+    for (host, gap) in lacks {
+        let known = all.entry(*host).or_insert_with(|| gap.clone());
+        known.since = text(&known.since).min(text(&gap.since)).map(Time);
+        known.until = text(&known.until).max(text(&gap.until)).map(Time);
+    }
+    all.into_iter()
+}
+
+/// Several hosts may see the traffic of one named system, and have copies of a server's calls.
+fn merge(views: &ReadModels, answers: Vec<(HostId, Option<CallAnswer>)>, is_server: bool) -> CallAnswer {
+    let (mut all, mut seen_by, mut copies) = (CallAnswer::default(), BTreeMap::new(), BTreeMap::new());
     for (host, answer) in answers {
-        let away = || CallAnswer {
-            gaps: vec![CallGap { code: CallGapCode::HostAway, ..CallGap::default() }],
-            ..CallAnswer::default()
-        };
-        let CallAnswer { calls, messages, more, series, gaps } = answer.unwrap_or_else(away);
+        let CallAnswer { calls, messages, more, series, .. } = answer.unwrap_or_default();
         for (system, mut call) in calls {
             if let RecordedSystem::Server(id) = system {
                 call.server = views.compute.vps(id).map(|vps| VpsName::new(id, &vps.profile.name));
+                let rank = (call.state != CallState::Unknown, host_of(views, system) == Some(host));
+                let known = copies.entry((system, call.id.clone())).or_insert_with(|| (rank, call.clone()));
+                if known.0 < rank {
+                    *known = (rank, call);
+                }
+            } else if *seen_by
+                .entry((system, call.legs.first().map(|leg| leg.call_id.clone())))
+                .or_insert(host)
+                == host
+            {
+                all.calls.push((system, call));
             }
-            let first_host =
-                *seen_by.entry((system, call.legs.first().map(|leg| leg.call_id.clone()))).or_insert(host);
-            all.calls.extend((first_host == host).then_some((system, call)));
         }
-        let name =
-            views.hosts.get(host).filter(|_| rights.has(Privilege::HostRead)).map(|row| row.name.visible());
-        all.gaps
-            .extend(gaps.into_iter().map(|gap| CallGap { host: name.clone().unwrap_or_default(), ..gap }));
+        let count = |series: &[QualitySeries]| series.first().map(|whole| whole.total().calls);
+        if !is_server {
+            all.series.extend(series);
+        } else if count(&all.series) < count(&series) {
+            all.series = series;
+        }
         all.messages.extend(messages);
-        all.series.extend(series);
         all.more |= more;
     }
+    all.calls.extend(copies.into_iter().map(|((system, _), (_, call))| (system, call)));
     all.calls.sort_by(|(_, one), (_, other)| other.id.cmp(&one.id));
     all
 }
@@ -158,19 +235,21 @@ fn switched_off(views: &ReadModels, systems: &Systems, has_messages: bool) -> Op
     Some(CallGap { code, ..CallGap::default() })
 }
 
-fn in_words(CallGap { code, host, until, count, .. }: &CallGap) -> String {
+fn in_words(CallGap { code, host, since, until, count, .. }: &CallGap) -> String {
     let host = if host.is_empty() { "a host" } else { host };
-    let until = until
-        .as_ref()
-        .and_then(|time| time.0.get(..16))
-        .map(|minute| minute.replace('T', " ") + " UTC")
-        .unwrap_or_default();
+    let to = |end, time: &Option<Time>| Some(time.as_ref()?.0.get(..end)?.replace('T', " ") + " UTC");
+    let (since, exactly) = (to(19, since), to(19, until).unwrap_or_default());
+    let until = to(16, until).unwrap_or_default();
     match code {
         CallGapCode::Off => "calls are not recorded; `palisade calls keep` shows the choice".to_owned(),
         CallGapCode::MessagesOff => {
             "messages are not recorded; `palisade calls keep` shows the choice".to_owned()
         }
-        CallGapCode::HostAway => format!("{host} is away, so what it has recorded is missing"),
+        CallGapCode::HostAway => format!("{host} is away, so some of what it has recorded is missing"),
+        CallGapCode::NotCopied => {
+            let since = since.map(|since| format!("from {since} ")).unwrap_or_default();
+            format!("calls {since}up to {exactly} may be missing, since they were not copied from {host}")
+        }
         CallGapCode::CallsDropped => {
             format!("the store of {host} was full, and has dropped calls up to {until}")
         }

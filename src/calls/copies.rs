@@ -1,0 +1,160 @@
+//! Copies the summaries of a server's calls from one store to another. Segments are only appended
+//! to, and are named by their first microsecond, so a copy needs only the ends that it lacks.
+
+#![expect(clippy::disallowed_methods, reason = "this shell reads and writes files")]
+
+use std::collections::BTreeMap;
+use std::fs::{File, OpenOptions};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::os::unix::fs::FileExt;
+
+use log_format::event::CallRetention;
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::store::{Files, Folder, Kind, Store, create};
+use crate::{Harvest, Search, failure, from_micros};
+
+/// The most lacks of a folder. The oldest is forgotten.
+const MAX_LACKS: usize = 16;
+
+/// The summaries that a store has of one system. Times are microseconds since 1970.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Held {
+    /// It wants no segment that has ended by this time.
+    after: u64,
+    /// The start of each segment, with the lengths of its index and its blocks.
+    segments: Vec<(u64, [u64; 2])>,
+}
+
+/// Some bytes of a segment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Part<Bytes = Vec<u8>> {
+    /// The segment's start, whether they are of its index, and their offset.
+    pub place: (u64, bool, u64),
+    /// The bytes.
+    pub bytes: Bytes,
+}
+
+/// A time whose calls lie only on a host that a server has left, in microseconds since 1970.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lack {
+    /// That host.
+    pub host: HostId,
+    /// Its last copy; 0 if none is known.
+    pub since: u64,
+    /// When the server left.
+    pub until: u64,
+    /// When the oldest call began that went on at the last copy; 0 if none did.
+    pub open_since: u64,
+}
+
+impl Files {
+    fn summaries(&self) -> impl Iterator<Item = (u64, [u64; 2])> {
+        let own = self.segments.range((Kind::Summaries, 0)..=(Kind::Summaries, u64::MAX));
+        own.map(|((_, start), segment)| (*start, segment.lengths))
+    }
+}
+
+impl Store {
+    /// A number that changes with the summaries of a folder; 0 if it has none.
+    pub fn revision(&self, folder: &Folder) -> u64 {
+        let own = self.folders.get(folder).into_iter().flat_map(Files::summaries);
+        own.fold(0, |sum, (start, [index, blocks])| sum.wrapping_add(start).wrapping_add(index + blocks))
+    }
+
+    /// What it has, and from when it wants the rest.
+    pub fn held(&self, folder: &Folder, retention: CallRetention, now: Timestamp) -> Held {
+        let files = self.folders.get(folder);
+        Held {
+            after: Kind::Summaries.horizon(retention, now).max(files.map_or(0, |own| own.losses.calls_until)),
+            segments: files.into_iter().flat_map(Files::summaries).collect(),
+        }
+    }
+
+    /// What another store lacks, the newest first, as far as there is room. An index comes after
+    /// its blocks, so that it names nothing that is missing.
+    pub fn parts(&self, folder: &Folder, held: &Held, room: &mut usize) -> io::Result<Vec<Part>> {
+        let Some(files) = self.folders.get(folder) else { return Ok(Vec::new()) };
+        let (theirs, mut parts) = (BTreeMap::from_iter(held.segments.iter().copied()), Vec::new());
+        for (start, _) in files.spans(Kind::Summaries).take_while(|(_, end)| held.after < *end) {
+            let own = files.segments.get(&(Kind::Summaries, start)).copied().unwrap_or_default().lengths;
+            let each = files.paths(Kind::Summaries, start).into_iter().zip([true, false]).zip(own);
+            for (((path, is_index), own), offset) in
+                each.zip(theirs.get(&start).copied().unwrap_or_default()).rev()
+            {
+                if offset < own && *room != 0 {
+                    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+                    file.seek(SeekFrom::Start(offset))?;
+                    file.take((own - offset).min(*room as u64)).read_to_end(&mut bytes)?;
+                    *room -= bytes.len();
+                    parts.extend(
+                        (!bytes.is_empty()).then_some(Part { place: (start, is_index, offset), bytes }),
+                    );
+                }
+            }
+        }
+        Ok(parts)
+    }
+
+    /// Adds another store's parts. One that does not continue its file is left out.
+    pub fn take_parts(&mut self, folder: &Folder, parts: &[Part]) -> io::Result<()> {
+        for Part { place: (start, is_index, offset), bytes } in parts {
+            let files = self.files(folder);
+            let [index, blocks] = files.paths(Kind::Summaries, *start);
+            let segment = files.segments.entry((Kind::Summaries, *start)).or_default();
+            let [of_index, of_blocks] = &mut segment.lengths;
+            let (path, length) = if *is_index { (index, of_index) } else { (blocks, of_blocks) };
+            if length == offset && !segment.is_open {
+                create(&path, OpenOptions::new().write(true))?.write_all_at(bytes, *offset)?;
+                *length += bytes.len() as u64;
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the segments of a system that has left, since another host's will follow them.
+    pub fn seal(&mut self, folder: &Folder) {
+        let segments = self.folders.get_mut(folder).into_iter().flat_map(|files| files.segments.values_mut());
+        segments.for_each(|segment| segment.is_open = false);
+    }
+
+    /// What former hosts have not handed over.
+    pub fn lacks(&self, folder: &Folder) -> &[Lack] {
+        self.folders.get(folder).map_or(&[], |files| &files.losses.lacks)
+    }
+
+    /// Changes that, and saves it if it differs.
+    pub fn change_lacks(&mut self, folder: &Folder, change: impl FnOnce(&mut Vec<Lack>)) -> io::Result<()> {
+        let mut lacks = self.lacks(folder).to_vec();
+        change(&mut lacks);
+        lacks.drain(..lacks.len().saturating_sub(MAX_LACKS));
+        if lacks == self.lacks(folder) {
+            return Ok(());
+        }
+        let files = self.files(folder);
+        files.losses.lacks = lacks;
+        files.save_losses()
+    }
+
+    /// Records the calls that went on at the last copy from a lost host as cut.
+    pub fn cut(
+        &mut self,
+        folder: &Folder,
+        lost: HostId,
+        retention: CallRetention,
+        now: Timestamp,
+    ) -> io::Result<()> {
+        let is_due = |lack: &Lack| lack.host == lost && lack.open_since != 0;
+        let Some(lack) = self.lacks(folder).iter().copied().rfind(is_due) else { return Ok(()) };
+        let open = Search::new(self, folder, retention, now).unended(lack.open_since).into_iter();
+        let began_there =
+            open.filter(|call| crate::index::time_of(&call.id).is_some_and(|at| at <= lack.since));
+        let ended = began_there.map(|call| failure::cut(call, Some(from_micros(lack.since)))).collect();
+        self.add(folder, &Harvest { ended, ..Harvest::default() }, now)?;
+        self.change_lacks(folder, |lacks| {
+            lacks.iter_mut().filter(|own| is_due(own)).for_each(|own| own.open_since = 0)
+        })
+    }
+}

@@ -1,0 +1,84 @@
+//! What went wrong with the legs of a call, and what that makes of the call.
+
+use std::time::Duration;
+
+use api_types::compute::{
+    CallEnder, CallFailure, CallFailureCode as Code, CallLeg, CallRecord, CallState, LegOutcome,
+};
+use log_format::time::Timestamp;
+
+use crate::call::Call;
+use crate::leg::Leg;
+use crate::{second, sentences};
+
+/// A peer that is there responds within this time.
+const RESPONDS_WITHIN: Duration = Duration::from_secs(2);
+
+/// `now` is `None` if nothing more will be seen of the call.
+pub(crate) fn find(call: &Call, ender: Option<&CallEnder>, now: Option<Timestamp>) -> Option<CallFailure> {
+    let (first, legs) = (call.legs.first()?, || call.legs.iter().enumerate());
+    // A system passes a fault on to the other legs, so the first one that shows it has the cause.
+    let broken = legs().filter_map(|(place, leg)| Some((place, leg, leg.fault.clone()?)));
+    let rank = |leg: &Leg, code: &Code, by_peer: bool| {
+        (*code == Code::EndedByFault, !by_peer, leg.ended.map(|(at, _)| at))
+    };
+    if let Some((leg, _, (code, by_peer, status))) =
+        broken.min_by_key(|(_, leg, own)| rank(leg, &own.0, own.1))
+    {
+        return Some(CallFailure { code, leg, by_peer, status });
+    }
+    let is_mute =
+        |leg: &Leg| !leg.has_response && now.is_none_or(|now| RESPONDS_WITHIN <= now.since(leg.hop.at));
+    let is_refused = |leg: &Leg| leg.is_refused() && (now.is_none() || !leg.is_challenged());
+    let failure = |(place, leg): (usize, &Leg)| {
+        let (code, status) =
+            if is_refused(leg) { (Code::Refused, leg.status) } else { (Code::NoResponse, None) };
+        CallFailure { code, leg: place, by_peer: !leg.is_inbound, status }
+    };
+    let called = || legs().filter(|(_, leg)| !leg.is_inbound);
+    // A refusal is of no concern while another leg rings or talks, or if the system has its own reason.
+    let is_cause = called().all(|(_, leg)| is_mute(leg) || is_refused(leg))
+        && (!is_refused(first) || ender != Some(&CallEnder::Server));
+    let refused =
+        called().rfind(|(_, leg)| is_cause && is_refused(leg) && !matches!(leg.status, Some(300..400)));
+    let own = Some((0, first)).filter(|_| is_refused(first) || is_mute(first));
+    refused.or_else(|| called().rfind(|(_, leg)| is_mute(leg))).or(own).map(failure)
+}
+
+/// Whether a leg was refused, got no response, or was broken.
+pub(crate) fn has_failed(leg: &CallLeg) -> bool {
+    match leg.outcome {
+        Some(LegOutcome::Unanswered) => !leg.responded,
+        Some(LegOutcome::Refused | LegOutcome::Unacknowledged | LegOutcome::Dropped | LegOutcome::Cut) => {
+            true
+        }
+        Some(LegOutcome::Ringing | LegOutcome::Answered | LegOutcome::Other(_)) | None => false,
+    }
+}
+
+/// Whether the caller has not reached the callee, or has lost him.
+pub(crate) fn is_failed(call: &CallRecord) -> bool {
+    let has_callee = call.legs.iter().any(|leg| !leg.inbound && !has_failed(leg));
+    matches!(call.state, CallState::Failed | CallState::Busy | CallState::Dropped)
+        || (call.failure.is_some() && !has_callee)
+}
+
+/// The record of a call whose server has gone to another host while it lasted. `until` is the last
+/// time at which it is known to have gone on, if that is later than its record.
+pub(crate) fn cut(mut call: CallRecord, until: Option<Timestamp>) -> CallRecord {
+    if call.state != CallState::Unknown {
+        return call;
+    }
+    let lasted = Timestamp::parse(&call.at.0).zip(until).map_or(0, |(began, until)| second(began, until));
+    let seen = call.legs.iter().flat_map(|leg| &leg.timeline).map(|own| own.until_second).max();
+    let further = lasted.saturating_sub(seen.unwrap_or(call.seconds));
+    for leg in call.legs.iter_mut().filter(|leg| !leg.ended) {
+        leg.seconds += if leg.status.is_some() { further } else { 0 };
+        leg.outcome = Some(LegOutcome::Cut);
+    }
+    call.seconds += if call.status.is_some() { further } else { 0 };
+    (call.state, call.failure) =
+        (CallState::Dropped, Some(CallFailure { code: Code::Cut, ..CallFailure::default() }));
+    call.detail = sentences::of_call(&call);
+    call
+}

@@ -1,0 +1,160 @@
+//! The audio of one leg: its streams, its reports, and the timelines of both directions.
+
+use std::net::{IpAddr, SocketAddr};
+
+use api_types::compute::{AudioState as State, AudioStream, AudioStretch};
+use engine_protocol::audio::{ReportHead, StreamCounts, StreamId};
+use log_format::time::Timestamp;
+use sensors::signalling::Codec;
+
+use crate::rating::{Grade, Harm};
+use crate::rtcp::Reports;
+use crate::second;
+use crate::stream::Stream;
+use crate::timeline::{MIN_PACKETS, Setting, Span, Timeline};
+
+/// The most streams of one direction.
+const MAX_STREAMS: usize = 6;
+/// Audio arrives with trouble from this loss, or from this jitter. Both are well short of bad.
+const TROUBLE_PERCENT: f64 = 1.0;
+const TROUBLE_JITTER_MS: f64 = 7.5;
+
+#[derive(Default)]
+pub(crate) struct Hearing {
+    pub(crate) streams: Vec<Stream>,
+    pub(crate) reports: Reports,
+    pub(crate) arriving: Timeline,
+    pub(crate) leaving: Timeline,
+    /// The SSRC and the clock rate of what has left last.
+    sent: Option<(u32, u32)>,
+    /// The packets that the peer's last report says it has sent, and those that had arrived.
+    claimed: Option<(u32, u64)>,
+    /// Where the peer has last both sent and received.
+    symmetric: Option<SocketAddr>,
+    /// The last time that audio went astray: where to, and where the peer's came from.
+    pub(crate) astray: Option<[SocketAddr; 2]>,
+    /// The readings at which it arrived with trouble, and those at which most audio of the host did.
+    pub(crate) troubled: u32,
+    pub(crate) troubled_with_others: u32,
+}
+
+impl Hearing {
+    /// Adds what the reading with this number has counted of a stream.
+    pub(crate) fn count(
+        &mut self,
+        (id, is_inbound, reading): (StreamId, bool, u64),
+        [before, now]: [&StreamCounts; 2],
+        codec: Option<&Codec>,
+    ) {
+        let is_it = |stream: &Stream| stream.id == id && stream.is_inbound == is_inbound;
+        let in_direction = self.streams.iter().filter(|stream| stream.is_inbound == is_inbound).count();
+        if !self.streams.iter().any(is_it) && in_direction < MAX_STREAMS {
+            self.streams.push(Stream::new(id, is_inbound));
+        }
+        // Streams beyond the bound count towards the last one of their direction.
+        let own = self.streams.iter_mut().filter(|stream| stream.is_inbound == is_inbound);
+        let Some(stream) = own.max_by_key(|stream| is_it(stream)) else { return };
+        let growth = stream.grow((id, reading), [before, now], codec);
+        if !Stream::is_audio(now.payload_type, codec) {
+            return stream.total = stream.total.plus(growth.tally);
+        }
+        let (timeline, peer) =
+            if is_inbound { (&mut self.arriving, id.source) } else { (&mut self.leaving, id.destination) };
+        let mark = id.ssrc ^ u32::from(peer.port());
+        stream.total = stream.total.plus(timeline.count(mark, peer, growth));
+        (timeline.grade, timeline.is_in_silence) = (Grade::of(&stream.codec), now.is_in_silence);
+        self.sent = if is_inbound { self.sent } else { Some((id.ssrc, stream.clock_rate)) };
+    }
+
+    /// Takes the peer's report. A peer that reports, and sends no audio, is muted.
+    pub(crate) fn take_report(&mut self, head: &ReportHead, is_encrypted: bool) {
+        let Some(report) = self.reports.received(head, self.sent) else { return };
+        self.leaving.report(report);
+        let claimed =
+            report.packets.filter(|_| !is_encrypted).map(|packets| (packets, self.arriving.packets));
+        let is_lost =
+            std::mem::replace(&mut self.claimed, claimed).zip(claimed).is_some_and(|(last, now)| {
+                now.1 - last.1 + MIN_PACKETS <= u64::from(now.0.saturating_sub(last.0))
+            });
+        if self.arriving.packets != 0 && !is_lost && !self.arriving.is_flowing() {
+            self.arriving.excuse_silence();
+        }
+    }
+
+    /// Ends a reading for what arrives. `silence` is what a lack of packets means.
+    pub(crate) fn end_arriving(&mut self, span: Span, silence: Option<State>) {
+        self.arriving.end_reading(Setting { span, silence, is_astray: false, source: None }, true);
+        self.troubled += u32::from(self.arrives_troubled());
+    }
+
+    /// The same for what leaves, once all legs know what has arrived.
+    pub(crate) fn end_leaving(
+        &mut self,
+        (span, silence): (Span, Option<State>),
+        source: Option<(usize, Harm)>,
+        is_phone: bool,
+    ) {
+        let ends = self.leaving.peer.zip(self.arriving.peer).filter(|_| self.leaving.is_flowing());
+        self.symmetric = ends.filter(|(to, from)| to == from).map(|(to, _)| to).or(self.symmetric);
+        // A carrier may receive at another address than it sends from.
+        let astray = ends.filter(|(to, from)| {
+            let is_behind_nat = is_private(to.ip()) && !is_private(from.ip());
+            to != from && !self.leaving.is_heard && (is_phone || is_behind_nat || self.symmetric == Some(*to))
+        });
+        // Without packets from the peer, nothing says where it is now.
+        let is_still_astray =
+            self.leaving.stretches.last().is_some_and(|last| last.state == State::Misdirected);
+        let astray =
+            astray.filter(|_| self.arriving.has_flowed || (is_still_astray && self.arriving.is_in_silence));
+        self.astray = astray.map(<[_; 2]>::from).or(self.astray);
+        self.leaving.end_reading(Setting { span, silence, is_astray: astray.is_some(), source }, false);
+    }
+
+    pub(crate) fn arrives_troubled(&self) -> bool {
+        let is_troubled =
+            |harm: Harm| TROUBLE_PERCENT <= harm.missed_percent() || TROUBLE_JITTER_MS <= harm.jitter_ms;
+        self.arriving.has_flowed && is_troubled(self.arriving.harm())
+    }
+
+    /// Both timelines, each with whether it is inbound.
+    pub(crate) const fn directions(&self) -> [(&Timeline, bool); 2] {
+        [(&self.arriving, true), (&self.leaving, false)]
+    }
+
+    /// `round_trip_ms` is that of the whole call.
+    pub(crate) fn shown(
+        &self,
+        began: Timestamp,
+        round_trip_ms: f64,
+    ) -> (Vec<AudioStream>, Vec<AudioStretch>) {
+        let streams = self.streams.iter().map(|stream| {
+            let timeline = if stream.is_inbound { &self.arriving } else { &self.leaving };
+            stream.shown(timeline.grade.mos(timeline.worst_harm(), round_trip_ms), round_trip_ms)
+        });
+        let stretches = self.directions().into_iter().flat_map(|(timeline, inbound)| {
+            timeline.stretches.iter().map(move |own| AudioStretch {
+                inbound,
+                from_second: second(began, own.span.0),
+                until_second: second(began, own.span.1),
+                state: own.state.clone(),
+                peer: own.peer.map(|peer| peer.to_string()),
+            })
+        });
+        // Audio begins and ends between two readings, so a lack of a second says nothing.
+        let is_told = |own: &AudioStretch| {
+            let least = if matches!(own.state, State::Missing | State::Misdirected) { 2 } else { 1 };
+            own.from_second + least <= own.until_second
+        };
+        (streams.collect(), stretches.filter(is_told).collect())
+    }
+}
+
+/// Whether an address is of the kind that NAT hides.
+const fn is_private(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(own) => {
+            own.is_private() || own.is_link_local() || matches!(own.octets(), [100, 64..128, ..])
+        }
+        IpAddr::V6(own) => own.is_unique_local() || own.is_unicast_link_local(),
+    }
+}

@@ -1,0 +1,131 @@
+//! What loss, jitter and delay cost a listener, by the E-model (ITU-T G.107). It has the one
+//! definition of bad audio.
+
+use std::time::Duration;
+
+use crate::rounded;
+
+/// Audio is judged by its worst stretch of this length.
+pub(crate) const STRETCH: Duration = Duration::from_secs(10);
+/// Audio is bad if its MOS is so many hundredths below that of its codec: below 4 for G.711.
+const BAD_BELOW: f64 = 41.0;
+/// Fewer packets than these in a stretch weigh less, as does a shorter stretch.
+const WHOLE_PACKETS: f64 = 250.0;
+/// The longest wait of a phone's jitter buffer. Transit times are taken to be exponential.
+const BUFFER_MS: f64 = 80.0;
+/// The rating of a line without any impairment.
+const BEST_RATING: f64 = 93.2;
+/// `Ie` and `Bpl` of ITU-T G.113, appendix I. It has no `Bpl` for GSM, which gets that of G.729.
+const GRADES: [(&str, Grade); 3] =
+    [("G729", Grade(11.0, 19.0)), ("G723", Grade(15.0, 16.1)), ("GSM", Grade(20.0, 19.0))];
+
+/// The counts of some time, of one stream or of several.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Tally {
+    pub(crate) packets: u64,
+    pub(crate) expected: u64,
+    pub(crate) duplicates: u64,
+    pub(crate) bursts: u64,
+    pub(crate) late: u64,
+    /// The sum of the changes in transit time, in microseconds.
+    pub(crate) variation: u64,
+}
+
+impl Tally {
+    pub(crate) const fn plus(self, other: Self) -> Self {
+        Self {
+            packets: self.packets + other.packets,
+            expected: self.expected + other.expected,
+            duplicates: self.duplicates + other.duplicates,
+            bursts: self.bursts + other.bursts,
+            late: self.late + other.late,
+            variation: self.variation + other.variation,
+        }
+    }
+
+    pub(crate) const fn lost(self) -> u64 {
+        (self.expected + self.duplicates).saturating_sub(self.packets)
+    }
+
+    /// The harm of these counts by themselves.
+    pub(crate) fn harm(self) -> Harm {
+        let percent = |packets: u64| (100.0 * packets as f64 / self.expected.max(1) as f64).min(100.0);
+        Harm {
+            lost_percent: percent(self.lost()),
+            late_percent: percent(self.late),
+            jitter_ms: self.variation as f64 / self.packets.max(1) as f64 / 1_000.0,
+            burst: self.lost() as f64 / self.bursts.max(1) as f64,
+            weight: 1.0,
+        }
+    }
+
+    /// Their harm as a part of a stretch, of which they fill this time.
+    pub(crate) fn harm_in(self, time: Duration) -> Harm {
+        let weight = time.div_duration_f64(STRETCH).min(self.expected as f64 / WHOLE_PACKETS);
+        Harm { weight: weight.min(1.0), ..self.harm() }
+    }
+}
+
+/// What has happened to audio on its way.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Harm {
+    pub(crate) lost_percent: f64,
+    pub(crate) late_percent: f64,
+    pub(crate) jitter_ms: f64,
+    /// The mean length of a run of lost packets.
+    pub(crate) burst: f64,
+    /// The share of a stretch that has had it. The rest counts as clean.
+    pub(crate) weight: f64,
+}
+
+impl Harm {
+    /// The packets that were seen to be lost or too late.
+    pub(crate) fn missed_percent(self) -> f64 {
+        (self.lost_percent + self.late_percent).min(100.0)
+    }
+
+    /// The packets of a stretch that a listener lacks.
+    pub(crate) fn percent(self) -> f64 {
+        let by_jitter = 100.0 * (-BUFFER_MS / self.jitter_ms.max(0.1)).exp();
+        (self.lost_percent + self.late_percent.max(by_jitter)).min(100.0) * self.weight
+    }
+}
+
+/// How a codec sounds on a clean line, and how well it bears loss.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Grade(f64, f64);
+
+impl Default for Grade {
+    /// G.711 with concealment.
+    fn default() -> Self {
+        Self(0.0, 25.1)
+    }
+}
+
+impl Grade {
+    pub(crate) fn of(codec: &str) -> Self {
+        GRADES.iter().find(|(name, _)| codec.starts_with(name)).map(|found| found.1).unwrap_or_default()
+    }
+
+    /// What the harm takes from the rating.
+    pub(crate) fn cost(self, harm: Harm) -> f64 {
+        let (Self(codec, robustness), percent) = (self, harm.percent());
+        let burst_ratio = (harm.burst * (1.0 - percent / 100.0)).clamp(1.0, 8.0);
+        (95.0 - codec) * percent / (percent / burst_ratio + robustness)
+    }
+
+    pub(crate) fn mos(self, harm: Harm, round_trip_ms: f64) -> f64 {
+        let rating = (BEST_RATING - self.0 - self.cost(harm) - cost_of_delay(round_trip_ms)).max(0.0);
+        rounded((1.0 + 0.035 * rating + 0.000_007 * rating * (rating - 60.0) * (100.0 - rating)).max(1.0), 2)
+    }
+
+    pub(crate) fn is_bad(self, harm: Harm, round_trip_ms: f64) -> bool {
+        BAD_BELOW < (100.0 * (self.mos(Harm::default(), 0.0) - self.mos(harm, round_trip_ms))).round()
+    }
+}
+
+/// The usual straight lines for `Id`, by Cole and Rosenbluth.
+pub(crate) fn cost_of_delay(round_trip_ms: f64) -> f64 {
+    let delay_ms = round_trip_ms / 2.0;
+    0.024 * delay_ms + 0.11 * (delay_ms - 177.3).max(0.0)
+}

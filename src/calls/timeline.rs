@@ -1,0 +1,316 @@
+//! One direction of a leg over time: what SDP expects, what flows and where, and what RTCP says.
+//! Its size is the same for a call of any length.
+
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use api_types::compute::AudioState as State;
+use log_format::time::Timestamp;
+
+use crate::rating::{Grade, Harm, STRETCH, Tally};
+use crate::rtcp::Report;
+use crate::stream::Growth;
+
+/// The most stretches. Beyond that, the shortest harmless ones join their neighbours.
+const MAX_STRETCHES: usize = 24;
+/// The most readings, and the most reports, of the last ten seconds.
+const MAX_RECENT: usize = 12;
+/// After a hold or a new source, sequence numbers may jump. So many readings are not rated.
+const SETTLING_READINGS: u8 = 2;
+/// A reading or a report adds to a bad stretch from so many percent.
+const IMPAIRED_PERCENT: f64 = 1.0;
+/// The audio of a usual packet, to tell when a run of lost ones began.
+const PACKET: Duration = Duration::from_millis(20);
+/// The fewest packets of which a report, or a MOS, says something.
+pub(crate) const MIN_PACKETS: u64 = 50;
+/// A reading of speech has at least so many packets. Opus sends fewer during a silence.
+const SPEECH_PACKETS: u64 = 5;
+/// A lack of audio is a fault after so long if the direction has never worked, and else after a
+/// whole stretch.
+const NEVER_HEARD: Duration = Duration::from_millis(4_500);
+
+/// From when until when.
+pub(crate) type Span = (Timestamp, Timestamp);
+
+#[derive(Debug, Clone)]
+pub(crate) struct Stretch {
+    pub(crate) span: Span,
+    pub(crate) state: State,
+    /// The peer's end, if there were packets.
+    pub(crate) peer: Option<SocketAddr>,
+}
+
+impl Stretch {
+    fn length(&self) -> Duration {
+        self.span.1.since(self.span.0)
+    }
+
+    /// Whether people could talk, if badly.
+    const fn is_usable(&self) -> bool {
+        matches!(self.state, State::Good | State::Bad | State::Quiet | State::Paused)
+    }
+}
+
+/// The worst ten seconds so far.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Worst {
+    pub(crate) harm: Harm,
+    pub(crate) span: Span,
+    /// For audio that leaves: the leg whose audio has arrived worst in that time, and how.
+    pub(crate) source: Option<(usize, Harm)>,
+}
+
+/// What the present reading has counted.
+#[derive(Default)]
+struct Present {
+    tally: Tally,
+    /// The sum of the marks of its streams.
+    streams: u32,
+    has_returned: bool,
+    report: Option<Report>,
+}
+
+/// What is known around a direction at the end of a reading.
+pub(crate) struct Setting {
+    pub(crate) span: Span,
+    /// What a lack of packets means; `None` before the answer.
+    pub(crate) silence: Option<State>,
+    /// Whether packets go to another address than the peer's.
+    pub(crate) is_astray: bool,
+    pub(crate) source: Option<(usize, Harm)>,
+}
+
+#[derive(Default)]
+pub(crate) struct Timeline {
+    pub(crate) stretches: Vec<Stretch>,
+    pub(crate) packets: u64,
+    pub(crate) grade: Grade,
+    /// The peer's end of the last packets.
+    pub(crate) peer: Option<SocketAddr>,
+    /// By what was counted, and by what the peer reports.
+    pub(crate) worst: Worst,
+    pub(crate) worst_reported: Worst,
+    /// Whether the last reading has had packets, and whether the last packet was comfort noise.
+    pub(crate) has_flowed: bool,
+    pub(crate) is_in_silence: bool,
+    /// Whether that reading has had something to pass on.
+    pub(crate) has_speech: bool,
+    /// Whether the peer's last report has shown that audio reaches it.
+    pub(crate) is_heard: bool,
+    present: Present,
+    recent: VecDeque<(Span, Tally)>,
+    /// With the loss and the jitter of each.
+    reports: VecDeque<(Span, (f64, f64))>,
+    /// The time of the last report, and the packets until then.
+    reported: Option<(Timestamp, u64)>,
+    /// Whether the next report may count a jump of the sequence as loss.
+    has_jumped: bool,
+    /// The streams of the last reading with packets, and its end.
+    flowed: (u32, Timestamp),
+    unsettled: u8,
+}
+
+impl Timeline {
+    /// Notes that the audio may change its source.
+    pub(crate) const fn unsettle(&mut self) {
+        if self.packets != 0 {
+            (self.unsettled, self.has_jumped) = (SETTLING_READINGS, true);
+        }
+    }
+
+    /// Adds what one stream has had. Returns what of that is true of the stream: one that returns
+    /// after a hold, or after another stream, has lost nothing meanwhile.
+    pub(crate) fn count(
+        &mut self,
+        mark: u32,
+        peer: SocketAddr,
+        Growth { tally, has_returned }: Growth,
+    ) -> Tally {
+        let is_excused = has_returned && (self.unsettled != 0 || self.flowed.0 != mark);
+        if self.present.tally.packets < tally.packets {
+            self.peer = Some(peer);
+        }
+        self.present.tally = self.present.tally.plus(tally);
+        self.present.streams = self.present.streams.wrapping_add(mark);
+        self.present.has_returned |= has_returned;
+        let without_loss = Tally { expected: tally.expected - tally.lost(), bursts: 0, ..tally };
+        if is_excused { without_loss } else { tally }
+    }
+
+    pub(crate) const fn is_flowing(&self) -> bool {
+        self.present.tally.packets != 0
+    }
+
+    pub(crate) const fn report(&mut self, report: Report) {
+        self.present.report = Some(report);
+    }
+
+    /// Notes that the sender has chosen its present silence.
+    pub(crate) fn excuse_silence(&mut self) {
+        self.restate(&State::Missing, State::Quiet);
+    }
+
+    fn restate(&mut self, wrong: &State, state: State) {
+        if let Some(last) = self.stretches.pop_if(|last| last.state == *wrong) {
+            self.push(Stretch { state, ..last });
+        }
+    }
+
+    /// `is_inbound`: a peer may stop and go on with its next sequence number, as in a mute.
+    pub(crate) fn end_reading(&mut self, setting: Setting, is_inbound: bool) {
+        let (present, span) = (std::mem::take(&mut self.present), setting.span);
+        self.has_flowed = present.tally.packets != 0;
+        self.has_speech = SPEECH_PACKETS <= present.tally.packets && !self.is_in_silence;
+        if span.1 <= span.0 {
+            return;
+        }
+        if self.has_flowed {
+            self.flow(&present, &setting, is_inbound);
+        } else if let Some(state) = setting.silence {
+            let state = if self.is_in_silence && state == State::Missing { State::Quiet } else { state };
+            self.push(Stretch { span, state, peer: None });
+        }
+        present.report.into_iter().for_each(|report| self.take_report(report, span.1));
+    }
+
+    fn flow(&mut self, present: &Present, setting: &Setting, is_inbound: bool) {
+        let (tally, (from, until)) = (present.tally, setting.span);
+        let (streams, last_flow) = std::mem::replace(&mut self.flowed, (present.streams, until));
+        if streams != present.streams {
+            self.unsettle();
+        }
+        let is_rated = self.unsettled == 0;
+        (self.packets, self.unsettled) = (self.packets + tally.packets, self.unsettled.saturating_sub(1));
+        // The sequence numbers tell whether the gap was a pause or a loss.
+        if present.has_returned && is_inbound && (is_rated || tally.lost() == 0) {
+            self.excuse_silence();
+        }
+        let state = if setting.is_astray { State::Misdirected } else { State::Good };
+        self.push(Stretch { span: setting.span, state, peer: self.peer });
+        if !is_rated {
+            return;
+        }
+        let gap = PACKET * u32::try_from(tally.lost()).unwrap_or(u32::MAX);
+        let from = if present.has_returned { from.before(gap).max(last_flow.min(from)) } else { from };
+        remember(&mut self.recent, ((from, until), tally));
+        let (harm, is_impaired) = (self.harm(), |tally: &Tally| IMPAIRED_PERCENT <= tally.harm().percent());
+        let first = self.recent.iter().find(|(_, tally)| is_impaired(tally));
+        let span = (first.map_or(from, |(span, _)| span.0), until);
+        if self.grade.cost(self.worst.harm) < self.grade.cost(harm) {
+            self.worst = Worst { harm, span, source: setting.source };
+        }
+        if is_impaired(&tally) && self.grade.is_bad(harm, 0.0) {
+            self.mark(span, State::Bad);
+        }
+    }
+
+    /// The harm of the last ten seconds with audio.
+    pub(crate) fn harm(&self) -> Harm {
+        let time = self.recent.iter().map(|((from, until), _)| until.since(*from)).sum();
+        self.recent.iter().fold(Tally::default(), |sum, (_, tally)| sum.plus(*tally)).harm_in(time)
+    }
+
+    fn take_report(&mut self, Report { hears, figures, .. }: Report, now: Timestamp) {
+        let last = self.reported.replace((now, self.packets));
+        let has_jumped = std::mem::replace(&mut self.has_jumped, self.unsettled != 0);
+        let (from, packets) = last.unwrap_or((self.stretches.first().map_or(now, |first| first.span.0), 0));
+        self.is_heard = hears;
+        if hears {
+            self.restate(&State::Misdirected, State::Good);
+        }
+        if has_jumped || self.packets < packets + MIN_PACKETS {
+            return;
+        }
+        if !hears && last.is_some() {
+            self.mark((from, now), State::Unheard);
+        }
+        let Some(figures) = figures else { return };
+        remember(&mut self.reports, ((from, now), figures));
+        let time: Duration = self.reports.iter().map(|((from, until), _)| until.since(*from)).sum();
+        let mean = |figure: fn(&(f64, f64)) -> f64| {
+            self.reports.iter().map(|(_, own)| figure(own)).sum::<f64>() / self.reports.len() as f64
+        };
+        let harm_of =
+            |(lost_percent, jitter_ms), weight| Harm { lost_percent, jitter_ms, weight, ..Harm::default() };
+        let harm = harm_of((mean(|own| own.0), mean(|own| own.1)), time.div_duration_f64(STRETCH).min(1.0));
+        let is_impaired = |figures| IMPAIRED_PERCENT <= harm_of(figures, 1.0).percent();
+        let first = self.reports.iter().find(|(_, figures)| is_impaired(*figures));
+        let span = (first.map_or(from, |(span, _)| span.0), now);
+        if self.worst_reported.harm.percent() < harm.percent() {
+            self.worst_reported = Worst { harm, span, source: None };
+        }
+        if is_impaired(figures) && self.grade.is_bad(harm, 0.0) {
+            self.mark(span, State::Bad);
+        }
+    }
+
+    /// Gives the last part of the timeline another state, as far back as audio was to be heard.
+    fn mark(&mut self, (from, until): Span, state: State) {
+        let (mut begins, is_open) = (until, |own: &Stretch| matches!(own.state, State::Good | State::Quiet));
+        while let Some(last) = self.stretches.pop_if(|last| from < last.span.1 && is_open(last)) {
+            begins = last.span.0.max(from);
+            self.stretches
+                .extend((last.span.0 < from).then_some(Stretch { span: (last.span.0, from), ..last }));
+        }
+        if begins < until {
+            self.push(Stretch { span: (begins, until), state, peer: self.peer });
+        }
+    }
+
+    fn push(&mut self, new: Stretch) {
+        match self.stretches.last_mut().filter(|last| last.state == new.state && last.peer == new.peer) {
+            Some(last) => last.span.1 = new.span.1,
+            None => self.stretches.push(new),
+        }
+        if MAX_STRETCHES < self.stretches.len() {
+            self.drop_least();
+        }
+    }
+
+    /// The last two may still change.
+    fn drop_least(&mut self) {
+        let is_fault =
+            |own: &Stretch| own.state == State::Bad || (!own.is_usable() && NEVER_HEARD <= own.length());
+        let settled = self.stretches.iter().take(MAX_STRETCHES - 1).enumerate();
+        let Some((place, _)) = settled.min_by_key(|(_, own)| (is_fault(own), own.length())) else { return };
+        let least = self.stretches.remove(place);
+        let before = place.checked_sub(1).and_then(|place| self.stretches.get_mut(place));
+        if let Some(before) = before.filter(|before| before.is_usable() && !is_fault(&least)) {
+            before.span.1 = least.span.1;
+        }
+        self.stretches.dedup_by(|next, own| {
+            let is_same = own.is_usable()
+                && (&own.state, own.peer, own.span.1) == (&next.state, next.peer, next.span.0);
+            own.span.1 = if is_same { next.span.1 } else { own.span.1 };
+            is_same
+        });
+    }
+
+    /// The longest stretch in this state, if it is long enough to be a fault.
+    pub(crate) fn fault(&self, state: &State) -> Option<&Stretch> {
+        let longest =
+            self.stretches.iter().filter(|own| own.state == *state).max_by_key(|own| own.length())?;
+        let least = if *state == State::Missing && self.packets != 0 { STRETCH } else { NEVER_HEARD };
+        (least <= longest.length()).then_some(longest)
+    }
+
+    /// The whole bad time around the worst ten seconds.
+    pub(crate) fn around(&self, (from, until): Span) -> Span {
+        let is_around = |own: &&Stretch| own.state == State::Bad && own.span.0 < until && from < own.span.1;
+        self.stretches.iter().find(is_around).map_or((from, until), |own| own.span)
+    }
+
+    /// The worse of what was counted and what was reported.
+    pub(crate) fn worst_harm(&self) -> Harm {
+        let [counted, reported] = [self.worst.harm, self.worst_reported.harm];
+        if self.grade.cost(counted) < self.grade.cost(reported) { reported } else { counted }
+    }
+}
+
+/// Adds something, and forgets what is older than a stretch.
+fn remember<T>(recent: &mut VecDeque<(Span, T)>, new: (Span, T)) {
+    let old = recent.iter().take_while(|((_, until), _)| STRETCH <= new.0.1.since(*until)).count();
+    recent.drain(..old.max((MAX_RECENT <= recent.len()).into()));
+    recent.push_back(new);
+}

@@ -1,0 +1,186 @@
+//! Reads and writes the files for questions and answers. All of it blocks.
+
+use std::io;
+use std::sync::{Arc, Mutex};
+
+use calls::{Lack, Part};
+use data_encoding::BASE64;
+use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
+use projections::decide::RecordedSystem;
+
+use super::files::{Copies, Wish};
+use super::keepers::is_keeper;
+use super::messages::{Asked, Copied, Told};
+use crate::runtime::figures::reports::FigureReports;
+use crate::runtime::figures::ring::History;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::locks::lock;
+use crate::runtime::sensing::calls::Terms;
+use crate::runtime::sensing::sensor::SensorState;
+
+/// The most bytes of calls, and the most histories with news, that fit into one answer.
+const MAX_CALL_BYTES: usize = 2 << 20;
+const MAX_HISTORIES: usize = 4;
+/// The most bytes of the questions of one request.
+const MAX_ASKED_BYTES: usize = 600_000;
+
+/// The stores of a host.
+pub(crate) struct Stores {
+    pub(super) host: Arc<HostHandle>,
+    pub(super) sensors: Arc<SensorState>,
+    pub(super) figures: Arc<FigureReports>,
+    pub(super) copies: Mutex<Copies>,
+}
+
+const fn micros(at: Timestamp) -> u64 {
+    at.nanos() / 1_000
+}
+
+impl Stores {
+    fn terms(&self, vps: VpsId) -> Option<Terms> {
+        Terms::of(&self.host.views(), RecordedSystem::Server(vps))
+    }
+
+    fn is_lost(&self, host: HostId) -> bool {
+        let compute = &self.host.views().compute;
+        compute.is_away(host) || compute.is_removed(host)
+    }
+
+    /// The questions for the first of these wishes.
+    pub(super) fn ask(&self, wishes: &[Wish]) -> Vec<Asked> {
+        let (now, mut bytes) = (self.host.clocks.now().wall, 0);
+        let ask = |wish: &Wish| Asked {
+            vps: wish.vps,
+            calls: self.terms(wish.vps).filter(|_| wish.calls).and_then(|terms| {
+                Some(self.sensors.calls.store().as_ref()?.held(&terms.folder, terms.retention, now))
+            }),
+            figures: wish.figures.then(|| self.figures.store().read(wish.vps).gaps(now)),
+        };
+        let fits = |asked: &Asked| {
+            bytes += serde_json::to_vec(asked).map_or(0, |json| json.len());
+            bytes <= MAX_ASKED_BYTES
+        };
+        wishes.iter().map(ask).take_while(fits).collect()
+    }
+
+    /// The answers to the first of these questions.
+    pub(crate) fn tell(&self, asker: HostId, questions: &[Asked]) -> Vec<Told> {
+        let (mut room, mut histories, mut all) = (MAX_CALL_BYTES, 0, Vec::new());
+        for asked in questions {
+            if room == 0 || MAX_HISTORIES <= histories {
+                break;
+            }
+            let mut told =
+                self.tell_calls(asked, &mut room).unwrap_or(Told { vps: asked.vps, ..Told::default() });
+            if let Some(gaps) = &asked.figures {
+                let (now, mut store) = (self.host.clocks.now().wall, self.figures.store());
+                let is_news;
+                (told.figures, is_news) = store.read(asked.vps).history(gaps, now);
+                (told.has_news, histories) = (told.has_news || is_news, histories + usize::from(is_news));
+                let compute = &self.host.views().compute;
+                let is_needless = compute.vps(asked.vps).is_some_and(|vps| {
+                    vps.place.host == asker && !is_keeper(compute, self.host.identity.host, vps)
+                });
+                if is_needless && !is_news {
+                    let _goes_with_its_server_otherwise = store.remove(asked.vps);
+                }
+            }
+            all.push(told);
+        }
+        all
+    }
+
+    /// `None` if this host does not know the server yet, or cannot read its calls.
+    fn tell_calls(&self, Asked { vps, calls, .. }: &Asked, room: &mut usize) -> Option<Told> {
+        let (this, Terms { folder, .. }) = (self.host.identity.host, self.terms(*vps)?);
+        let is_own = self.host.views().compute.vps(*vps)?.place.host == this;
+        let (remembered, store) = (lock(&self.copies).copied(*vps), self.sensors.calls.store());
+        let store = store.as_ref()?;
+        let recordings = self.sensors.calls.recordings();
+        let recording = recordings.systems.get(&RecordedSystem::Server(*vps));
+        let (has_let_go, open_since) = (
+            !is_own && recording.is_none(),
+            recording.and_then(|own| own.ledger.oldest_announced()).map_or(0, micros),
+        );
+        drop(recordings);
+        let parts = calls.as_ref().map_or(Ok(Vec::new()), |held| store.parts(&folder, held, room)).ok()?;
+        let own = Copied { host: this, until: micros(self.host.clocks.system()), open_since };
+        Some(Told {
+            vps: *vps,
+            revision: store.revision(&folder),
+            has_news: !parts.is_empty(),
+            is_whole: *room != 0,
+            parts: parts
+                .iter()
+                .map(|part| Part { place: part.place, bytes: BASE64.encode(&part.bytes) })
+                .collect(),
+            has_let_go,
+            copied: if is_own { Some(own) } else { remembered },
+            lacks: store.lacks(&folder).to_vec(),
+            partition: folder.partition,
+            figures: History::default(),
+        })
+    }
+
+    /// Stores what a host has told.
+    pub(super) fn take(&self, from: HostId, told: &Told) -> io::Result<()> {
+        let (this, now) = (self.host.identity.host, self.host.clocks.now().wall);
+        let Some(terms) = self.terms(told.vps) else { return Ok(()) };
+        if !told.figures.is_empty() {
+            self.figures.store().merge(told.vps, &told.figures, now)?;
+        }
+        let owner = self.host.views().compute.vps(told.vps).map(|vps| vps.place.host);
+        let lost =
+            Vec::from_iter(told.lacks.iter().filter(|lack| lack.host != this && self.is_lost(lack.host)));
+        let mut store = self.sensors.calls.store();
+        let Some(store) =
+            store.as_mut().filter(|_| terms.keeps_calls() && terms.folder.partition == told.partition)
+        else {
+            return Ok(());
+        };
+        let decoded = |part: &Part<String>| {
+            Some(Part { place: part.place, bytes: BASE64.decode(part.bytes.as_bytes()).ok()? })
+        };
+        store.take_parts(&terms.folder, &Vec::from_iter(told.parts.iter().map_while(decoded)))?;
+        store.change_lacks(&terms.folder, |lacks| {
+            if owner == Some(from) {
+                lacks.clone_from(&told.lacks);
+            } else if owner == Some(this) && told.is_whole {
+                lacks.retain(|lack| lack.host != from || !told.has_let_go);
+                for lack in lost {
+                    let is_known = lacks.iter().any(|own| (own.host, own.until) == (lack.host, lack.until));
+                    lacks.extend((!is_known).then_some(Lack { open_since: 0, ..*lack }));
+                }
+                if let Some(copied) = told.copied
+                    && let Some(lack) = lacks.iter_mut().rfind(|lack| lack.host == copied.host)
+                    && (lack.since + 1..lack.until).contains(&copied.until)
+                {
+                    (lack.since, lack.open_since) = (copied.until, copied.open_since);
+                }
+            }
+        })
+    }
+
+    /// Notes that a server has come, whose last calls only its former host has.
+    pub(super) fn note_arrival(&self, vps: VpsId, former: HostId) -> io::Result<()> {
+        let copied = lock(&self.copies).copied(vps).filter(|copied| copied.host == former);
+        let (since, open_since) = copied.map(|own| (own.until, own.open_since)).unwrap_or_default();
+        let lack = Lack { host: former, since, until: micros(self.host.clocks.system()), open_since };
+        match (self.terms(vps).filter(Terms::keeps_calls), self.sensors.calls.store().as_mut()) {
+            (Some(terms), Some(store)) => store.change_lacks(&terms.folder, |lacks| lacks.push(lack)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Records the calls that a server of this host had on a lost one as cut.
+    pub(super) fn cut_calls(&self, vps: VpsId) -> io::Result<()> {
+        let (terms, mut store) = (self.terms(vps), self.sensors.calls.store());
+        let Some((terms, store)) = terms.zip(store.as_mut()) else { return Ok(()) };
+        let lost = Vec::from_iter(
+            store.lacks(&terms.folder).iter().map(|lack| lack.host).filter(|host| self.is_lost(*host)),
+        );
+        lost.into_iter()
+            .try_for_each(|host| store.cut(&terms.folder, host, terms.retention, self.host.clocks.system()))
+    }
+}

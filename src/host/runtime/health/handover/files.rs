@@ -1,0 +1,142 @@
+//! Decides which host is asked for the files of which server, and when.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::ids::{HostId, VpsId};
+use projections::decide::{Compute, Vps};
+
+use super::keepers::{interval, is_keeper};
+use super::messages::{Copied, Told};
+
+/// The time between two copies of a history. Each one writes to the disk.
+const FIGURES_INTERVAL: Duration = Duration::from_secs(600);
+/// The time between two questions about a server that is switched off.
+const STOPPED_INTERVAL: Duration = Duration::from_secs(60);
+/// The first and the longest pause of a server's host, while another one has not handed all over.
+const RETRIES: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(60)];
+/// The most servers of one request whose files are compared.
+const MAX_COMPARED: usize = 64;
+
+/// Which files of a server are to be compared with those of another host.
+#[derive(Clone, Copy)]
+pub(super) struct Wish {
+    pub(super) host: HostId,
+    pub(super) vps: VpsId,
+    pub(super) calls: bool,
+    pub(super) figures: bool,
+}
+
+/// What this host has of one other host's files of one server.
+#[derive(Default)]
+struct Link {
+    /// When it was last asked, and how often without an end, by the monotonic clock.
+    asked_at: Option<Duration>,
+    tries: u32,
+    figures_at: Option<Duration>,
+    /// The revision of its calls that this host has whole, while they do not change.
+    revision: Option<u64>,
+    /// Whether it has more right now, and whether it will never have more.
+    has_more: bool,
+    is_settled: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Copies {
+    /// The host of each server at the last look, and what was fetched since it is there.
+    servers: BTreeMap<VpsId, (HostId, BTreeMap<HostId, Link>)>,
+    copied: BTreeMap<VpsId, Copied>,
+}
+
+impl Copies {
+    pub(super) fn copied(&self, vps: VpsId) -> Option<Copied> {
+        self.copied.get(&vps).copied()
+    }
+
+    /// Returns the servers that have come to this host, each with its former one.
+    pub(super) fn look(&mut self, compute: &Compute, this: HostId) -> Vec<(VpsId, HostId)> {
+        self.servers.retain(|id, _| compute.vps(*id).is_some());
+        self.copied.retain(|id, _| compute.vps(*id).is_some());
+        let mut arrived = Vec::new();
+        for vps in compute.servers() {
+            let known = self.servers.entry(vps.id).or_insert_with(|| (vps.place.host, BTreeMap::new()));
+            if known.0 != vps.place.host {
+                let (former, _) = std::mem::replace(known, (vps.place.host, BTreeMap::new()));
+                arrived.extend((vps.place.host == this).then_some((vps.id, former)));
+            }
+        }
+        arrived
+    }
+
+    /// What to ask each of these other hosts now, the longest wait first.
+    pub(super) fn due(
+        &self,
+        compute: &Compute,
+        this: HostId,
+        others: &[HostId],
+        now: Duration,
+    ) -> BTreeMap<HostId, Vec<Wish>> {
+        let (mut due, new) = (Vec::new(), Link::default());
+        for vps in compute.servers() {
+            let is_own = vps.place.host == this;
+            let is_asked = |host: &&HostId| {
+                if is_own {
+                    vps.former_place.is_some()
+                } else {
+                    **host == vps.place.host && is_keeper(compute, this, vps)
+                }
+            };
+            for host in others.iter().filter(is_asked) {
+                let link = self.servers.get(&vps.id).and_then(|(_, links)| links.get(host)).unwrap_or(&new);
+                let is_over = |last: Option<Duration>, pause| last.is_none_or(|at| at + pause <= now);
+                let wish = Wish {
+                    host: *host,
+                    vps: vps.id,
+                    calls: is_own || link.revision.is_none(),
+                    figures: is_own || is_over(link.figures_at, FIGURES_INTERVAL),
+                };
+                let is_due = link.has_more || is_over(link.asked_at, pause(compute, this, vps, link.tries));
+                due.extend((is_due && !link.is_settled).then_some((link.asked_at, wish)));
+            }
+        }
+        due.sort_by_key(|(asked_at, ..)| *asked_at);
+        let mut by_host = BTreeMap::<_, (Vec<_>, usize)>::new();
+        for (_, wish) in due {
+            let (wishes, compared) = by_host.entry(wish.host).or_default();
+            *compared += usize::from(wish.calls || wish.figures);
+            wishes.extend((*compared <= MAX_COMPARED).then_some(wish));
+        }
+        by_host.into_iter().map(|(host, (wishes, _))| (host, wishes)).collect()
+    }
+
+    /// Notes the answer to a wish of this time; `None`: there was none, or it could not be stored.
+    /// Returns whether that host has more right now.
+    pub(super) fn note(&mut self, this: HostId, wish: Wish, told: Option<&Told>, now: Duration) -> bool {
+        let Some((owner, links)) = self.servers.get_mut(&wish.vps) else { return false };
+        let (from, link) = (wish.host, links.entry(wish.host).or_default());
+        (link.asked_at, link.tries, link.has_more) = (Some(now), link.tries.saturating_add(1), false);
+        let Some(told) = told else { return false };
+        let is_current = if wish.calls { told.is_whole } else { link.revision == Some(told.revision) };
+        // Calls that have just changed will have changed again at the next question.
+        link.revision = (is_current && !told.has_news).then_some(told.revision);
+        link.figures_at = if wish.figures { Some(now) } else { link.figures_at };
+        if *owner == this {
+            link.is_settled = is_current && told.has_let_go && !told.has_news;
+            link.has_more = told.has_news && told.has_let_go;
+        } else {
+            link.has_more = !is_current && (told.has_news || !wish.calls);
+            self.copied
+                .extend(told.copied.filter(|own| is_current && own.host == from).map(|own| (wish.vps, own)));
+        }
+        link.has_more
+    }
+}
+
+/// The time from one question about a server to the next.
+fn pause(compute: &Compute, this: HostId, vps: &Vps, tries: u32) -> Duration {
+    match interval(compute, this, vps) {
+        Some(interval) if vps.is_on => interval,
+        Some(_) => STOPPED_INTERVAL,
+        None => (RETRIES[0] * 2_u32.pow(tries.clamp(1, 10) - 1)).min(RETRIES[1]),
+    }
+}

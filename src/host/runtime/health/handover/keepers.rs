@@ -1,0 +1,49 @@
+//! Which hosts keep what of a server, and how often they ask for it.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+use log_format::ids::HostId;
+use projections::decide::{Compute, Vps};
+
+/// The time between two questions about a server that is replicated to this host.
+const ASK_INTERVAL: Duration = Duration::from_millis(3_900);
+/// The same about a server that is on its way here.
+const ASK_INTERVAL_DURING_MOVE: Duration = Duration::from_secs(1);
+/// So many of the hosts that share a server's pool keep its files.
+const SHARING_KEEPERS: usize = 2;
+
+/// The other host that has a server or has had it last, unless that is away.
+pub(super) fn source(compute: &Compute, this: HostId, vps: &Vps) -> Option<HostId> {
+    let place = if vps.place.host == this { vps.former_place.as_ref()? } else { &vps.place };
+    Some(place.host).filter(|host| *host != this && !compute.is_away(*host))
+}
+
+/// How often this host asks about another's server; `None`: that server cannot come here.
+pub(super) fn interval(compute: &Compute, this: HostId, vps: &Vps) -> Option<Duration> {
+    let mut moves = compute.open_jobs().filter(|job| job.vps() == Some(vps.id) && job.changes_host());
+    if vps.place.host == this {
+        None
+    } else if moves.any(|job| job.work.target().is_some_and(|to| to.host == this)) {
+        Some(ASK_INTERVAL_DURING_MOVE)
+    } else {
+        compute.recoveries(vps).any(|own| own.host == this).then_some(ASK_INTERVAL)
+    }
+}
+
+/// Whether a host keeps copies of the files of another's server.
+pub(super) fn is_keeper(compute: &Compute, host: HostId, vps: &Vps) -> bool {
+    // Each server has its own order of the hosts, so that all share the copies.
+    let rank = |host: HostId| {
+        let mut hasher = DefaultHasher::new();
+        (vps.id, host).hash(&mut hasher);
+        hasher.finish()
+    };
+    let sharing = || compute.sharing_hosts(vps).map(|own| own.host);
+    match interval(compute, host, vps) {
+        Some(ASK_INTERVAL) if sharing().any(|own| own == host) => {
+            sharing().filter(|other| rank(*other) < rank(host)).count() < SHARING_KEEPERS
+        }
+        other => other.is_some(),
+    }
+}

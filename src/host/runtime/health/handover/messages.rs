@@ -1,0 +1,46 @@
+//! The question about a server's files, and its answer.
+
+use calls::{Held, Lack, Part};
+use log_format::ids::{HostId, VpsId};
+use serde::{Deserialize, Serialize};
+
+use crate::runtime::figures::ring::{Gaps, History};
+
+/// What a host has of a server's files.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Asked {
+    pub(super) vps: VpsId,
+    /// `None` if it only wants to know whether they have changed.
+    pub(super) calls: Option<Held>,
+    /// `None` if it wants none now.
+    pub(super) figures: Option<Gaps>,
+}
+
+/// What another host has beyond that.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Told {
+    pub(super) vps: VpsId,
+    /// Whose the calls are. The two hosts may differ on that for a moment.
+    pub(super) partition: String,
+    pub(super) revision: u64,
+    pub(super) parts: Vec<Part<String>>,
+    pub(super) figures: History,
+    /// Whether it has anything that the question lacked, and whether all of that is here.
+    pub(super) has_news: bool,
+    pub(super) is_whole: bool,
+    /// Whether it has stopped recording the server.
+    pub(super) has_let_go: bool,
+    /// How far its calls are those of the server's host.
+    pub(super) copied: Option<Copied>,
+    pub(super) lacks: Vec<Lack>,
+}
+
+/// Up to when a host's calls of a server were copied, in microseconds since 1970.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Copied {
+    pub(super) host: HostId,
+    pub(super) until: u64,
+    /// When the oldest call began that went on then; 0 if none did.
+    pub(super) open_since: u64,
+}

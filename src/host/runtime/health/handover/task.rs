@@ -1,0 +1,175 @@
+//! The background task `histories`: asks other hosts what they have of servers, and removes the
+//! graphs of a server that is gone. The task `calls` does that for its calls.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use log_format::ids::{HostId, VpsId};
+use projections::decide::HostState;
+use tokio::task::spawn_blocking;
+
+use super::exchange::Stores;
+use super::files::Wish;
+use crate::runtime::figures::reports::FigureReports;
+use crate::runtime::health::reports::HealthReports;
+use crate::runtime::locks::lock;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::sensing::sensor::SensorState;
+
+/// The time between two looks, and the same while a server changes its host.
+const LOOK_INTERVAL: Duration = Duration::from_secs(2);
+const LOOK_INTERVAL_DURING_MOVE: Duration = Duration::from_millis(500);
+/// A host that is still fetching the log does not know all servers. So it removes the graphs of one
+/// that it has never known only after this time, and looks for such again as often.
+const TIDY_INTERVAL: Duration = Duration::from_secs(600);
+
+pub(crate) struct HandoverTask {
+    shared: Arc<HealthReports>,
+    stores: Arc<Stores>,
+    /// The revision of the servers' state at the last look, and when the next one is due.
+    looked: (u64, Duration),
+    /// The servers that the log had at the last look.
+    known: BTreeSet<VpsId>,
+    next_tidying: Duration,
+    problem: Option<String>,
+}
+
+impl BackgroundTask for HandoverTask {
+    const NAME: &'static str = "histories";
+    const PAUSE: Duration = Duration::from_millis(200);
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let host = Arc::clone(&self.stores.host);
+        let (now, revision) = (host.clocks.now().monotonic, host.views().compute.revision());
+        if revision != self.looked.0 || self.looked.1 <= now {
+            let pause = self.look(now).await;
+            self.tidy(now).await;
+            self.looked = (revision, now + pause);
+        }
+        let next = Next::OnLogOrAfter(self.looked.1.saturating_sub(host.clocks.now().monotonic));
+        self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+    }
+}
+
+impl HandoverTask {
+    pub(crate) fn new(
+        shared: &Arc<HealthReports>,
+        sensors: &Arc<SensorState>,
+        figures: &Arc<FigureReports>,
+    ) -> Self {
+        let (host, sensors, figures) = (Arc::clone(&shared.host), Arc::clone(sensors), Arc::clone(figures));
+        let next_tidying = host.clocks.now().monotonic + TIDY_INTERVAL;
+        let stores = Arc::new(Stores { host, sensors, figures, copies: Default::default() });
+        shared.use_stores(Arc::clone(&stores));
+        let (looked, known, problem) = Default::default();
+        Self { shared: Arc::clone(shared), stores, looked, known, next_tidying, problem }
+    }
+
+    /// Works with the files on a thread that may block.
+    async fn with_stores<T: Default + Send + 'static>(
+        &self,
+        work: impl FnOnce(&Stores) -> T + Send + 'static,
+    ) -> T {
+        let stores = Arc::clone(&self.stores);
+        spawn_blocking(move || work(&stores)).await.unwrap_or_default()
+    }
+
+    /// Returns the time until the next look.
+    async fn look(&mut self, now: Duration) -> Duration {
+        let (host, this) = (Arc::clone(&self.stores.host), self.stores.host.identity.host);
+        let (arrived, mut phones, mut files, is_moving) = {
+            let (views, mut knowledge) = (host.views(), self.shared.knowledge());
+            let (compute, mut copies) = (&views.compute, lock(&self.stores.copies));
+            let active = views.hosts.rows().filter(|row| row.state == HostState::Active).map(|row| row.host);
+            let others =
+                active.filter(|own| *own != this && compute.host(*own).is_some() && !compute.is_away(*own));
+            knowledge.look(compute, this, now);
+            let arrived = copies.look(compute, this);
+            let files = copies.due(compute, this, &Vec::from_iter(others), now);
+            let is_moving = !arrived.is_empty() || compute.open_jobs().any(|job| job.changes_host());
+            (arrived, knowledge.due(compute, this, now), files, is_moving)
+        };
+        let mut outcomes = Vec::new();
+        if !arrived.is_empty() {
+            let note =
+                |stores: &Stores, (vps, former)| stores.note_arrival(vps, former).and(stores.cut_calls(vps));
+            outcomes = self
+                .with_stores(move |stores| arrived.into_iter().map(|own| note(stores, own)).collect())
+                .await;
+        }
+        let asked = BTreeSet::from_iter(phones.keys().chain(files.keys()).copied());
+        let has_compared = files.values().flatten().any(|wish| wish.calls || wish.figures);
+        let exchanges = asked.into_iter().map(|other| {
+            let phones = phones.remove(&other).unwrap_or_default();
+            self.exchange(other, phones, files.remove(&other).unwrap_or_default(), now)
+        });
+        let answers = join_all(exchanges).await;
+        let has_more = answers.iter().any(|(has_more, _)| *has_more);
+        outcomes.extend(answers.into_iter().flat_map(|(_, outcomes)| outcomes));
+        if has_compared || outcomes.iter().any(Result::is_err) {
+            let error = outcomes.into_iter().find_map(Result::err);
+            self.problem = error.map(|error| format!("copy the graphs and calls of servers: {error}"));
+        }
+        match (has_more, is_moving) {
+            (true, _) => Duration::ZERO,
+            (false, true) => LOOK_INTERVAL_DURING_MOVE,
+            (false, false) => LOOK_INTERVAL,
+        }
+    }
+
+    /// Returns whether that host may have more, and how each answer was stored.
+    async fn exchange(
+        &self,
+        other: HostId,
+        phones: Vec<VpsId>,
+        wishes: Vec<Wish>,
+        now: Duration,
+    ) -> (bool, Vec<io::Result<()>>) {
+        let (files, wishes) = self.with_stores(move |stores| (stores.ask(&wishes), wishes)).await;
+        let (knowledge, told) = self.shared.handover(other, phones, files).await;
+        self.shared.knowledge().keep(knowledge, now);
+        self.with_stores(move |stores| {
+            let (this, mut outcomes, mut has_more) = (stores.host.identity.host, Vec::new(), false);
+            let Some(told) = told else {
+                wishes.into_iter().for_each(|wish| _ = lock(&stores.copies).note(this, wish, None, now));
+                return (false, outcomes);
+            };
+            has_more |= !told.is_empty() && told.len() < wishes.len();
+            for (wish, told) in wishes.into_iter().zip(&told).filter(|(wish, told)| wish.vps == told.vps) {
+                let is_own =
+                    stores.host.views().compute.vps(wish.vps).is_some_and(|vps| vps.place.host == this);
+                let stored = stores
+                    .take(other, told)
+                    .and_then(|()| if is_own { stores.cut_calls(wish.vps) } else { Ok(()) });
+                has_more |= lock(&stores.copies).note(this, wish, stored.is_ok().then_some(told), now);
+                outcomes.push(stored);
+            }
+            (has_more, outcomes)
+        })
+        .await
+    }
+
+    async fn tidy(&mut self, now: Duration) {
+        let (host, cluster) = (&self.stores.host, self.stores.host.cluster());
+        let servers = BTreeSet::from_iter(host.views().compute.servers().map(|vps| vps.id));
+        let known = std::mem::replace(&mut self.known, servers.clone());
+        let knows_all =
+            self.next_tidying <= now && cluster.leader.is_some() && cluster.applied == cluster.commit;
+        if knows_all || !known.is_subset(&servers) {
+            self.next_tidying = if knows_all { now + TIDY_INTERVAL } else { self.next_tidying };
+            let is_gone = move |id: &VpsId| !servers.contains(id) && (knows_all || known.contains(id));
+            self.with_stores(move |stores| {
+                let mut store = stores.figures.store();
+                for id in store.servers().into_iter().filter(is_gone) {
+                    if let Err(error) = store.remove(id) {
+                        tracing::warn!(%error, vps = %id, "remove the history of a server");
+                    }
+                }
+            })
+            .await;
+        }
+    }
+}
