@@ -314,7 +314,7 @@ test-networks: lab
 	tests/faults/networks.py --palisade $(PROGRAM) $(LABS)
 
 # SCENARIOS='figures faults' chooses among those of tests/calls/README.md.
-## real calls: their figures equal those of tshark, and the right side is blamed for 100 faults (SEED=2: other faults)
+## real calls: their figures equal those of tshark, and 200 drawn ones get the right answer (SEED=2: others)
 test-calls: lab
 	scripts/packages.sh tshark
 	tests/guest/machine.sh

@@ -18,6 +18,8 @@ REPORT_EVERY = 2 * RATE
 NTP_EPOCH = 2208988800
 # The packets of one key, of which the last three say that it has ended.
 KEY_PACKETS = 10
+# The audio of a packet begins with its sender's port and its tick, so that the other end knows what it has got.
+WORD = struct.Struct("!HH")
 
 
 @dataclass
@@ -88,6 +90,10 @@ class Audio:
         # SDP sets these three.
         self.target, self.may_send, self.is_fax = ("", 0), True, False
         self.sent = self.heard = 0
+        # When each of its own words was spoken, when each word of others has arrived, and when its network has dropped a packet for it.
+        self.spoken: dict[bytes, float] = {}
+        self.arrivals: dict[bytes, float] = {}
+        self.dropped: list[float] = []
         self.has_paused = True
         self.reception: Reception | None = None
         self.last_report = (0, 0.0)
@@ -108,6 +114,8 @@ class Audio:
                 pages += 1
                 continue
             self.listen(tick)
+            if self.may_send and tick not in self.voice.muted:
+                self.spoken[WORD.pack(self.port, tick)] = began + tick / RATE
             if not self.voice.is_blocked:
                 self.speak(tick)
                 if (tick + 1) % REPORT_EVERY == 0:
@@ -126,7 +134,7 @@ class Audio:
                 event = struct.pack("!BBH", pressed % 10, 10 | 0x80 * (last <= step), (min(step, last) + 1) * SAMPLES)
                 return rtp(EVENT | MARKER * (step == 0), self.sequence, pressed * SAMPLES, self.ssrc, event)
         marker, self.has_paused = MARKER * self.has_paused, False
-        return rtp(PCMU | marker, self.sequence, stamp, self.ssrc)
+        return rtp(PCMU | marker, self.sequence, stamp, self.ssrc, WORD.pack(self.port, tick).ljust(SAMPLES, b"\x55"))
 
     def speak(self, tick: int) -> None:
         if not (packet := self.packet(tick)):
@@ -142,13 +150,17 @@ class Audio:
 
     def listen(self, tick: int) -> None:
         for packet in waiting(self.media):
-            if len(packet) < 12 or packet[0] >> 6 != 2 or tick in self.voice.unheard:
+            if len(packet) < 12 or packet[0] >> 6 != 2:
+                continue
+            if tick in self.voice.unheard:
+                self.dropped.append(time.monotonic())
                 continue
             sequence, ssrc = struct.unpack_from("!2xH4xI", packet)
             if not self.reception or self.reception.ssrc != ssrc:
                 self.reception = Reception(ssrc, sequence)
             self.reception.count(sequence)
             self.heard += 1
+            self.arrivals.setdefault(packet[12:12 + WORD.size], time.monotonic())
 
     def read_reports(self) -> None:
         for packet in waiting(self.control):

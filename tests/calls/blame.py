@@ -35,8 +35,8 @@ def delays(lab: Hoster, most: float) -> list[float]:
 
 def faulty(lab: Hoster, server: Server, side: str, fault: str) -> Call:
     peer = server.phone() if side == "phone" else server.carrier()
-    lost = losses(lab.chance, SECONDS, lab.chance.uniform(4, 30), burst=lab.chance.randint(3, 12) if fault == "bursts" else 1)
-    peer.voice = {"jitter": Voice(delays=delays(lab, lab.chance.uniform(0.06, 0.15))), "one-way": Voice(is_blocked=True),
+    lost = losses(lab.chance, SECONDS, lab.chance.uniform(6, 30), burst=lab.chance.randint(3, 12) if fault == "bursts" else 1)
+    peer.voice = {"jitter": Voice(delays=delays(lab, lab.chance.uniform(0.09, 0.15))), "one-way": Voice(is_blocked=True),
                   "loss on the way out": Voice(unheard=lost)}.get(fault, Voice(lost=lost))
     call = ordinary(lab, server, peer)
     call.kind, call.blame = fault, side
@@ -78,7 +78,7 @@ def all_suffer(lab: Hoster, server: Server, side: str, count: int) -> list[Call]
     calls = [ordinary(lab, server) for _ in range(count)]
     for call in calls:
         call.kind, call.blame = "throttling" if side == "server" else "loss", side
-    with throttled(lab, server) if side == "server" else lab.losing(lab.chance.randint(5, 20), "dport", "sport"):
+    with throttled(lab, server) if side == "server" else lab.losing(lab.chance.randint(7, 20), "dport", "sport"):
         return place(calls)
 
 

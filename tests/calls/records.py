@@ -194,12 +194,13 @@ def move(lab: Hoster) -> None:
             expect("packets", [stream["packets"] for stream in record["legs"][0]["streams"] if stream["inbound"]], [call.caller.audio.sent])
             require(call.call_id in texts(server.trace(f"--call {record['id']}")), f"{record['id']} has no trace")
         expect("gaps", server.gaps(), [])
-    with lab.checks.that("the list says when a host is away"):
+    with lab.checks.that("the list is whole without the other host, and a trace says that its messages are away"):
         lab.lead(lab.host)
         second.power_off()
-        said = subprocess.run(lab.command(f"vps calls {server.name} --format json"), capture_output=True, text=True, check=False)
-        require(calls[0].call_id in said.stdout and second.name in said.stderr, f"it says: {said.stderr}")
-        eventually("gaps", lambda: [(gap["code"], gap["host"]) for gap in server.gaps()], [("host_away", second.name)])
-    with lab.checks.that("its calls are back after its power cut"):
+        _, record = server.records(calls)
+        expect("gaps", server.gaps(), [])
+        said = subprocess.run(lab.command(f"vps trace {server.name} --call {record['id']}"), capture_output=True, text=True, check=False)
+        require(second.name in said.stderr, f"it says: {said.stderr}")
+    with lab.checks.that("its messages are back after its power cut"):
         second.power_on()
-        server.records(calls)
+        eventually("the trace", lambda: calls[1].call_id in texts(server.trace(f"--call {record['id']}")), True)

@@ -15,6 +15,7 @@ from pathlib import Path
 sys.path[1:1] = [str(Path(__file__).resolve().parents[1] / folder) for folder in ("faults", "protection")]
 
 import blame
+import drawn
 import figures
 import load
 import records
@@ -26,8 +27,8 @@ from rack import Failure, SetupError, exit_on_signals
 AT_EACH_SYSTEM = {"figures": figures.scripted, "softphones": figures.softphones, "traces": records.traces,
                   "clean": blame.clean, "faults": blame.planted}
 # They run in this order. `move` adds hosts.
-ONCE = {"share": records.share, "named": records.named, "alerts": blame.alerts, "privacy": records.privacy, "machine": figures.machine,
-        "cost": load.cost, "floods": load.floods, "full": load.full, "move": records.move}
+ONCE = {"search": drawn.search, "share": records.share, "named": records.named, "alerts": blame.alerts, "privacy": records.privacy,
+        "machine": figures.machine, "cost": load.cost, "floods": load.floods, "full": load.full, "move": records.move}
 WITHOUT_TEMPLATES = {"share", "named", "machine", "cost"}
 
 
@@ -51,7 +52,7 @@ def main() -> int:
     parser.add_argument("--palisade", type=Path, required=True)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--systems", choices=SYSTEMS, action="append", help="default: both")
-    parser.add_argument("--brief", action="store_true", help="20 clean calls and 40 faults in place of 100 each, still of every kind")
+    parser.add_argument("--brief", action="store_true", help="20 clean calls and 40 faults in place of 100 each, still of every kind; a search of 42 calls")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for the evidence of a failure")
     parser.add_argument("--keep", action="store_true", help="judge nothing, and stay up for a browser")
     parser.add_argument("--port", type=int, default=0, help="of the console with --keep; default: a free one")
