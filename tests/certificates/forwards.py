@@ -38,8 +38,9 @@ def forwarded(lab: Lab) -> None:
     run("ip", "address", "add", f"{ABROAD}/32", "dev", "lo")
     write_countries(countries := lab.folder / "countries.mmdb", {"10.77.0.0/24": "PL", f"{ABROAD}/24": "US"})
     templates.give(lab.host, "asterisk")
-    for line in (f"geo update --file {countries}", "settings geo allow PL", "network add INSIDE 10.1.0.0/24 --nat",
-                 f"network add PUBLIC {PUBLIC}/32 --routed --on-move {HOOK}"):
+    lab.do(f"geo update --file {countries}")
+    lab.host.once_ready("settings geo allow PL")
+    for line in ("network add INSIDE 10.1.0.0/24 --nat", f"network add PUBLIC {PUBLIC}/32 --routed --on-move {HOOK}"):
         lab.do(line)
     lab.create("pbx", "--template asterisk --memory 512M --grace 5 --network INSIDE", on="10.1.0.")
     for ports in ("tcp 5061", "udp 10000-10199"):

@@ -9,7 +9,9 @@ from rack import Row
 
 def write_countries(path: Path, given: dict[str, str]) -> None:
     """A database in MaxMind's format, in which these networks have these countries."""
-    # A host takes only a database that knows some well-known addresses.
+    # A host takes only a database that knows some well-known addresses, and twenty countries.
+    others = "AT BE BR CA CH CZ DK ES FI FR GB GR HU IE IN IT NO PT RO SE"
+    given = given | {f"{first}.0.0.0/8": country for first, country in enumerate(others.split(), 31)}
     places = given | {"8.8.8.0/24": "US", "17.0.0.0/8": "US", "53.0.0.0/8": "DE", "133.0.0.0/8": "JP",
               "193.0.0.0/21": "NL"}
 
