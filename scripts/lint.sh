@@ -10,5 +10,5 @@ target/tools/ruff/bin/ruff check --quiet || status=1
 files -name '*.py' -not -path '*/tests/*' |
     xargs -0 target/tools/mypy/bin/mypy --strict --no-error-summary --cache-dir target/lint/mypy || status=1
 files -name '*.sh' -o -path ./.ci/run -o -path './packaging/debian/p*' ! -name '*.control' \
-    -o -path '*catalogue*-sip-*' -o -name server-addresses -o -name hetzner-failover | xargs -0 shellcheck --external-sources || status=1
+    -o -path '*catalogue*-sip-*' -o -name server-addresses -o -name hetzner-failover -o -name trunk-hook | xargs -0 shellcheck --external-sources || status=1
 exit $status

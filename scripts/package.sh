@@ -39,6 +39,7 @@ fill_stage() {
     install -D -s "$binary" "$stage"/bin/palisade
     install -D -m 644 -t "$stage"/share/palisade "$countries"
     install -D -m 644 -t "$stage"/share/palisade/examples packaging/examples/*
+    install -D -m 644 src/engines/images/catalogue/asterisk/trunk-hook "$stage"/share/palisade/examples/asterisk-trunk-hook
     install -D -m 644 -t "$stage"/share/palisade/ansible packaging/ansible/*.yml
     install -t "$stage"/share/palisade/ansible packaging/ansible/inventory.py
     install -D -m 644 -t "$stage"/lib/systemd/system packaging/*.service

@@ -306,6 +306,8 @@ impl Viewer<'_> {
             E::ReachabilityLost(event) => subject(&event.subject),
             E::RenewalRescheduled(event) => event.server.as_ref().is_some_and(subject),
             E::HookLimitFound(_) => false,
+            E::CallHabitsLearned(event) => subject(&event.subject),
+            E::PartitionTollsSet(set) => partition(&set.partition),
             E::BridgeObserved(event) => network(&event.network),
             E::NetworkPolicySet(set) => network(&set.name) && set.policy.open_to.iter().all(partition),
             E::PartitionListed(event) => partition(&event.partition),

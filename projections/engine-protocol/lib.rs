@@ -20,6 +20,7 @@ mod sentences;
 pub mod session;
 mod setup;
 mod shared;
+mod tolls;
 mod vitals;
 mod wake;
 
@@ -52,6 +53,7 @@ pub use self::routing::{
 pub use self::sentences::{FailureSentence, FallbackSentence, LackSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::shared::{Attachment, Inheritance, SharedRequest, image_pool};
+pub use self::tolls::{EndingRequest, HookedCall, TollOrders};
 pub use self::vitals::{
     Ask, Connection, DamagedFile, Ending, EndingCause, Fill, Gauges, MISSING_DISK, POOL_LABEL, Pause,
     PoolFault, PoolFlaw, PoolVitals, Question, Reply, ServerVitals, SnapshotTrouble, Vitals,
@@ -249,6 +251,8 @@ pub enum EngineRequest {
     /// Sends one bare ACK for each connection through the running server's own port, so that the
     /// peer notices that the connection is dead. Takes about a millisecond for each.
     Wake(VpsId, RunConfig, Vec<DeadConnection>),
+    /// Ends the foreign and premium calls of a running server. Takes up to half a minute with a hook.
+    Tolls(VpsId, RunConfig, Box<TollOrders>),
     /// Hides that a server stops or boots from its peers on TCP, or ends that.
     HideResets(HiddenResets),
     /// Asks for the size and free space of each pool. Answered by [`EngineResponse::Space`].

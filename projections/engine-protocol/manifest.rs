@@ -62,6 +62,9 @@ pub struct Manifest {
     /// The server's forwards. They are no option here, since 0.2.0 refuses one that it does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outside: Option<Outside>,
+    /// The options about the numbers that it may call, apart for the same reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tolls: Vec<VpsOption>,
     /// The names of its certificate.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificate_names: Vec<String>,
@@ -124,6 +127,7 @@ impl Manifest {
         let own = Reachability { forwards, names: self.certificate_names.clone() };
         spec.drop_reachability();
         spec.options.extend((!own.is_empty()).then_some(VpsOption::Reachability(own)));
+        spec.options.extend(self.tolls.iter().cloned());
         spec
     }
 }

@@ -158,14 +158,29 @@ pub(crate) const fn is_unblocked_guessing(rule: Rule, sanction: Sanction) -> boo
         && matches!(rule, Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing)
 }
 
-/// Whether a note reports calls that suggest a stolen account.
+/// Whether a note reports toll fraud.
 pub(crate) const fn is_account_fraud(noted: &NoteObserved) -> bool {
     matches!((noted.kind, noted.rule), (NoteKind::RuleObserved, Some(Rule::AccountFraud)))
 }
 
+/// The calls of such a note. The line of one from a sensor of 0.2.0 is a SIP message.
+pub(crate) fn fraud_calls(noted: &NoteObserved) -> String {
+    let own = Some(noted.line.visible()).filter(|line| line.starts_with(&format!("{} call", noted.count)));
+    own.unwrap_or_else(|| format!("{} calls to countries that are new to it", noted.count))
+}
+
+/// Who has begun them.
+pub(crate) fn fraud_origin(NoteObserved { source, victim, account, .. }: &NoteObserved) -> String {
+    match (source == victim, account.is_empty()) {
+        (true, _) => "the system itself".to_owned(),
+        (false, true) => format!("calls from {source} that the system has forwarded"),
+        (false, false) => format!("the account {} at {source}", account.visible()),
+    }
+}
+
 /// Notes that an administrator must act on; most need no action.
 fn of_note(noted: &NoteObserved) -> Option<Incident> {
-    let NoteObserved { kind, source, victim, rule, account, count, .. } = noted;
+    let NoteObserved { kind, source, victim, rule, .. } = noted;
     let about = |kind, address: &IpAddr, text| {
         Some(Incident { kind, host: None, address: Some(IpNet::from(*address)), text })
     };
@@ -183,8 +198,7 @@ fn of_note(noted: &NoteObserved) -> Option<Incident> {
         );
     }
     if is_account_fraud(noted) {
-        let account = account.visible();
-        let text = format!("account {account} made {count} calls to countries that it had never called");
+        let text = format!("{victim}: {}; begun by {}", fraud_calls(noted), fraud_origin(noted));
         return about(IncidentKind::AccountFraud, source, text);
     }
     None

@@ -46,6 +46,6 @@ pub(crate) fn fraud() -> NoteObserved {
         account: Text::new(b"1001@pbx.example.net"),
         user_agent: Text::default(),
         count: 10,
-        line: Text::default(),
+        line: Text::new(b"10 calls with 34 minutes to +252 SO, +53 CU; some are in progress"),
     }
 }

@@ -271,6 +271,8 @@ impl<'a> Subjects<'a> {
             E::ReachabilityLost(event) => self.server(&event.subject),
             E::RenewalRescheduled(event) => self.servers(&event.server),
             E::HookLimitFound(event) => self.host(event.host),
+            E::CallHabitsLearned(event) => self.server(&event.subject),
+            E::PartitionTollsSet(event) => self.customers([&event.partition]),
             E::CertificateInstalled(event) => self.server(&event.subject),
             E::CertificateChanged(event) => self.servers(&event.server),
             E::CertificateIssued(event) => self.servers(&event.server),

@@ -41,7 +41,6 @@ use crate::detect::agents::Agents;
 use crate::detect::bad_registrations::BadRegistrations;
 use crate::detect::challenged::Challenged;
 use crate::detect::dns_flood::DnsFlood;
-use crate::detect::fraud::Fraud;
 use crate::detect::guests::{self, Outbound};
 use crate::detect::leak::Leaks;
 use crate::detect::one_way::OneWay;
@@ -107,9 +106,6 @@ pub struct Engine {
     protected: Protected,
     partners: Partners,
     targets: Targets,
-    fraud: Fraud,
-    /// User names that call foreign numbers.
-    callers: Agents,
     accounts: Accounts,
     prefix_walk: PrefixWalk,
     walks: Walks,
@@ -221,8 +217,6 @@ impl Engine {
             protected: Protected::new(key),
             partners: Partners::new(key),
             targets: Targets::new(key),
-            fraud: Fraud::new(key),
-            callers: Agents::new(key),
             accounts: Accounts::new(),
             prefix_walk: PrefixWalk::new(key),
             walks: Walks::new(key),

@@ -187,8 +187,6 @@ pub struct Limits {
     pub strangers: Limit,
     /// New sources with unproven addresses that contact one telephone system.
     pub flood: Limit,
-    /// Accepted calls of an account to foreign countries that are new to it.
-    pub fraud: Limit,
     /// Whether a source that asks the same few systems again, slowly, counts as monitoring and not
     /// as a scanner.
     pub spares_monitoring: bool,
@@ -223,7 +221,6 @@ impl Default for Limits {
             tls_sessions: limit(10, 60),
             strangers: limit(10, 3_600),
             flood: limit(100, 10),
-            fraud: limit(10, 3_600),
             spares_monitoring: true,
             protected_factor: 5,
         }

@@ -2,6 +2,7 @@
 //! their fields, so that it parses nothing that a stranger has written.
 
 mod blank;
+mod dialog;
 pub(crate) mod recorder;
 mod sdp;
 mod tap;
@@ -13,6 +14,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use sip::{Message, StartLine, Uri};
 
+pub use dialog::Dialog;
 pub use sdp::{Codec, Media};
 pub use tap::{Tap, Tapped};
 
@@ -84,6 +86,8 @@ pub struct Signal {
     pub user_agent: String,
     /// What its SDP says about audio.
     pub media: Option<Media>,
+    /// For an INVITE and its answer: what they say of their dialog.
+    pub dialog: Option<Box<Dialog>>,
     /// The whole message, without passwords, keys, texts and DTMF.
     pub text: String,
 }
@@ -132,6 +136,7 @@ impl Signal {
             is_stale: message.challenge().is_some_and(|challenge| challenge.stale),
             user_agent: name(message.user_agents.first().or(message.server()).unwrap_or_default()),
             media: may_have_sdp.then(|| sdp::read(message.body())).flatten(),
+            dialog: Dialog::of(message, hop),
             text: blank::blanked(bytes, may_have_sdp),
         })
     }

@@ -77,7 +77,7 @@ impl CapturedCalls {
             && let Some((_, ledger)) =
                 self.systems.values_mut().find(|(_, ledger)| ledger.has_call(&signal.call_id))
         {
-            return ledger.take(signal, true);
+            return ledger.take(signal);
         }
         if signal.status.is_none() && matches!(signal.method.as_str(), "INVITE" | "REGISTER") {
             if self.systems.len() < MAX_SYSTEMS {
@@ -86,7 +86,7 @@ impl CapturedCalls {
             self.skipped += u64::from(!self.systems.contains_key(&hop.system.ip()));
         }
         if let Some((_, ledger)) = self.systems.get_mut(&hop.system.ip()) {
-            ledger.take(signal, true);
+            ledger.take(signal);
         }
     }
 

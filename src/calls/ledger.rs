@@ -67,8 +67,8 @@ impl Ledger {
         Self { is_assumed: true, ..Self::default() }
     }
 
-    /// Takes a message. Without `keeps_calls`, it only counts for the accounts.
-    pub fn take(&mut self, signal: Signal, keeps_calls: bool) {
+    /// Takes a message.
+    pub fn take(&mut self, signal: Signal) {
         if self.is_repeated(&signal) {
             return;
         }
@@ -76,9 +76,6 @@ impl Ledger {
         if is_registration && signal.is_peers_request() {
             self.accounts.follow(&signal);
             self.is_assumed = false;
-        }
-        if !keeps_calls {
-            return;
         }
         if MAX_OPEN_LEGS <= self.open_legs {
             self.make_room();
@@ -199,6 +196,10 @@ impl Ledger {
             }
         }
         std::mem::take(&mut self.harvest)
+    }
+
+    pub(crate) fn legs_of_calls(&mut self) -> impl Iterator<Item = &mut [Leg]> {
+        self.calls.values_mut().map(|call| call.legs.as_mut_slice())
     }
 
     pub(crate) fn has_call(&self, call_id: &str) -> bool {

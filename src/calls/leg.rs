@@ -6,11 +6,12 @@ use std::time::Duration;
 use api_types::compute::{AudioState, CallFailureCode, CallLeg, LegOutcome, PeerSide};
 use engine_protocol::audio::{StreamCounts, StreamId};
 use log_format::time::Timestamp;
-use sensors::signalling::{Hop, Media, Signal};
+use sensors::signalling::{Dialog, Hop, Media, Signal};
 
 use crate::accounts::Accounts;
 use crate::hearing::Hearing;
 use crate::timeline::Span;
+use crate::tolls::Mark;
 use crate::{rounded, second};
 
 /// The most addresses for audio of each end.
@@ -45,7 +46,7 @@ pub(crate) struct Leg {
     /// The users of From, To and the Request-URI.
     numbers: [String; 3],
     pub(crate) peer_host: String,
-    user_agent: String,
+    pub(crate) user_agent: String,
     /// That of the INVITE that opens it.
     cseq: u32,
     pub(crate) has_response: bool,
@@ -64,6 +65,11 @@ pub(crate) struct Leg {
     pending: Option<(u32, bool, Timestamp)>,
     pub(crate) fault: Option<Fault>,
     pub(crate) hearing: Box<Hearing>,
+    /// Of its INVITE, and then of the answer.
+    pub(crate) dialog: Dialog,
+    /// Whether the peer has ended or refused it, or has confirmed its end.
+    pub(crate) is_released: bool,
+    pub(crate) toll: Mark,
 }
 
 impl Leg {
@@ -94,12 +100,20 @@ impl Leg {
             pending: None,
             fault: None,
             hearing: Box::default(),
+            dialog: Dialog::default(),
+            is_released: false,
+            toll: Mark::default(),
         }
     }
 
     /// The user in From.
     pub(crate) const fn caller(&self) -> &str {
         self.numbers[0].as_str()
+    }
+
+    /// The user in the Request-URI.
+    pub(crate) const fn dialled(&self) -> &str {
+        self.numbers[2].as_str()
     }
 
     /// Whether a message can be this leg's. At a proxy, the legs of a call share their Call-ID.
@@ -122,6 +136,7 @@ impl Leg {
             let way = |media: &Media| (media.address, media.is_two_way);
             self.has_changed |= offers.last.replace(media.clone()).as_ref().map(way) != Some(way(media));
         }
+        self.follow_dialog(signal);
         let before = (self.answered, self.ended);
         if self.answered.is_some() && self.ended.is_none() {
             self.watch(signal);
@@ -155,6 +170,20 @@ impl Leg {
             _ => {}
         }
         self.has_changed |= before != (self.answered, self.ended);
+    }
+
+    fn follow_dialog(&mut self, signal: &Signal) {
+        let (is_peers, is_open) = (!signal.hop.is_sent, self.answered.is_none());
+        if let Some(dialog) = signal.dialog.as_deref().filter(|_| is_open) {
+            let asserted =
+                if is_peers { std::mem::take(&mut self.dialog.asserted) } else { dialog.asserted.clone() };
+            self.dialog = Dialog { asserted, ..dialog.clone() };
+        }
+        self.is_released = match (signal.method.as_str(), signal.status) {
+            ("INVITE", status) if is_open => matches!(status, Some(300..)),
+            ("BYE", None | Some(200..300 | 481)) => self.is_released || is_peers,
+            _ => self.is_released,
+        };
     }
 
     /// Looks for what breaks a leg that is answered.

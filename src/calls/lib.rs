@@ -2,7 +2,7 @@
 //!
 //! A [`Ledger`] takes the SIP messages and the counted audio of one telephone system, and gives
 //! the records of its calls. A [`Store`] keeps those in files, and copies their summaries.
-//! [`CapturedCalls`] feeds ledgers from a capture file.
+//! [`CapturedCalls`] feeds ledgers from a capture file, and [`Tolls`] looks for fraud in one.
 
 mod accounts;
 mod blame;
@@ -26,6 +26,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod timeline;
+mod tolls;
 mod trend;
 
 pub use accounts::Accounts;
@@ -34,6 +35,7 @@ pub use copies::{Held, Lack, Part};
 pub use ledger::{Harvest, Ledger, bound_together, mark_bad_uplink};
 pub use search::Search;
 pub use store::{Folder, Losses, Store};
+pub use tolls::{TollNews, TollTerms, Tolls};
 pub use trend::{Streak, Trend};
 
 fn rounded(number: f64, decimals: i32) -> f64 {

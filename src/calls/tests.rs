@@ -210,7 +210,7 @@ fn a_call_that_rings_takes_no_leg_of_another_caller() {
             (end(SYSTEM, 5060), String::from_utf8(message("INVITE", "1 INVITE", peer, "")).unwrap());
         let hop =
             Hop { at: at(peer.into()), system, peer: end(peer, 5060), is_sent, transport: Transport::Udp };
-        ledger.take(Signal::read(text.replace("101", caller).as_bytes(), hop).unwrap(), true);
+        ledger.take(Signal::read(text.replace("101", caller).as_bytes(), hop).unwrap());
     }
     assert_eq!(Vec::from_iter(ledger.open_calls(at(20)).map(|call| call.legs.len())), [2, 1]);
 }
@@ -274,7 +274,7 @@ fn a_call_begins_with_its_caller_although_his_invite_was_held_back() {
         ] {
             let (system, peer) = (end(SYSTEM, 5060), end(peer, 5060));
             let hop = Hop { at: at(millis), system, peer, is_sent, transport: Transport::Udp };
-            ledger.take(Signal::read(&message(start, "1 INVITE", id, ""), hop).unwrap(), true);
+            ledger.take(Signal::read(&message(start, "1 INVITE", id, ""), hop).unwrap());
         }
         let [call] = Vec::from_iter(ledger.open_calls(at(300))).try_into().unwrap();
         assert_eq!(Vec::from_iter(call.legs.iter().map(|leg| leg.inbound)), [true, false]);
@@ -297,7 +297,7 @@ fn ledger_after(method: &str, statuses: &[&str]) -> Ledger {
             };
             let bytes =
                 message(start, &format!("{cseq} {method}"), 1, if cseq % 2 == 1 { PROOF } else { "" });
-            ledger.take(Signal::read(&bytes, hop).unwrap(), true);
+            ledger.take(Signal::read(&bytes, hop).unwrap());
         }
     }
     ledger

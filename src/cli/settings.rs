@@ -114,8 +114,8 @@ pub struct ToQuorum {
 #[derive(Args)]
 pub struct ToScope {
     /// signalling: close the ports of SIP, DNS, TFTP and HTTP, so that calls from a shared address
-    /// go on; everything: close all ports
-    #[arg(value_parser = ["signalling", "everything"])]
+    /// go on; servers: also all other ports of the virtual servers; everything: close all ports
+    #[arg(value_parser = ["signalling", "servers", "everything"])]
     scope: String,
     #[command(flatten)]
     host: Host,

@@ -52,6 +52,7 @@ mod shutdown;
 mod sip_reports;
 mod snapshot_folder;
 mod test_boot;
+mod tolls;
 mod undoing;
 mod usage;
 mod vitals;

@@ -66,7 +66,7 @@ def featured(lab: Hoster, server: Server, feature: str) -> Call:
 def throttled(lab: Hoster, server: Server) -> Iterator[None]:
     """Another program in the server uses up its share of the processor."""
     lab.host.inside(server.name, "systemd-run", "--unit=busy", "--collect", "timeout", "90", "sha256sum", "/dev/zero")
-    lab.host.palisade(f"vps set {server.name} --cpus {lab.chance.choice((0.2, 0.25, 0.3))}")
+    lab.host.palisade(f"vps set {server.name} --cpus {lab.chance.choice((0.1, 0.15))}")
     try:
         yield
     finally:

@@ -17,6 +17,7 @@ sys.path[1:1] = [str(Path(__file__).resolve().parents[1] / folder) for folder in
 import blame
 import drawn
 import figures
+import fraud
 import load
 import records
 import showroom
@@ -27,8 +28,8 @@ from rack import Failure, SetupError, exit_on_signals
 AT_EACH_SYSTEM = {"figures": figures.scripted, "softphones": figures.softphones, "traces": records.traces,
                   "clean": blame.clean, "faults": blame.planted}
 # They run in this order. `move` adds hosts.
-ONCE = {"search": drawn.search, "share": records.share, "named": records.named, "alerts": blame.alerts, "privacy": records.privacy,
-        "machine": figures.machine, "cost": load.cost, "floods": load.floods, "full": load.full, "move": records.move}
+ONCE = {"search": drawn.search, "fraud": fraud.search, "share": records.share, "named": records.named, "alerts": blame.alerts,
+        "privacy": records.privacy, "machine": figures.machine, "cost": load.cost, "floods": load.floods, "full": load.full, "move": records.move}
 WITHOUT_TEMPLATES = {"share", "named", "machine", "cost"}
 
 

@@ -102,6 +102,11 @@ impl ComputeView<'_> {
         if providers_privilege(alert).is_some_and(|privilege| !rights.has(privilege)) {
             "your provider has to fix this".clone_into(&mut shown.remedy);
         }
+        if ended_at.is_none() && rights.has(Privilege::CallsRead) {
+            shown.text.extend(
+                projections::alerts::origin_of_fraud(self.hosting, alert).as_deref().map(escape_for_display),
+            );
+        }
         ClusterAlert {
             silenced_until: until.map(Time::from),
             headline: escape_for_display(&headline(alert, &rows)),

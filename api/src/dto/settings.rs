@@ -214,7 +214,7 @@ pub(crate) fn parse_mode(text: &str) -> Result<EnforcementMode, ApiError> {
 
 fn parse_scope(text: &str) -> Result<BlockScope, ApiError> {
     BlockScope::from_name(text).ok_or_else(|| {
-        let reason = format!("'{text}' is not a scope; use signalling or everything");
+        let reason = format!("'{text}' is not a scope; use signalling, servers or everything");
         ApiError::invalid_field("block_scope", reason)
     })
 }
@@ -374,7 +374,7 @@ mod tests {
                 "mode: 'off' is not a mode; use block or watch",
                 "rules: there is no rule 'r1'; GET /settings/firewall lists them",
                 "rules: 'on' is not a mode of sweep; use off, observe or enforce",
-                "block_scope: 'all' is not a scope; use signalling or everything",
+                "block_scope: 'all' is not a scope; use signalling, servers or everything",
                 "geo.policy: 'drop' is not a policy; use allow or deny",
                 "geo.countries: 'pl' is not a country code; use two letters, such as CN",
                 "webhook: 'example.net' is not a URL such as https://example.net/incidents; leave it empty for none",

@@ -136,6 +136,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "DELETE /points/{point}"
         | "PUT /partitions/{partition}/certificate-names"
         | "PATCH /calls/settings"
+        | "PUT /partitions/{partition}/tolls"
         | "POST /partitions"
         | "PATCH /partitions/{partition}"
         | "DELETE /partitions/{partition}"

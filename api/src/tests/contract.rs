@@ -84,7 +84,7 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 80] = [
+const READS: [(&str, &str); 81] = [
     ("/outages", "OutageList"),
     ("/vps", "VpsList"),
     ("/vps-names", "VpsNameList"),
@@ -124,6 +124,7 @@ const READS: [(&str, &str); 80] = [
     ("/partitions/system/certificate-names", "CertificateNames"),
     ("/calls/settings", "CallSettings"),
     ("/partitions/system/calls", "CallSettings"),
+    ("/partitions/system/tolls", "TollSettings"),
     ("/me", "Me"),
     ("/users", "UserList"),
     ("/tokens", "ApiTokenList"),

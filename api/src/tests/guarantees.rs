@@ -74,6 +74,7 @@ fn edits() -> Vec<(Method, &'static str, [Value; 2])> {
         (Method::PUT, "endpoints/192.0.2.8", texts("name", ["one", "two"])),
         (Method::PATCH, "calls/settings", numbers("message_days", 2)),
         (Method::PATCH, "partitions/bank/calls", numbers("message_days", 1)),
+        (Method::PUT, "partitions/bank/tolls", texts("mode", ["enforce", "observe"])),
         (Method::PUT, "readiness/defaults", texts("failover", ["manual", "automatic"])),
         (Method::PUT, "capacity", numbers("memory_percent", 120)),
         (Method::PATCH, "networks/LAN", lists("dns", ["10.1.0.53", "10.1.0.54"])),

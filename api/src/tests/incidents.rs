@@ -99,7 +99,10 @@ fn incidents_are_events_that_need_attention() {
     );
     assert_eq!(found[0].id, format!("{}-7-1", "ab".repeat(16)));
     assert_eq!(found[3].text, "pbx-a does not protect 198.51.100.7:5060: it only watches");
-    assert_eq!(found[5].text, "account 1001 made 9 calls to countries that it had never called");
+    assert_eq!(
+        found[5].text,
+        "198.51.100.7: 9 calls to countries that are new to it; begun by the account 1001 at 192.0.2.1"
+    );
     assert_eq!(found[2].text, "pbx-b has not answered since 2026-01-01T00:00:00.000000Z");
 }
 

@@ -133,7 +133,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
     // These reach the servers of all partitions, and each token here has only one.
     let is_about_all = path.contains("/holdings")
         || path.starts_with("/removed-partitions/")
-        || (route.method == Method::PUT && path == "/acme")
+        || (route.method == Method::PUT && ["/acme", "/partitions/{partition}/tolls"].contains(&path))
         || path == "/usage/time-zone"
         || (route.method == Method::PUT && path == "/readiness/defaults")
         || (route.method == Method::PATCH && path == "/datasets/{dataset}")
@@ -157,6 +157,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
                 && [
                     "/partitions/{partition}",
                     "/partitions/{partition}/calls",
+                    "/partitions/{partition}/tolls",
                     "/partitions/{partition}/certificate-names",
                 ]
                 .contains(&path))

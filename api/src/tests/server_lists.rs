@@ -223,7 +223,8 @@ async fn toll_fraud_is_an_alert_without_a_second_mail_until_it_is_dismissed() {
     assert_eq!(site.look(1), mails + 1);
     let alert = site.alert("toll-fraud").await;
     assert_has(&alert, &json!({ "partition": "bank", "severity": "critical", "dismissible": true }));
-    assert!(!alert.to_string().contains("stolen@pbx"));
+    assert!(alert["text"].as_str().unwrap().ends_with("begun by the account stolen@pbx at 192.0.2.33"));
+    assert!(!site.get("log?kind=AlertsRaised").await.to_string().contains("stolen@pbx"));
     assert_eq!(column(&site.get("vps?alert=toll-fraud&only=trouble").await, "name"), "bank2");
     site.post(&format!("alerts/{}/dismissal", alert["id"].as_str().unwrap()), json!({})).await;
     site.look(7_200);

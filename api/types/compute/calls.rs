@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::VpsName;
+use super::{RuleMode, VpsName};
 use crate::{Time, csv};
 
 /// One call, with all its legs. A figure is null if no audio was counted.
@@ -424,6 +424,29 @@ pub struct PatchCallSettings {
     /// For the cluster only.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub size_bytes: Option<u64>,
+}
+
+/// What toll fraud leads to at a customer.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct TollSettings {
+    /// The mode of the rule `account-fraud`; null: the cluster's.
+    pub mode: Option<RuleMode>,
+    /// The countries that all his servers may always call.
+    pub always_call: Vec<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PutTollSettings {
+    /// Without it, the cluster's mode counts.
+    #[serde(default)]
+    pub mode: Option<RuleMode>,
+    /// Country codes such as FR.
+    #[serde(default)]
+    pub always_call: Vec<String>,
 }
 
 words! {

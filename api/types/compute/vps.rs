@@ -47,6 +47,10 @@ pub struct Vps {
     pub check: String,
     pub restart_when_silent: bool,
     pub trunks: Trunks,
+    /// The country in which its calls are at home, as set or learned; null if that is not known.
+    pub home_country: Option<String>,
+    /// The countries that it may always call, without those of its customer.
+    pub always_call: Vec<String>,
     /// The server's place in a failover, a drain and a boot of its host: a higher one comes first.
     pub priority: u32,
     /// How a virtual machine boots: bios or uefi. Null for a container.

@@ -210,6 +210,12 @@ pub struct PatchVps {
     pub protection: Option<VpsProtection>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trunks: Option<Trunks>,
+    /// A country code such as DE. An empty text leaves the country to be learned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home_country: Option<String>,
+    /// The countries whose ordinary numbers count as those at home.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub always_call: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

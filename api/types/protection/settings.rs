@@ -20,7 +20,7 @@ words! {
 
 words! {
     /// Which ports a block closes.
-    BlockScope { Signalling = "signalling", Everything = "everything" }
+    BlockScope { Signalling = "signalling", Everything = "everything", Servers = "servers" }
 }
 
 words! {

@@ -9,8 +9,8 @@ use thiserror::Error;
 
 use super::named::named;
 use super::{
-    AddressFilter, AllowedAddresses, BackupTo, CopyEvery, OtherServers, OwnFailover, Reachability,
-    ServiceCheck, Swap, Trunks, VpsSpec,
+    AddressFilter, AllowedAddresses, AlwaysCalled, BackupTo, CopyEvery, Country, HomeCountry, OtherServers,
+    OwnFailover, Reachability, ServiceCheck, Swap, Trunks, VpsSpec,
 };
 use crate::ids::{Level, VpsId};
 
@@ -105,9 +105,20 @@ vps_options! {
     CpuModel(CpuModel) = cpu_model, level 16;
     /// The server's forwards and the names of its certificate.
     Reachability(Reachability) = reachability, level 17;
+    /// Whether the server's calls to foreign and premium numbers are stopped.
+    HomeOnly(bool) = home_only, level 17;
+    /// The country in which its calls are at home.
+    HomeCountry(HomeCountry) = home_country, level 17;
+    /// The countries that it may always call.
+    AlwaysCall(AlwaysCalled) = always_call, level 17;
 }
 
 impl VpsOption {
+    /// Whether it says which numbers the server may call.
+    pub const fn is_about_tolls(&self) -> bool {
+        matches!(self, Self::HomeOnly(_) | Self::HomeCountry(_) | Self::AlwaysCall(_))
+    }
+
     /// Whether it says how the server is copied, taken over or placed.
     pub const fn is_about_safety(&self) -> bool {
         matches!(
@@ -137,6 +148,21 @@ impl VpsSpec {
     /// Whether the server may begin SIP with others than its own phones.
     pub fn trunks(&self) -> Trunks {
         VpsOption::trunks(&self.options).copied().unwrap_or_default()
+    }
+
+    /// Whether its calls to foreign and premium numbers are stopped.
+    pub fn is_home_only(&self) -> bool {
+        VpsOption::home_only(&self.options).is_some()
+    }
+
+    /// The country that was set as its home.
+    pub fn home_country(&self) -> Option<Country> {
+        VpsOption::home_country(&self.options)?.0
+    }
+
+    /// The countries that it may always call, without those of its customer.
+    pub fn always_call(&self) -> &[Country] {
+        VpsOption::always_call(&self.options).map_or(&[], |countries| &countries.0)
     }
 
     /// How often the server is copied to another host.
@@ -170,6 +196,7 @@ impl VpsSpec {
             matches!(option, VpsOption::Check(_) | VpsOption::RestartWhenSilent(_) | VpsOption::Priority(_))
                 || matches!(option, VpsOption::Reachability(_))
                 || option.is_about_safety()
+                || (option.is_about_tolls() && !self.is_home_only())
         };
         self.options.iter().filter(move |option| !is_of_host(option))
     }

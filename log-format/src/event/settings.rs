@@ -175,6 +175,8 @@ named! {
         Signalling = "signalling",
         /// Everything.
         Everything = "everything",
+        /// As `signalling`. A blocked address also loses all other ports of the virtual servers.
+        Servers = "servers",
     }
 }
 
@@ -240,7 +242,7 @@ impl RuleMode {
     ///
     /// - [`Rule::NotSip`]: browsers, monitors and crawlers speak HTTP to any port.
     /// - [`Rule::TlsSessions`]: load balancers open empty TLS sessions as health checks.
-    /// - [`Rule::AccountFraud`]: the calls may be real, and a block would end them all.
+    /// - [`Rule::AccountFraud`]: the calls may be real, and enforcing it ends them.
     pub const fn standard(rule: Rule) -> Self {
         let only_observes = matches!(rule, Rule::NotSip | Rule::TlsSessions | Rule::AccountFraud);
         if only_observes { Self::Observe } else { Self::Enforce }

@@ -3,9 +3,9 @@
 
 use super::spec_v1::SchemaOne;
 use super::{
-    Abuse, AttackEvent, ComputeEvent, DenylistEvent, Destination, Event, GuestAccess, HostEvent, HostRole,
-    JobKind, Kind, LeftoverKind, MailEvent, MembershipEvent, NoteKind, Output, PoolChange, PoolSite,
-    SnapshotPurpose, Source, Step, StoreKind, Topic, VpsSpec,
+    Abuse, AttackEvent, BlockScope, ComputeEvent, DenylistEvent, Destination, Event, GuestAccess, HostEvent,
+    HostRole, JobKind, Kind, LeftoverKind, MailEvent, MembershipEvent, NoteKind, Output, PoolChange,
+    PoolSite, SettingChange, SettingsEvent, SnapshotPurpose, Source, Step, StoreKind, Topic, VpsSpec,
 };
 use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
@@ -75,6 +75,8 @@ pub enum Feature {
     /// Forwards and names go where their server's address goes, and the log has the limits of hooks
     /// and the renewals that an authority asks for.
     Reachability,
+    /// The log has the habits of servers' calls, and a block can close all ports of the servers.
+    Tolls,
 }
 
 impl Feature {
@@ -101,7 +103,8 @@ impl Feature {
             | Self::Expiry
             | Self::Observations
             | Self::NightWork
-            | Self::Reachability => 17,
+            | Self::Reachability
+            | Self::Tolls => 17,
         };
         Level::new(first) <= level
     }
@@ -184,6 +187,10 @@ impl Event {
             Self::Denylist(DenylistEvent::AddressBlocked(blocked)) => {
                 blocked.scope.is_at_system().then_some(Level::new(16))
             }
+            Self::Settings(SettingsEvent::Changed(changed)) => changed
+                .changes
+                .contains(&SettingChange::BlockScope(BlockScope::Servers))
+                .then_some(Level::new(17)),
             Self::Host(HostEvent::Enrolled(enrolled)) => enrolled.role.level(),
             Self::Membership(MembershipEvent::JoinTokenIssued(issued)) => issued.role.level(),
             Self::Mail(event) => match &**event {

@@ -8,6 +8,7 @@ use log_format::event::{Abuse, AttackEvent, AttackObserved, Event, Evidence, Not
 
 use super::{RenderedMail, Writer, visible};
 use crate::decide::Mail;
+use crate::incidents::{fraud_calls, fraud_origin};
 use crate::read::describe_attack;
 
 impl Writer<'_> {
@@ -41,21 +42,26 @@ impl Writer<'_> {
     }
 
     fn fraud_mail(&self, entry: &Envelope, noted: &NoteObserved) -> RenderedMail {
-        let NoteObserved { source, victim, account, count, user_agent, .. } = noted;
-        let lead = format!(
-            "An account on {victim} made {count} calls to countries that it had never called. Its password may be stolen."
-        );
+        let NoteObserved { source, victim, account, user_agent, .. } = noted;
+        let lead = format!("The telephone system at {victim} has made {}.", fraud_calls(noted));
+        let stop = match self.views.compute.sender_of(*victim).map(|vps| &vps.profile) {
+            Some(spec) if spec.is_home_only() => "The server may now call only at home.".to_owned(),
+            Some(spec) => format!(
+                "This stops them, and spares calls at home and emergency calls: palisade server set {} --trunks home.",
+                visible(&spec.name)
+            ),
+            None => "If they are not meant, end them at the telephone system.".to_owned(),
+        };
         self.new_mail("Possible Toll Fraud", entry.accepted_at, lead)
-            .with_subject_detail(&format!("an account on {victim}"))
+            .with_subject_detail(&format!("calls at {victim}"))
+            .fact("Begun by", fraud_origin(noted))
             .fact("Account", account.visible())
             .fact("Telephone system", self.system_label(*victim))
             .fact("Source", source.to_string())
             .fact("User Agent", user_agent.visible())
-            .fact("Action", "Nothing was blocked: the calls may be real")
+            .fact("Action", "Nothing was blocked: the money leaves at the trunk")
             .note(format!(
-                "Ask the account's owner about these calls. If they are not the owner's, change the account's password \
-                 on the telephone system, end its calls, and tell your carrier. If no phone of yours is at that \
-                 address, block it too: palisade block {source}"
+                "{stop} Then change the account's password or close the hole, and tell your carrier."
             ))
     }
 

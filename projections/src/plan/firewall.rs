@@ -19,8 +19,8 @@ use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
     AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList, AddressReleased,
-    AttackEvent, BlockReason, BlockScope, DenylistEvent, EnforcementMode, Event, HostEvent, PortRange, Rule,
-    RuleMode, Sanction, Scope, SettingsEvent,
+    AttackEvent, BlockReason, BlockScope, ComputeEvent, DenylistEvent, EnforcementMode, Event, HostEvent,
+    PortRange, Rule, RuleMode, Sanction, Scope, SettingsEvent,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -84,7 +84,11 @@ impl Terms {
             mode: if exclusion.is_some() { EnforcementMode::Watch } else { settings.mode },
             exclusion,
             sip_ports: settings.sip_ports.clone(),
-            block_scope: settings.block_scope,
+            // The kernel needs a module to tell servers from hosts, which only hosts of servers must have.
+            block_scope: match settings.block_scope {
+                BlockScope::Servers if model.compute.networks().next().is_none() => BlockScope::Signalling,
+                scope @ (BlockScope::Signalling | BlockScope::Everything | BlockScope::Servers) => scope,
+            },
             is_tftp_shaped: is_enforced(Rule::Tftp),
             is_dns_shaped: is_enforced(Rule::Dns),
         }
@@ -362,6 +366,11 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
                 | HostEvent::ProtectionTested(_)
                 | HostEvent::SpoolDropped(_),
             ) => {}
+            Event::Compute(event)
+                if matches!(**event, ComputeEvent::NetworkDefined(_) | ComputeEvent::NetworkRemoved(_)) =>
+            {
+                change.terms = Some(Terms::of(model, host));
+            }
             Event::Membership(_)
             | Event::Chapter(_)
             | Event::Access(_)

@@ -108,6 +108,7 @@ impl Manifests<'_> {
             cards: spec.nics.iter().map(card).collect(),
             exclusion: spec.exclusion,
             rules: spec.rules.clone(),
+            tolls: spec.options.extract_if(.., |option| option.is_about_tolls()).collect(),
             options: spec.options,
             outside: own.outside().cloned(),
             certificate_names: own.names,

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{
-    Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite, Problem,
-    ProblemCode, Sealed, Source, Step, VpsOption, VpsSpec,
+    AlwaysCalled, Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite,
+    Problem, ProblemCode, Sealed, Source, Step, VpsOption, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, VpsId};
 
@@ -600,6 +600,8 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
     };
     let mut addresses =
         profile.nics.iter().flat_map(|card| card.addresses.iter().filter_map(|own| config(card, own)));
+    let always = profile.is_home_only().then(|| AlwaysCalled(compute.always_called(profile)));
+    let is_own = |option: &&VpsOption| !matches!(option, VpsOption::AlwaysCall(_));
     RunConfig {
         name: profile.name.clone(),
         engine: profile.engine,
@@ -608,7 +610,12 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
         may_emulate: profile.may_emulate,
         card: addresses.next(),
         more_addresses: addresses.collect(),
-        options: profile.engine_options().cloned().collect(),
+        options: profile
+            .engine_options()
+            .filter(is_own)
+            .cloned()
+            .chain(always.map(VpsOption::AlwaysCall))
+            .collect(),
         name_servers: compute.name_servers_of(profile),
         expects_sip: false,
         outside: compute

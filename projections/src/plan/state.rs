@@ -133,6 +133,7 @@ pub fn datasets_and_jobs(compute: &Compute) -> Vec<Event> {
         .chain(defaults)
         .chain(following)
         .chain(compute.call_choices().map(Event::from))
+        .chain(compute.toll_choices().map(Event::from))
         .chain(compute.descriptions().cloned().map(Event::from))
         .chain(compute.grants())
         .chain(compute.certificate_choices())

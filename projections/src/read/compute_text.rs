@@ -186,6 +186,15 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 new.renew_at
             )
         }
+        ComputeEvent::CallHabitsLearned(own) => {
+            format!("The host has learned which foreign calls are usual for {}.", named(&own.subject.name))
+        }
+        ComputeEvent::PartitionTollsSet(set) => format!(
+            "At the customer {}, the rule account-fraud is set to {}, and {} countries may always be called.",
+            named(&set.partition),
+            set.mode.map_or("the cluster's mode", |mode| mode.name()),
+            set.always_call.0.len()
+        ),
         ComputeEvent::HookLimitFound(found) => {
             let limit = found
                 .requests_an_hour

@@ -38,6 +38,7 @@ mod shared;
 mod sites;
 mod snapshots;
 mod tenants;
+mod tolls;
 mod usage;
 
 use copies::expect;

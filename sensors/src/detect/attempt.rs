@@ -38,8 +38,8 @@ pub(crate) struct Attempt {
     pub(crate) is_watched: bool,
     /// What the sender has done to hide the response.
     pub(crate) cover: Cover,
-    /// The digest user name, if the call goes to a foreign number.
-    pub(crate) caller: AgentId,
+    /// It is a call of a named user to a foreign number.
+    pub(crate) calls_abroad: bool,
     pub(crate) agent: AgentId,
 }
 
@@ -253,7 +253,7 @@ mod tests {
             is_challenged: true,
             is_watched: false,
             cover: Cover::None,
-            caller: AgentId::default(),
+            calls_abroad: false,
             agent: AgentId::default(),
         }
     }

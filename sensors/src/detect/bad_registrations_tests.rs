@@ -8,6 +8,7 @@ const VICTIM: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 1));
 const STRANGER: SourceFacts = SourceFacts {
     is_known: false,
     is_only_caller: false,
+    is_from_sip_port: false,
     neighbours: Neighbours { port: Port::Idle, accounts: 0, is_unsure: false },
     is_account_attacked: false,
     may_be_ours: false,

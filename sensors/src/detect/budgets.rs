@@ -75,6 +75,8 @@ pub(crate) struct SourceFacts {
     /// The strike came from a SIP port with the name of a trunk, and the victim serves nobody else:
     /// the source may be one of our systems, and the victim its carrier.
     pub(crate) may_be_ours: bool,
+    /// The strike came from a SIP port, as those of a gateway do.
+    pub(crate) is_from_sip_port: bool,
 }
 
 /// A rule that was triggered.
@@ -136,12 +138,19 @@ impl Weighing<'_> {
                 (Scope::AddressPort(strike.port), Sanction::Permanent)
             }
             true => (striker.whole(), Sanction::SoftBlock),
-            false if span == Span::Minute && strike.doubt == Doubt::Unsaid => {
+            false if span == Span::Minute && (strike.doubt == Doubt::Unsaid || self.may_be_gateway()) => {
                 (striker.whole(), Sanction::SoftBlock)
             }
             false => (striker.whole(), Sanction::Permanent),
         };
         Some(Triggered { rule, evidence, count, scope, most })
+    }
+
+    /// Whether the strikes are the first ones of many registrations at one SIP port.
+    fn may_be_gateway(&self) -> bool {
+        let is_first_here =
+            |own: &Strike| !own.is_repeated && own.port == self.strike.port && own.doubt == Doubt::None;
+        self.facts.is_from_sip_port && self.striker.recent().all(is_first_here)
     }
 
     /// A stranger has few tries at an account that many others have failed with.

@@ -82,6 +82,12 @@ impl Callers {
         known.is_some_and(|caller| CALLS <= caller.calls && now < caller.until)
     }
 
+    /// Whether the victim answered any call of the source lately.
+    pub(crate) fn has_called(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
+        let known = self.table.get(&(Subject::of(source), Subject::of_system(victim, self.key)));
+        known.is_some_and(|caller| now < caller.until)
+    }
+
     /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         self.table.fill()

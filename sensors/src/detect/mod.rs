@@ -11,7 +11,6 @@ pub(crate) mod deltas;
 pub(crate) mod dns_flood;
 mod doorkeeper;
 pub(crate) mod fingerprints;
-pub(crate) mod fraud;
 pub(crate) mod guests;
 pub(crate) mod injection;
 pub(crate) mod leak;

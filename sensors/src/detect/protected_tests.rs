@@ -33,7 +33,7 @@ fn attempt(port: u16, (user, owner): (u32, u32)) -> Attempt {
         is_challenged: true,
         is_watched: true,
         cover: Cover::None,
-        caller: AgentId::default(),
+        calls_abroad: false,
         agent: AgentId::default(),
     }
 }

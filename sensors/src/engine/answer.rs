@@ -8,7 +8,6 @@ use super::request::is_within_rate;
 use super::strike::Rejected;
 use super::{Engine, Sighting, kind_of};
 use crate::detect::agents::AgentId;
-use crate::detect::line;
 use crate::detect::one_way::Inferred;
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::sources::Count;
@@ -193,9 +192,6 @@ impl Engine {
                     let user = self.sources.user_hash(message.to().map(|to| to.user()).unwrap_or_default());
                     self.proofs.mark(registration_of(self.key, victim, user), seen.now);
                 }
-                if attempt.kind == AttackKind::Invite {
-                    self.call_accepted(sighting, attempt.caller, findings);
-                }
             }
             Judgement::Strike(strength, doubt) => {
                 self.strike(&Rejected::of(sighting, attempt), (strength, doubt), findings);
@@ -317,7 +313,6 @@ impl Engine {
         let victim = self.sources.victim_hash(path.victim);
         self.sources.succeed(path.source, victim);
         if kind == AttackKind::Invite {
-            self.call_accepted(sighting, AgentId::default(), findings);
             // A source whose calls are mostly answered is a trunk, and some of its numbers are
             // always wrong.
             if let Some(source) = self.sources.get(path.source) {
@@ -325,27 +320,6 @@ impl Engine {
             }
             let asked = message.to().map(|to| to.user()).unwrap_or_default();
             self.check_foreign_call(sighting, asked, status, findings);
-        }
-    }
-
-    /// Checks an accepted call for toll fraud. Calls over a stolen account are accepted too.
-    fn call_accepted(&mut self, sighting: &Sighting<'_, '_>, caller: AgentId, findings: &mut Vec<Finding>) {
-        let Sighting { message, path, source_port, seen, .. } = *sighting;
-        let number = message.to().map(|to| to.user()).unwrap_or_default();
-        if !is_foreign(number) || self.is_from_inside(path) || self.is_partner(path, seen.now) {
-            return;
-        }
-        let Some(from) = message.from().map(|from| from.parts()) else { return };
-        // From can be forged. The password belongs to the digest user name.
-        let name = self.callers.name(caller);
-        let user = if name.is_empty() { from.user } else { name.as_bytes() };
-        let account = self.key.hash(Purpose::Account).address(path.victim).bytes(user).finish();
-        let limit = self.setting.policy.limits.fraud;
-        let called = (account, path.victim);
-        if let Some(count) = self.fraud.called(called, number, limit, seen.now) {
-            let charge = Charge::new(Rule::AccountFraud, AttackKind::Invite, true, count).quoting(sighting);
-            let charge = Charge { account: line::account(sip::Uri { user, ..from }), ..charge };
-            self.charge((path, source_port), charge, seen, findings);
         }
     }
 
@@ -457,7 +431,7 @@ impl Engine {
             is_challenged: false,
             is_watched: false,
             cover: Cover::None,
-            caller: AgentId::default(),
+            calls_abroad: false,
             agent: AgentId::default(),
         }
     }

@@ -9,7 +9,6 @@ use super::charge::Charge;
 use super::request::Parties;
 use super::strike::Rejected;
 use super::{Engine, Sighting};
-use crate::detect::agents::AgentId;
 use crate::detect::one_way::Sent;
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::sources::{Callee, Count};
@@ -44,7 +43,7 @@ impl Engine {
             if is_echo && !std::mem::replace(&mut source.has_proved, true) {
                 self.targets.proved(path.victim, self.setting.policy.limits.flood, seen.now);
             }
-            if !attempt.caller.is_none() {
+            if attempt.calls_abroad {
                 source.forgive(FOREIGN_CALL);
             }
         }
@@ -191,11 +190,9 @@ impl Engine {
                 && self.challenged.has(self.challenge_of(message, path, kind)),
             is_watched: false,
             cover: Cover::None,
-            caller: if kind == AttackKind::Invite && is_foreign(parties.asked) {
-                self.callers.id(credentials.username)
-            } else {
-                AgentId::default()
-            },
+            calls_abroad: kind == AttackKind::Invite
+                && is_foreign(parties.asked)
+                && credentials.username.is_some(),
             agent: self.agents.id(message.user_agents.first()),
         }
     }
@@ -212,13 +209,18 @@ impl Engine {
     }
 
     /// Hash of the fact that the victim challenges such requests of this sender. Servers tell by
-    /// From and To whether they want a password.
+    /// From and To whether they want a password. They may write From in another way in their
+    /// response: Asterisk leaves the port out.
     pub(super) fn challenge_of(&self, message: &Message<'_>, path: Path, kind: AttackKind) -> u64 {
-        let from = message.from().map(|from| from.uri).unwrap_or_default();
+        let from = message.from().map(|from| from.parts()).unwrap_or_default();
         let hash = self.key.hash(Purpose::Challenged).address(path.source).address(path.victim);
         let method = message.cseq().filter(|_| kind == AttackKind::Other).map(|cseq| cseq.method);
         let hash = hash.bytes(message.to().map(|to| to.user()).unwrap_or_default());
-        hash.number(kind as u32).bytes(method.unwrap_or_default()).bytes(from).finish()
+        hash.number(kind as u32)
+            .bytes(method.unwrap_or_default())
+            .bytes(from.user)
+            .lower_case(from.host)
+            .finish()
     }
 
     /// Hash of a realm. Servers ignore its case.

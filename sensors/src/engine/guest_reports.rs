@@ -17,6 +17,7 @@ use crate::hep::Report;
 use crate::keyed::Key;
 use crate::observation::Finding;
 use crate::packet::Datagram;
+use crate::signalling::{Hop, Transport};
 use crate::streams::Segment;
 use crate::table::{Fill, Table};
 
@@ -81,19 +82,42 @@ impl Engine {
             return;
         }
         let mut datagram = Datagram { source, source_port, destination, destination_port, payload };
+        let packet = self.statistics.packets;
+        // Reporters split long messages and drop what does not fit.
+        let seen =
+            Seen { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false, card: None };
         let server_of = |client, reported| self.tls_clients.server_of(client, (reported, addresses), now);
         if let Some(server) = server_of((source, source_port), destination) {
             (datagram.destination, datagram.destination_port) = (server.ip(), server.port());
         } else if let Some(server) = server_of((destination, destination_port), source) {
             (datagram.source, datagram.source_port) = (server.ip(), server.port());
         } else {
-            return;
+            return self.record_trunk(&datagram, addresses, seen);
         }
-        let packet = self.statistics.packets;
-        // Reporters split long messages and drop what does not fit.
-        let seen =
-            Seen { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false, card: None };
         self.message(&datagram, Origin::Report { is_proven: true }, seen, findings);
+    }
+
+    /// Records a message on a TLS connection that the server has opened. It accuses nobody.
+    fn record_trunk(&mut self, datagram: &Datagram<'_>, addresses: &[IpAddr], seen: Seen) {
+        let from = SocketAddr::new(datagram.source, datagram.source_port);
+        let to = SocketAddr::new(datagram.destination, datagram.destination_port);
+        let is_sent = from.ip().is_unspecified() || addresses.contains(&from.ip());
+        let (mut system, peer) = if is_sent { (from, to) } else { (to, from) };
+        let own = addresses
+            .iter()
+            .filter(|own| own.is_ipv4() == peer.is_ipv4())
+            .min_by_key(|own| **own != system.ip());
+        // The wire shows what is not encrypted.
+        let is_plain = |port| self.setting.watched_tcp.has(port) && !self.setting.tls.has(port);
+        let is_opened = !self.setting.watched_tcp.has(system.port()) || self.setting.tls.has(peer.port());
+        if let Some(own) =
+            own.filter(|own| is_opened && !is_plain(peer.port()) && self.service.follows(**own))
+            && let Ok(message) = sip::parse(datagram.payload)
+        {
+            system.set_ip(*own);
+            let hop = Hop { at: seen.at, system, peer, is_sent, transport: Transport::Reported };
+            self.recorder.take((&message, datagram.payload), hop, seen.now, false);
+        }
     }
 
     /// Remembers the sender of a segment to a TLS port, which the stream reader has read.

@@ -100,7 +100,6 @@ impl Engine {
             + self.protected.lost()
             + self.partners.lost()
             + self.targets.lost()
-            + self.fraud.lost()
             + self.accounts.lost()
             + self.prefix_walk.lost()
             + self.tftp.lost()

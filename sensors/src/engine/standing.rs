@@ -47,7 +47,12 @@ impl Engine {
             return Consequence::Verdict(charge.scope);
         }
         let may_hurt = charge.most > Sanction::Shape;
-        if is_unproven && may_hurt && self.has_business(path, seen) {
+        // One forged packet is enough for a scanner's name, so a trunk cannot wait for its third call.
+        let is_callers_name = || {
+            charge.rule == Rule::BlockedUserAgent
+                && self.protected.callers.has_called(path.source, path.victim, seen.now)
+        };
+        if is_unproven && may_hurt && (self.has_business(path, seen) || is_callers_name()) {
             return Consequence::Note(NoteKind::SpoofSuspected);
         }
         if self.is_partner(path, seen.now) || self.is_carriers_call(path, charge, seen.now) {

@@ -214,6 +214,7 @@ impl Engine {
                 && !self.is_partner(path, seen.now),
             neighbours,
             is_account_attacked: false,
+            is_from_sip_port: self.setting.sip.has(attempt.source_port),
             may_be_ours: self.setting.sip.has(attempt.source_port)
                 && self.visibility.has_one_client(path.victim)
                 && EXTENSION < rejected.owner().user.len()

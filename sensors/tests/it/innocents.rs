@@ -69,7 +69,7 @@ fn a_carrier_whose_border_controller_pings_many_systems_is_no_sweep() {
 
 #[test]
 fn forged_packets_do_not_harm_a_trunk_with_answered_calls() {
-    for (calls, is_known) in [(0, false), (2, false), (3, true)] {
+    for (calls, is_known) in [(0, false), (1, true), (3, true)] {
         let mut wire = wire();
         for call in 0..calls {
             answered_call(&mut wire, TRUNK, &format!("+4930123450{call}"));

@@ -293,6 +293,7 @@ impl Engine {
             | EngineRequest::Vitals
             | EngineRequest::Ask(_)
             | EngineRequest::Wake(..)
+            | EngineRequest::Tolls(..)
             | EngineRequest::HideResets(_)
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
@@ -351,6 +352,7 @@ impl Engine {
             | EngineRequest::Vitals
             | EngineRequest::Ask(_)
             | EngineRequest::Wake(..)
+            | EngineRequest::Tolls(..)
             | EngineRequest::HideResets(_)
             | EngineRequest::Space
             | EngineRequest::Inspect(_)

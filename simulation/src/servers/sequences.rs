@@ -60,6 +60,8 @@ pub enum Check {
     TrunkTwice,
     /// A server has lost its trunks, although no other one has them.
     TrunkLost,
+    /// A server may call abroad again, although nobody has allowed that.
+    RestrictionLost,
     /// A job copies a server that a site runs.
     OutdatedCopy,
     /// A failover brings back data that was replaced.
@@ -121,6 +123,7 @@ impl Check {
             | Self::AddressChanged
             | Self::NameAstray
             | Self::TrunkTwice
+            | Self::RestrictionLost
             | Self::TrunkLost => 2,
             Self::OutdatedCopy | Self::OutdatedFailover | Self::NotCopiedAgain => 3,
             Self::FewerCopies

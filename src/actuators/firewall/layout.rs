@@ -120,6 +120,8 @@ pub struct Traffic {
     pub sip_ports: Vec<PortRange>,
     /// The ports that blocks close; none: everything, also what has no ports.
     pub block_ports: Vec<PortRange>,
+    /// Whether a blocked address also loses all other ports of what lies behind the host.
+    pub closes_servers: bool,
     /// The ports that blocks at one system close: SIP of every transport. None: nothing.
     pub system_ports: Vec<PortRange>,
     /// What each source may have only so much of.
@@ -273,13 +275,14 @@ impl Traffic {
             system_ports: sip_ports.clone(),
             sip_ports,
             block_ports: Vec::new(),
+            closes_servers: false,
             shaped: Shaped::default(),
         }
     }
 
     /// The same with its ports in order, if the kernel can take them.
     fn checked(self) -> Result<Self, LayoutError> {
-        let Self { sip_ports, block_ports, system_ports, shaped } = self;
+        let Self { sip_ports, block_ports, system_ports, shaped, closes_servers } = self;
         let system_ports = merged_ports(&system_ports)?;
         let (sip_ports, block_ports) = (merged_ports(&sip_ports)?, merged_ports(&block_ports)?);
         if sip_ports.is_empty() || MAX_PORT_RANGES < sip_ports.len() {
@@ -289,7 +292,7 @@ impl Traffic {
         if MAX_BLOCK_PORT_RANGES < longest {
             return Err(LayoutError::BlockPortRanges(longest));
         }
-        Ok(Self { sip_ports, block_ports, system_ports, shaped })
+        Ok(Self { sip_ports, block_ports, system_ports, shaped, closes_servers })
     }
 }
 

@@ -6,7 +6,7 @@
 //!   chain ingress, before everybody else
 //!     0. drop    probe, over UDP (a test of this host, for seconds)
 //!     1. accept  allowed_nets   (the allowlist decides before every list that drops)
-//!     2. drop    blocked and provisional, to the ports that blocks close
+//!     2. drop    blocked and provisional, to the ports that blocks close, and perhaps to all of servers
 //!     3. drop    denied, denied_nets
 //!        jump    partitions     (their own lists and countries, if any partition has some)
 //!        drop    partly_blocked, to the ports that blocks close
@@ -109,6 +109,13 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
             rules.extend(pass_other_ports(layout.traffic()));
         }
         rules.extend(rule(*set, (&sip, &block)).or_else(|| rule_at_systems(*set, &at_systems)));
+        if layout.traffic().closes_servers && matches!(set.list, List::Blocked | List::Provisional) {
+            let source = format!("{} saddr @{} fib daddr type != local", protocol(set.family), set.name());
+            rules.push(Rule {
+                comment: format!("drop {} to servers", set.name()),
+                ..drop_rule(set.name(), &source, "")
+            });
+        }
     }
     let limits: Vec<Rule> = Meter::ALL.into_iter().filter(is_on).map(|meter| limit(meter, &sip)).collect();
     rules.extend(count_once(repeats).filter(|_| !limits.is_empty()));
@@ -118,7 +125,7 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
 
 /// Spares audio and tunnels the later rules, which are all about ports of signalling unless blocks
 /// close everything.
-fn pass_other_ports(Traffic { sip_ports, block_ports, system_ports, shaped: _ }: &Traffic) -> Option<Rule> {
+fn pass_other_ports(Traffic { sip_ports, block_ports, system_ports, .. }: &Traffic) -> Option<Rule> {
     let limited = [DNS, TFTP].map(|port| PortRange { first: port, last: port });
     let all = ports(&merged_ports(&[sip_ports, block_ports, system_ports, &limited[..]].concat()).ok()?);
     (!block_ports.is_empty()).then(|| Rule {

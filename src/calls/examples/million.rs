@@ -46,7 +46,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             let hop =
                 Hop { at: now, system, peer, is_sent: start.starts_with("SIP"), transport: Transport::Udp };
             capture.write_all(&record(hop, &text))?;
-            ledger.take(Signal::read(text.as_bytes(), hop).ok_or("no message")?, true);
+            ledger.take(Signal::read(text.as_bytes(), hop).ok_or("no message")?);
         }
         if number % 2 == 1 {
             store.add(&folder, &ledger.harvest(now), now)?;

@@ -3,7 +3,8 @@
 mod trace;
 
 use api_types::compute::{
-    CallGap, CallList, CallQuality, CallRecord, CallSettings, PatchCallSettings, PeerSide, QualitySeries,
+    CallGap, CallList, CallQuality, CallRecord, CallSettings, PatchCallSettings, PeerSide, PutTollSettings,
+    QualitySeries, TollSettings,
 };
 use clap::{Args, Subcommand, ValueEnum};
 use log_format::time::Timestamp;
@@ -88,6 +89,26 @@ enum Command {
     },
     /// Show or change how long calls are kept; fewer days erase older ones
     Keep(Keep),
+    /// Show or choose what toll fraud leads to at a customer
+    Fraud(Fraud),
+}
+
+#[derive(Args)]
+struct Fraud {
+    /// The customer's name
+    #[arg(value_parser = named)]
+    customer: String,
+    /// observe tells of it; enforce also stops the server's foreign and premium calls; cluster follows the rule account-fraud
+    #[arg(long, value_parser = ["off", "observe", "enforce", "cluster"], hide_possible_values = true)]
+    mode: Option<String>,
+    /// The countries that all his servers may always call, such as FR,AT; an empty text names none
+    #[arg(long, value_name = "COUNTRIES")]
+    always_call: Option<String>,
+    /// Output format
+    #[arg(long, default_value = "text")]
+    format: Format,
+    #[command(flatten)]
+    host: Host,
 }
 
 #[derive(Args)]
@@ -168,6 +189,7 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
         Command::List { system, options, host } => list((host, ("system", system.as_deref())), options),
         Command::Trace { system, options, host } => trace((host, ("system", Some(system))), options),
         Command::Keep(arguments) => keep(arguments),
+        Command::Fraud(arguments) => fraud(arguments),
     }
 }
 
@@ -255,6 +277,36 @@ fn keep(Keep { partition, message_days, summary_days, size, format, host }: &Kee
         println!("size       {} on each host", format_bytes(kept.size_bytes));
     }
     Ok(())
+}
+
+fn fraud(Fraud { customer, mode, always_call, format, host }: &Fraud) -> Result<(), Failure> {
+    let path = resource_path("partitions", customer) + "/tolls";
+    let mut chosen: Received<TollSettings> = get(host, &path)?;
+    if mode.is_some() || always_call.is_some() {
+        let form = PutTollSettings {
+            mode: mode
+                .as_deref()
+                .map_or(chosen.mode.clone(), |mode| (mode != "cluster").then(|| mode.into())),
+            always_call: always_call.as_deref().map_or(chosen.always_call.clone(), countries),
+        };
+        chosen = send(host, "PUT", &path, &form)?;
+    }
+    if *format == Format::Json {
+        output::document(&chosen);
+    } else {
+        let countries = Some(chosen.always_call.join(", ")).filter(|all| !all.is_empty());
+        println!(
+            "mode         {}",
+            plain(chosen.mode.as_ref().map_or("that of the cluster", |mode| mode.as_str()))
+        );
+        println!("always call  {}", plain(&or_dash(countries)));
+    }
+    Ok(())
+}
+
+/// The members of a list such as `FR,AT`.
+pub(super) fn countries(typed: &str) -> Vec<String> {
+    typed.split([',', ' ']).filter(|one| !one.is_empty()).map(str::to_owned).collect()
 }
 
 fn mos_cell(mos: Option<f64>) -> String {

@@ -329,7 +329,9 @@ pub struct Set {
 const CPU_MODELS: [&str; 4] = ["host", "x86-64-v2", "x86-64-v3", "qemu64"];
 
 /// The ids of the options in [`Changes`].
-const CHANGES: [&str; 13] = [
+const CHANGES: [&str; 15] = [
+    "home_country",
+    "always_call",
     "cpu_model",
     "trunks",
     "firmware",
@@ -348,10 +350,16 @@ const CHANGES: [&str; 13] = [
 #[derive(Args)]
 #[group(skip)]
 struct Changes {
-    /// Whether the server may register at carriers and call others than its own phones. A copy
-    /// beside its original starts with off
-    #[arg(long, value_name = "on|off", value_parser = ["on", "off"], hide_possible_values = true)]
+    /// home stops its calls to foreign and premium numbers, and spares all others. off stops all SIP
+    /// with carriers, emergency calls too; a copy beside its original starts with that
+    #[arg(long, value_name = "on|home|off", value_parser = ["on", "home", "off"], hide_possible_values = true)]
     trunks: Option<String>,
+    /// The country in which its calls are at home, such as DE; an empty text leaves that to be learned
+    #[arg(long, value_name = "COUNTRY")]
+    home_country: Option<String>,
+    /// The countries that count as home too, such as FR,AT; an empty text names none
+    #[arg(long, value_name = "COUNTRIES")]
+    always_call: Option<String>,
     /// Give the server, with its snapshots and backups, to this customer
     #[arg(long = "customer", alias = "partition", value_name = "NAME")]
     partition: Option<String>,
@@ -651,6 +659,8 @@ fn change_settings(
         grace_seconds: changes.grace,
         priority: changes.priority,
         trunks: word(&changes.trunks),
+        home_country: changes.home_country.clone(),
+        always_call: changes.always_call.as_deref().map(super::calls::countries),
         firmware: word(&changes.firmware),
         cpu_model: changes.cpu_model.clone(),
         time_zone: changes.time_zone.clone(),
@@ -663,7 +673,7 @@ fn change_settings(
         changes.memory.is_some(),
         changes.cpus.is_some(),
         changes.time_zone.is_some(),
-        changes.trunks.is_some(),
+        changes.trunks.is_some() || changes.home_country.is_some() || changes.always_call.is_some(),
     ]
     .contains(&true);
     let mut later = String::new();
@@ -683,6 +693,11 @@ fn change_settings(
         later += "; `palisade host balance` shows the moves that this needs";
     }
     println!("changed {name}{later}");
+    if changes.trunks.as_deref() == Some("off") {
+        eprintln!(
+            "{name} now drops emergency calls too; --trunks home stops only foreign and premium numbers"
+        );
+    }
     if changes.partition.is_some() {
         super::forwards::print_lost(present()?.lost.as_ref());
     }

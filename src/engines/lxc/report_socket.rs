@@ -10,11 +10,14 @@ use engine_protocol::session::SIP_REPORT_ADDRESS;
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
 use super::Container;
+use super::attach::RunningContainer;
 use crate::engine::InstanceDir;
 use crate::problem::IoContext;
 use crate::process::Process;
 use crate::volume::launch::Launch;
 
+/// The file by which any container asks for the socket.
+const MARKER: &str = "/etc/palisade/sip-reports";
 /// The size of the socket's buffer, which holds about a thousand reports. The kernel may allow
 /// less.
 const BUFFER_BYTES: usize = 1 << 20;
@@ -32,7 +35,7 @@ impl ReportSocket {
     /// network yet.
     pub(crate) fn open(place: &InstanceDir) -> Option<Self> {
         let container = Container::find(place)?;
-        Launch::read(&place.folder).ok().filter(|launch| launch.reports_sip)?;
+        wants_reports(place).then_some(())?;
         let process = container.init()?;
         let init = pidfd_open(Pid::from_raw(process.id().try_into().ok()?)?, PidfdFlags::empty()).ok()?;
         // Entering the network fails if the process has ended, so the pidfd cannot be that of
@@ -40,6 +43,12 @@ impl ReportSocket {
         let socket = process.in_network(|| bind(&container.monitor).doing("listen for reports")).ok()?;
         Some(Self { socket, init })
     }
+}
+
+/// Whether a container is one of a template, or asks for the socket. Others may use its port.
+pub(crate) fn wants_reports(place: &InstanceDir) -> bool {
+    let asks = || Some(RunningContainer::find(place).ok()??.files().ok()?.exists(MARKER));
+    Launch::read(&place.folder).is_ok_and(|launch| launch.reports_sip) || asks() == Some(true)
 }
 
 /// Binds the socket in this thread's network, which must not be the network of LXC's monitor.

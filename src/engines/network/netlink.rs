@@ -71,7 +71,7 @@ const FAMILY_BYTES: usize = 4;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Link {
     pub(crate) number: u32,
-    pub(super) name: String,
+    pub(crate) name: String,
     /// The interface's type, such as `bridge`, `veth` or `tun`; empty for a physical card.
     pub(super) kind: String,
     pub(super) alias: String,

@@ -1,5 +1,5 @@
-//! Sends bare ACKs in a server's name. The peer of a dead connection answers one, and the server's
-//! kernel then resets that connection.
+//! Sends packets in a server's name: SIP requests that end calls, and bare ACKs. The peer of a dead
+//! connection answers such an ACK, and the server's kernel then resets that connection.
 //!
 //! The packets leave through the server's own port, so its filter and its lease apply to them.
 
@@ -9,7 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 use engine_protocol::{DeadConnection, NicConfig};
-use etherparse::PacketBuilder;
+use etherparse::{IpHeaders, PacketBuilder, PacketBuilderStep};
 use log_format::event::{Mac, Problem};
 use rustix::net::{self, AddressFamily, SendFlags, SocketFlags, SocketType, ipproto};
 use rustix::thread::{ThreadNameSpaceType, move_into_thread_name_spaces};
@@ -28,16 +28,19 @@ const LINGER: Duration = Duration::from_millis(300);
 const HOP_LIMIT: u8 = 64;
 const WINDOW: u16 = 1_024;
 
+/// An IP packet, with its destination.
+pub(crate) type Packet = (Vec<u8>, IpAddr);
+
 /// Sends from the network of a container's process.
-pub(crate) fn from_container(process: &OwnedFd, connections: &[DeadConnection]) -> Result<(), Problem> {
-    inside(process, || send(connections))
+pub(crate) fn from_container(process: &OwnedFd, packets: &[Packet]) -> Result<(), Problem> {
+    inside(process, || send(packets))
 }
 
-/// Sends from a network namespace that stands in for a machine, with its address and MAC address.
-pub(crate) fn from_machine(
+/// Sends from a network namespace that stands in for a guest, with its address and MAC address.
+pub(crate) fn from_port(
     port: &str,
     (card, mac): (&NicConfig, Mac),
-    connections: &[DeadConnection],
+    packets: &[Packet],
 ) -> Result<(), Problem> {
     let link = format!("wake{:08x}", getrandom::u32().map_err(failed)?);
     let script = |step: &str| {
@@ -55,7 +58,7 @@ pub(crate) fn from_machine(
         program::run(&mut command, &CallContext::default()).map(drop)
     };
     inside(&new_namespace()?.into(), || {
-        let sent = script("connect").and_then(|()| send(connections));
+        let sent = script("connect").and_then(|()| send(packets));
         thread::sleep(LINGER);
         sent.and(script("disconnect"))
     })
@@ -74,9 +77,9 @@ pub(super) fn inside<T: Send>(
     thread::scope(|scope| scope.spawn(entered).join()).unwrap_or_else(|_| Err(failed("a thread failed")))
 }
 
-fn send(connections: &[DeadConnection]) -> Result<(), Problem> {
+fn send(packets: &[Packet]) -> Result<(), Problem> {
     for (family, is_ipv4) in [(AddressFamily::INET, true), (AddressFamily::INET6, false)] {
-        let own = Vec::from_iter(connections.iter().filter(|it| it.own.is_ipv4() == is_ipv4));
+        let own = Vec::from_iter(packets.iter().filter(|(_, peer)| peer.is_ipv4() == is_ipv4));
         if own.is_empty() {
             continue;
         }
@@ -84,10 +87,10 @@ fn send(connections: &[DeadConnection]) -> Result<(), Problem> {
         let socket = net::socket_with(family, SocketType::RAW, flags, Some(ipproto::RAW))
             .doing("open a raw socket")?;
         for burst in own.chunks(BURST) {
-            for (packet, peer) in burst.iter().filter_map(|it| Some((bare_ack(it)?, it.peer.ip()))) {
+            for (packet, peer) in burst {
                 // The guest may have no route to one peer, or drop the packet itself.
                 let _repeated_later =
-                    net::sendto(&socket, &packet, SendFlags::empty(), &SocketAddr::new(peer, 0));
+                    net::sendto(&socket, packet, SendFlags::empty(), &SocketAddr::new(*peer, 0));
             }
             thread::sleep(PAUSE);
         }
@@ -95,13 +98,29 @@ fn send(connections: &[DeadConnection]) -> Result<(), Problem> {
     Ok(())
 }
 
-fn bare_ack(DeadConnection { own, peer, sequence, acknowledged }: &DeadConnection) -> Option<Vec<u8>> {
-    let header = match (own.ip(), peer.ip()) {
-        (IpAddr::V4(from), IpAddr::V4(to)) => PacketBuilder::ipv4(from.octets(), to.octets(), HOP_LIMIT),
-        (IpAddr::V6(from), IpAddr::V6(to)) => PacketBuilder::ipv6(from.octets(), to.octets(), HOP_LIMIT),
-        (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => return None,
-    };
+pub(crate) fn bare_ack(
+    DeadConnection { own, peer, sequence, acknowledged }: &DeadConnection,
+) -> Option<Packet> {
+    let (segment, mut packet) =
+        (header(own.ip(), peer.ip())?.tcp(own.port(), peer.port(), *sequence, WINDOW), Vec::new());
+    segment.ack(*acknowledged).write(&mut packet, &[]).ok()?;
+    Some((packet, peer.ip()))
+}
+
+pub(crate) fn datagram(from: SocketAddr, to: SocketAddr, text: &str) -> Option<Packet> {
     let mut packet = Vec::new();
-    header.tcp(own.port(), peer.port(), *sequence, WINDOW).ack(*acknowledged).write(&mut packet, &[]).ok()?;
-    Some(packet)
+    header(from.ip(), to.ip())?.udp(from.port(), to.port()).write(&mut packet, text.as_bytes()).ok()?;
+    Some((packet, to.ip()))
+}
+
+fn header(from: IpAddr, to: IpAddr) -> Option<PacketBuilderStep<IpHeaders>> {
+    match (from, to) {
+        (IpAddr::V4(from), IpAddr::V4(to)) => {
+            Some(PacketBuilder::ipv4(from.octets(), to.octets(), HOP_LIMIT))
+        }
+        (IpAddr::V6(from), IpAddr::V6(to)) => {
+            Some(PacketBuilder::ipv6(from.octets(), to.octets(), HOP_LIMIT))
+        }
+        (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => None,
+    }
 }

@@ -1,4 +1,4 @@
-# Lets a new network namespace send through a machine's port, as if it were the guest. It runs in
+# Lets a new network namespace send through a server's port, as if it were the guest. It runs in
 # that namespace:
 #   sh wake.sh connect|disconnect HOST-PID LINK PORT GATEWAY ADDRESS/PREFIX MAC
 # shellcheck shell=sh

@@ -39,6 +39,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Check(needs) => check_definition(&needs.definition),
         EngineRequest::Probe(_, given) => given.as_ref().map_or(Ok(()), check_card),
         EngineRequest::Ask(questions) => check_questions(questions),
+        EngineRequest::Tolls(_, given, _) => check_definition(given),
         EngineRequest::Wake(_, given, connections) => {
             check_definition(given).and(check_wake(given, connections))
         }

@@ -10,16 +10,18 @@ use log_format::event::{Mac, Problem};
 use log_format::ids::VpsId;
 
 use super::{InstanceDirs, guest};
+use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir};
 use crate::network::filter::access::Access;
 use crate::network::filter::kernel::{self, Kernel};
 use crate::network::filter::reports::Noticed;
-use crate::network::filter::rules::{CardId, PortRules, Table};
+use crate::network::filter::rules::{self, CardId, PortRules, Table};
 use crate::network::filter::settings::Settings;
 use crate::network::filter::{self, PortFiles};
 use crate::network::netlink::{self, Link};
 use crate::network::{ports, resets};
 use crate::problem::IoContext;
+use crate::program;
 use crate::records::{self, held};
 
 /// The file in the service's folder with the last isolation.
@@ -108,6 +110,15 @@ impl Filters {
         let changed = guest.set_mac(mac);
         let applied = apply(if changed.is_ok() { old.with_mac(mac, true) } else { old });
         changed.and(applied)
+    }
+
+    /// Lets a server that may call only at home send INVITEs to these URIs for a minute.
+    pub(super) fn spare(&self, place: &InstanceDir, uris: &[String]) -> Result<(), Problem> {
+        let cards = PortFiles(&place.folder).settings().filter(|_| !uris.is_empty()).map(|own| own.cards);
+        cards.iter().flatten().try_for_each(|card| {
+            let script = rules::sparing(&self.table, &CardId::of(&place.folder, card.number), uris);
+            program::run(program::command("nft").arg(script), &CallContext::default()).map(drop)
+        })
     }
 
     /// Stores and applies an isolation, and returns what the filters have met.

@@ -1,4 +1,4 @@
-//! Runs a container's snapshot hook: with `before` ahead of a snapshot, and with `after` behind it.
+//! Runs the hooks of containers. That for snapshots gets `before`, and then `after`.
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -17,7 +17,7 @@ use crate::problem::{IoContext, failed};
 use crate::volume::launch::Launch;
 use crate::{console, records};
 
-const HOOK: &str = "/etc/palisade/snapshot-hook";
+const HOOK: Hook = Hook { name: "snapshot hook", path: "/etc/palisade/snapshot-hook" };
 /// The marker in a server's folder that exists from the start of the hook's `before` run until an
 /// `after` run has succeeded. It is empty unless one has failed.
 const HOOK_STARTED_MARKER: &str = "snapshot-hook-started";
@@ -32,8 +32,23 @@ const PIECE_BYTES: u64 = 1 << 20;
 /// How often a running hook is checked for a cancelled request and for its time limit.
 const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 
+/// A program that a container may have.
+#[derive(Clone, Copy)]
+pub(super) struct Hook {
+    pub(super) name: &'static str,
+    pub(super) path: &'static str,
+}
+
+impl Hook {
+    /// The running container, if it has this hook.
+    pub(super) fn container(self, place: &InstanceDir) -> Option<RunningContainer> {
+        let container = RunningContainer::find(place).ok()??;
+        container.files().ok()?.is_program(self.path).then_some(container)
+    }
+}
+
 /// The pipe for a hook's standard output and error, and the last bytes that were read from it.
-struct HookOutput {
+pub(super) struct HookOutput {
     pipe: File,
     tail: Vec<u8>,
 }
@@ -54,7 +69,7 @@ impl Service {
             .open(place.folder.join(HOOK_STARTED_MARKER))
             .doing("record the start of the snapshot hook")?;
         // The pipe stays open until `after` has run, since a background process may write to it.
-        let before = self.run_hook(place, container, "before", context);
+        let before = self.run_hook(place, container, (HOOK, &["before".to_owned()]), context);
         let taken = before.as_ref().map_err(Problem::clone).and_then(|_| take_snapshot());
         let after = self.run_due_hook(place);
         taken.and(after)
@@ -65,28 +80,31 @@ impl Service {
         if !is_hook_due(place) {
             return Ok(());
         }
-        let run = |container| self.run_hook(place, container, "after", &CallContext::default());
+        let run = |container| {
+            self.run_hook(place, container, (HOOK, &["after".to_owned()]), &CallContext::default())
+        };
         let ended = container_with_hook(place).map(run).transpose();
         let marker = place.folder.join(HOOK_STARTED_MARKER);
         let noted = if ended.is_ok() { records::remove(&marker) } else { fs::write(marker, "failed") };
         ended.and(noted.doing("record the end of the snapshot hook"))
     }
 
-    fn run_hook(
+    pub(super) fn run_hook(
         &self,
         place: &InstanceDir,
         container: RunningContainer,
-        phase: &str,
+        (Hook { name, path }, arguments): (Hook, &[String]),
         context: &CallContext,
     ) -> Result<HookOutput, Problem> {
         let seconds =
             records::read(&self.places.directory.join(LIMIT_FILE))?.unwrap_or(DEFAULT_LIMIT_SECONDS);
-        let exec = Exec { command: vec![HOOK.to_owned(), phase.to_owned()], ..Exec::default() };
+        let exec = Exec { command: [&[path.to_owned()], arguments].concat(), ..Exec::default() };
+        let called = format!("{path} {}", arguments.first().map_or("", String::as_str));
         let invocation = Invocation::new(&exec, &Launch::read(&place.folder)?, &container.files()?)?;
         let (mut output, streams) = HookOutput::new(&invocation).doing("make a pipe")?;
         let (hook, start) = (container.attach(&invocation, streams)?, Instant::now());
         let failure = |what: String, output: &HookOutput| {
-            failed(format!("the snapshot hook `{HOOK} {phase}` {what}{}", output.keep(place, phase)))
+            failed(format!("the {name} `{called}` {what}{}", output.keep(place, &called)))
         };
         // An early return drops `hook`, which kills its processes.
         let mut is_open = true;
@@ -127,8 +145,7 @@ pub(super) fn has_hook_failed(place: &InstanceDir) -> bool {
 }
 
 pub(super) fn container_with_hook(place: &InstanceDir) -> Option<RunningContainer> {
-    let container = RunningContainer::find(place).ok()??;
-    container.files().ok()?.is_program(HOOK).then_some(container)
+    HOOK.container(place)
 }
 
 impl HookOutput {
@@ -150,9 +167,9 @@ impl HookOutput {
 
     /// Adds the hook's output to that of its server, and returns the end of an error that says so.
     /// It may hold passwords, so only who may enter the server reads it.
-    fn keep(&self, place: &InstanceDir, phase: &str) -> &'static str {
+    fn keep(&self, place: &InstanceDir, called: &str) -> &'static str {
         let text = String::from_utf8_lossy(&self.tail);
-        let lines = format!("\n--- `{HOOK} {phase}` has failed, and printed: ---\n{}\n", text.trim_end());
+        let lines = format!("\n--- `{called}` has failed, and printed: ---\n{}\n", text.trim_end());
         let is_kept = !text.trim().is_empty() && console::append(&place.folder, lines.as_bytes()).is_ok();
         if is_kept { "; `palisade server logs` shows what it has printed" } else { "" }
     }

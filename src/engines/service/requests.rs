@@ -49,6 +49,7 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
         let (started, tried) = (EngineResponse::Started, |answers_sip| EngineResponse::Tried { answers_sip });
+        let make_pool = |name: &str, kind, site: &_| self.pools.make(name, kind, site, context);
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
             EngineRequest::Survey => Ok(survey(())),
@@ -59,6 +60,7 @@ impl Service {
             EngineRequest::Audio(servers) => Ok(EngineResponse::Audio(self.audio(&servers))),
             EngineRequest::Ask(questions) => Ok(EngineResponse::Replies(self.ask(questions))),
             EngineRequest::Wake(vps, definition, dead) => self.wake(vps, &definition, &dead).map(done),
+            EngineRequest::Tolls(vps, given, orders) => self.end_tolls(vps, &given, &orders).map(done),
             EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
             EngineRequest::Capacity(gateways) => self.capacity(&gateways).map(EngineResponse::Capacity),
@@ -74,9 +76,7 @@ impl Service {
             EngineRequest::MeasureVolume(vps) => self.bytes_for_quota(vps, context),
             EngineRequest::Check(needs) => self.check(&needs, context).map(done),
             EngineRequest::Probe(vps, card) => Ok(tried(self.probe(vps, card.as_ref()))),
-            EngineRequest::MakePool { name, kind, site } => {
-                self.pools.make(&name, kind, &site, context).map(survey)
-            }
+            EngineRequest::MakePool { name, kind, site } => make_pool(&name, kind, &site).map(survey),
             EngineRequest::MakeVolume { fence, pool, ref contents, password, ref setup } => {
                 let (cache, password) = (&self.places.directory.join(folder::CACHE), password.as_ref());
                 let source = VolumeSource { contents, password, setup, reader: self.user, cache };

@@ -16,9 +16,8 @@ use super::Service;
 use super::runs::LiveRun;
 use super::session::Session;
 use super::test_boot::is_test_boot;
-use crate::lxc::report_socket::ReportSocket;
+use crate::lxc::report_socket::{ReportSocket, wants_reports};
 use crate::problem::IoContext;
-use crate::volume::launch::Launch;
 
 /// How often the service looks for containers that have started or rebooted.
 const SCAN_INTERVAL: Duration = Duration::from_millis(500);
@@ -54,8 +53,8 @@ struct Relay {
     listeners: BTreeMap<VpsId, Listener>,
     to_host: SyncSender<Frame>,
     buffer: Vec<u8>,
-    /// The runs that send no reports. Each is asked once, and not at every scan.
-    mute: BTreeMap<VpsId, u32>,
+    /// The runs that send no reports, with the time at which each is asked again.
+    mute: BTreeMap<VpsId, (u32, Instant)>,
 }
 
 impl Service {
@@ -98,16 +97,14 @@ impl Relay {
     /// Listens in the containers that have no listener yet, and sends the reminders that are due.
     fn scan(&mut self, service: &Service, now: Instant) {
         let runs = service.runs.live();
-        self.mute.retain(|vps, id| runs.get(vps).is_some_and(|run| run.id == *id));
+        self.mute.retain(|vps, (id, until)| now < *until && runs.get(vps).is_some_and(|run| run.id == *id));
         for place in service.places.all() {
             if self.listeners.contains_key(&place.vps) || self.mute.contains_key(&place.vps) {
                 continue;
             }
-            let is_mute = |run: &&LiveRun| {
-                run.engine != EngineKind::Lxc || Launch::read(&place.folder).is_ok_and(|own| !own.reports_sip)
-            };
+            let is_mute = |run: &&LiveRun| run.engine != EngineKind::Lxc || !wants_reports(&place);
             if let Some(run) = runs.get(&place.vps).filter(is_mute) {
-                self.mute.insert(place.vps, run.id);
+                self.mute.insert(place.vps, (run.id, now + REMINDER_INTERVAL));
             } else if !is_test_boot(&place)
                 && let Some(open) = ReportSocket::open(&place)
             {

@@ -17,18 +17,22 @@ impl Service {
     ) -> Result<(), Problem> {
         let run = self.runs.live().remove(&vps).ok_or_else(|| missing("the server does not run"))?;
         if run.engine == EngineKind::Lxc {
-            return wake::from_container(&run.pidfd, connections);
+            return wake::from_container(
+                &run.pidfd,
+                &Vec::from_iter(connections.iter().filter_map(wake::bare_ack)),
+            );
         }
         let place = self.places.of(vps);
         // A machine gets a new MAC address only at its next start.
         let first_mac = guest(&place).and_then(|guest| guest.state().mac);
         for own in definition.addresses().filter(|own| own.bridge.is_some()) {
-            let its =
-                Vec::from_iter(connections.iter().filter(|it| it.own.ip() == own.address.addr()).copied());
+            let its = Vec::from_iter(
+                connections.iter().filter(|it| it.own.ip() == own.address.addr()).filter_map(wake::bare_ack),
+            );
             let card = definition.cards().position(|card| card.number == own.number).unwrap_or(0);
             if !its.is_empty() {
                 let mac = first_mac.filter(|_| card == 0).unwrap_or(own.mac);
-                wake::from_machine(&ports::tap_name(&place.name, card), (own, mac), &its)?;
+                wake::from_port(&ports::tap_name(&place.name, card), (own, mac), &its)?;
             }
         }
         Ok(())

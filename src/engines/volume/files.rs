@@ -92,6 +92,10 @@ impl GuestFiles {
             .is_ok_and(|found| found.metadata.is_file() && found.metadata.mode() & 0o111 != 0)
     }
 
+    pub(crate) fn exists(&self, path: &str) -> bool {
+        self.find(Path::new(path)).is_ok()
+    }
+
     pub(crate) fn is_same_file(&self, one: &Path, other: &Path) -> bool {
         let identity = |path| self.find(path).ok().map(|found| found.identity());
         identity(one).is_some_and(|one| Some(one) == identity(other))

@@ -10,6 +10,7 @@ pub(crate) mod monitor;
 mod mounts;
 mod phones;
 pub(crate) mod reports;
+mod tolls;
 mod uptime;
 mod wake;
 mod watch;

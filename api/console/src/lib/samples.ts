@@ -150,6 +150,8 @@ export function sampleServer(change: Partial<Vps> = {}): Vps {
     off_network: null,
     unreachable: null,
     certificate_names: [],
+    home_country: null,
+    always_call: [],
     lost: null,
     check: 'auto',
     service: sampleService(),

@@ -35,6 +35,10 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::VpsRead),
     Route::patch("/partitions/{partition}/calls", |call| Box::pin(settings::change(call)))
         .may(Privilege::VpsEdit),
+    Route::get("/partitions/{partition}/tolls", |call| Box::pin(settings::show_tolls(call)))
+        .may(Privilege::VpsRead),
+    Route::put("/partitions/{partition}/tolls", |call| Box::pin(settings::set_tolls(call)))
+        .may(Privilege::SettingsEdit),
 ];
 
 /// The calls of a page: unless the request says, and at most.

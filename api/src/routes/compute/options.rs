@@ -2,8 +2,8 @@
 
 use api_types::compute::{self as dto, Firmware};
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, BackupTo, CopyEvery, CpuModel, Cpus, OtherServers,
-    OwnFailover, ServiceCheck, Swap, Trunks, VpsOption,
+    AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, BackupTo, CopyEvery, Country, CpuModel,
+    Cpus, HomeCountry, OtherServers, OwnFailover, ServiceCheck, Swap, Trunks, VpsOption,
 };
 use projections::decide::quoted;
 
@@ -25,7 +25,6 @@ pub(super) struct TypedOptions {
     pub(super) check: Option<String>,
     pub(super) restart_when_silent: Option<bool>,
     pub(super) priority: Option<u32>,
-    pub(super) trunks: Option<dto::Trunks>,
     pub(super) firmware: Option<Firmware>,
     pub(super) cpu_model: Option<String>,
 }
@@ -46,7 +45,6 @@ impl TypedOptions {
                     if is_uefi { "uefi" } else { "bios" }
                 })
             };
-        let trunks = |typed: dto::Trunks| parse_choice("trunks", typed.as_str(), &Trunks::ALL, Trunks::name);
         let models = [CpuModel::Host, CpuModel::V2, CpuModel::V3, CpuModel::Qemu64];
         let model = |typed: String| parse_choice("cpu_model", &typed, &models, CpuModel::name);
         let options = [
@@ -62,7 +60,6 @@ impl TypedOptions {
             self.check.as_deref().map(parse_check).transpose()?.map(VpsOption::Check),
             self.restart_when_silent.map(VpsOption::RestartWhenSilent),
             self.priority.map(VpsOption::Priority),
-            self.trunks.map(trunks).transpose()?.map(VpsOption::Trunks),
             self.firmware.map(firmware).transpose()?.map(VpsOption::Uefi),
             self.cpu_model.map(model).transpose()?.map(VpsOption::CpuModel),
         ];
@@ -103,6 +100,42 @@ impl TypedSafety {
         ];
         Ok(options.into_iter().flatten().collect())
     }
+}
+
+/// The members of a change that say which numbers a server may call.
+pub(super) fn parse_trunks(form: &dto::PatchVps) -> Result<Vec<VpsOption>, ApiError> {
+    let choice =
+        |typed: &dto::Trunks| parse_choice("trunks", typed.as_str(), &["on", "home", "off"], |own| own);
+    let trunks = form.trunks.as_ref().map(choice).transpose()?;
+    let home = |typed: &str| {
+        Some(typed)
+            .filter(|typed| !typed.is_empty())
+            .map(|typed| parse_country("home_country", typed))
+            .transpose()
+    };
+    let options = [
+        trunks.map(|own| VpsOption::Trunks(if own == "off" { Trunks::Off } else { Trunks::On })),
+        (trunks == Some("home")).then_some(VpsOption::HomeOnly(true)),
+        form.home_country.as_deref().map(home).transpose()?.map(HomeCountry).map(VpsOption::HomeCountry),
+        form.always_call.as_deref().map(parse_always_called).transpose()?.map(VpsOption::AlwaysCall),
+    ];
+    Ok(options.into_iter().flatten().collect())
+}
+
+pub(super) fn parse_always_called(typed: &[String]) -> Result<AlwaysCalled, ApiError> {
+    typed.iter().map(|one| parse_country("always_call", one)).collect::<Result<_, _>>().map(AlwaysCalled)
+}
+
+/// A mistyped home would stop the calls at the real one.
+fn parse_country(field: &str, typed: &str) -> Result<Country, ApiError> {
+    Country::read(&typed.trim().to_ascii_uppercase()).filter(|own| numbering::has_plan(*own)).ok_or_else(
+        || {
+            ApiError::invalid_field(
+                field,
+                format!("{} is no country; use a code such as DE, GB or US", quoted(typed)),
+            )
+        },
+    )
 }
 
 pub(super) fn parse_copy_every(typed: &str) -> Result<CopyEvery, ApiError> {

@@ -161,7 +161,6 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         check: form.check,
         restart_when_silent: form.restart_when_silent,
         priority: form.priority,
-        trunks: None,
         firmware: form.firmware,
         cpu_model: form.cpu_model,
     }
@@ -242,6 +241,7 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let form: PatchVps = call.json().await?;
     refuse_disk_below_data(&mut call, vps, form.disk_bytes).await?;
+    let trunks = super::options::parse_trunks(&form)?;
     let change = VpsChange {
         name: form.name,
         memory_bytes: form.memory_bytes,
@@ -263,7 +263,6 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         check: form.check,
         restart_when_silent: form.restart_when_silent,
         priority: form.priority,
-        trunks: form.trunks,
         firmware: form.firmware,
         cpu_model: form.cpu_model,
     }
@@ -275,7 +274,7 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         apart_from: form.apart_from,
         together_with: form.together_with,
     };
-    let options = [options, safety.parse(&call)?].concat();
+    let options = [options, trunks, safety.parse(&call)?].concat();
     let (write, app) = (call.write()?, call.app.clone());
     let (is_all, changed) =
         (change == VpsChange::default() && options.is_empty(), ComputeCommand::Change(vps, change, options));

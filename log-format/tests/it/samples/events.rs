@@ -56,6 +56,7 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     events.extend(license::events());
     events.extend(mail::events());
     events.extend(compute::events());
+    events.push(("-servers".to_owned(), Event::Settings(SettingsEvent::Changed(servers()))));
     let topics = [Abuse::AccountFraud, Abuse::Guessing]
         .map(|kind| Topic::Abuse { ordinal: 0, kind, system: v4(18) })
         .into();
@@ -317,6 +318,10 @@ fn shield() -> SettingsChanged {
         SettingChange::FeedQuorum(2),
     ];
     SettingsChanged { by: administrator(), changes }
+}
+
+fn servers() -> SettingsChanged {
+    SettingsChanged { by: administrator(), changes: vec![SettingChange::BlockScope(BlockScope::Servers)] }
 }
 
 fn webhook() -> SettingsChanged {

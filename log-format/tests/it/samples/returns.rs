@@ -23,6 +23,17 @@ pub(super) fn events() -> Vec<Event> {
     let lost = Reachability { forwards, names: vec!["pbx.example.com".to_owned()] };
     let (names, options) = (lost.names.clone(), vec![VpsOption::Reachability(lost.clone())]);
     let remembered = VpsSpec { options, ..point.profile.clone() };
+    let country = Country::read("FR");
+    let usual = vec![UsualToll { toll: Toll { code: 33, country, is_premium: false }, at: AT }];
+    let peak = TollLoad { calls: 4, minutes: 31, at_once: 2, calls_a_day: 12, minutes_a_day: 80 };
+    let habits = CallHabits { home: Country::read("DE"), since: AT, at: AT, usual, peak };
+    let always_call = AlwaysCalled(Vec::from_iter(country));
+    let options = vec![
+        VpsOption::HomeOnly(true),
+        VpsOption::HomeCountry(HomeCountry(habits.home)),
+        VpsOption::AlwaysCall(always_call.clone()),
+    ];
+    let restricted = VpsSpec { options, ..point.profile.clone() };
     let others = [
         PointKept { point }.into(),
         VpsKept { subject: subject(), point: id, until: AT }.into(),
@@ -39,6 +50,9 @@ pub(super) fn events() -> Vec<Event> {
         ServerRemembered { vps: subject().id, profile: remembered }.into(),
         RenewalRescheduled { server: Some(subject()), names, serial: "3f".to_owned(), renew_at: AT }.into(),
         HookLimitFound { host, hook: "switch".to_owned(), requests_an_hour: Some(50) }.into(),
+        CallHabitsLearned { subject: subject(), habits }.into(),
+        PartitionTollsSet { partition: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),
+        ServerRemembered { vps: subject().id, profile: restricted }.into(),
     ];
     let purges = PurgeCause::ALL.map(|cause| VpsPurged { subject: subject(), cause }.into());
     let outages = OutageCause::ALL.map(|cause| {

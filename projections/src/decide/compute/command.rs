@@ -323,6 +323,10 @@ pub enum Report {
     Mounted(String, bool),
     /// The requests an hour that this hook of the reporting host names.
     HookLimit(String, Option<u32>),
+    /// What the reporting host has learned of its server's calls.
+    Habits(VpsId, Box<log_format::event::CallHabits>),
+    /// The calls of its server look like toll fraud.
+    Fraud(VpsId),
 }
 
 /// A command about virtual servers.
@@ -467,6 +471,8 @@ pub enum ComputeCommand {
     Routing(RoutingCommand),
     /// Changes how long calls are kept.
     KeepCalls(RetentionChange),
+    /// Chooses what toll fraud leads to at a customer.
+    SetTolls(log_format::event::PartitionTollsSet),
     /// Records that the caller reads the calls of these systems, and whether their messages too.
     ReadCalls(Vec<RecordedSystem>, bool),
     /// A command about the same work for many servers.

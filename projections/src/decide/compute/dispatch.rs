@@ -3,8 +3,8 @@
 use log_format::event::{Event, RepositoryRemovalSet};
 
 use super::command::{
-    ComputeCommand, NetworkOffer, NewImport, NewRestore, NewRouting, PartitionCommand, RemoteCommand,
-    RemoteReport, RoutingCommand, Trusted,
+    ComputeCommand, NetworkOffer, NewImport, NewRestore, PartitionCommand, RemoteCommand, RemoteReport,
+    RoutingCommand, Trusted,
 };
 use super::rules::{Decided, Rules};
 use crate::decide::access::reach::allow;
@@ -56,9 +56,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::SetQuotas(partition, quotas) => rules.set_quotas(partition, quotas),
         ComputeCommand::SetBillingZone(zone) => rules.set_billing_zone(&zone),
         ComputeCommand::SetOverbooking(percent) => rules.set_overbooking(percent),
-        ComputeCommand::AddNetwork(network, services, policy) => {
-            rules.add_network(network, services, policy, NewRouting::default())
-        }
+        ComputeCommand::AddNetwork(new, uses, policy) => rules.add_network(new, uses, policy, <_>::default()),
         ComputeCommand::Routing(asked) => dispatch_routing(rules, asked),
         ComputeCommand::ChangeNetwork(name, change, policy) => rules.change_network(&name, change, policy),
         ComputeCommand::RemoveNetwork(name) => rules.remove_network(&name),
@@ -66,6 +64,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::CreateAnywhere(new, options, setup) => rules.create(new, options, setup, true),
         ComputeCommand::SetDefaults(change) => rules.set_defaults(&change),
         ComputeCommand::KeepCalls(change) => rules.keep_calls(change),
+        ComputeCommand::SetTolls(set) => rules.set_customer_tolls(set),
         ComputeCommand::ReadCalls(systems, has_messages) => rules.read_calls(&systems, has_messages),
         ComputeCommand::AddFollowingJob(schedule) => rules.add_following_job(schedule),
         ComputeCommand::Replicate(vps) => rules.copy_now(vps, false),

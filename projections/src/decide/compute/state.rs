@@ -30,8 +30,8 @@ use log_format::codec;
 use log_format::event::{
     AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
     FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac,
-    NetworkPolicy, NetworkServices, PartitionDescribed, Point, Pool, PoolRef, PoolSite, Resource, Schedule,
-    Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
+    NetworkPolicy, NetworkServices, PartitionDescribed, PartitionTollsSet, Point, Pool, PoolRef, PoolSite,
+    Resource, Schedule, Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
@@ -340,6 +340,8 @@ pub struct Compute {
     time_zone: Option<String>,
     /// What the cluster, under `None`, and each customer have chosen for their calls.
     pub(super) call_records: BTreeMap<Option<String>, CallRecordsSet>,
+    /// What toll fraud leads to at each customer.
+    pub(super) tolls: BTreeMap<String, PartitionTollsSet>,
     /// Whether this version has begun the log; `None` until that shows.
     pub(super) is_new: Option<bool>,
     /// When the defaults got their present time between two proofs.

@@ -45,6 +45,9 @@ impl Preset {
     /// while watching does not start to block.
     pub fn changes(self, from: &Settings) -> Vec<SettingChange> {
         let to = self.settings(from.mode);
+        // New clusters have this beside the standard.
+        let scope =
+            if from.block_scope == BlockScope::Servers { BlockScope::Signalling } else { from.block_scope };
         let differing = [
             (from.sip_ports != to.sip_ports).then_some(SettingChange::SipPorts(to.sip_ports)),
             (from.bad_registrations_per_minute != to.bad_registrations_per_minute)
@@ -54,7 +57,7 @@ impl Preset {
                 .then_some(SettingChange::BlockThreshold(to.block_threshold)),
             (from.blocked_user_agents != to.blocked_user_agents)
                 .then_some(SettingChange::BlockedUserAgents(to.blocked_user_agents)),
-            (from.block_scope != to.block_scope).then_some(SettingChange::BlockScope(to.block_scope)),
+            (scope != to.block_scope).then_some(SettingChange::BlockScope(to.block_scope)),
         ];
         let rules = Rule::ALL.into_iter().map(|rule| (rule, self.mode_of(rule)));
         let rules = rules.filter(|(rule, mode)| from.mode_of(*rule) != *mode);

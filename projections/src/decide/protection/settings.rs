@@ -337,7 +337,7 @@ fn check(change: &SettingChange, field: &'static str) -> Result<(), Rejection> {
             check_range(field, u64::from(*quorum), 1, u64::try_from(MAX_FEEDS).unwrap_or(u64::MAX))
         }
         SettingChange::Mode(EnforcementMode::Block | EnforcementMode::Watch)
-        | SettingChange::BlockScope(BlockScope::Signalling | BlockScope::Everything)
+        | SettingChange::BlockScope(BlockScope::Signalling | BlockScope::Everything | BlockScope::Servers)
         | SettingChange::RuleMode { .. } => Ok(()),
         SettingChange::Webhook(url) if url.is_empty() => Ok(()),
         SettingChange::Webhook(url) => WebUrl::parse(url.as_bytes()).map(drop).map_err(Rejection::WebhookUrl),

@@ -93,6 +93,8 @@ fn reports() -> Vec<Report> {
         Report::Serves(VPS, service()),
         Report::Mounted(text("vault"), true),
         Report::HookLimit(text("switch"), Some(50)),
+        Report::Habits(VPS, Box::default()),
+        Report::Fraud(VPS),
     ]
 }
 
@@ -425,6 +427,7 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::Purge(VPS),
             ComputeCommand::Undelete(VPS, Some(text("b"))),
             ComputeCommand::LeaveBehind(PoolRef { host: HostId::new(2), pool: text("main") }, VPS),
+            ComputeCommand::SetTolls(Default::default()),
         ],
     ]
     .concat()

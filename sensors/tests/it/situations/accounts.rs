@@ -28,9 +28,8 @@ pub(super) const SITUATIONS: [Situation; 4] = [
         name: "stolen-account-in-the-office",
         about: "At night, a thief uses an office phone's account for forty calls to islands and \
                 satellite networks that it never called. The password is right and every call is \
-                answered.",
+                answered. The office must stay open: fraud is judged at the trunk.",
         honest: &[OFFICE],
-        attacks: &[Attack::Reported { about: About::Account("204"), what: "account 204 is used for fraud" }],
         play: stolen_account,
         ..USUAL
     },

@@ -91,8 +91,6 @@ enum About {
     Faulty(Address),
     /// The attacking address, which honest phones share.
     Source(Address),
-    /// The abused account.
-    Account(&'static str),
 }
 
 /// An administrator does not read more messages about one thing.
@@ -210,27 +208,26 @@ impl Attack {
 impl About {
     /// Number of messages about it.
     fn messages(&self, wire: &Wire) -> usize {
-        let is_named = |source: IpAddr, victim: IpAddr, account: &[u8]| match self {
+        let is_named = |source: IpAddr, victim: IpAddr| match self {
             Self::Victim(address) | Self::Faulty(address) => victim == IpAddr::from(*address),
             Self::Source(address) => source == IpAddr::from(*address),
-            Self::Account(user) => account.starts_with(format!("{user}@").as_bytes()),
         };
         let notes = wire.notes.iter().map(|note| &note.observed).filter(|note| {
             let is_about_it = match self {
                 Self::Victim(_) => !ABOUT_ONE.contains(&note.kind),
                 Self::Faulty(_) => !ABOUT_ONE.contains(&note.kind) && note.kind != NoteKind::RuleObserved,
-                Self::Source(_) | Self::Account(_) => !HARMLESS.contains(&note.kind),
+                Self::Source(_) => !HARMLESS.contains(&note.kind),
             };
-            is_about_it && is_named(note.source, note.victim, note.account.as_bytes())
+            is_about_it && is_named(note.source, note.victim)
         });
         let verdicts = wire.verdicts.iter().map(|verdict| &verdict.observed).filter(|verdict| {
             let is_about_it = match self {
                 // Each block of a crowd names the victim, but does not say that there is a crowd.
                 Self::Victim(_) => verdict.sanction < Sanction::SoftBlock,
                 Self::Faulty(_) => false,
-                Self::Source(_) | Self::Account(_) => true,
+                Self::Source(_) => true,
             };
-            is_about_it && is_named(verdict.source, verdict.victim, verdict.account.as_bytes())
+            is_about_it && is_named(verdict.source, verdict.victim)
         });
         notes.count() + verdicts.count()
     }

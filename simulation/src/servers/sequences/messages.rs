@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use engine_protocol::RunConfig;
-use log_format::event::{BackupExclusion, Point, Trunks, VpsOption};
+use log_format::event::{BackupExclusion, Country, HomeCountry, Point, Trunks, VpsOption};
 use log_format::ids::{HostId, PointId, VpsId};
 use projections::decide::{
     Compute, ComputeCommand, NewClone, NewImport, NewRestore, Newcomer, NicRequest, RemoteCommand,
@@ -75,6 +75,11 @@ pub(super) fn registers(definition: &RunConfig) -> bool {
 pub(super) fn set_trunks(id: VpsId, is_on: bool) -> ComputeCommand {
     let trunks = if is_on { Trunks::On } else { Trunks::Off };
     ComputeCommand::Change(id, VpsChange::default(), vec![VpsOption::Trunks(trunks)])
+}
+
+pub(super) fn restrict(id: VpsId) -> ComputeCommand {
+    let home = VpsOption::HomeCountry(HomeCountry(Country::read("DE")));
+    ComputeCommand::Change(id, VpsChange::default(), vec![VpsOption::HomeOnly(true), home])
 }
 
 pub(super) fn clone(original: VpsId, name: String, with_trunks: bool) -> ComputeCommand {

@@ -49,6 +49,8 @@ pub(super) struct Judge {
     wishes: BTreeMap<Server, (Wish, Duration)>,
     /// The servers whose deletion a person has confirmed.
     deleted: BTreeSet<Server>,
+    /// The servers that may call only at home.
+    restricted: BTreeSet<Server>,
     /// The suspended customers.
     suspended: BTreeSet<String>,
     /// The servers of customers whose removal a person has confirmed.
@@ -178,5 +180,6 @@ impl World {
         self.check_forwards();
         self.check_names();
         self.check_drains();
+        self.check_restrictions();
     }
 }

@@ -212,8 +212,25 @@ impl World {
 
     pub(super) fn set_trunks(&mut self, choice: &mut Choice) -> Option<()> {
         let ((side, vps), is_on) = (choice.any_server(self)?, choice.chance(700));
-        let line = format!("vps set {} --trunks {}", vps.profile.name, if is_on { "on" } else { "off" });
-        self.ask(side, &line, messages::set_trunks(vps.id, is_on)).ok()?;
+        // Trunks that are on already are restricted instead.
+        let is_open = messages::has_trunks(&vps.profile.options) && !vps.profile.is_home_only();
+        let is_home = is_on && is_open && side == Side::Source;
+        let choice = if is_home {
+            "home --home-country DE"
+        } else if is_on {
+            "on"
+        } else {
+            "off"
+        };
+        let line = format!("vps set {} --trunks {choice}", vps.profile.name);
+        self.note_restriction((side, vps.id), false);
+        self.ask(
+            side,
+            &line,
+            if is_home { messages::restrict(vps.id) } else { messages::set_trunks(vps.id, is_on) },
+        )
+        .ok()?;
+        self.note_restriction((side, vps.id), is_home);
         // A person who chooses about a server's trunks has looked at its accounts.
         self.give_own_trunk((side, vps.id));
         Some(())

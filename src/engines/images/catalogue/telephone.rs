@@ -45,6 +45,7 @@ pub(super) static ASTERISK: System = System {
         FOLLOW_FORWARDS,
         ("usr/local/sbin/apply-sip-accounts", 0o755, include_str!("asterisk/apply-sip-accounts")),
         ("usr/local/sbin/apply-forwards", 0o755, include_str!("asterisk/apply-forwards")),
+        ("etc/palisade/trunk-hook", 0o755, include_str!("asterisk/trunk-hook")),
         ("usr/local/sbin/renew-sip-registrations", 0o755, include_str!("asterisk/renew-sip-registrations")),
         ("etc/systemd/system/asterisk.service.d/palisade.conf", 0o644, include_str!("asterisk/service.conf")),
         ("etc/asterisk/extensions.conf", 0o644, include_str!("asterisk/extensions.conf")),

@@ -24,6 +24,8 @@ const NO_ADVERTISEMENTS: &str = "meta protocol ip6 icmpv6 type nd-router-advert 
 const CALLERS: (usize, &str) = (1_024, "12h");
 /// The most flows of UDP from closed networks that a card may answer, and for how long.
 const FLOWS: (usize, &str) = (2_048, "5m");
+/// The most calls whose INVITEs pass although their URI looks foreign, and for how long.
+const DIALOGS: (usize, &str) = (1_024, "1m");
 /// How long a kind of packet is reported after it was last met.
 const REPORTED_FOR: &str = "1h";
 /// The most cards of a host that are reported at once.
@@ -127,9 +129,12 @@ impl PortRules {
         ];
         words.extend(source_words(card, settings));
         words.extend(access_words(settings.mode, access));
-        let is_cut_off = settings.trunks == Trunks::Off;
-        words.push(("$TO_TRUNKS", if is_cut_off { "jump $ID_trunks" } else { "" }.to_owned()));
-        let chains = if is_cut_off { trunks::declarations() } else { String::new() };
+        let (jump, chains) = match (settings.trunks, &settings.tolls[..]) {
+            (Trunks::Off, _) => ("jump $ID_trunks", trunks::declarations()),
+            (Trunks::On, []) => ("", String::new()),
+            (Trunks::On, prefixes) => ("jump $ID_tolls", trunks::toll_declarations(prefixes)),
+        };
+        words.push(("$TO_TRUNKS", jump.to_owned()));
         let text = fill(&TEMPLATE.replace("$TRUNK_CHAINS", &chains), &table.name, &id, words);
         let (stamp, is_needed) = (digest(&text), settings.needs_rules());
         let (table, card, mbps) = (table.name.clone(), card.clone(), settings.mbps);
@@ -165,6 +170,14 @@ pub(super) fn removal(table: &str, id: &CardId, chains: &[String]) -> String {
     let deleted: Vec<_> = parts("set").map(|part| format!("delete set netdev $TABLE $ID_{part}")).collect();
     for_each(&["flush", "delete"], table, chains)
         + &fill(&[added, deleted].concat().join("\n"), table, id, Vec::new())
+}
+
+/// The commands that let a card send INVITEs to these URIs for another minute.
+pub(crate) fn sparing(table: &Table, id: &CardId, uris: &[String]) -> String {
+    let keys = list(uris.iter().map(|uri| trunks::dialog_key(uri))).unwrap_or_default();
+    // An element that exists would keep its time, and only one that exists can be deleted.
+    let line = |verb| format!("{verb} element netdev {} {} {keys}", table.name, id.name("dialogs"));
+    ["add", "delete", "add"].map(line).join("; ")
 }
 
 /// The commands that fill the shared sets, and the comment that they give [`ISOLATION_CHAIN`].
@@ -244,6 +257,7 @@ fn fill(template: &str, table: &str, id: &CardId, mut words: Vec<(&'static str, 
         ("$REPORT_SET", timed((PacketsFiltered::MAX, REPORTED_FOR))),
         ("$CALLER_SET", timed(CALLERS)),
         ("$FLOW_SET", timed(FLOWS)),
+        ("$DIALOG_SET", timed(DIALOGS)),
         ("$TABLE", table.to_owned()),
         ("$ID_", id.name("")),
     ]);
@@ -260,7 +274,7 @@ fn parts(kind: &str) -> impl Iterator<Item = &'static str> {
 }
 
 fn template_lines() -> impl Iterator<Item = &'static str> {
-    TEMPLATE.lines().chain(trunks::TEMPLATE.lines())
+    [TEMPLATE, trunks::TEMPLATE, trunks::TOLLS].into_iter().flat_map(str::lines)
 }
 
 /// Applies each verb to all of these chains.

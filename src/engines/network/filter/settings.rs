@@ -21,6 +21,9 @@ pub(crate) struct Settings {
     allowed: Vec<AllowedAddress>,
     #[serde(default)]
     pub(super) trunks: Trunks,
+    /// Empty unless the server may call only at home.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) tolls: Vec<TollPrefix>,
     /// The limit of each card and direction, in Mbit/s.
     pub(super) mbps: Option<u32>,
     /// The cards that have a bridge, in order.
@@ -29,6 +32,14 @@ pub(crate) struct Settings {
     more_addresses: Vec<IpNet>,
     /// Whether an earlier version has started the server, so that LXC runs no script for its ports.
     pub(crate) is_adopted: bool,
+}
+
+/// A [`numbering::Prefix`]. It is stored, since the rules are written again every few seconds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct TollPrefix {
+    pub(super) text: String,
+    pub(super) digits: usize,
+    pub(super) is_toll: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,6 +77,7 @@ impl Settings {
             allowed: VpsOption::allowed_addresses(options).map(|list| list.0.clone()).unwrap_or_default(),
             mbps: VpsOption::bandwidth_mbps(options).copied().filter(|mbps| *mbps > 0),
             trunks: VpsOption::trunks(options).copied().unwrap_or_default(),
+            tolls: VpsOption::home_only(options).map(|_| toll_prefixes(options)).unwrap_or_default(),
             cards: definition.cards().filter_map(card).collect(),
             more_addresses: Vec::new(),
             is_adopted: false,
@@ -113,7 +125,10 @@ impl Settings {
     /// Whether the server must not run without its rules.
     pub(crate) fn needs_rules(&self) -> bool {
         !self.cards.is_empty()
-            && (self.mode == AddressFilter::On || self.mbps.is_some() || self.trunks == Trunks::Off)
+            && (self.mode == AddressFilter::On
+                || self.mbps.is_some()
+                || self.trunks == Trunks::Off
+                || !self.tolls.is_empty())
     }
 
     /// Whether the filter would drop every IPv6 address that a card could take from a router.
@@ -167,6 +182,13 @@ impl Card {
         }
         self.mac = mac;
     }
+}
+
+fn toll_prefixes(options: &[VpsOption]) -> Vec<TollPrefix> {
+    let always = VpsOption::always_call(options).map_or(&[][..], |countries| &countries.0);
+    let plan = numbering::Plan::new(VpsOption::home_country(options).and_then(|home| home.0), always);
+    let stored = |numbering::Prefix { text, digits, is_toll }| TollPrefix { text, digits, is_toll };
+    plan.prefixes().into_iter().map(stored).collect()
 }
 
 /// The address that a card derives from its MAC address: modified EUI-64, as in RFC 4291.

@@ -47,6 +47,7 @@ fn folder(host: &Host) -> RepositoryAccess {
 
 fn manifest(host: &Host, backup: u8) -> Box<Manifest> {
     Box::new(Manifest {
+        tolls: Vec::new(),
         outside: None,
         certificate_names: Vec::new(),
         format: Manifest::FORMAT,

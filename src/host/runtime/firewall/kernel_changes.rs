@@ -62,9 +62,12 @@ pub(crate) fn traffic(terms: &Terms, over_connections: &[PortRange]) -> Traffic 
     Traffic {
         sip_ports: sip_ports.clone(),
         block_ports: match block_scope {
-            BlockScope::Signalling => all_sip.iter().copied().chain(beside_sip).collect(),
+            BlockScope::Signalling | BlockScope::Servers => {
+                all_sip.iter().copied().chain(beside_sip).collect()
+            }
             BlockScope::Everything => Vec::new(),
         },
+        closes_servers: *block_scope == BlockScope::Servers,
         system_ports: PROVISIONING.into_iter().fold(all_sip, without),
         shaped: Shaped { tftp: is_blocking && *is_tftp_shaped, dns: is_blocking && *is_dns_shaped },
     }

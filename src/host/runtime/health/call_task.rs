@@ -1,5 +1,5 @@
-//! The background task `calls`: brings messages and counted audio to the ledgers, and keeps the
-//! store within its times and its size.
+//! The background task `calls`: brings messages and counted audio to the ledgers, looks for toll
+//! fraud in them, and keeps the store within its times and its size.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -20,6 +20,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::monitor::has_come_live;
+use super::tolls::{self, TollWork};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::calls::{Step, Terms};
@@ -52,6 +53,7 @@ pub(crate) struct CallTask {
     informed: BTreeSet<IpAddr>,
     audio_problem: Option<String>,
     store_problem: Option<String>,
+    tolls: TollWork,
 }
 
 impl BackgroundTask for CallTask {
@@ -80,22 +82,34 @@ impl BackgroundTask for CallTask {
         let revision = Some(self.host.views().compute.revision());
         let expires = knows_all && std::mem::replace(&mut self.tidied, revision) != revision;
         let (host, sensors) = (Arc::clone(&self.host), Arc::clone(&self.sensors));
+        let terms = {
+            let (views, now) = (host.views(), host.clocks.now().wall);
+            Vec::from_iter(
+                step.systems.keys().filter_map(|system| Some((*system, tolls::terms(&views, *system, now)?))),
+            )
+        };
         let writing = spawn_blocking(move || {
             let written = sensors.calls.step(step);
+            let news = sensors.calls.judge_tolls(terms);
             if expires || !matches!(written, Ok(false)) {
-                tidy(&host, &sensors, expires).and(written)
+                (tidy(&host, &sensors, expires).and(written), news)
             } else {
-                written
+                (written, news)
             }
         });
-        match writing.await.unwrap_or(Ok(false)) {
+        let (written, news) = writing.await.unwrap_or((Ok(false), Vec::new()));
+        self.tolls.act(&self.host, &self.engines, news);
+        match written {
             Ok(false) => {}
             Ok(true) => self.store_problem = None,
             Err(error) => {
                 self.store_problem = Some(format!("write into the data directory's `calls`: {error}"))
             }
         }
-        let (next, problem) = (Next::After(STEP), self.store_problem.clone().or(self.audio_problem.clone()));
+        let (next, problem) = (
+            Next::After(STEP),
+            self.tolls.problem().or(self.store_problem.clone()).or(self.audio_problem.clone()),
+        );
         problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
     }
 }
@@ -116,6 +130,7 @@ impl CallTask {
             informed,
             audio_problem,
             store_problem,
+            tolls: TollWork::default(),
         }
     }
 

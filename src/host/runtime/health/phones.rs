@@ -12,7 +12,7 @@ use api_types::compute::{
 use ipnet::IpNet;
 use log_format::outcomes::Outcome;
 use log_format::time::Timestamp;
-use projections::alerts::{About, AlertKind, PhoneFacts};
+use projections::alerts::{About, AlertKind, PhoneFacts, is_thief};
 use projections::decide::{RecordedSystem, SYSTEM, Vps};
 use projections::read::{LocalFacts, PartitionView, ReadModels};
 use projections::times::DAY;
@@ -71,7 +71,14 @@ impl<'a> Blocks<'a> {
         summary: Summary,
     ) -> (Service, PhoneFacts) {
         let blocked = self.blocked(system, summary.sources.iter().copied());
-        let passage = self.passage(about, system, blocked, &summary);
+        // Nobody is advised to unblock a thief.
+        let is_honest = |source: &SocketAddr| !is_thief(self.views, source.ip(), system, self.now);
+        let offices = if blocked == 0 {
+            0
+        } else {
+            self.blocked(system, summary.sources.iter().copied().filter(is_honest))
+        };
+        let passage = self.passage(about, system, offices, &summary);
         let mut facts = PhoneFacts { outcomes: summary.outcomes, passage, back: Outcome::Unknown };
         facts.excuse_blocked_offices(about, &self.views.mail.alerts, self.now);
         let sides = if state == ServiceState::Silent { Vec::new() } else { facts.sides() };
@@ -105,6 +112,7 @@ impl<'a> Blocks<'a> {
                 0 < pair.accounts
                     && system.contains(&pair.system)
                     && open.alert.since.since(pair.seen_at) < DAY
+                    && !is_thief(self.views, pair.source, system, self.now)
             })
         });
         let offices = Vec::from_iter(pairs.map(|pair| SocketAddr::new(pair.source, 0)));

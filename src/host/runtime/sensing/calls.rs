@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard};
 
 use api_types::compute::{Blame, CallRecord, FailingAccount};
-use calls::{Folder, Harvest, Ledger, Search, Store, Streak, Trend};
+use calls::{Folder, Harvest, Ledger, Search, Store, Streak, TollNews, TollTerms, Tolls, Trend};
 use engine_protocol::audio::ServerAudio;
 use log_format::event::CallRetention;
 use log_format::time::Timestamp;
@@ -72,6 +72,7 @@ pub(crate) struct Recording {
     terms: Terms,
     pub(crate) ledger: Ledger,
     pub(crate) trend: Trend,
+    tolls: Tolls,
     skipped: u64,
 }
 
@@ -154,6 +155,19 @@ impl CallRecords {
         self.recordings().systems.get(&system).map(|own| own.ledger.accounts.failing(now)).unwrap_or_default()
     }
 
+    /// Looks for toll fraud in the open calls of these systems.
+    pub(crate) fn judge_tolls(
+        &self,
+        terms: Vec<(RecordedSystem, TollTerms)>,
+    ) -> Vec<(RecordedSystem, TollNews)> {
+        let recordings = &mut *self.recordings();
+        let judge = |(system, terms)| {
+            let own = recordings.systems.get_mut(&system)?;
+            Some((system, own.tolls.step(&mut own.ledger, &terms, recordings.now)))
+        };
+        terms.into_iter().filter_map(judge).collect()
+    }
+
     /// The stored and the open calls of a system at one time.
     pub(crate) fn search(
         &self,
@@ -162,7 +176,10 @@ impl CallRecords {
         now: Timestamp,
     ) -> Option<(Search, Vec<CallRecord>)> {
         let (store, recordings) = (self.store(), self.recordings());
-        let own = recordings.systems.get(&system).filter(|own| own.terms.folder == terms.folder);
+        let own = recordings
+            .systems
+            .get(&system)
+            .filter(|own| own.terms.folder == terms.folder && terms.keeps_calls());
         let open = own.into_iter().flat_map(|own| own.ledger.open_calls(now)).collect();
         Some((Search::new(store.as_ref()?, &terms.folder, terms.retention, now), open))
     }
@@ -218,6 +235,7 @@ impl Recordings {
                 terms,
                 ledger: Ledger::default(),
                 trend: Trend::default(),
+                tolls: Tolls::default(),
                 skipped: 0,
             });
         }
@@ -236,7 +254,7 @@ impl Recordings {
         }
         signals.sort_by_key(|(_, signal)| signal.hop.at);
         for (system, signal) in signals {
-            self.systems.entry(system).and_modify(|own| own.ledger.take(signal, own.terms.keeps_calls()));
+            self.systems.entry(system).and_modify(|own| own.ledger.take(signal));
         }
         calls::bound_together(self.systems.values_mut().map(|own| &mut own.ledger));
         let audio = BTreeMap::from_iter(audio.into_iter().map(|own| (RecordedSystem::Server(own.vps), own)));
@@ -254,7 +272,6 @@ impl Recording {
     fn harvest(&mut self, uplink: &mut Streak, now: Timestamp) -> Option<(Folder, Harvest, u64)> {
         let (mut harvest, skipped) = (self.ledger.harvest(now), std::mem::take(&mut self.skipped));
         if !self.terms.keeps_calls() {
-            self.ledger.interrupt(Timestamp::MAX);
             self.trend = Trend::default();
             return None;
         }

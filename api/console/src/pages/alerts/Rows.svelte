@@ -15,6 +15,7 @@
   import Item from './Item.svelte';
   import { DETAILED, detailOf, isMendedByTakeover, linkOf, nameOf, rowsOf, type Row } from './rows';
   import Silence from './Silence.svelte';
+  import StopFraud from './StopFraud.svelte';
 
   interface Props {
     alerts: readonly Alert[];
@@ -88,6 +89,7 @@
       {#if takeover.Component !== null && offersTakeover(first)}<takeover.Component
           host={first.subject}
         />{/if}
+      <StopFraud {alerts} {what} />
       {#if link !== null && link.href !== route.path}<a class="button small" href={link.href}>
           {link.text}
         </a>{/if}

@@ -13,3 +13,4 @@ export type Trace = Schemas['CallTrace'];
 export type Quality = Schemas['CallQuality'];
 export type QualityPoint = Schemas['QualityPoint'];
 export type Settings = Schemas['CallSettings'];
+export type Tolls = Schemas['TollSettings'];

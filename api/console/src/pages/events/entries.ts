@@ -41,6 +41,8 @@ export const KINDS = {
     'EndpointUnnamed',
     'PartitionCountriesSet',
     'CallRecordsSet',
+    'CallHabitsLearned',
+    'PartitionTollsSet',
   ],
   hosts: [
     'HostEnrolled',

@@ -87,6 +87,7 @@
   <Options
     options={[
       { value: 'signalling', ...scopes.signalling },
+      { value: 'servers', ...scopes.servers },
       { value: 'everything', ...scopes.everything },
     ]}
     value={settings.block_scope}

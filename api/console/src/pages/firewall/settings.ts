@@ -68,7 +68,9 @@ export const PRESETS: Record<Preset, PresetValues> = {
 };
 
 export function presetOf(settings: Settings): Preset | null {
-  const equals = (preset: Preset) => same({ ...settings, ...PRESETS[preset] }, settings);
+  // New clusters have this scope beside the standard.
+  const own = settings.block_scope === 'servers' ? { ...settings, block_scope: 'signalling' } : settings;
+  const equals = (preset: Preset) => same({ ...own, ...PRESETS[preset] }, own);
   return (Object.keys(PRESETS) as Preset[]).find(equals) ?? null;
 }
 

@@ -66,6 +66,8 @@
   $effect(() => void { overview, calls, protection, timeline, usage: retention }[part ?? 'usage'].load());
   const names = laterWithTexts(() => import('../certificates/GivenNames.svelte'), 'certificates');
   $effect(() => ((part ?? 'usage') === 'usage' ? void names.load() : undefined));
+  const tolls = laterWithTexts(() => import('../calls/Tolls.svelte'), 'calls');
+  $effect(() => ((part ?? 'usage') === 'usage' ? void tolls.load() : undefined));
   const title = $derived(
     visible(customer.value?.display_name ?? customer.value?.name ?? words.compute.partition),
   );
@@ -113,6 +115,7 @@
       {#if !showsPast()}
         <Month partition={name} />
         {#if isCustomer && retention.Component !== null}<retention.Component partition={name} />{/if}
+        {#if isCustomer && tolls.Component !== null}<tolls.Component partition={name} />{/if}
         {#if isCustomer && names.Component !== null}<names.Component partition={name} />{/if}
       {/if}
     {/if}

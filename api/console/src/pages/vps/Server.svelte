@@ -129,7 +129,7 @@
     {#if may('host.read') && reachesAll()}<a href="/sites/{site}">{say.toSite(site)}</a>{/if}
   </Remark>
 {/if}
-{#if shown?.trunks === 'off'}<TrunksOff vps={shown} />{/if}
+{#if shown?.trunks === 'off' || shown?.trunks === 'home'}<TrunksOff vps={shown} />{/if}
 {#if shown !== null && part === 'overview' && overview.Component !== null}
   {#key shown.id}<overview.Component vps={shown} {alerts} load={vps?.load}>
       {#if vps !== null && fate.Component !== null}<fate.Component {vps} />{/if}

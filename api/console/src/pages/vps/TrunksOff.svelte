@@ -1,4 +1,4 @@
-<!-- Says that a server's trunks are off, and switches them on. -->
+<!-- Says that a server's trunks are off or serve only its home, and switches them on. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
@@ -10,7 +10,7 @@
 
   const { vps }: { vps: Vps } = $props();
 
-  const say = words.vps;
+  const say = $derived(vps.trunks === 'home' ? words.vps.homeOnly : words.vps);
 
   async function switchOn(): Promise<void> {
     const title = words.compute.named(say.trunksOn, vps.name);

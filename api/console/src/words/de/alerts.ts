@@ -223,7 +223,7 @@ export const alerts: Words['alerts'] = {
     ],
     'toll-fraud': [
       (names) => `Anrufe bei ${names} sehen nach Gebührenbetrug aus.`,
-      'Sind sie nicht gewollt, ändern Sie das Passwort des Kontos.',
+      'Sind sie nicht gewollt, stoppen Sie sie. Ändern Sie dann das Passwort, oder schließen Sie die Lücke.',
     ],
     'calls-off': [
       () => 'Anrufe werden nicht aufbewahrt.',
@@ -488,6 +488,11 @@ export const alerts: Words['alerts'] = {
     n === 1 ? 'Den betroffenen Server zeigen' : `Alle ${count.format(n)} betroffenen Server zeigen`,
   fold: 'Weniger zeigen',
 
+  fraud: {
+    stop: 'Auslandsanrufe stoppen',
+    title: 'Anrufe ins Ausland und zu Mehrwertnummern stoppen?',
+    text: 'Laufende enden. Eingehende Anrufe, Inlandsgespräche und Notrufe gehen weiter.',
+  },
   dismiss: 'Verwerfen',
   dismissTitle: (n) => (n === 1 ? 'Diesen Alarm verwerfen?' : `${count.format(n)} Alarme verwerfen?`),
   dismissMore:

@@ -187,6 +187,7 @@ export const audit: Words['audit'] = {
     'certificate.give-names': 'Namen für Zertifikate vergeben',
     'certificate.change': 'Zertifikat geändert',
     'calls.set': 'Aufbewahrung der Anrufe geändert',
+    'partition.tolls': 'Reaktion auf Gebührenbetrug geändert',
     'calls.read': 'Anrufe eingesehen',
     'vps.enter': 'Zugriff in einen Server',
     'vps.copy': 'Server kopieren',

@@ -214,6 +214,21 @@ export const calls: Words['calls'] = {
   badFromHere: 'Schlechter Ton von hier',
   failedCalls: 'fehlgeschlagen',
 
+  tolls: {
+    title: 'Gebührenbetrug',
+    mode: 'Wenn er erkannt wird',
+    modes: {
+      cluster: { name: 'Wie im Cluster', about: 'Die Regel account-fraud entscheidet.' },
+      observe: { name: 'Alarm', about: 'Die Anrufe gehen weiter, bis jemand sie stoppt.' },
+      enforce: { name: 'Alarm und Stopp', about: 'Der Server darf dann nur im Inland anrufen.' },
+      off: { name: 'Nichts', about: 'Niemand sucht danach.' },
+    },
+    always: 'Länder, die als Inland gelten',
+    alwaysHint: 'Etwa FR, AT.',
+    change: 'Reaktion ändern',
+    saved: 'Die Wahl ist gespeichert.',
+  },
+
   retention: {
     intro:
       'Die Hosts speichern, wer wen anrief, wie es ausging, und die SIP-Nachrichten, aber nie den Ton. Jeder Kunde kann auf seiner Seite weniger wählen.',

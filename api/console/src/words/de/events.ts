@@ -477,6 +477,9 @@ export const events: Words['events'] = {
       `Der Ordner des Repositorys ${of('name')} liegt ${of('remote') === 'true' ? 'auf einem anderen Rechner' : 'auf dem Host selbst'}.`,
     ReachabilityLost: ({ of }) => `${of('vps')} hat nicht mehr alle Weiterleitungen und Zertifikatsnamen.`,
     RenewalRescheduled: ({ of }) => `Die CA wünscht eine andere Zeit für die Erneuerung von ${of('names')}.`,
+    CallHabitsLearned: ({ of }) =>
+      `Der Host hat gelernt, welche Auslandsanrufe bei ${of('vps')} üblich sind.`,
+    PartitionTollsSet: ({ of }) => `Für ${of('partition')} ist gewählt, was auf Gebührenbetrug folgt.`,
     HookLimitFound: ({ of }) => `Der Hook ${of('hook')} nennt ein anderes Limit seines Anbieters.`,
     WebhookTested: ({ of }) =>
       `Der Webhook hat eine Testnachricht ${of('accepted') === 'true' ? '' : 'nicht '}angenommen.`,

@@ -76,6 +76,7 @@ export const firewall: Words['firewall'] = {
       about:
         'Die Ports von SIP, DNS, TFTP und HTTP. Gespräche anderer hinter derselben Adresse gehen weiter.',
     },
+    servers: { name: 'Server', about: 'Diese, und alle anderen Ports der virtuellen Server.' },
     everything: { name: 'Alles', about: 'Alle Ports.' },
   },
 
@@ -130,7 +131,8 @@ export const firewall: Words['firewall'] = {
     'tls-sessions': 'Viele leere TLS-Sitzungen. So prüfen auch Load Balancer ihre Server.',
     'prefix-walk': 'Eine Nummer, mit mehreren Vorwahlen angerufen.',
     'toll-fraud': 'Anrufe von Fremden zu fernen Zielen.',
-    'account-fraud': 'Viele Anrufe eines Kontos in Länder, die es noch nie angerufen hat.',
+    'account-fraud':
+      'Ungewöhnlich viele Anrufe einer Anlage ins Ausland oder zu Mehrwertnummern. Durchgesetzt darf ein Server dann nur im Inland anrufen.',
     'request-rate': 'Mehr als fünf Anfragen pro Sekunde ohne Passwort.',
     flood: 'Mehr neue Adressen an einer Telefonanlage, als sie Anrufer haben kann.',
     reflection: 'DNS-Antworten, nach denen niemand gefragt hat.',

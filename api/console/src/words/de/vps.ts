@@ -52,7 +52,13 @@ export const vps: Words['vps'] = {
     no_room: 'kein Platz',
     outdated: 'Replikate überholt',
   },
-  trunksOff: 'Seine Trunks sind aus. Er registriert sich bei keinem Anbieter und ruft nur seine Telefone an.',
+  trunksOff:
+    'Seine Trunks sind aus. Er registriert sich bei keinem Anbieter und ruft nur seine Telefone an. Notrufe scheitern.',
+  homeOnly: {
+    trunksOff: 'Er darf nur im Inland anrufen. Anrufe ins Ausland und zu Mehrwertnummern scheitern.',
+    trunksOn: 'Alle Anrufe erlauben',
+    trunksOnText: 'Ändern Sie nach einem Gebührenbetrug zuerst das Passwort, oder schließen Sie die Lücke.',
+  },
   trunksOn: 'Trunks einschalten',
   trunksOnText:
     'Benutzt ein anderer Server dieselben Konten bei einem Anbieter, kann dieser seine Anrufe bekommen.',

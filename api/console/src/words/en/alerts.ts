@@ -203,7 +203,7 @@ const kinds = {
   ],
   'toll-fraud': [
     (names) => `Calls at ${names} look like toll fraud.`,
-    'If they are not meant, change the account’s password.',
+    'If they are not meant, stop them, and then change the password or close the hole.',
   ],
   'calls-off': [() => 'Calls are not kept.', 'Keep them to see why a call failed or sounded bad.'],
   'phones-not-back': [
@@ -464,6 +464,11 @@ export const alerts = {
     n === 1 ? 'Show the affected server' : `Show all ${count.format(n)} affected servers`,
   fold: 'Show fewer',
 
+  fraud: {
+    stop: 'Stop foreign calls',
+    title: 'Stop foreign and premium calls?',
+    text: 'Those in progress end. Incoming calls, calls at home and emergency calls go on.',
+  },
   dismiss: 'Dismiss',
   dismissTitle: (n: number) => (n === 1 ? 'Dismiss this alert?' : `Dismiss ${count.format(n)} alerts?`),
   dismissMore:

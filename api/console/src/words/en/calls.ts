@@ -217,6 +217,21 @@ export const calls = {
   badFromHere: 'Bad sound caused here',
   failedCalls: 'failed',
 
+  tolls: {
+    title: 'Toll fraud',
+    mode: 'When it is found',
+    modes: {
+      cluster: { name: 'As in the cluster', about: 'The rule account-fraud decides.' },
+      observe: { name: 'Alert', about: 'The calls go on until somebody stops them.' },
+      enforce: { name: 'Alert and stop', about: 'The server may then call only at home.' },
+      off: { name: 'Nothing', about: 'Nobody looks for it.' },
+    },
+    always: 'Countries that count as home',
+    alwaysHint: 'Such as FR, AT.',
+    change: 'Change the response',
+    saved: 'The choice is saved.',
+  },
+
   retention: {
     intro:
       'Hosts keep the numbers, result and SIP messages of each call, but never audio. Each customer can choose less on the customer’s page.',

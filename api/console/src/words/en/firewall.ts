@@ -70,6 +70,7 @@ export const firewall = {
       name: 'Signalling',
       about: 'The ports of SIP, DNS, TFTP and HTTP. Calls of others behind the same address go on.',
     },
+    servers: { name: 'Servers', about: 'Those, and all other ports of the virtual servers.' },
     everything: { name: 'Everything', about: 'All ports.' },
   },
 
@@ -122,7 +123,8 @@ export const firewall = {
     'tls-sessions': 'Many empty TLS sessions. Load balancers test servers that way.',
     'prefix-walk': 'One number, called with several dialling prefixes.',
     'toll-fraud': 'Calls from strangers to far destinations.',
-    'account-fraud': 'A burst of calls from one account to countries that it never called before.',
+    'account-fraud':
+      'Unusually many foreign or premium calls of a system. Enforced, a server may then call only at home.',
     'request-rate': 'More than five requests a second without a password.',
     flood: 'More new addresses at one telephone system than it can have callers.',
     reflection: 'DNS answers that no one asked for.',

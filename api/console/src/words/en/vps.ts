@@ -51,7 +51,13 @@ export const vps = {
     no_room: 'no room',
     outdated: 'recovery points outdated',
   },
-  trunksOff: 'Its trunks are off. It registers at no carrier, and calls only its own phones.',
+  trunksOff:
+    'Its trunks are off. It registers at no carrier, and calls only its own phones. Emergency calls fail.',
+  homeOnly: {
+    trunksOff: 'It may call only at home. Calls to foreign and premium numbers fail.',
+    trunksOn: 'Allow all calls',
+    trunksOnText: 'After toll fraud, first change the password or close the hole.',
+  },
   trunksOn: 'Switch trunks on',
   trunksOnText: 'If another server uses the same accounts at a carrier, this one may take its calls.',
   runsAt: (site: string) => `runs at ${site}`,

@@ -1,13 +1,15 @@
-//! How long calls are kept: in the cluster, or for the partition in the path.
+//! How long calls are kept, and what toll fraud leads to.
 
-use api_types::compute::{CallSettings, PatchCallSettings};
+use api_types::compute::{CallSettings, PatchCallSettings, PutTollSettings, TollSettings};
 use http::StatusCode;
-use log_format::event::CallRetention;
+use log_format::event::{CallRetention, PartitionTollsSet, RuleMode};
 use projections::decide::{CommandBody, ComputeCommand, Refused, RetentionChange, plain_name};
 use warp::reply::Response;
 
 use crate::error::ApiError;
 use crate::routes::call::Call;
+use crate::routes::compute::options::parse_always_called;
+use crate::routes::compute::parse_choice;
 use crate::routes::respond;
 
 fn shown(call: &Call) -> Result<CallSettings, ApiError> {
@@ -42,4 +44,30 @@ pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
         RetentionChange { partition: shown(&call)?.partition, message_days, summary_days, size_bytes };
     call.submit(CommandBody::compute(ComputeCommand::KeepCalls(change))).await?;
     respond::json(StatusCode::OK, &shown(&call)?)
+}
+
+/// The partition in the path, with its choice.
+fn tolls(call: &Call) -> Result<(String, TollSettings), ApiError> {
+    let (partition, views) = (shown(call)?.partition.unwrap_or_default(), call.app.ports.reads.views());
+    let own = views.compute.customer_tolls(&partition).cloned().unwrap_or_default();
+    let always_call = own.always_call.0.iter().map(ToString::to_string).collect();
+    Ok((partition, TollSettings { mode: own.mode.map(|mode| mode.name().into()), always_call }))
+}
+
+pub(super) async fn show_tolls(mut call: Call) -> Result<Response, ApiError> {
+    crate::routes::users::present(&mut call).await?.json(&tolls(&call)?.1)
+}
+
+pub(super) async fn set_tolls(mut call: Call) -> Result<Response, ApiError> {
+    let PutTollSettings { mode, always_call } = call.json().await?;
+    let mode =
+        mode.map(|typed| parse_choice("mode", typed.as_str(), &RuleMode::ALL, RuleMode::name)).transpose()?;
+    call.catch_up_with_log().await;
+    let set = PartitionTollsSet {
+        partition: tolls(&call)?.0,
+        mode,
+        always_call: parse_always_called(&always_call)?,
+    };
+    call.submit(CommandBody::compute(ComputeCommand::SetTolls(set))).await?;
+    respond::json(StatusCode::OK, &tolls(&call)?.1)
 }

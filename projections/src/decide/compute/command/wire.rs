@@ -126,6 +126,7 @@ pub(super) enum WireCommand {
     Purge(VpsId),
     Undelete(VpsId, Option<String>),
     LeaveBehind(PoolRef, VpsId),
+    SetTolls(log_format::event::PartitionTollsSet),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -170,7 +171,7 @@ macro_rules! convert {
             Undrain(a, b), Remote(a), RemoteReport(a), Partition(a, b), OfferNetwork(a), MoveLive(a, b),
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
             BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
-            Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b),
+            Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b), SetTolls(a),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

@@ -1,8 +1,9 @@
 //! The rules for the cluster's defaults, and for the jobs that follow them.
 
 use log_format::event::{
-    BackupTo, CopyEvery, Defaults, DefaultsFollowed, DefaultsSet, Destination, Event, FailoverMode, Feature,
-    Point, Privilege, Schedule, ScheduleRemoved, Selection, SnapshotPurpose,
+    Actor, BackupTo, BlockScope, CopyEvery, Defaults, DefaultsFollowed, DefaultsSet, Destination, Event,
+    FailoverMode, Feature, Point, Privilege, Schedule, ScheduleRemoved, Selection, SettingChange,
+    SettingsChanged, SnapshotPurpose,
 };
 
 use super::schedules::MAX_SCHEDULES;
@@ -132,7 +133,12 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn set_first_defaults(&self) -> Option<Vec<Event>> {
-        self.compute.awaits_defaults().then(|| vec![DefaultsSet { defaults: Defaults::SAFE }.into()])
+        let is_unchosen =
+            self.compute.has(Feature::Tolls) && self.model.settings.block_scope == BlockScope::Signalling;
+        let changes = vec![SettingChange::BlockScope(BlockScope::Servers)];
+        let scope = is_unchosen.then(|| SettingsChanged { by: Actor::System, changes }.into());
+        let defaults = DefaultsSet { defaults: Defaults::SAFE }.into();
+        self.compute.awaits_defaults().then(|| [defaults].into_iter().chain(scope).collect())
     }
 
     /// Adds a customer's job that follows the defaults. Only customers of earlier versions have one.

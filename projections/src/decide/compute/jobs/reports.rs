@@ -49,6 +49,8 @@ impl Rules<'_> {
             Report::Fault(observed) => self.record_fault(observed),
             Report::Hook(result) => self.record_hook(result),
             Report::HookLimit(hook, limit) => self.record_hook_limit(hook, limit),
+            Report::Habits(vps, habits) => self.record_habits(vps, *habits),
+            Report::Fraud(vps) => self.stop_fraud(vps),
             Report::Fencing(report) => self.record_fencing(report),
             Report::PhonesBack(job, count) => self.record_phones_back(job, count),
             Report::Serves(vps, report) => self.record_service(vps, report),

@@ -287,6 +287,7 @@ impl<'a> Rules<'a> {
         self.need_memory(vps.place.host, after.memory_bytes, before.memory_bytes)?;
         let imposed = self.limits_imposed_event((id, &before.partition), &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
+        self.settle_tolls(vps, &mut after)?;
         if after.apart_from().contains(&id) || after.together_with().contains(&id) {
             return Err(Refused::invalid("vps", &before.name, "cannot name itself; choose another server"));
         }

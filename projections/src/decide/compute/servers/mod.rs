@@ -16,4 +16,5 @@ pub(super) mod reachability;
 pub(super) mod service;
 pub(super) mod shared;
 pub(super) mod spread;
+mod tolls;
 mod trunks;

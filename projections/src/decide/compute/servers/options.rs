@@ -2,8 +2,8 @@
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, CopyEvery, Cpus, DEFAULT_PROCESSES, EngineKind, Mac,
-    OtherServers, Privilege, Reachability, ServiceCheck, VpsOption, VpsSpec,
+    AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, CopyEvery, Cpus, DEFAULT_PROCESSES,
+    EngineKind, Mac, OtherServers, Privilege, Reachability, ServiceCheck, Trunks, VpsOption, VpsSpec,
 };
 
 use super::certificates::is_dns_name;
@@ -47,6 +47,9 @@ impl Rules<'_> {
                 return Err(Refused::Forbidden(format!(
                     "{name} protects the server's neighbours, so only the provider can loosen it"
                 )));
+            }
+            if option == VpsOption::Trunks(Trunks::On) {
+                spec.set(VpsOption::HomeOnly(false));
             }
             spec.set(option);
         }
@@ -153,6 +156,8 @@ pub(in crate::decide::compute) fn is_looser(spec: &VpsSpec, option: &VpsOption) 
         | VpsOption::Iso(_) => false,
         // Settings grant none of it: see `reachability.rs`.
         VpsOption::Reachability(_) => false,
+        // Who may loosen these depends on the mode of a rule: see `tolls.rs`.
+        VpsOption::HomeOnly(_) | VpsOption::HomeCountry(_) | VpsOption::AlwaysCall(_) => false,
         VpsOption::Priority(priority) => spec.priority() < *priority,
         VpsOption::CopyEvery(every) => *every != spec.copy_every(),
         VpsOption::Failover(mode) => *mode != spec.failover(),
@@ -198,6 +203,9 @@ fn normalised(mut option: VpsOption) -> VpsOption {
     } else if let VpsOption::ApartFrom(others) | VpsOption::TogetherWith(others) = &mut option {
         others.0.sort();
         others.0.dedup();
+    } else if let VpsOption::AlwaysCall(countries) = &mut option {
+        countries.0.sort();
+        countries.0.dedup();
     }
     option
 }
@@ -264,6 +272,8 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
             | VpsOption::Uefi(_)
             | VpsOption::CpuModel(_)
             | VpsOption::Trunks(_)
+            | VpsOption::HomeOnly(_)
+            | VpsOption::HomeCountry(_)
             | VpsOption::Failover(_),
             _,
         ) => None,
@@ -277,16 +287,19 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
         (VpsOption::ApartFrom(others) | VpsOption::TogetherWith(others), _) => {
             (OtherServers::MAX < others.0.len()).then_some("are too many; name up to 16 servers")
         }
+        (VpsOption::AlwaysCall(own), _) => (AlwaysCalled::MAX < own.0.len()).then_some("are more than 64"),
         (VpsOption::Reachability(own), _) => flaw_of_reachability(own),
         (VpsOption::Priority(priority), _) => {
             (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
         }
-        (VpsOption::AllowedAddresses(AllowedAddresses(addresses)), _) => {
-            let too_many = AllowedAddresses::MAX < addresses.len();
-            let flaw = too_many.then_some("are too many; allow up to 64, or a range such as 192.0.2.0/28");
-            flaw.or_else(|| addresses.iter().find_map(flaw_of_allowed))
-        }
+        (VpsOption::AllowedAddresses(own), _) => flaw_of_all_allowed(&own.0),
     }
+}
+
+fn flaw_of_all_allowed(addresses: &[AllowedAddress]) -> Option<&'static str> {
+    let too_many = AllowedAddresses::MAX < addresses.len();
+    let flaw = too_many.then_some("are too many; allow up to 64, or a range such as 192.0.2.0/28");
+    flaw.or_else(|| addresses.iter().find_map(flaw_of_allowed))
 }
 
 fn flaw_of_allowed(address: &AllowedAddress) -> Option<&'static str> {

@@ -220,6 +220,8 @@ impl Compute {
             ComputeEvent::ForwardSet(set) => self.apply_forward(set),
             ComputeEvent::ReachabilityLost(lost) => self.apply_lost(lost),
             ComputeEvent::HookLimitFound(found) => self.apply_hook_limit(found),
+            ComputeEvent::CallHabitsLearned(learned) => self.apply_habits(learned),
+            ComputeEvent::PartitionTollsSet(set) => self.apply_customer_tolls(set),
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
             ComputeEvent::NetworkPolicySet(set) => {
                 self.policies.insert(set.name.to_ascii_lowercase(), set.policy.clone());
@@ -503,7 +505,11 @@ impl Compute {
     }
 
     /// Changes a server's desired state, and marks it as not yet confirmed by its host.
-    pub(super) fn change_desired_state(&mut self, id: VpsId, change: impl FnOnce(&mut Vps)) {
+    pub(in crate::decide::compute) fn change_desired_state(
+        &mut self,
+        id: VpsId,
+        change: impl FnOnce(&mut Vps),
+    ) {
         if let Some(vps) = self.servers.get_mut(&id) {
             change(vps);
             (vps.generation, vps.is_reconciled) = (vps.generation + 1, false);

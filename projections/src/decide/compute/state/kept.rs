@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use log_format::event::{
     CallRecordsSet, FailoverPolicy, JobKind, KeptUser, NetworkPolicy, NetworkServices, PartitionDescribed,
-    PartitionKept, PartitionUndeleted, Point, PoolRef, PurgeCause, Resource, Role, Schedule, Selection,
-    SnapshotPurpose, Subject, VpsKept, VpsNetwork, VpsPurged, VpsUndeleted,
+    PartitionKept, PartitionTollsSet, PartitionUndeleted, Point, PoolRef, PurgeCause, Resource, Role,
+    Schedule, Selection, SnapshotPurpose, Subject, VpsKept, VpsNetwork, VpsPurged, VpsUndeleted,
 };
 use log_format::ids::{Epoch, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -72,6 +72,7 @@ struct Settings {
     limits: Option<Limits>,
     description: Option<PartitionDescribed>,
     call_records: Option<CallRecordsSet>,
+    tolls: Option<PartitionTollsSet>,
     lists: PartitionLists,
     /// The networks that were offered to him, and those that his servers could reach.
     offered: Vec<String>,
@@ -272,6 +273,7 @@ impl Compute {
                 limits: self.terms.of_partitions.get(name).cloned(),
                 description: self.descriptions.get(name).cloned(),
                 call_records: self.call_records.get(&Some(name.clone())).cloned(),
+                tolls: self.tolls.get(name).cloned(),
                 lists: self.lists.by_partition.get(name).cloned().unwrap_or_default(),
                 offered: offered.map(|(network, _)| network.clone()).collect(),
                 open: open.map(|(network, _)| network.clone()).collect(),
@@ -329,7 +331,7 @@ impl Compute {
         let Some(customer) = all.find(|own| own.removed_at == event.removed_at) else { return };
         (customer.stage, customer.partition) = (CustomerStage::Returning, name.clone());
         let (owned, settings) = (customer.owned.clone(), std::mem::take(&mut customer.settings));
-        let Settings { quotas, limits, description, call_records, lists, offered, open } = settings;
+        let Settings { quotas, limits, description, call_records, tolls, lists, offered, open } = settings;
         self.give_data(&owned, name);
         self.quotas.extend(quotas.map(|own| (name.clone(), own)));
         self.terms.of_partitions.extend(limits.map(|own| (name.clone(), own)));
@@ -337,6 +339,8 @@ impl Compute {
         self.descriptions.extend(description.map(|own| (name.clone(), own)));
         let call_records = call_records.map(|own| CallRecordsSet { partition: Some(name.clone()), ..own });
         self.call_records.extend(call_records.map(|own| (Some(name.clone()), own)));
+        self.tolls
+            .extend(tolls.map(|own| (name.clone(), PartitionTollsSet { partition: name.clone(), ..own })));
         self.lists.give_back(name, lists);
         // Another customer's network may have got one of these names.
         let is_providers = |key: &String| self.networks.get(key).is_some_and(|own| own.partition == SYSTEM);

@@ -36,4 +36,7 @@ pub(in crate::decide::compute) struct ServiceFacts {
     pub(in crate::decide::compute) sip_port: Option<u16>,
     /// When the cluster has restarted it for its silence.
     pub(in crate::decide::compute) restarts: Vec<Timestamp>,
+    /// What is usual of its calls.
+    #[serde(default)]
+    pub(in crate::decide::compute) habits: Option<log_format::event::CallHabits>,
 }

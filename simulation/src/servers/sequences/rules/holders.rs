@@ -32,6 +32,22 @@ impl World {
         self.judge.accounts.insert(server, (server, self.now));
     }
 
+    pub(in crate::servers::sequences) fn note_restriction(&mut self, server: Server, is_restricted: bool) {
+        self.judge.restricted.remove(&server);
+        self.judge.restricted.extend(is_restricted.then_some(server));
+    }
+
+    /// A server that may call only at home has that filter, wherever it runs by now.
+    pub(super) fn check_restrictions(&mut self) {
+        let is_open = |((side, _, id), definition, _): &Speaker<'_>| {
+            self.judge.restricted.contains(&(*side, *id))
+                && VpsOption::home_only(&definition.options).is_none()
+        };
+        for name in Vec::from_iter(self.speakers(false).filter(is_open).map(|own| own.1.name.clone())) {
+            self.find(Check::RestrictionLost, format!("{name} may call abroad again"));
+        }
+    }
+
     fn ancestor(&self, server: Server) -> Server {
         self.judge.ancestors.get(&server).copied().unwrap_or(server)
     }

@@ -1,9 +1,18 @@
-//! The rules that keep a server from beginning SIP with others than its own phones. They know SIP
-//! by the first bytes of a packet, since a carrier may listen on any port.
+//! The rules that keep a server from beginning SIP with others than its own phones, or from calling
+//! foreign and premium numbers. They know SIP by its first bytes, since a carrier's port varies.
 
 use data_encoding::HEXLOWER;
 
+use super::super::settings::TollPrefix;
+
 pub(super) const TEMPLATE: &str = include_str!("../trunks.nft");
+pub(super) const TOLLS: &str = include_str!("../tolls.nft");
+
+/// How an INVITE to a number begins, and the bit of its datagram at which the number does.
+const INVITES: [&str; 2] = ["INVITE sip:", "INVITE tel:"];
+const NUMBER_AT: usize = 152;
+/// The bytes of a URI by which the set `dialogs` knows it.
+const DIALOG_BYTES: usize = 16;
 
 /// The requests that begin something. Over TCP, other protocols have the last four too.
 const METHODS: [&str; 6] = ["INVITE ", "SUBSCRIB", "OPTIONS ", "NOTIFY ", "MESSAGE ", "PUBLISH "];
@@ -24,6 +33,32 @@ pub(super) fn declarations() -> String {
         rules.push(format!("{segment} {hello} tcp dport != {OTHER_TLS_PORTS} goto $ID_request"));
     }
     TEMPLATE.replace("$FIRST_BYTES", &rules.join("\n"))
+}
+
+/// The same for a server that may call only at home.
+pub(super) fn toll_declarations(prefixes: &[TollPrefix]) -> String {
+    let begins = |start: usize, text: &str| {
+        format!("@th,{start},{} 0x{}", 8 * text.len(), HEXLOWER.encode(text.as_bytes()))
+    };
+    let rule = |TollPrefix { text, digits, is_toll }: &TollPrefix| {
+        let digits =
+            (text.len()..text.len() + digits).map(|at| format!("@th,{},8 0x30-0x39", NUMBER_AT + 8 * at));
+        let verdict = if *is_toll { "drop" } else { "return" }.to_owned();
+        Vec::from_iter(
+            (!text.is_empty()).then(|| begins(NUMBER_AT, text)).into_iter().chain(digits).chain([verdict]),
+        )
+        .join(" ")
+    };
+    let invites = INVITES.map(|start| format!("meta l4proto udp {} goto $ID_number", begins(64, start)));
+    TOLLS
+        .replace("$PREFIXES", &Vec::from_iter(prefixes.iter().map(rule)).join("\n"))
+        .replace("$INVITES", &invites.join("\n"))
+}
+
+/// The element of the set `dialogs` for a URI without its scheme.
+pub(super) fn dialog_key(uri: &str) -> String {
+    let bytes = uri.bytes().chain(*b" SIP/2.0\r\n").chain(std::iter::repeat(0));
+    format!("0x{}", HEXLOWER.encode(&Vec::from_iter(bytes.take(DIALOG_BYTES))))
 }
 
 /// The rules for packets whose data begins at the bit `start` of their transport header.

@@ -1,0 +1,35 @@
+<!-- Lets the server of an alert about toll fraud call only at home. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Alert } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { attempt } from '../../state/attempt';
+  import { refresh } from '../../state/polled.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+
+  /** `what`: their headline. */
+  const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
+
+  const say = words.alerts.fraud;
+  // The host names this command for as long as the server may call abroad.
+  const open = $derived(
+    alerts.filter(({ kind, remedy }) => kind === 'toll-fraud' && remedy.includes('--trunks home')),
+  );
+
+  async function stop(): Promise<void> {
+    const [servers, about] = [open.map(({ subject }) => subject), what];
+    const items = servers.map(({ name }) => visible(name));
+    if (!(await questions.ask({ title: say.title, text: say.text, items, yes: say.stop }))) return;
+    for (const { id } of servers)
+      await attempt(about, () => api.write('PATCH', `/vps/${encodeURIComponent(id)}`, { trunks: 'home' }));
+    await refresh();
+  }
+</script>
+
+{#if open.length > 0 && may('vps.edit') && route.at === null}
+  <Act kind="small" onclick={stop}>{say.stop}</Act>
+{/if}

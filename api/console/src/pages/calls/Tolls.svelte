@@ -1,0 +1,81 @@
+<!-- What toll fraud leads to at one customer. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Polled } from '../../state/polled.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import Act from '../../components/Act.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Field from '../../components/Field.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Options from '../../components/Options.svelte';
+  import Section from '../../components/Section.svelte';
+  import { done, mayAct } from '../compute/writes';
+  import type { Tolls } from './dto';
+
+  const { partition }: { partition: string } = $props();
+
+  const MODES = ['cluster', 'observe', 'enforce', 'off'] as const;
+  const say = words.calls.tolls;
+  const path = $derived(`/partitions/${partition}/tolls`);
+  const chosen = new Polled<Tolls>(() => path, { idleMs: 60_000 });
+  const sending = new Sending();
+  let form = $state<{ mode: (typeof MODES)[number]; countries: string } | null>(null);
+  $effect(() => chosen.follow());
+
+  function edit({ mode, always_call: countries }: Tolls): void {
+    sending.problem = null;
+    form = { mode: mode ?? 'cluster', countries: countries.join(', ') };
+  }
+
+  async function save({ mode, countries }: NonNullable<typeof form>): Promise<void> {
+    await api.write('PUT', path, {
+      mode: mode === 'cluster' ? null : mode,
+      always_call: countries.split(/[\s,]+/).filter(Boolean),
+    });
+    form = null;
+    done(say.title, say.saved);
+  }
+</script>
+
+<Section title={say.title}>
+  {#snippet actions()}
+    {@const now = chosen.value}
+    {#if now !== null && mayAct('settings.edit')}<Act kind="small" onclick={() => edit(now)}>
+        {say.change}
+      </Act>{/if}
+  {/snippet}
+  <Loading of={chosen} />
+  {#if chosen.value !== null}<Facts
+      facts={[
+        [say.mode, say.modes[chosen.value.mode ?? 'cluster'].name],
+        [say.always, chosen.value.always_call.join(', ') || null],
+      ]}
+    />{/if}
+</Section>
+
+{#if form !== null}
+  {@const typed = form}
+  <DialogForm
+    title={say.title}
+    submit={words.calls.retention.save}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={() => sending.run(() => save(typed))}
+    onclose={() => (form = null)}
+  >
+    <Options
+      options={MODES.map((value) => ({ value, ...say.modes[value] }))}
+      value={typed.mode}
+      onchange={(mode) => (typed.mode = mode)}
+    />
+    <Field
+      name="always_call"
+      label={say.always}
+      hint={say.alwaysHint}
+      {sending}
+      bind:value={typed.countries}
+    />
+  </DialogForm>
+{/if}

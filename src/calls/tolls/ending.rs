@@ -1,0 +1,55 @@
+//! Ends one call that its server may no longer make.
+
+use std::time::Duration;
+
+use engine_protocol::{EndingRequest, HookedCall, TollOrders};
+use log_format::time::Timestamp;
+use sensors::signalling::{Dialog, Hop};
+
+/// The pause after each of the first tries, and after later ones.
+const PAUSES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(30)];
+const QUICK_TRIES: u32 = 5;
+/// So many requests over UDP come before the hook, whose system can answer a challenge.
+const TRIES_WITHOUT_HOOK: u32 = 2;
+
+pub(super) struct Ending {
+    pub(super) hop: Hop,
+    pub(super) hooked: HookedCall,
+    /// As the INVITE, and then its answer, has told it.
+    pub(super) dialog: Dialog,
+    pub(super) tries: u32,
+    pub(super) due: Timestamp,
+}
+
+impl Ending {
+    /// Adds the next try, if it is due.
+    pub(super) fn go_on(&mut self, orders: &mut TollOrders, now: Timestamp) {
+        if now < self.due || TollOrders::MAX <= orders.for_carriers.len().max(orders.for_hook.len()) {
+            return;
+        }
+        orders.for_carriers.extend(self.request(&self.dialog.for_peer));
+        if self.dialog.for_peer.is_empty() || TRIES_WITHOUT_HOOK <= self.tries {
+            orders.for_hook.push(self.hooked.clone());
+        }
+        self.tries += 1;
+        self.due = now.after(if self.tries < QUICK_TRIES { PAUSES[0] } else { PAUSES[1] });
+    }
+
+    /// Once the carrier has confirmed the end, the server learns of it too, and frees its caller.
+    pub(super) fn finish(&self, orders: &mut TollOrders) {
+        orders.for_server.extend(self.request(&self.dialog.for_system).filter(|_| self.tries != 0));
+    }
+
+    /// Whether the quick tries have not ended it.
+    pub(super) const fn has_failed(&self) -> bool {
+        QUICK_TRIES <= self.tries
+    }
+
+    fn request(&self, text: &str) -> Option<EndingRequest> {
+        (!text.is_empty()).then(|| EndingRequest {
+            own: self.hop.system,
+            peer: self.hop.peer,
+            text: text.to_owned(),
+        })
+    }
+}

@@ -1,0 +1,164 @@
+//! Weighs a system's calls to foreign and premium numbers against its habits, and learns those.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{CallHabits, Toll, TollLoad, UsualToll};
+use log_format::time::Timestamp;
+
+pub(super) const HOUR: Duration = Duration::from_secs(3_600);
+pub(super) const DAY: Duration = Duration::from_secs(86_400);
+/// What a system may not reach with costly destinations that are new to it, in the order of
+/// [`TollLoad`]. A quarter of its peak is added.
+const LIMITS: Load = [10, 90, 5, 60, 400];
+/// All its destinations together may have so many times these limits and its peak.
+const FACTOR: u32 = 3;
+/// While the peak is not known, it is taken to be so many times the limits.
+const UNKNOWN_PEAK: u32 = 10;
+const LEARNING: Duration = Duration::from_secs(8 * 86_400);
+/// A destination is usual once two calls to it were so far apart.
+const APART: Duration = Duration::from_secs(16 * 3_600);
+/// Habits are renewed so often, and each time the peak may fall by a quarter.
+const RENEWAL: Duration = Duration::from_secs(30 * 86_400);
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(400 * 86_400);
+/// Countries whose ordinary numbers cost so little that nobody shares the revenue with a thief.
+/// The list is model-labelled.
+const CHEAP: &str = "AT AU BE BR CA CH CN CZ DE DK ES FI FR GB GR HK HU IE IL IN IS IT JP KR LU MX MY NL NO NZ PL PR PT RO SE SG SK TW US";
+
+type Load = [u32; 5];
+
+/// A call that has cost money, or is about to.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Charge {
+    pub(super) toll: Toll,
+    pub(super) began: Timestamp,
+    pub(super) answered: Option<Timestamp>,
+    pub(super) ended: Option<Timestamp>,
+}
+
+impl Charge {
+    /// Its seconds of talk in the last `span`.
+    pub(super) fn seconds(&self, span: Duration, now: Timestamp) -> u64 {
+        self.answered.map_or(0, |at| self.ended.unwrap_or(now).since(at.max(now.before(span))).as_secs())
+    }
+}
+
+/// Which calls are too many.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Excess {
+    ToNewDestinations,
+    InAll,
+}
+
+#[derive(Default)]
+pub(super) struct Habits {
+    pub(super) known: CallHabits,
+    /// The first and the last call to each destination, and the peak, since `known` was made.
+    called: BTreeMap<Toll, (Timestamp, Timestamp)>,
+    peak: Load,
+    /// When they were last compared with it.
+    compared_at: Timestamp,
+}
+
+impl Habits {
+    /// Whether a destination is costly, and not a usual one.
+    pub(super) fn is_new(&self, toll: Toll) -> bool {
+        let is_cheap = !toll.is_premium && toll.country.is_some_and(|own| CHEAP.contains(&own.to_string()));
+        !is_cheap && self.known.usual.binary_search_by_key(&toll, |own| own.toll).is_err()
+    }
+
+    /// Weighs the calls of the last day, and notes them if they are not too many.
+    pub(super) fn weigh(&mut self, calls: &[Charge], now: Timestamp) -> Option<Excess> {
+        let (peak, all) = (of_log(self.known.peak), load(calls.iter(), now));
+        let is_learning = self.known.since == Timestamp::ZERO || now.since(self.known.since) < LEARNING;
+        let exceeds = |load: Load, limit: &dyn Fn(u32, u32) -> u32| {
+            load.into_iter().zip(LIMITS).zip(peak).any(|((own, base), peak)| limit(base, peak) <= own)
+        };
+        let of_all = |base: u32, peak: u32| {
+            FACTOR.saturating_mul(base.saturating_add(if is_learning { UNKNOWN_PEAK * base } else { peak }))
+        };
+        let new = load(calls.iter().filter(|call| self.is_new(call.toll)), now);
+        let excess = exceeds(new, &|base, peak| base + peak / 4)
+            .then_some(Excess::ToNewDestinations)
+            .or_else(|| exceeds(all, &of_all).then_some(Excess::InAll));
+        if excess.is_none() {
+            self.peak.iter_mut().zip(all).for_each(|(peak, own)| *peak = own.max(*peak));
+            for call in calls.iter().filter(|call| call.answered.is_some()) {
+                let times = self.called.entry(call.toll).or_insert((call.began, call.began));
+                times.1 = times.1.max(call.began);
+            }
+        }
+        excess
+    }
+
+    /// Forgets what a thief may have taught it.
+    pub(super) fn distrust(&mut self) {
+        (self.called, self.peak) = Default::default();
+    }
+
+    /// Once a day, makes habits of what was noted. They change only if that is news, since each
+    /// change is an entry of the log.
+    pub(super) fn learn(&mut self, now: Timestamp) {
+        if self.known.since == Timestamp::ZERO && !self.called.is_empty() {
+            (self.known.since, self.known.at) = (now, now);
+        }
+        if self.compared_at == Timestamp::ZERO {
+            self.compared_at = now;
+        }
+        if now.since(self.compared_at) < DAY || self.known.since == Timestamp::ZERO {
+            return;
+        }
+        self.compared_at = now;
+        let (before, is_due) = (of_log(self.known.peak), RENEWAL <= now.since(self.known.at));
+        let is_usual = |toll: &Toll, (first, last): &(Timestamp, Timestamp)| {
+            !self.is_new(*toll) || APART <= last.since(*first)
+        };
+        let confirmed = self
+            .called
+            .iter()
+            .filter(|(toll, times)| is_usual(toll, times))
+            .map(|(toll, (_, last))| (*toll, *last));
+        let mut usual =
+            BTreeMap::from_iter(self.known.usual.iter().map(|own| (own.toll, own.at)).chain(confirmed));
+        usual.retain(|_, at| now.since(*at) < FORGOTTEN_AFTER);
+        let has_grown = self
+            .peak
+            .into_iter()
+            .zip(before)
+            .zip(LIMITS)
+            .any(|((own, before), base)| before + before / 4 + base / 2 < own);
+        let is_faded = is_due && (before != [0; 5] || !self.called.is_empty());
+        if has_grown || is_faded || usual.keys().any(|toll| self.is_new(*toll)) {
+            let mut peak = before.map(|own| if is_due { own - own.div_ceil(4) } else { own });
+            peak.iter_mut()
+                .zip(std::mem::take(&mut self.peak))
+                .for_each(|(peak, own)| *peak = own.max(*peak));
+            let [calls, minutes, at_once, calls_a_day, minutes_a_day] = peak;
+            let mut usual = Vec::from_iter(usual.into_iter().map(|(toll, at)| UsualToll { toll, at }));
+            usual.sort_by_key(|own| std::cmp::Reverse(own.at));
+            usual.truncate(CallHabits::MAX_USUAL);
+            usual.sort_by_key(|own| own.toll);
+            let peak = TollLoad { calls, minutes, at_once, calls_a_day, minutes_a_day };
+            self.known = CallHabits { at: now, usual, peak, ..self.known };
+        }
+        self.called.retain(|_, (_, last)| now.since(*last) < RENEWAL);
+    }
+}
+
+const fn of_log(TollLoad { calls, minutes, at_once, calls_a_day, minutes_a_day }: TollLoad) -> Load {
+    [calls, minutes, at_once, calls_a_day, minutes_a_day]
+}
+
+fn load<'a>(calls: impl Iterator<Item = &'a Charge>, now: Timestamp) -> Load {
+    let mut sums = [0_u64; 5];
+    for call in calls {
+        let began_within = |span| u64::from(now.since(call.began) < span);
+        let is_up = u64::from(call.answered.is_some() && call.ended.is_none());
+        let own =
+            [began_within(HOUR), call.seconds(HOUR, now), is_up, began_within(DAY), call.seconds(DAY, now)];
+        sums.iter_mut().zip(own).for_each(|(sum, own)| *sum += own);
+    }
+    let [calls, seconds, at_once, calls_a_day, seconds_a_day] = sums;
+    [calls, seconds / 60, at_once, calls_a_day, seconds_a_day / 60]
+        .map(|own| u32::try_from(own).unwrap_or(u32::MAX))
+}

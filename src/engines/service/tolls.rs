@@ -1,0 +1,77 @@
+//! The request `Tolls`: ends the calls that a server may no longer make.
+
+use engine_protocol::{EndingRequest, HookedCall, RunConfig, TollOrders};
+use log_format::event::{EngineKind, Problem};
+use log_format::ids::VpsId;
+
+use super::Service;
+use super::hooks::Hook;
+use crate::context::CallContext;
+use crate::engine::InstanceDir;
+use crate::network::filter::PortFiles;
+use crate::network::{netlink, wake};
+use crate::problem::{IoContext, invalid, missing};
+
+const HOOK: Hook = Hook { name: "trunk hook", path: "/etc/palisade/trunk-hook" };
+
+impl Service {
+    /// A part that fails does not keep the others from being done.
+    pub(super) fn end_tolls(
+        &self,
+        vps: VpsId,
+        definition: &RunConfig,
+        orders: &TollOrders,
+    ) -> Result<(), Problem> {
+        let TollOrders { spared, for_carriers, for_server, for_hook, is_lifted } = orders;
+        if [spared.len(), for_carriers.len(), for_server.len(), for_hook.len()]
+            .iter()
+            .any(|own| TollOrders::MAX < *own)
+        {
+            return Err(invalid(format!("a request has at most {} calls", TollOrders::MAX)));
+        }
+        let run = self.runs.live().remove(&vps).ok_or_else(|| missing("the server does not run"))?;
+        let place = self.places.of(vps);
+        let mut outcome =
+            tell_carriers(&place, definition, for_carriers).and(self.filters.spare(&place, spared));
+        let is_own =
+            |own: &&EndingRequest| definition.addresses().any(|card| card.address.addr() == own.own.ip());
+        let inward =
+            for_server.iter().filter(is_own).filter_map(|own| wake::datagram(own.peer, own.own, &own.text));
+        let inward = Vec::from_iter(inward);
+        if run.engine == EngineKind::Lxc && !inward.is_empty() {
+            outcome = outcome.and(wake::from_container(&run.pidfd, &inward));
+        }
+        let words = |HookedCall { call_id, number, rest }: &HookedCall| {
+            [call_id.clone(), number.clone(), rest.to_string()]
+        };
+        let ending = ["end".to_owned()].into_iter().chain(for_hook.iter().flat_map(words));
+        let runs =
+            [(!for_hook.is_empty()).then(|| ending.collect()), is_lifted.then(|| vec!["on".to_owned()])];
+        for arguments in runs.into_iter().flatten() {
+            let Some(container) = HOOK.container(&place) else { break };
+            outcome = outcome
+                .and(self.run_hook(&place, container, (HOOK, &arguments), &CallContext::default()).map(drop));
+        }
+        outcome
+    }
+}
+
+/// Sends from outside the guest, whose root could otherwise hold the packets back.
+fn tell_carriers(
+    place: &InstanceDir,
+    definition: &RunConfig,
+    requests: &[EndingRequest],
+) -> Result<(), Problem> {
+    let files = PortFiles(&place.folder);
+    let Some(settings) = files.settings().filter(|_| !requests.is_empty()) else { return Ok(()) };
+    let links = netlink::links().doing("list the host's interfaces")?;
+    for address in definition.addresses() {
+        let own = requests.iter().filter(|request| request.own.ip() == address.address.addr());
+        let packets = Vec::from_iter(own.filter_map(|own| wake::datagram(own.own, own.peer, &own.text)));
+        let card = settings.cards.iter().find(|card| card.number == address.number && !packets.is_empty());
+        if let Some((card, port)) = card.zip(files.port(address.number, &links)) {
+            wake::from_port(&port.name, (address, card.mac), &packets)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,129 @@
+//! Carries out what the judgement of toll fraud asks for: notes, reports and orders.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use calls::{TollNews, TollTerms};
+use engine_protocol::{EngineRequest, TollOrders};
+use engines::Client;
+use futures_util::FutureExt;
+use log_format::event::{RuleMode, SubjectKind};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+use node::{Input, Observation};
+use projections::alerts::{About, AlertKind};
+use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report};
+use projections::plan::servers::run_config;
+use projections::read::ReadModels;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use crate::runtime::handle::HostHandle;
+
+/// A hook may take half a minute.
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(70);
+/// How long a failed order stays the task's problem.
+const PROBLEM_LASTS: Duration = Duration::from_secs(120);
+
+/// It ends with what has failed.
+type Request = JoinHandle<Option<String>>;
+
+/// `None` for a server that the log does not have.
+pub(super) fn terms(views: &ReadModels, system: RecordedSystem, now: Timestamp) -> Option<TollTerms> {
+    let (compute, settings) = (&views.compute, views.settings.current());
+    let (terms, about) = match system {
+        RecordedSystem::Server(id) => {
+            let vps = compute.vps(id)?;
+            let terms = TollTerms {
+                is_judged: compute.fraud_mode(&vps.profile, settings) != RuleMode::Off,
+                is_restricted: vps.profile.is_home_only(),
+                home: vps.profile.home_country(),
+                always: compute.always_called(&vps.profile),
+                habits: compute.call_habits(id).cloned().unwrap_or_default(),
+                ..TollTerms::default()
+            };
+            (terms, About::server(vps))
+        }
+        RecordedSystem::Named(network) => {
+            let is_judged = settings.mode_of(log_format::event::Rule::AccountFraud) != RuleMode::Off;
+            let about = About::named(SubjectKind::System, &network.addr().to_string(), "");
+            (TollTerms { is_judged, ..TollTerms::default() }, about)
+        }
+    };
+    let alerts = &views.mail.alerts;
+    let dismissed_at =
+        alerts.has_dismissals().then(|| alerts.dismissed_at(&about.id(AlertKind::TollFraud), now));
+    Some(TollTerms { dismissed_at: dismissed_at.flatten().unwrap_or_default(), ..terms })
+}
+
+/// What is on its way. Each server has one request to the engine service at a time.
+#[derive(Default)]
+pub(super) struct TollWork {
+    orders: BTreeMap<VpsId, (TollOrders, Option<Request>)>,
+    reporting: Option<JoinHandle<()>>,
+    problem: Option<(String, Duration)>,
+}
+
+impl TollWork {
+    pub(super) fn act(
+        &mut self,
+        host: &Arc<HostHandle>,
+        engines: &Client,
+        news: Vec<(RecordedSystem, TollNews)>,
+    ) {
+        let (views, now, mut reports) = (host.views(), host.clocks.now(), Vec::new());
+        for (system, TollNews { is_fraud, note, habits, orders }) in news {
+            if let Some(note) = note {
+                let _told_again_with_its_next_change = host
+                    .inbox
+                    .offer(Input::Observe(Observation { observed_at: now.wall, fact: note.into() }));
+            }
+            let RecordedSystem::Server(id) = system else { continue };
+            let habits = habits.filter(|_| views.compute.keeps_call_habits());
+            reports.extend(habits.map(|habits| Report::Habits(id, Box::new(habits))));
+            let is_due = |vps| views.compute.restriction(vps, views.settings.current()).is_some();
+            reports
+                .extend((is_fraud && views.compute.vps(id).is_some_and(is_due)).then_some(Report::Fraud(id)));
+            if orders != TollOrders::default() {
+                self.orders.entry(id).or_default().0.add(orders);
+            }
+        }
+        self.orders.retain(|id, (orders, request)| {
+            let ended =
+                request.take_if(|request| request.is_finished()).and_then(|own| own.now_or_never()?.ok()?);
+            self.problem = ended.map(|problem| (problem, now.monotonic)).or(self.problem.take());
+            let Some(vps) = views.compute.vps(*id).filter(|vps| vps.is_on) else { return false };
+            if request.is_none() && *orders != TollOrders::default() {
+                let definition = run_config(&views.compute, &vps.profile, &vps.place.pool);
+                let asked = EngineRequest::Tolls(*id, definition, Box::new(std::mem::take(orders)));
+                *request = Some(tokio::spawn(order(engines.clone(), vps.profile.name.clone(), asked)));
+            }
+            request.is_some()
+        });
+        self.problem.take_if(|(_, at)| *at + PROBLEM_LASTS <= now.monotonic);
+        if !reports.is_empty() && self.reporting.as_ref().is_none_or(JoinHandle::is_finished) {
+            let host = Arc::clone(host);
+            self.reporting = Some(tokio::spawn(async move {
+                for report in reports {
+                    // A report that is lost comes again with the next step.
+                    let body = CommandBody::compute(ComputeCommand::Report(report));
+                    drop(host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
+                }
+            }));
+        }
+    }
+
+    pub(super) fn problem(&self) -> Option<String> {
+        self.problem.as_ref().map(|(problem, _)| problem.clone())
+    }
+}
+
+/// Returns what has failed.
+async fn order(engines: Client, name: String, request: EngineRequest) -> Option<String> {
+    let problem = match timeout(ENGINE_TIMEOUT, engines.order(request)).await {
+        Ok(answer) => answer.err()?.to_string(),
+        Err(_) => "the engine service does not answer".to_owned(),
+    };
+    Some(format!("end the foreign calls of {name}: {problem}"))
+}

@@ -1,0 +1,225 @@
+"""The seeded search for toll fraud at a real Asterisk. The judge is the carrier's bill, and an emergency call in every case."""
+
+import asyncio
+import contextlib
+import itertools
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+
+import sip
+from carrier import Carrier, Item
+from hoster import Hoster, note, require
+from peers import Peer
+from rack import Failure, run
+
+TRANSPORTS = ("udp", "tcp", "tls")
+# The seconds between a thief's calls.
+THIEVES = {"one account": 1.0, "many accounts": 1.0, "forwarding": 1.0, "from inside": 1.0, "fast": 0.25}
+TRIES, MOST_CALLS, ENDED_WITHIN = 20, 12, 10
+# A fast thief starts more calls in the seconds that a restriction takes.
+REACTION = 3
+# The slow thief has so many calls, which pass 90 minutes together after so many seconds.
+FEW, LONG = 4, 1350
+
+
+@dataclass
+class Plan:
+    # The number that the system shows, and one at home.
+    own: str
+    home: str
+    emergency: str
+    # The beginnings of what thieves dial. Four digits follow.
+    costly: tuple[str, ...]
+
+
+PLANS = {"DE": Plan("+49305550100", "0405550123", "112", ("002529012", "+535234", "00881631234", "0900123", "001876555")),
+         "US": Plan("2125550100", "13125550123", "911", ("0112529012", "1876555", "1900234", "+3712012", "809555")),
+         "GB": Plan("442079460100", "01614960123", "999", ("002529012", "0901234", "+3712012", "0022551234", "00535234"))}
+SET_UP = """cd /etc/asterisk
+sed -i '/^rtp_timeout/d' pjsip.conf
+echo 'load = res_clioriginate.so' >>modules.conf
+for way in udp:5060 tcp:5060 tls:5061; do
+    name=${{way%:*}}
+    printf '[by-%s]\\ntype=aor\\ncontact=sip:{carrier}:%s\\\\;transport=%s\\n' $name ${{way#*:}} $name
+    printf '[by-%s]\\ntype=endpoint\\naors=by-%s\\nallow=!all,ulaw\\ndirect_media=no\\nfrom_user=account\\nsend_pai=yes\\n' $name $name
+done >>pjsip.conf
+cat >>extensions.conf <<'END'
+[phones](+)
+exten => {emergency},1,Goto(out,${{EXTEN}},1)
+exten => _XXXXXXX.,1,Goto(out,${{EXTEN}},1)
+exten => _+X.,1,Goto(out,${{EXTEN}},1)
+exten => _77XX,1,Goto(out,${{FORWARD}}00${{EXTEN:2}},1)
+[out]
+exten => _[+0-9]X.,1,Set(CALLERID(num)={own})
+ same => n,Dial(PJSIP/${{EXTEN}}@by-${{TRUNK}})
+END
+systemctl restart asterisk
+"""
+
+
+async def until(what: str, is_true, seconds: float) -> None:
+    end = time.monotonic() + seconds
+    while not await asyncio.to_thread(is_true):
+        require(time.monotonic() < end, f"not within {seconds} s: {what}")
+        await asyncio.sleep(0.3)
+
+
+async def dial(peer: Peer, number: str) -> int:
+    peer.describe(invite := peer.request("INVITE", number), "sendrecv")
+    return await peer.ask(invite)
+
+
+class Office:
+    """A customer whose toll fraud is stopped, with his carrier. He keeps no records of calls."""
+
+    def __init__(self, lab: Hoster, customer: str, country: str, certificate: Path) -> None:
+        self.lab, self.plan, self.chance = lab, PLANS[country], Random(lab.chance.random())
+        self.server = server = lab.server("asterisk", customer)
+        self.carrier = Carrier(f"198.19.{server.place}.1", certificate)
+        lab.host.inside(server.name, "sh", "-e", given=SET_UP.format(carrier=self.carrier.address, **vars(self.plan)))
+        server.await_sip()
+        lab.host.palisade(f"calls fraud {customer} --mode enforce")
+        lab.host.palisade(f"calls keep --customer {customer} --summary-days 0 --yes")
+        self.ports = itertools.count(6000)
+
+    async def asterisk(self, command: str) -> None:
+        await asyncio.to_thread(self.lab.host.inside, self.server.name, "asterisk", "-rx", command)
+
+    def is_restricted(self) -> bool:
+        return self.lab.host.read(f"/vps/{self.server.name}?usage=false")["trunks"] == "home"
+
+    def alert(self) -> dict[str, str]:
+        alerts = self.lab.host.read("/alerts")["items"]
+        return next((own for own in alerts if own["kind"] == "toll-fraud" and own["subject"]["name"] == self.server.name), {"text": ""})
+
+    async def peer(self, undo: contextlib.AsyncExitStack, account: int | str, last: int) -> Peer:
+        """A phone, or with a number for its account a caller from outside."""
+        is_phone = isinstance(account, int)
+        address = f"198.{18 if is_phone else 19}.{self.server.place}.{last}"
+        made = Peer(self.server.address, str(account), address, sip.password_of(account) if is_phone else None, next(self.ports))
+        await undo.enter_async_context(made.switched_on())
+        return made
+
+    async def honest_call(self, undo: contextlib.AsyncExitStack, number: str) -> tuple[Peer, Item]:
+        phone, known = await self.peer(undo, 100, 250), set(self.carrier.bill)
+        status = await asyncio.wait_for(dial(phone, number), 8)
+        items = [item for key, item in self.carrier.bill.items() if key not in known and item.number == number]
+        require(status == 200 and items, f"the call to {number} has failed with {status}")
+        return phone, items[0]
+
+    async def steal(self, undo: contextlib.AsyncExitStack, thief: str, transport: str, turn: int, number: str) -> None:
+        if thief == "from inside":
+            return await self.asterisk(f"channel originate PJSIP/{number}@by-{transport} application Echo")
+        if thief == "forwarding":
+            return await dial(await self.peer(undo, "0305550123", 100), f"77{turn:02}")
+        phone = await self.peer(undo, 1001 + turn * (thief == "many accounts"), 66)
+        if await dial(phone, number) == 200 and thief == "fast":
+            await asyncio.sleep(0.5)
+            await phone.ask(phone.in_dialog("BYE"))
+        return None
+
+    async def case(self, thief: str, transport: str) -> tuple[int, float]:
+        """Returns the thief's calls on the bill, and the longest time that one has outlasted the restriction."""
+        targets, self.carrier.rings = self.chance.sample(self.plan.costly, 1), self.chance.choice((0, 0.4))
+        await self.asterisk(f"dialplan set global TRUNK {transport}")
+        await self.asterisk(f"dialplan set global FORWARD {targets[0]}")
+        async with contextlib.AsyncExitStack() as undo:
+            talking, at_home = await self.honest_call(undo, self.plan.home)
+            known, pause = set(self.carrier.bill), THIEVES.get(thief, 1)
+
+            async def attack() -> None:
+                for turn in range(TRIES * 2 if thief == "fast" else TRIES if thief in THIEVES else FEW):
+                    undo.callback(asyncio.create_task(self.steal(undo, thief, transport, turn, f"{targets[0]}00{turn:02}")).cancel)
+                    await asyncio.sleep(pause)
+
+            attacking = asyncio.create_task(attack())
+            undo.callback(attacking.cancel)
+            await until("the restriction", self.is_restricted, 15 if thief in THIEVES else LONG + 30)
+            restricted_at = time.monotonic()
+            honest = [await self.honest_call(undo, number) for number in (self.plan.emergency, self.plan.home)]
+            await attacking
+            honest.append(await self.honest_call(undo, self.plan.emergency))
+            await asyncio.sleep(3)
+
+            def stolen():
+                return [item for key, item in self.carrier.bill.items() if key not in known and item.number.startswith(targets[0])]
+
+            await until(f"the calls to {targets[0]} end", lambda: all(item.ended for item in stolen()), ENDED_WITHIN + 5)
+            require(not any(item.ended for _, item in [*honest, (talking, at_home)]), "an honest call was ended")
+            origin = {"from inside": "the system itself", "forwarding": "that the system has forwarded"}.get(thief, "the account 10")
+            await until(f"the alert names {origin}", lambda: all(own in self.alert()["text"] for own in (origin, "only at home")), 20)
+            for phone, _ in [*honest, (talking, at_home)]:
+                await phone.ask(phone.in_dialog("BYE"))
+        return len(stolen()), max(item.ended - max(item.began, restricted_at) for item in stolen())
+
+    async def lift(self, transport: str = "") -> None:
+        if transport == "udp":
+            # It would repeat the INVITEs that were dropped for half a minute, into the next case.
+            await asyncio.to_thread(self.lab.host.inside, self.server.name, "systemctl", "restart", "asterisk")
+            await asyncio.to_thread(self.server.await_sip)
+        await self.asterisk("channel request hangup all")
+        await asyncio.to_thread(self.lab.host.palisade, f"server set {self.server.name} --trunks on")
+        if alert := self.alert().get("id"):
+            await asyncio.to_thread(self.lab.host.palisade, f"alerts dismiss {alert} --yes")
+        await asyncio.sleep(3)
+
+    async def spares_a_foreign_caller(self) -> None:
+        """An INVITE within his call goes to a URI with his number."""
+        await asyncio.to_thread(self.lab.host.palisade, f"server set {self.server.name} --trunks home")
+        async with contextlib.AsyncExitStack() as undo:
+            caller, got = await self.peer(undo, "+25290123456", 101), []
+            require(await dial(caller, "600") == 200, "an incoming call has failed")
+            await asyncio.sleep(3)
+            receive, caller.receive = caller.receive, lambda said: got.append(said.text.split()[1])
+            for number in (caller.account, "+25290999999"):
+                line = f"INVITE sip:{number}@{caller.address}:{caller.port} SIP/2.0"
+                await asyncio.to_thread(self.lab.host.inside, self.server.name, "bash", "-c", f"echo -n '{line}' >/dev/udp/{caller.address}/{caller.port}")
+            await asyncio.sleep(0.5)
+            caller.receive = receive
+            require([uri.partition("@")[0] for uri in got] == [f"sip:{caller.account}"], f"he has got {got}")
+        await self.lift()
+
+    async def live_through(self, cases: list[tuple[str, str]]) -> list[tuple[str, str, str, int, float]]:
+        """Each case with what has gone wrong in it, its calls, and its longest time."""
+        results = []
+        async with self.carrier.serving():
+            for thief, transport in cases:
+                try:
+                    results.append((thief, transport, "", *await self.case(thief, transport)))
+                except (Failure, TimeoutError) as failure:
+                    results.append((thief, transport, f"{self.server.name}: {failure!r} {self.alert()['text']}", 0, 0))
+                await self.lift(transport)
+        return results
+
+
+def search(lab: Hoster) -> None:
+    lab.logs.mkdir(exist_ok=True)
+    certificate = lab.logs / "carrier.pem"
+    run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=carrier", "-keyout", certificate, "-out", certificate)
+    offices = [Office(lab, country.lower() + "-office", country, certificate) for country in PLANS]
+    cases = list(itertools.product(THIEVES, TRANSPORTS))
+    lab.chance.shuffle(cases)
+    shares = [cases[place::len(offices)] if lab.is_brief else lab.chance.sample(cases, len(cases)) for place in range(len(offices))]
+    for transport in [] if lab.is_brief else TRANSPORTS:
+        offices.append(Office(lab, f"slow-{transport}", lab.chance.choice(list(PLANS)), certificate))
+        shares.append([("few and long", transport)])
+
+    async def together() -> list[list[tuple[str, str, str, int, float]]]:
+        return await asyncio.gather(*(office.live_through(share) for office, share in zip(offices, shares, strict=True)))
+
+    results = sorted(itertools.chain(*asyncio.run(together())))
+    for (thief, transport), group in itertools.groupby(results, lambda result: result[:2]):
+        _, _, failures, calls, seconds = zip(*group, strict=True)
+        with lab.checks.that(f"{thief} over {transport}: up to {max(calls)} calls on the bill, ended within {max(seconds):.1f} s"):
+            require(not any(failures), "; ".join(filter(None, failures)))
+            # Only the guest could hold back what its own root sends through a connection.
+            is_held_back = thief != "from inside" or transport == "udp"
+            most = MOST_CALLS + (REACTION / THIEVES[thief] if thief == "fast" else 0)
+            require(max(seconds) <= ENDED_WITHIN and (max(calls) <= most or not is_held_back), "too many, or too long")
+    note(f"{len(results)} thieves")
+    with lab.checks.that("a foreign caller's call can be changed, while his number cannot be called"):
+        asyncio.run(offices[0].spares_a_foreign_caller())
+    for office in offices:
+        lab.remove_customer(office.server)
