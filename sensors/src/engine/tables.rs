@@ -30,8 +30,6 @@ impl Engine {
             ("partners", self.partners.fill()),
             ("targets", targets),
             ("failing-networks", networks),
-            // A released name, whose table is gone.
-            ("far-callers", Fill { held: 0, capacity: 1 }),
             ("prefix-walks", self.prefix_walk.fill()),
             ("user-walks", self.walks.fill()),
             ("guests-outbound", self.outbound.fill()),

@@ -26,6 +26,8 @@ fn service() -> ServiceReport {
 }
 
 fn reports() -> Vec<Report> {
+    let results =
+        [RoutineResult::Unchanged, RoutineResult::Changed, RoutineResult::Copied(7), RoutineResult::Failed];
     let leftover = Leftover { place: main_pool(TWO), vps: VPS, remains: LeftoverKind::Snapshot(POINT) };
     vec![
         Report::Survey(Some(survey()), 20),
@@ -76,16 +78,7 @@ fn reports() -> Vec<Report> {
             },
         ),
         Report::FirstDefaults,
-        Report::Routines(
-            [
-                RoutineResult::Unchanged,
-                RoutineResult::Changed,
-                RoutineResult::Copied(7),
-                RoutineResult::Failed,
-            ]
-            .map(|result| (VPS, RunId::new([4; 16]), result))
-            .into(),
-        ),
+        Report::Routines(results.map(|result| (VPS, RunId::new([4; 16]), result)).into()),
         Report::SpentRemoved(vec![leftover]),
         Report::LastCopies,
         Report::Hook(engine_protocol::HookResult { address: routing::PUBLIC, turn: 7, problem: None }),

@@ -132,7 +132,7 @@ impl PortRules {
         let (jump, chains) = match (settings.trunks, &settings.tolls[..]) {
             (Trunks::Off, _) => ("jump $ID_trunks", trunks::declarations()),
             (Trunks::On, []) => ("", String::new()),
-            (Trunks::On, prefixes) => ("jump $ID_tolls", trunks::toll_declarations(prefixes)),
+            (Trunks::On, prefixes) => ("jump $ID_tolls", trunks::toll_declarations(prefixes, card)),
         };
         words.push(("$TO_TRUNKS", jump.to_owned()));
         let text = fill(&TEMPLATE.replace("$TRUNK_CHAINS", &chains), &table.name, &id, words);

@@ -1,9 +1,12 @@
 //! The rules that keep a server from beginning SIP with others than its own phones, or from calling
 //! foreign and premium numbers. They know SIP by its first bytes, since a carrier's port varies.
 
-use data_encoding::HEXLOWER;
+use std::net::IpAddr;
 
-use super::super::settings::TollPrefix;
+use data_encoding::HEXLOWER;
+use ipnet::IpNet;
+
+use super::super::settings::{Card, TollPrefix};
 
 pub(super) const TEMPLATE: &str = include_str!("../trunks.nft");
 pub(super) const TOLLS: &str = include_str!("../tolls.nft");
@@ -11,6 +14,8 @@ pub(super) const TOLLS: &str = include_str!("../tolls.nft");
 /// How an INVITE to a number begins, and the bit of its datagram at which the number does.
 const INVITES: [&str; 2] = ["INVITE sip:", "INVITE tel:"];
 const NUMBER_AT: usize = 152;
+/// What replaces the first bytes of an INVITE that is refused. The rest of the line is the reason.
+const REFUSAL: &[u8; 12] = b"SIP/2.0 403 ";
 /// The bytes of a URI by which the set `dialogs` knows it.
 const DIALOG_BYTES: usize = 16;
 
@@ -36,21 +41,28 @@ pub(super) fn declarations() -> String {
 }
 
 /// The same for a server that may call only at home.
-pub(super) fn toll_declarations(prefixes: &[TollPrefix]) -> String {
+pub(super) fn toll_declarations(prefixes: &[TollPrefix], card: &Card) -> String {
     let begins = |start: usize, text: &str| {
         format!("@th,{start},{} 0x{}", 8 * text.len(), HEXLOWER.encode(text.as_bytes()))
     };
     let rule = |TollPrefix { text, digits, is_toll }: &TollPrefix| {
         let digits =
             (text.len()..text.len() + digits).map(|at| format!("@th,{},8 0x30-0x39", NUMBER_AT + 8 * at));
-        let verdict = if *is_toll { "drop" } else { "return" }.to_owned();
+        let verdict = if *is_toll { "goto $ID_refused" } else { "return" }.to_owned();
         Vec::from_iter(
             (!text.is_empty()).then(|| begins(NUMBER_AT, text)).into_iter().chain(digits).chain([verdict]),
         )
         .join(" ")
     };
     let invites = INVITES.map(|start| format!("meta l4proto udp {} goto $ID_number", begins(64, start)));
+    let back = |own: &IpNet| match own.addr() {
+        IpAddr::V4(own) => format!("ip saddr {own} ip saddr set ip daddr ip daddr set {own} udp checksum set 0"),
+        IpAddr::V6(own) => format!("ip6 saddr {own} ip6 saddr set ip6 daddr ip6 daddr set {own}"),
+    } + " fwd to \"$PORT\"";
     TOLLS
+        .replace("$STATUS", &HEXLOWER.encode(REFUSAL))
+        .replace("$CARD", &card.mac.to_string())
+        .replace("$BACK", &Vec::from_iter(card.addresses.iter().map(back)).join("\n"))
         .replace("$PREFIXES", &Vec::from_iter(prefixes.iter().map(rule)).join("\n"))
         .replace("$INVITES", &invites.join("\n"))
 }
