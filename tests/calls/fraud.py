@@ -140,6 +140,9 @@ class Office:
             restricted_at = time.monotonic()
             honest = [await self.honest_call(undo, number) for number in (self.plan.emergency, self.plan.home)]
             await attacking
+            if transport == "udp":
+                status = await asyncio.wait_for(dial(await self.peer(undo, 100, 250), f"{targets[0]}0099"), 8)
+                require(status == 480, f"a foreign call is answered with {status}")
             honest.append(await self.honest_call(undo, self.plan.emergency))
             await asyncio.sleep(3)
 
@@ -154,11 +157,7 @@ class Office:
                 await phone.ask(phone.in_dialog("BYE"))
         return len(stolen()), max(item.ended - max(item.began, restricted_at) for item in stolen())
 
-    async def lift(self, transport: str = "") -> None:
-        if transport == "udp":
-            # It would repeat the INVITEs that were dropped for half a minute, into the next case.
-            await asyncio.to_thread(self.lab.host.inside, self.server.name, "systemctl", "restart", "asterisk")
-            await asyncio.to_thread(self.server.await_sip)
+    async def lift(self) -> None:
         await self.asterisk("channel request hangup all")
         await asyncio.to_thread(self.lab.host.palisade, f"server set {self.server.name} --trunks on")
         if alert := self.alert().get("id"):
@@ -190,7 +189,7 @@ class Office:
                     results.append((thief, transport, "", *await self.case(thief, transport)))
                 except (Failure, TimeoutError) as failure:
                     results.append((thief, transport, f"{self.server.name}: {failure!r} {self.alert()['text']}", 0, 0))
-                await self.lift(transport)
+                await self.lift()
         return results
 
 

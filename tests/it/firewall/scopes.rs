@@ -22,6 +22,10 @@ fn layout_with(traffic: impl FnOnce(Traffic) -> Traffic) -> Layout {
     layout.with_traffic(traffic).unwrap()
 }
 
+fn all_drops(firewall: &mut Firewall) -> u64 {
+    firewall.drops().unwrap().into_iter().map(|count| count.packets).sum()
+}
+
 #[test]
 fn a_port_block_spares_other_phones_behind_the_same_address() {
     const TEST: &str = "firewall::scopes::a_port_block_spares_other_phones_behind_the_same_address";
@@ -169,6 +173,15 @@ fn a_signalling_block_leaves_voice_open() {
             world.is_dropped(&mut firewall, source, 5060, set);
             world.is_dropped(&mut firewall, source, 69, set);
             world.passes(source, RTP);
+        }
+        let of_servers = |traffic| Traffic { closes_servers: true, ..of_signalling(traffic) };
+        firewall.relayout(layout_with(of_servers)).unwrap();
+        for (source, server) in [("10.77.0.2", "10.77.0.9"), ("fd77::2", "fd77::9")] {
+            let before = all_drops(&mut firewall);
+            world.send(source, SocketAddr::new(ip(server), 22), "02:00:00:00:00:09");
+            // This later packet shows that the first one was handled.
+            world.passes(source, 22);
+            assert_eq!(all_drops(&mut firewall), before + 1, "{source}");
         }
         assert_eq!(firewall.relayout(on_devices(&[WIRE])).unwrap(), TableState::Rebuilt);
         world.is_dropped(&mut firewall, "10.77.0.2", RTP, "blocked4");

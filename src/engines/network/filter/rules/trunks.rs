@@ -15,7 +15,8 @@ pub(super) const TOLLS: &str = include_str!("../tolls.nft");
 const INVITES: [&str; 2] = ["INVITE sip:", "INVITE tel:"];
 const NUMBER_AT: usize = 152;
 /// What replaces the first bytes of an INVITE that is refused. The rest of the line is the reason.
-const REFUSAL: &[u8; 12] = b"SIP/2.0 403 ";
+/// A 403 would reach the phone like a wrong password, and a 503 makes a proxy give up its carrier.
+const REFUSAL: &[u8; 12] = b"SIP/2.0 480 ";
 /// The bytes of a URI by which the set `dialogs` knows it.
 const DIALOG_BYTES: usize = 16;
 
