@@ -120,8 +120,10 @@ impl Ledger {
         let fitting = ports.get(&own.port())?.iter().take(MAX_LEGS_OF_A_PORT).filter_map(|place| {
             let leg = self.calls.get(&place.0)?.legs.get(place.1)?;
             let is_in_time = leg.ended.is_none_or(|(end, _)| from <= end.after(SLACK));
+            // With direct media, SDP names a peer, whose last packets still come to the system.
+            let is_named = leg.own.addresses.contains(&own) && !addresses.contains(&far.ip());
             // A phone that has missed or refused the BYE goes on with its stream.
-            let fits = (addresses.contains(&own.ip()) || leg.own.addresses.contains(&own))
+            let fits = (addresses.contains(&own.ip()) || is_named)
                 && leg.hop.at <= until.after(SLACK)
                 && (is_in_time || leg.hearing.streams.iter().any(|known| known.id == *id));
             fits.then(|| {
