@@ -7,7 +7,7 @@ use api_types::compute::{
 };
 use engine_protocol::audio::Strain;
 use log_format::time::Timestamp;
-use sensors::signalling::Signal;
+use sensors::signalling::{Signal, Transport};
 
 use crate::leg::Leg;
 use crate::timeline::MIN_PACKETS;
@@ -86,7 +86,10 @@ impl Call {
     /// sensor holds a stranger's INVITE back until the system has accepted it.
     pub(crate) fn has_overtaken(&self, invite: &Signal) -> bool {
         let is_related = || {
-            self.legs.iter().any(|leg| leg.call_id == invite.call_id)
+            // A report can be faster than the wire, also for a call that is forwarded.
+            self.legs
+                .iter()
+                .any(|leg| leg.call_id == invite.call_id || leg.hop.transport == Transport::Reported)
                 || is_same_number(&self.from, &invite.from)
                 || is_same_number(&self.to, &invite.to)
         };

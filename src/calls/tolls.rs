@@ -146,10 +146,8 @@ impl Tolls {
         let (mut readings, mut open) = (0, BTreeSet::new());
         for legs in ledger.legs_of_calls() {
             let Some((first, others)) = legs.split_first_mut() else { continue };
-            let (is_forwarded, mut origin) = (first.is_inbound && !first.is_phone, None);
-            if others.iter().chain([&*first]).any(|leg| is_to_carrier(leg) && leg.toll.1.is_none()) {
-                origin = Some(origin_of(first));
-            }
+            let is_forwarded = first.is_inbound && !first.is_phone;
+            let origin = others.iter().chain([&*first]).any(is_to_carrier).then(|| origin_of(first));
             for leg in others.iter_mut().chain([first]).filter(|leg| is_to_carrier(leg)) {
                 if leg.toll.0 == 0 && !is_forwarded && readings < MAX_READINGS {
                     self.learn_home(leg, now);
@@ -163,6 +161,8 @@ impl Tolls {
                     leg.toll = Mark(version, reading.and_then(add));
                 }
                 if let Some(call) = leg.toll.1.and_then(|number| self.calls.get_mut(&number)) {
+                    // The caller's leg may have come after this one.
+                    origin.iter().for_each(|own| call.origin.clone_from(own));
                     call.follow(leg, orders);
                     open.extend(leg.toll.1);
                 }
