@@ -56,7 +56,8 @@ impl StateBackupTask {
         let wanted = {
             let views = host.views();
             let repositories = views.compute.repositories().map(|(_, own)| own.repository.secrets.key);
-            &(&views.accounts.secret_keys() | &views.mail.secret_keys()) | &repositories.collect()
+            let others = repositories.chain(views.compute.acme().map(|account| account.key.key));
+            &(&views.accounts.secret_keys() | &views.mail.secret_keys()) | &others.collect()
         };
         let keys = self.vault.keys(wanted).await?;
         tokio::task::spawn_blocking(move || State { keys, ..read_state(&host, &files)? }.encode()).await?
