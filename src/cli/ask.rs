@@ -10,6 +10,9 @@ use serde_json::Value;
 
 use crate::{Answer, Failure, Host, output, print};
 
+/// How often a change is tried while others change the same thing.
+const MAX_DRAFTS: u32 = 10;
+
 /// An answer, or a part of one, that is printed as JSON too. It reads as a `T`, and is written as
 /// the host sent it, with the members that this version does not know.
 #[derive(Debug, Clone, PartialEq)]
@@ -66,14 +69,22 @@ pub fn send_empty<T: DeserializeOwned>(host: &Host, method: &str, path: &str) ->
     read_change(block_on(host.client()?.ask(method, path, None))?)
 }
 
-/// The same for a change that is refused if the version has changed since it was read.
-pub fn send_if_unchanged<T: DeserializeOwned>(
+/// The same for a change that is refused if the version has changed since it was read. `draft`
+/// reads that version and makes the body, and is asked again if another change has come between.
+pub fn send_if_unchanged<T: DeserializeOwned, B: Serialize>(
     host: &Host,
-    (method, path): (&str, &str),
-    body: &impl Serialize,
-    version: u64,
+    target: (&str, &str),
+    draft: impl Fn() -> Result<(B, u64), Failure>,
 ) -> Result<T, Failure> {
-    read_change(block_on(host.client()?.ask_if_unchanged((method, path), &request(body)?, version))?)
+    let mut left = MAX_DRAFTS;
+    loop {
+        let (body, version) = draft()?;
+        let answer = block_on(host.client()?.ask_if_unchanged(target, &request(&body)?, version))?;
+        left -= 1;
+        if answer.status != 412 || left == 0 {
+            return read_change(answer);
+        }
+    }
 }
 
 /// The body of a request, for a caller that uses the `Client` itself.

@@ -183,9 +183,8 @@ fn to_rule_mode(host: &Host, rule: Rule, mode: RuleMode) -> Result<(), Failure> 
 }
 
 fn to_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
-    let (body, version) = (PutPreset { preset: preset.name().into() }, read(host)?.version);
-    let answer: SettingsChanged =
-        ask::send_if_unchanged(host, ("PUT", "/settings/firewall/preset"), &body, version)?;
+    let draft = || Ok((PutPreset { preset: preset.name().into() }, read(host)?.version));
+    let answer: SettingsChanged = ask::send_if_unchanged(host, ("PUT", "/settings/firewall/preset"), draft)?;
     println!("preset: {} (version {})", preset.name(), answer.version);
     Ok(())
 }
@@ -221,11 +220,13 @@ fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
 }
 
 /// Changes one setting, leaves the others, and prints the result.
-fn change(host: &Host, edit: impl FnOnce(&mut PutFirewallSettings), result: &str) -> Result<(), Failure> {
-    let settings = read(host)?;
-    let mut put = PutFirewallSettings::keeping(&settings);
-    edit(&mut put);
-    let answer: SettingsChanged = ask::send_if_unchanged(host, ("PUT", PATH), &put, settings.version)?;
+fn change(host: &Host, edit: impl Fn(&mut PutFirewallSettings), result: &str) -> Result<(), Failure> {
+    let answer: SettingsChanged = ask::send_if_unchanged(host, ("PUT", PATH), || {
+        let settings = read(host)?;
+        let mut put = PutFirewallSettings::keeping(&settings);
+        edit(&mut put);
+        Ok((put, settings.version))
+    })?;
     println!("{result} (version {})", answer.version);
     Ok(())
 }
@@ -241,6 +242,20 @@ struct Countries {
 }
 
 fn to_countries(host: &Host, path: &str, policy: &str, countries: &[String]) -> Result<(), Failure> {
+    let _: IgnoredAny =
+        ask::send_if_unchanged(host, ("PUT", path), || with_countries(host, policy, countries))?;
+    let now: Countries = ask::get(host, PATH)?;
+    output::merge(&now);
+    println!("geo: {}", countries_of(&now.geo));
+    Ok(())
+}
+
+/// The present settings with these countries, and their version.
+fn with_countries(
+    host: &Host,
+    policy: &str,
+    countries: &[String],
+) -> Result<(PutFirewallSettings, u64), Failure> {
     let settings = read(host)?;
     let wanted = match (policy, countries) {
         ("off", []) => {
@@ -266,12 +281,10 @@ fn to_countries(host: &Host, path: &str, policy: &str, countries: &[String]) -> 
             PutGeo { enabled: true, policy: policy.into(), countries, ..PutGeo::default() }
         }
     };
-    let put = PutFirewallSettings { geo: Some(wanted), ..PutFirewallSettings::keeping(&settings) };
-    ask::send_if_unchanged::<IgnoredAny>(host, ("PUT", path), &put, settings.version)?;
-    let now: Countries = ask::get(host, PATH)?;
-    output::merge(&now);
-    println!("geo: {}", countries_of(&now.geo));
-    Ok(())
+    Ok((
+        PutFirewallSettings { geo: Some(wanted), ..PutFirewallSettings::keeping(&settings) },
+        settings.version,
+    ))
 }
 
 /// The countries that get through, as text.
