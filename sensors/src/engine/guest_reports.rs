@@ -97,7 +97,7 @@ impl Engine {
         self.message(&datagram, Origin::Report { is_proven: true }, seen, findings);
     }
 
-    /// Records a message on a TLS connection that the server has opened. It accuses nobody.
+    /// Records a message on a TLS connection that the server has opened. It accuses no source.
     fn record_trunk(&mut self, datagram: &Datagram<'_>, addresses: &[IpAddr], seen: Seen) {
         let from = SocketAddr::new(datagram.source, datagram.source_port);
         let to = SocketAddr::new(datagram.destination, datagram.destination_port);
