@@ -13,7 +13,7 @@ pub(super) const LASTS: u32 = 24 * 3_600;
 const FAILS_FOR: u32 = 30 * LASTS;
 /// Seconds after which a silent second line, or a closed port, is forgotten.
 const HOUR: u32 = 3_600;
-/// Ports held for one account. A further one replaces the oldest.
+/// Ports held for one account. A further one replaces the oldest, and inherits from it.
 const PORTS_OF_ACCOUNT: usize = 16;
 /// The pace of a forgotten line. Some phones try twice each time.
 const SLOW: Rate = Rate { every: STEADY_GAP, burst: 2 };
@@ -60,9 +60,13 @@ struct Failures {
     /// Another account that fails at the same port, and its hash.
     second: Tries,
     second_account: u32,
+    /// That line is inherited, and belongs to the port of the account at which it fails next.
+    is_inherited: bool,
     /// When its registration was last refused, and when its port was closed.
     refused_at: Timestamp,
     closed_at: u32,
+    /// When the last of the ports that it has replaced was closed.
+    replaced_closed_at: u32,
 }
 
 #[derive(Default)]
@@ -70,6 +74,23 @@ struct Tries {
     meter: Meter,
     count: u32,
     at: u32,
+}
+
+impl Failures {
+    /// The account of the second line, unless that is forgotten.
+    fn line(&self, now: u32) -> Option<u32> {
+        (now.saturating_sub(self.second.at) < HOUR).then_some(self.second_account)
+    }
+
+    /// What passes to the phone that replaces this one. An account has one second line and one
+    /// closed port to spare, and registering from new ports must not renew them.
+    fn inheritance(self, now: u32) -> Option<Box<Self>> {
+        let replaced_closed_at = self.closed_at.max(self.replaced_closed_at);
+        let is_recent = self.line(now).is_some() || now.saturating_sub(replaced_closed_at) < HOUR;
+        let Self { second, second_account, .. } = self;
+        let heir = Self { second, second_account, is_inherited: true, replaced_closed_at, ..Self::default() };
+        is_recent.then(|| Box::new(heir))
+    }
 }
 
 impl Tries {
@@ -148,17 +169,18 @@ impl Office {
         }
         self.phones.retain(|known| known.is_kept(now) && !(known.kind == Kind::Told && is_twin(known)));
         let of_account = || self.phones.iter().enumerate().filter(|(_, known)| known.has_account(name));
+        let mut failures = None;
         if PORTS_OF_ACCOUNT <= of_account().count() {
             // An app that connects again and again must not push out the desk phone.
             let oldest = of_account().min_by_key(|(_, known)| (known.kind != kind, known.at));
-            oldest.map(|(place, _)| place).map(|place| self.phones.remove(place));
+            let replaced = oldest.map(|(place, _)| place).map(|place| self.phones.remove(place));
+            failures = replaced.and_then(|replaced| replaced.failures?.inheritance(now));
         }
         let (Ok(place) | Err(place)) = self.place(socket, name.user);
         if self.phones.is_empty() {
             self.phones.reserve_exact(1);
         }
-        self.phones
-            .insert(place, Phone { host: socket.0, port: socket.1, kind, name, at: now, failures: None });
+        self.phones.insert(place, Phone { host: socket.0, port: socket.1, kind, name, at: now, failures });
         true
     }
 
@@ -213,19 +235,23 @@ impl Office {
     /// Counts a failure of a phone's second line, as [`Tries::take`] does. An account may have one.
     pub(super) fn second_line(&mut self, socket: Socket, account: u32, now: Timestamp) -> Option<bool> {
         let (place, phone) = self.at(socket, seconds(now)).find(|(_, known)| known.kind != Kind::Trunk)?;
-        let line_of = |known: &Phone| {
-            let failures = known.failures.as_ref()?;
-            (seconds(now).saturating_sub(failures.second.at) < HOUR).then_some(failures.second_account)
-        };
-        let has_line = |known: &Phone| known.has_account(phone.name) && line_of(known).is_some();
-        let is_new = line_of(phone) != Some(account);
-        if is_new && (line_of(phone).is_some() || self.phones.iter().any(has_line)) {
+        let line_of = |known: &Phone| known.failures.as_ref()?.line(seconds(now));
+        let (name, is_new) = (phone.name, line_of(phone) != Some(account));
+        let mut tries = Tries::default();
+        if is_new && line_of(phone).is_some() {
             return None;
+        }
+        let has_line = |known: &&mut Phone| known.has_account(name) && line_of(known).is_some();
+        if is_new && let Some(holder) = self.phones.iter_mut().find(has_line) {
+            let held =
+                holder.failures.as_mut().filter(|it| it.is_inherited && it.second_account == account)?;
+            tries = std::mem::take(&mut held.second);
         }
         let failures = self.phones.get_mut(place)?.failures.get_or_insert_default();
         if is_new {
-            (failures.second, failures.second_account) = (Tries::default(), account);
+            (failures.second, failures.second_account) = (tries, account);
         }
+        failures.is_inherited = false;
         failures.second.take(now)
     }
 
@@ -240,12 +266,16 @@ impl Office {
             .get_mut(place)
             .into_iter()
             .for_each(|it| it.failures.get_or_insert_default().closed_at = now);
-        let others =
-            || self.phones.iter().filter(|known| known.socket() != socket && known.has_account(name));
-        let was_closed =
-            |known: &Phone| known.failures.as_ref().is_some_and(|it| now.saturating_sub(it.closed_at) < HOUR);
-        let sockets = others().map(Phone::socket).filter(|other| self.port(*other, now) == Port::Phone);
-        if others().any(was_closed) { sockets.collect() } else { Vec::new() }
+        let others = self.phones.iter().filter(|known| known.socket() != socket && known.has_account(name));
+        let is_recent = |at: u32| now.saturating_sub(at) < HOUR;
+        let mut of_account = self.phones.iter().filter(|known| known.has_account(name));
+        let is_second = of_account.any(|known| {
+            known.failures.as_ref().is_some_and(|it| {
+                is_recent(it.replaced_closed_at) || (known.socket() != socket && is_recent(it.closed_at))
+            })
+        });
+        let sockets = others.map(Phone::socket).filter(|other| self.port(*other, now) == Port::Phone);
+        if is_second { sockets.collect() } else { Vec::new() }
     }
 
     /// Notes a closed port. Returns whether those of this hour exceed the phones by `spare`.

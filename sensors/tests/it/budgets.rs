@@ -140,6 +140,53 @@ fn standing_that_he_gets_himself_buys_fifty() {
     }
 }
 
+/// Registers his own account at a port and guesses there. The ports fall, so that each one replaces
+/// the last once the list of the account's ports is full.
+fn from_new_phones(wire: &mut Wire, number: u16) {
+    ask("REGISTER", 20_000 - number, "trial").attempt(wire, 200);
+    ask("NOTIFY", 20_000 - number, 31).attempt(wire, 401);
+}
+
+/// A line on which his account works from as many ports as are listed.
+fn line_with_all_his_ports() -> Wire {
+    let mut wire = line();
+    (30_000..30_016).for_each(|port| ask("REGISTER", port, "trial").attempt(&mut wire, 200));
+    wire
+}
+
+#[test]
+fn a_port_that_replaces_another_brings_no_new_second_line() {
+    let mut wire = line_with_all_his_ports();
+    let first_drop = (1..200).find(|number| {
+        from_new_phones(&mut wire, *number);
+        !dropped(&wire).is_empty()
+    });
+    assert_eq!(first_drop, Some(52), "a second line has two tries");
+}
+
+#[test]
+fn a_closed_port_counts_for_its_account_after_another_has_replaced_it() {
+    let mut wire = line_with_all_his_ports();
+    // The second line stays at a port that is not replaced.
+    ask("NOTIFY", 30_015, 31).attempt(&mut wire, 401);
+    (1..=50).for_each(|number| from_new_phones(&mut wire, number));
+    assert_eq!(dropped(&wire).len(), 1);
+    from_new_phones(&mut wire, 51);
+    assert_eq!(dropped(&wire).len(), 17, "the second closed port closes all of the account");
+}
+
+#[test]
+fn the_second_line_of_a_replaced_port_is_spared_at_any_port_of_its_account() {
+    let mut wire = line_with_all_his_ports();
+    ask("REGISTER", 30_000, 31).attempt(&mut wire, 401);
+    ask("REGISTER", 40_000, "trial").attempt(&mut wire, 200);
+    for _ in 0..12 {
+        wire.idle(Duration::from_secs(10));
+        ask("REGISTER", 30_015, 31).attempt(&mut wire, 401);
+    }
+    assert_eq!(wire.engine.statistics().strikes, 0);
+}
+
 #[test]
 fn his_own_success_with_the_same_branch_clears_no_guess() {
     let mut wire = line();
