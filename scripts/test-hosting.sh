@@ -2,6 +2,7 @@
 # Tests with real telephone systems that are too slow for CI: scripts/test-hosting.sh [ROW...]. Needs root.
 # The rows asterisk and kamailio search for holes in the protection and for honest offices that it cuts off, with the seed in SEED.
 # The row templates boots each template from Debian's packages, and tries it with phones and ssh.
+# The row updates gives ten telephone systems with calls a good update and a bad one.
 # In the row neighbour-machine, a virtual machine does its worst beside the reference guest.
 # The rows cloud-… boot a Debian with cloud-init, by BIOS and by UEFI, with that version of QEMU.
 # They also move a telephone system in it live, and take it over. The rows live-… strike at each step of a live move,
@@ -12,7 +13,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-rows=(asterisk kamailio templates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10 cloud-7.2 cloud-10 identity live-7.2 live-10)
+rows=(asterisk kamailio templates updates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10 cloud-7.2 cloud-10 identity live-7.2 live-10)
 tools=$PWD/target/tools
 # The exit code of a row that cannot run here; its last line says why.
 not_run=77
@@ -60,6 +61,9 @@ row() {
         ;;
     templates)
         scripts/runner.py exec conformance --ignored --test-threads=1 templates::
+        ;;
+    updates)
+        "$PALISADE_TESTS" --ignored --nocapture telephone::updates::
         ;;
     neighbour-machine)
         telephone btrfs env PALISADE_NEIGHBOUR=machine PALISADE_PATIENCE=3

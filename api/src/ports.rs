@@ -42,7 +42,9 @@ pub use self::cluster::{
 };
 pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError, TestStep};
 pub use self::delivery::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
-pub use self::engines::{CEPH_KEY, Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD};
+pub use self::engines::{
+    CEPH_KEY, Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD, UPDATE_COMMAND, UPDATE_OUTPUT,
+};
 pub use self::figures::{Figures, HistoryStep, LatestFigures};
 pub use self::health::{
     CallAnswer, CallQuery, CallQuestion, Health, HostHealth, PhoneQuery, ServerCondition, ServerHealth,

@@ -260,6 +260,7 @@ impl Viewer<'_> {
             E::CertificateInstalled(event) => subject(&event.subject),
             E::BatchOrdered(event) => batch(event.batch),
             E::BatchAdvanced(event) => batch(event.batch),
+            E::UpdateDefined(event) => batch(event.batch),
             E::BatchCancelled(event) => batch(event.batch),
             E::CallsRead(read) => partition(&read.partition),
             E::PacketsFiltered(event) => subject(&event.subject),

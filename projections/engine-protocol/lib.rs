@@ -28,7 +28,8 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    Capacity, EngineKind, HostCapabilities, Mac, Nic, PoolChange, PoolSite, Rate, Stop, StoreKind, VpsOption,
+    Capacity, EngineKind, HostCapabilities, Mac, Nic, PoolChange, PoolSite, Rate, ServiceCheck, Stop,
+    StoreKind, VpsOption,
 };
 use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -55,8 +56,8 @@ pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::shared::{Attachment, Inheritance, SharedRequest, image_pool};
 pub use self::tolls::{EndingRequest, HookedCall, TollOrders};
 pub use self::vitals::{
-    Ask, Connection, DamagedFile, Ending, EndingCause, Fill, Gauges, MISSING_DISK, POOL_LABEL, Pause,
-    PoolFault, PoolFlaw, PoolVitals, Question, Reply, ServerVitals, SnapshotTrouble, Vitals,
+    Ask, Connection, DamagedFile, Ending, EndingCause, Fill, Gauges, MISSING_DISK, MemoryKills, POOL_LABEL,
+    Pause, PoolFault, PoolFlaw, PoolVitals, Question, Reply, ServerVitals, SnapshotTrouble, Vitals,
 };
 pub use self::wake::{DeadConnection, HiddenResets};
 
@@ -183,6 +184,9 @@ pub struct RunConfig {
     /// answer it.
     #[serde(default)]
     pub expects_sip: bool,
+    /// What [`EngineRequest::TestBoot`] asks; `None`: SIP on its usual port.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub test_check: Option<ServiceCheck>,
     /// The address and the ports at which the outside reaches the server, if it has forwards.
     #[serde(default, skip_serializing_if = "is_default")]
     pub outside: Option<Box<Outside>>,
@@ -291,9 +295,6 @@ pub enum EngineRequest {
     MeasureVolume(VpsId),
     /// Fails with the reason if this host could not start a virtual server. It changes nothing.
     Check(Needs),
-    /// Sends OPTIONS requests to a running server, for two seconds at most. Answered by
-    /// [`EngineResponse::Tried`]; a server that does not run does not answer.
-    Probe(VpsId, Option<NicConfig>),
     /// Makes a pool, and answers with the new [`EngineResponse::Survey`].
     MakePool {
         /// The name of the new pool.
@@ -534,8 +535,7 @@ pub enum EngineResponse {
     Bytes(u64),
     /// The server is running, in this state.
     Started(Running),
-    /// The result of a SIP probe. After [`EngineRequest::TestBoot`] it also means that the server
-    /// stayed up.
+    /// The server has stayed up in [`EngineRequest::TestBoot`].
     Tried {
         /// Whether the server answered an OPTIONS request on port 5060.
         answers_sip: bool,

@@ -66,6 +66,22 @@ pub struct GuestPath {
     pub is_archive: bool,
 }
 
+/// The files that an upload has replaced.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replaced {
+    /// The paths of the first [`Self::MAX_PATHS`].
+    pub paths: Vec<String>,
+    /// The number of all.
+    pub count: usize,
+}
+
+impl Replaced {
+    /// The most paths that are named.
+    pub const MAX_PATHS: usize = 20;
+    /// The most characters of each.
+    pub const MAX_CHARACTERS: usize = 300;
+}
+
 /// A part of an order for a certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -104,6 +120,8 @@ pub enum SessionRequest {
     Download(GuestPath, Option<(String, PointId)>),
     /// Receives a file or a folder. Nothing changes in the container before [`Frame::End`].
     Upload(GuestPath),
+    /// The same. For a container, the service then sends [`Replaced`] as JSON in one frame.
+    ListedUpload(GuestPath),
     /// Sends the image in this pool, in the form that [`Self::ImportImage`] reads.
     ExportImage(ImageId, String),
     /// Receives an image for this pool, and keeps it once [`Frame::End`] has come.
@@ -133,6 +151,7 @@ impl SessionRequest {
             | Self::SetPassword(vps, _)
             | Self::Output { vps, .. }
             | Self::Download(GuestPath { vps, .. }, _)
+            | Self::ListedUpload(GuestPath { vps, .. })
             | Self::Upload(GuestPath { vps, .. }) => Some(*vps),
             Self::Migration(session) => Some(session.vps()),
             Self::Archive(session) => Some(session.vps()),

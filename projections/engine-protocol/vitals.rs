@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use log_format::event::ServiceCheck;
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +35,21 @@ pub struct ServerVitals {
     /// What was last measured of the present run.
     #[serde(default)]
     pub gauges: Gauges,
+    /// How its PBX has named itself in the last answer of this run. The guest has written that.
+    #[serde(default)]
+    pub pbx: Option<String>,
+    /// The programs of this run that were killed for lack of memory.
+    #[serde(default)]
+    pub memory_kills: Option<MemoryKills>,
+}
+
+/// The kernel has killed programs of a container for lack of memory.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemoryKills {
+    /// The name of the last one, which the guest has chosen.
+    pub program: String,
+    /// The time since then.
+    pub ago_millis: u64,
 }
 
 /// Whether a running server is on the network, and how near it is to its limits. `None`: unknown.
@@ -48,6 +64,9 @@ pub struct Gauges {
     /// What its last snapshot has left to mend; `None` also if there is nothing.
     #[serde(default)]
     pub snapshot: Option<SnapshotTrouble>,
+    /// Whether a container's systemd has ended its boot in emergency mode.
+    #[serde(default)]
+    pub is_in_emergency: Option<bool>,
 }
 
 /// What has gone wrong in a guest around a snapshot.
@@ -229,6 +248,17 @@ pub enum Ask {
     },
     /// A line for `/bin/sh -c` in a container, which must exit with 0.
     Command(String),
+}
+
+impl Ask {
+    /// The question of a check; `None` if it names none.
+    pub fn of(check: ServiceCheck, card: Option<NicConfig>) -> Option<Self> {
+        match check {
+            ServiceCheck::Sip(port) => Some(Self::Sip { card, port }),
+            ServiceCheck::Command(line) => Some(Self::Command(line)),
+            ServiceCheck::Auto | ServiceCheck::Off => None,
+        }
+    }
 }
 
 /// The result of a check.

@@ -71,6 +71,7 @@ kinds! {
     ForwardsLost = "forwards-lost", Critical, Some(10), "Forwards Lost";
     ServerSilent = "server-silent", Critical, Some(0), "Server Not Answering";
     ServerKeepsEnding = "server-keeps-ending", Critical, Some(0), "Server Keeps Ending";
+    ServerInEmergency = "server-emergency-mode", Critical, Some(5), "Server in Emergency Mode";
     ServerPaused = "server-paused", Critical, Some(3), "Server Paused";
     ServerFailed = "server-failed", Critical, Some(12), "Server Failed";
     ServerDiskFull = "server-disk-full", Critical, Some(10), "Disk of a Server Full";
@@ -101,6 +102,8 @@ kinds! {
     HostDiskNearlyFull = "host-disk-nearly-full", Warning, Some(30), "Disk of a Host Nearly Full";
     ServerDiskNearlyFull = "server-disk-nearly-full", Warning, Some(30), "Disk of a Server Nearly Full";
     ProcessesNearLimit = "processes-near-limit", Warning, Some(30), "Server Near Its Limit of Processes";
+    OutOfMemory = "out-of-memory", Warning, Some(0), "Program Killed for Lack of Memory";
+    UpdateFailed = "update-failed", Warning, Some(0), "Update Failed";
     SiteFull = "site-full", Warning, Some(0), "Quota of a Source Used Up";
     SiteNearlyFull = "site-nearly-full", Warning, Some(30), "Quota of a Source Nearly Used Up";
     DrainStuck = "drain-stuck", Warning, Some(30), "Drain Stuck";
@@ -192,7 +195,10 @@ impl AlertKind {
     pub fn is_dismissible(self) -> bool {
         self.part().is_some()
             || matches!(self, Self::TollFraud | Self::CephOrphans | Self::DeletedErased | Self::DeletedKept)
-            || matches!(self, Self::ForwardsLost | Self::CertificateNameLost)
+            || matches!(
+                self,
+                Self::ForwardsLost | Self::CertificateNameLost | Self::OutOfMemory | Self::UpdateFailed
+            )
     }
 
     /// The id of an alert of this kind about a subject. `host` is that of a pool.

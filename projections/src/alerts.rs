@@ -28,6 +28,7 @@ mod returns;
 mod routes;
 mod servers;
 mod tracker;
+mod updates;
 
 use std::collections::BTreeMap;
 

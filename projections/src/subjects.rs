@@ -356,7 +356,7 @@ impl<'a> Subjects<'a> {
             }
             E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => self,
             E::DefaultsSet(_) | E::DefaultsFollowed(_) | E::OverbookingSet(_) | E::BillingZoneSet(_) => self,
-            E::BatchCancelled(_) | E::AcmeSet(_) => self,
+            E::BatchCancelled(_) | E::UpdateDefined(_) | E::AcmeSet(_) => self,
         }
     }
 }

@@ -85,6 +85,8 @@ pub struct Trunk {
     pub state: TrunkState,
     /// When that state began.
     pub since: Timestamp,
+    /// When the system has last sent a REGISTER that is settled by now.
+    pub tried_at: Option<Timestamp>,
 }
 
 /// What became of a trunk's REGISTER.

@@ -157,6 +157,8 @@ pub(crate) struct Site {
     outside: Outside,
     /// The bytes of each server that has grown.
     sizes: BTreeMap<VpsId, u64>,
+    /// The updates whose command has begun, each with its host.
+    commands: BTreeMap<JobId, HostId>,
 }
 
 /// Requests that leave the cluster, and their answers. The cluster's owner answers them.
@@ -187,6 +189,7 @@ impl Site {
             late_reports: Vec::new(),
             outside: Outside::default(),
             sizes: BTreeMap::new(),
+            commands: BTreeMap::new(),
         }
     }
 

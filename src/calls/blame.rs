@@ -52,7 +52,7 @@ fn finding(call: &Call, code: Code, leg: usize, (from, until): Span) -> CallFind
     CallFinding { code, leg, from_second, until_second, ..CallFinding::default() }
 }
 
-/// A direction that nobody has heard. Each cause explains those that follow it.
+/// A direction that its listener has not heard. Each cause explains those that follow it.
 fn silence(call: &Call) -> Option<Verdict> {
     let first = |state, direction: fn(&Leg) -> &Timeline| {
         call.answered().find_map(|(place, leg)| Some((place, leg, direction(leg).fault(&state)?.span)))

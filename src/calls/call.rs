@@ -232,7 +232,7 @@ impl Call {
                     | CallFindingCode::Unheard
             )
         );
-        // Nobody can talk in such a call, however well its one direction sounds.
+        // Such a call is no conversation, however well its one direction sounds.
         let mos = if one_way || code == Some(&CallFindingCode::NoAudio) { Some(1.0) } else { self.mos() };
         let carrier = self.legs.iter().filter(|leg| !leg.is_phone).max_by_key(|leg| leg.answered.is_some());
         let is_ringing = state == CallState::Ringing;

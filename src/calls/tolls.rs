@@ -23,7 +23,7 @@ use crate::leg::Leg;
 const MAX_CALLS: usize = 4_096;
 /// The most numbers that are read in one step. The others wait for the next.
 const MAX_READINGS: usize = 200;
-/// A call whose end nobody has confirmed is taken to last so long.
+/// A call whose end neither side has confirmed is taken to last so long.
 const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
 /// The first and the longest pause between two notes about one fraud.
 const NOTE_PAUSES: [Duration; 2] = [Duration::from_secs(4), Duration::from_secs(600)];
@@ -69,7 +69,7 @@ pub(crate) struct Mark(u32, Option<u64>);
 /// Who has begun a call.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Origin {
-    /// The system's own if nobody has called it.
+    /// The system's own if no caller has begun the call.
     address: std::net::SocketAddr,
     /// Empty unless it is a phone.
     account: String,

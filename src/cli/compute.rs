@@ -43,6 +43,7 @@ mod snapshots;
 pub mod storage;
 mod switch;
 pub mod tasks;
+mod updates;
 pub mod usage;
 pub mod vps;
 mod whole_host;

@@ -11,7 +11,6 @@ use rustix::process::Pid;
 
 use crate::context::CallContext;
 use crate::network::netlink::Link;
-use crate::network::sip::SipProbe;
 use crate::process::{Process, millis};
 use crate::stores::VolumeStore;
 use crate::user::User;
@@ -171,11 +170,8 @@ pub(crate) trait Guest: Send + Sync {
 
     fn has_ended(&self) -> bool;
 
-    /// A SIP probe for a server that is on no bridge; `None` if the server cannot be reached.
-    fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem>;
-
-    /// A SIP probe for a server that is on its bridge; `None` if the server cannot be reached.
-    fn live_probe(&self, card: Option<&NicConfig>) -> Option<SipProbe>;
+    /// Prepares a server that is on no bridge for questions. Returns whether it can be asked.
+    fn open_isolated_network(&self, card: Option<&NicConfig>) -> Result<bool, Problem>;
 
     /// The CPU time that the server has used since its start.
     fn processor_time(&self) -> Option<Duration>;

@@ -38,7 +38,6 @@ use self::groups::FirstProcess;
 use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
 use crate::network::netlink::Link;
-use crate::network::sip::SipProbe;
 use crate::network::{self, filter, ports};
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::{Process, wait_for};
@@ -305,21 +304,8 @@ impl Guest for Container {
         self.monitor.has_ended()
     }
 
-    fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem> {
-        // An IPv6 address is unusable until duplicate address detection has finished, so retry.
-        let mut probe = self.in_network(|| SipProbe::new(card));
-        wait_for(READY_TIMEOUT, || {
-            probe.is_ok() || {
-                probe = self.in_network(|| SipProbe::new(card));
-                false
-            }
-        });
-        probe.map(Some)
-    }
-
-    /// Probes from inside the container's network, so that the host's SIP sensor sees no traffic.
-    fn live_probe(&self, card: Option<&NicConfig>) -> Option<SipProbe> {
-        self.in_network(|| SipProbe::new(card)).ok()
+    fn open_isolated_network(&self, _: Option<&NicConfig>) -> Result<bool, Problem> {
+        Ok(true)
     }
 
     fn processor_time(&self) -> Option<Duration> {

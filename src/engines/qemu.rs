@@ -54,7 +54,6 @@ use crate::engine::{
 };
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
-use crate::network::sip::SipProbe;
 use crate::network::{self, dhcp, ports};
 use crate::problem::{IoContext, failed, invalid, missing};
 use crate::process::{Process, TICK_MILLIS, wait_for};
@@ -469,19 +468,14 @@ impl Guest for Machine {
         self.process.has_ended()
     }
 
-    fn sip_probe(&self, card: Option<&NicConfig>) -> Result<Option<SipProbe>, Problem> {
-        let probe = |card| {
+    fn open_isolated_network(&self, card: Option<&NicConfig>) -> Result<bool, Problem> {
+        let Some(card) = card else { return Ok(false) };
+        self.process.in_network(|| {
             let tap = ports::tap_name(&self.place.name, 0);
             network::add_gateway_address(&tap, card)?;
             network::ip(&format!("link set dev {tap} up"))?;
-            network::ip(&format!("route replace {} dev {tap}", card.address.addr()))?;
-            SipProbe::new(Some(card))
-        };
-        card.map(|card| self.process.in_network(|| probe(card))).transpose()
-    }
-
-    fn live_probe(&self, card: Option<&NicConfig>) -> Option<SipProbe> {
-        SipProbe::new(Some(card?)).ok()
+            network::ip(&format!("route replace {} dev {tap}", card.address.addr())).map(|_| true)
+        })
     }
 
     fn processor_time(&self) -> Option<Duration> {

@@ -256,6 +256,21 @@ class Month:
         customer.voicemails -= had - voicemails_in(self.host, customer.server)
         return f"{customer.server} to {label}"
 
+    def update(self) -> str | None:
+        """A good update, or one whose command fails."""
+        if self.off() or not (customer := self.at_home()):
+            return None
+        if self.choose({"good": True, "bad": False}):
+            self.do(f"vps update {customer.server} -- touch /etc/updated")
+            return f"{customer.server} well"
+        try:
+            self.do(f"vps update {customer.server} -- rm /usr/sbin/asterisk /absent")
+        except Failure as failure:
+            if "was rolled back" not in str(failure):
+                raise
+            return f"{customer.server} badly, and back"
+        raise Failure(f"a bad update of {customer.server} has passed")
+
     def look_at(self, restore: str) -> set[str]:
         """The voicemails in a point. A drained host takes no server, not even for a look."""
         if self.drained:
@@ -470,7 +485,7 @@ class Month:
 # Each kind of step, and how often it is drawn.
 STEPS: dict[str, tuple[Callable[[Month], str | None], int]] = {
     "run-jobs": (Month.run_jobs, 2), "move": (Month.move, 2), "drain": (Month.drain, 2), "retarget": (Month.retarget, 1),
-    "roll-back": (Month.roll_back, 4), "copy": (Month.copy, 2), "silence": (Month.silence, 3),
+    "roll-back": (Month.roll_back, 4), "copy": (Month.copy, 2), "silence": (Month.silence, 3), "update": (Month.update, 2),
     "restart-palisade": (Month.restart_palisade, 1), "kill-host": (Month.kill_host, 4), "bring-back": (Month.bring_back, 6),
     "lose-source": (Month.lose_source, 2), "fail-back": (Month.fail_back, 5),
 }

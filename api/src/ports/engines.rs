@@ -12,6 +12,10 @@ use tokio::sync::mpsc;
 pub const ROOT_PASSWORD: &str = "root password of a virtual server";
 /// The purpose for which the SSH keys, variables and SIP accounts of a new server are sealed.
 pub const GUEST_SETUP: &str = "set-up of a virtual server";
+/// The same for the words of the command of an update.
+pub const UPDATE_COMMAND: &str = "command of an update";
+/// The same for what that command has printed in one server.
+pub const UPDATE_OUTPUT: &str = "output of an update";
 /// The purpose for which the key of a new shared pool is sealed.
 pub const CEPH_KEY: &str = "key of a pool of Ceph";
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{TaskState, VpsName, VpsProblem, is_false};
+use super::{TaskKind, TaskState, TaskStep, VpsName, VpsProblem, is_false};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -19,9 +19,19 @@ pub struct PostVpsBatch {
     /// Whether each move, stop or restart waits for a moment without a call.
     #[serde(default, skip_serializing_if = "is_false")]
     pub when_idle: bool,
-    /// The seconds after which each goes on even if its server has calls. Defaults to 1800.
+    /// The seconds after which each goes on even if its server has calls. An update always waits, and
+    /// leaves such a server out. Defaults to 1800.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deadline_seconds: Option<u32>,
+    /// The program that an update runs as root, and its arguments.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub command: Vec<String>,
+    /// How many servers are updated at once after the first: 1 to 16. Defaults to 4.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at_once: Option<u16>,
+    /// The seconds after which the command is ended: up to 21600. Defaults to 1800.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeout_seconds: Option<u32>,
 }
 
 /// The same work for many servers, which the cluster does for a few at a time.
@@ -32,6 +42,8 @@ pub struct Batch {
     pub id: String,
     pub action: BatchAction,
     pub to: Option<HostName>,
+    /// The first word of the command of an update.
+    pub program: Option<String>,
     /// Once it has ended: failed if any server has, or else cancelled if any was.
     pub state: TaskState,
     pub by: String,
@@ -63,6 +75,33 @@ pub struct BatchRow {
     pub refusal: Option<BatchRefusal>,
     /// Why its task, its start or its stop has failed.
     pub problem: Option<VpsProblem>,
+    /// Set once its update has begun.
+    pub update: Option<BatchRowUpdate>,
+}
+
+/// How far the update of one server is.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct BatchRowUpdate {
+    /// The task that is at work: the update, or the rollback after it.
+    pub task_kind: Option<TaskKind>,
+    pub step: Option<TaskStep>,
+    /// Null until the command has ended by itself.
+    pub exit_code: Option<u8>,
+    /// Whether the command has printed something that is still kept.
+    pub has_output: bool,
+    /// The label of the snapshot from before the command, while that is kept.
+    pub snapshot: Option<String>,
+}
+
+/// What the command of an update has printed in one server.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct UpdateOutput {
+    /// The lines of the last 4 KiB of both its outputs. The guest has written them.
+    pub lines: Vec<String>,
 }
 
 /// The error that a request for this server alone would have got.
@@ -87,6 +126,7 @@ words! {
         Move = "move",
         Replicate = "replicate",
         Backup = "backup",
+        Update = "update",
     }
 }
 

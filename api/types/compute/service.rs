@@ -38,6 +38,8 @@ pub struct Service {
     pub failing_accounts: u32,
     /// Null while calls are not recorded.
     pub recent_calls: Option<super::RecentCalls>,
+    /// The PBX and its version, as a running server names them in the answer to its SIP check.
+    pub pbx: Option<String>,
 }
 
 impl Default for Service {
@@ -57,6 +59,7 @@ impl Default for Service {
             phones_back: None,
             failing_accounts: 0,
             recent_calls: None,
+            pbx: None,
         }
     }
 }

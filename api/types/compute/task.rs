@@ -199,6 +199,7 @@ words! {
         Snapshot = "snapshot",
         Rollback = "rollback",
         Restart = "restart",
+        Update = "update",
         GrowPool = "grow_pool",
         RemovePool = "remove_pool",
         Stop = "stop",
@@ -252,6 +253,10 @@ words! {
         Fence = "fence",
         Attach = "attach",
         Detach = "detach",
+        AwaitIdleAgain = "await_idle_again",
+        RunCommand = "run_command",
+        AwaitService = "await_service",
+        AwaitRollback = "await_rollback",
     }
 }
 

@@ -324,3 +324,14 @@ pub struct PutVpsRootPassword {
     /// One line of 8 to 256 bytes.
     pub root_password: String,
 }
+
+/// What an upload has changed in a container.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Uploaded {
+    /// The paths of the first 20 files that it has replaced.
+    pub replaced: Vec<String>,
+    /// The number of all such files.
+    pub replaced_count: usize,
+}

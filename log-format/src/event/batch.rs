@@ -22,6 +22,8 @@ named! {
         Replicate = "replicate",
         /// Backs it up with each of its backup jobs.
         Backup = "backup",
+        /// Runs a command in it, and rolls it back if it no longer serves.
+        Update = "update",
     }
 }
 

@@ -5,10 +5,10 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{
-    Actor, Fields, ImageOffer, PoolRef, PoolSite, Problem, Sealed, SnapshotPurpose, Stop, StoreKind, Subject,
-    Transfer,
+    Actor, CommandRun, Fields, ImageOffer, PoolRef, PoolSite, Problem, Sealed, SnapshotPurpose, Stop,
+    StoreKind, Subject, Transfer,
 };
-use crate::ids::{Epoch, ImageId, JobId, PointId, RunId, VpsId};
+use crate::ids::{BatchId, Epoch, ImageId, JobId, PointId, RunId, VpsId};
 
 /// What a new virtual server is made from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,6 +126,13 @@ pub enum JobKind {
     /// Remove the expired backups from the repository of this dataset, and compare the others with
     /// the log. The first such job of a dataset makes the repository if there is none.
     Tidy(String),
+    /// Run the command of a batch in a virtual server, and see that it still serves.
+    Update {
+        /// The batch.
+        batch: BatchId,
+        /// The label of the snapshot that is taken before.
+        label: String,
+    },
 }
 
 /// What happens to a pool that exists.
@@ -164,6 +171,7 @@ impl JobKind {
             Self::Snapshot { .. } => "snapshot",
             Self::Rollback { .. } => "rollback",
             Self::Restart => "restart",
+            Self::Update { .. } => "update",
             Self::Stop { .. } => "stop",
             Self::Import => "import",
             Self::AdoptPool(_) => "adopt_pool",
@@ -243,7 +251,12 @@ impl JobStarted {
         if let JobKind::Tidy(dataset) = work {
             out.string("dataset", dataset);
         }
-        if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } = work {
+        if let JobKind::Update { batch, .. } = work {
+            out.word("batch", batch);
+        }
+        if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } | JobKind::Update { label, .. } =
+            work
+        {
             out.string("label", label);
         }
         out.actor(by);
@@ -321,6 +334,14 @@ named! {
         Attach = "attach",
         /// Disconnect that image from the host that the server leaves.
         Detach = "detach",
+        /// Wait for the end of the calls that have begun during the snapshot.
+        AwaitIdleAgain = "await_idle_again",
+        /// Run the command of an update. It runs once: a repeated step fails instead.
+        RunCommand = "run_command",
+        /// Wait until the server passes its check, and has its trunks and phones.
+        AwaitService = "await_service",
+        /// After a failed update, wait for a moment without a call for the rollback.
+        AwaitRollback = "await_rollback",
     }
 }
 
@@ -373,6 +394,8 @@ pub enum Output {
     Measured(u64),
     /// Ceph refuses these clients, each given as address and nonce.
     Fenced(Vec<String>),
+    /// The command of an update has ended.
+    Ran(Box<CommandRun>),
 }
 
 /// A step is done.
@@ -406,6 +429,7 @@ impl JobStepDone {
             Output::Measured(bytes) => out.word("bytes", bytes),
             Output::Cancelled(by) => out.actor(by),
             Output::Fenced(clients) => clients.iter().for_each(|client| out.string("fenced", client)),
+            Output::Ran(run) => out.list("exit_code", run.exit_code.iter()),
         }
     }
 }

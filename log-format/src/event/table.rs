@@ -615,5 +615,7 @@ events! {
         0x0c78 CallHabitsLearned(CallHabitsLearned), schema 1, Control, level 17;
         /// The provider has chosen what toll fraud leads to at a customer.
         0x0c79 PartitionTollsSet(PartitionTollsSet), schema 1, Audit, level 17;
+        /// A batch runs a command in each of its servers.
+        0x0c7a UpdateDefined(UpdateDefined), schema 1, Audit, level 17;
     }
 }

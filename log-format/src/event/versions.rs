@@ -3,9 +3,10 @@
 
 use super::spec_v1::SchemaOne;
 use super::{
-    Abuse, AttackEvent, BlockScope, ComputeEvent, DenylistEvent, Destination, Event, GuestAccess, HostEvent,
-    HostRole, JobKind, Kind, LeftoverKind, MailEvent, MembershipEvent, NoteKind, Output, PoolChange,
-    PoolSite, SettingChange, SettingsEvent, SnapshotPurpose, Source, Step, StoreKind, Topic, VpsSpec,
+    Abuse, AttackEvent, BatchAction, BlockScope, ComputeEvent, DenylistEvent, Destination, Event,
+    GuestAccess, HostEvent, HostRole, JobKind, Kind, LeftoverKind, MailEvent, MembershipEvent, NoteKind,
+    Output, PoolChange, PoolSite, SettingChange, SettingsEvent, SnapshotPurpose, Source, Step, StoreKind,
+    Topic, VpsSpec,
 };
 use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
@@ -77,6 +78,8 @@ pub enum Feature {
     Reachability,
     /// The log has the habits of servers' calls, and a block can close all ports of the servers.
     Tolls,
+    /// Batches update servers, and an upload names the files that it replaces.
+    Updates,
 }
 
 impl Feature {
@@ -104,7 +107,8 @@ impl Feature {
             | Self::Observations
             | Self::NightWork
             | Self::Reachability
-            | Self::Tolls => 17,
+            | Self::Tolls
+            | Self::Updates => 17,
         };
         Level::new(first) <= level
     }
@@ -159,8 +163,12 @@ impl Event {
                 ComputeEvent::JobStepDone(done) => Some(done.step.level()).max(match done.output {
                     Output::Arrived(_) | Output::Cancelled(_) => Some(Level::new(14)),
                     Output::Measured(_) | Output::Fenced(_) => Some(Level::new(16)),
+                    Output::Ran(_) => Some(Level::new(17)),
                     _ => None,
                 }),
+                ComputeEvent::BatchOrdered(order) => {
+                    (order.work.action == BatchAction::Update).then_some(Level::new(17))
+                }
                 ComputeEvent::JobStepFailed(failed) => Some(failed.step.level()),
                 ComputeEvent::ScheduleDefined(defined) => match defined.schedule.destination {
                     Destination::Site(..) => Some(Level::new(12)),
@@ -282,6 +290,7 @@ impl Step {
             | Self::LastFetch => 12,
             Self::CheckHardware | Self::Migrate | Self::CheckArrival => 14,
             Self::Fence | Self::Attach | Self::Detach => 16,
+            Self::AwaitIdleAgain | Self::RunCommand | Self::AwaitService | Self::AwaitRollback => 17,
         })
     }
 }
@@ -331,6 +340,7 @@ impl JobKind {
             Self::ChangePool(PoolChange::Grow(_) | PoolChange::Remove) => Some(Level::new(9)),
             Self::ChangePool(PoolChange::Scrub | PoolChange::Replace { .. }) => Some(Level::new(17)),
             Self::Stop { .. } => Some(Level::new(11)),
+            Self::Update { .. } => Some(Level::new(17)),
             Self::Import | Self::AdoptPool(_) | Self::Tidy(_) => Some(Level::new(12)),
         }
     }

@@ -41,6 +41,7 @@ fn findings_about(
     fencing::find(shown, &mut findings);
     fraud::find(shown, &mut findings);
     super::returns::find(shown, &mut findings);
+    super::updates::find(shown, &mut findings);
     routes::find(shown, &mut findings);
     super::reachability::find(shown, &mut findings);
     certificates::find(shown, &mut findings);

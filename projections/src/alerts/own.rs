@@ -1,6 +1,8 @@
 //! The troubles that only one host can see: those of its servers, pools, tasks and named systems.
 
-use engine_protocol::{Connection, Fill, Gauges, Pause, PoolFault, PoolVitals, SnapshotTrouble};
+use std::time::Duration;
+
+use engine_protocol::{Connection, Fill, Gauges, MemoryKills, Pause, PoolFault, PoolVitals, SnapshotTrouble};
 use log_format::event::{Alert, PoolRef, ServiceCheck, StoreKind, SubjectKind, VpsOption};
 use log_format::ids::{HostId, VpsId};
 use log_format::outcomes::{AudioOutcomes, Outcome};
@@ -63,6 +65,8 @@ pub struct ServerFacts {
     pub is_proven: bool,
     /// Its port and its limits.
     pub gauges: Gauges,
+    /// Its programs that were killed for lack of memory.
+    pub memory_kills: Option<MemoryKills>,
     /// How its calls sound.
     pub audio: AudioOutcomes,
     /// Its phones and carriers.
@@ -274,7 +278,9 @@ fn of_server(
         || off.is_some()
         || facts.condition != Some(ServerCondition::Running)
         || shown.compute.state_of(vps) != VpsState::Running;
-    outage.into_iter().for_each(|alert| findings.add(alert, has_pool_fault || off.is_some()));
+    outage.into_iter().for_each(|alert| {
+        findings.add(alert, has_pool_fault || off.is_some() || facts.gauges.is_in_emergency == Some(true))
+    });
     // Other alerts stand for an ended lease, a lost uplink and a missing route.
     let trouble = match off {
         Some(OffNetwork::PortUnplugged) => Some("its port is unplugged, or its interface is down"),
@@ -292,6 +298,7 @@ fn of_server(
         findings.undecided.insert(about.id(AlertKind::ServerOffNetwork));
     }
     of_snapshot(&about, facts, findings);
+    of_guest(shown, &about, facts, findings);
     audio::of_server(&about, &facts.audio, findings);
     of_limits(shown, (vps, &about), facts.gauges, findings);
     let (listing, advice) = (
@@ -339,6 +346,36 @@ fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&Serv
             &output,
         ),
     })
+}
+
+/// The troubles inside a container that its first process outlives.
+fn of_guest(shown: Hosting<'_>, about: &About, facts: &ServerFacts, findings: &mut Findings) {
+    let name = about.name();
+    match facts.gauges.is_in_emergency {
+        Some(true) => findings.found.push(about.alert(
+            AlertKind::ServerInEmergency,
+            &format!("{name} has stopped its boot in emergency mode, so its services do not run"),
+            &format!(
+                "`palisade server logs {name}` shows what has failed; often that is a line of /etc/fstab"
+            ),
+        )),
+        Some(false) => {}
+        None => _ = findings.undecided.insert(about.id(AlertKind::ServerInEmergency)),
+    }
+    if facts.condition.is_none() {
+        findings.undecided.insert(about.id(AlertKind::OutOfMemory));
+    }
+    let is_recent = |kills: &&MemoryKills| {
+        let (ago, id) = (Duration::from_millis(kills.ago_millis), about.id(AlertKind::OutOfMemory));
+        ago < crate::times::DAY && !shown.views.mail.alerts.is_dismissed_since(&id, shown.now.before(ago))
+    };
+    findings.found.extend(facts.memory_kills.as_ref().filter(is_recent).map(|kills| {
+        about.alert(
+            AlertKind::OutOfMemory,
+            &format!("{name}: the kernel has killed {} for lack of memory", kills.program),
+            &format!("see that it runs again; `palisade server set {name} --memory SIZE` raises the limit"),
+        )
+    }));
 }
 
 fn of_snapshot(about: &About, facts: &ServerFacts, findings: &mut Findings) {

@@ -251,7 +251,11 @@ pub(super) fn partitions(main: &Event, author: &Author<'_>) -> Vec<String> {
     let Some(event) = account(main) else {
         let is_personal = matches!(
             main.kind(),
-            Kind::ChangeRequested | Kind::SessionsEnded | Kind::BatchOrdered | Kind::BatchCancelled
+            Kind::ChangeRequested
+                | Kind::SessionsEnded
+                | Kind::BatchOrdered
+                | Kind::BatchCancelled
+                | Kind::UpdateDefined
         );
         return if is_personal { of_author() } else { vec![SYSTEM.to_owned()] };
     };

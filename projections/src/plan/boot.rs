@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use engine_protocol::EngineRequest;
 use log_format::ids::VpsId;
 
 use super::leases::Situation;
@@ -82,8 +81,7 @@ impl Boot {
                 at.compute.job(*job).and_then(Job::vps).is_some_and(|vps| self.awaits_site(vps, at, effects))
             }
             // The snapshot of a copy would have outdated data and the present time.
-            (_, Action::Probed(EngineRequest::Probe(vps, _), _))
-            | (ActionKey::Look(vps, _) | ActionKey::Routine(vps, _), _) => {
+            (_, Action::Probed(vps, ..)) | (ActionKey::Look(vps, _) | ActionKey::Routine(vps, _), _) => {
                 self.awaits_site(*vps, at, effects)
             }
             _ => false,

@@ -280,8 +280,12 @@ impl Reconciler {
     /// Actions that only wait or report are cheap and exempt from the limit, so that they cannot
     /// delay a takeover.
     fn has_room_for(&self, new: &PlannedAction) -> bool {
-        let is_cheap =
-            |planned: &PlannedAction| matches!(planned.action, Action::Report(_) | Action::AwaitIdle(_));
+        let is_cheap = |planned: &PlannedAction| {
+            matches!(
+                planned.action,
+                Action::Report(_) | Action::AwaitIdle(_) | Action::RunCommand(_) | Action::AwaitService(_)
+            )
+        };
         let counts = |(planned, stage): &&(PlannedAction, Stage)| {
             discriminant(&planned.name) == discriminant(&new.name)
                 && !is_cheap(planned)
@@ -378,6 +382,8 @@ fn needs_renewal(action: &Action, host: HostId) -> bool {
         | Action::Routine(_)
         | Action::Probed(..)
         | Action::AwaitIdle(_)
+        | Action::RunCommand(_)
+        | Action::AwaitService(_)
         | Action::Report(_)
         | Action::CheckHardware(_)
         | Action::Remote(_) => false,

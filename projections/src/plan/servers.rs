@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{
-    AlwaysCalled, Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite,
-    Problem, ProblemCode, Sealed, Source, Step, VpsOption, VpsSpec,
+    AlwaysCalled, Condition, DEFAULT_SIP_PORT, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress,
+    Output, PoolSite, Problem, ProblemCode, Sealed, ServiceCheck, Source, Step, VpsOption, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, VpsId};
 
 use super::shared;
 use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Vps};
 use engine_protocol::{
-    ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
+    ArchiveRequest, Ask, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
     NicConfig, Password, Priority, RunConfig, Running, SharedRequest, TransferRequest,
 };
 
@@ -60,15 +60,19 @@ pub enum Action {
     StartLeased(EngineRequest),
     /// Send two requests in order; the second is sent even if the first fails.
     Both(EngineRequest, EngineRequest),
-    /// Send [`EngineRequest::Probe`] and then [`EngineRequest::Snapshot`]. The step's result is
-    /// that of the snapshot, plus whether the probe got a SIP answer.
-    Probed(EngineRequest, EngineRequest),
+    /// Put the question of a server's check, if it has one, and send [`EngineRequest::Snapshot`].
+    /// The step's result says whether this server has answered.
+    Probed(VpsId, Option<Ask>, EngineRequest),
     /// Transfer a snapshot, once the lease is renewed.
     Transfer(TransferRequest),
     /// Take the snapshot of a routine copy, and transfer it.
     Routine(TransferRequest),
     /// Wait until this server has no call.
     AwaitIdle(VpsId),
+    /// Run the command of this update.
+    RunCommand(JobId),
+    /// Wait until the server of this update serves as it did before.
+    AwaitService(JobId),
     /// Submit this report to the cluster, without a request to the engine service.
     Report(Report),
     /// Carry out this job's step with a repository or a site, which needs their secrets.
@@ -432,9 +436,11 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             EngineRequest::ChangePool(job.at.pool.clone(), change.clone())
         }
         (Step::Snapshot, JobKind::Copy { .. }) => {
-            let probe =
-                EngineRequest::Probe(job.vps()?, run_config(compute, &vps()?.profile, &job.at.pool).card);
-            return Some(Action::Probed(probe, EngineRequest::Snapshot(own()?, job.snapshot_point())));
+            let (vps, snapshot) = (vps()?, EngineRequest::Snapshot(own()?, job.snapshot_point()));
+            // A question to a machine changes its port, so only one that has a check gets it.
+            let may_ask = vps.profile.engine == EngineKind::Lxc || compute.required_check(vps).is_some();
+            let ask = may_ask.then(|| question_of(compute, vps, compute.check_of_copy(vps.id, &vps.profile)));
+            return Some(Action::Probed(vps.id, ask.flatten(), snapshot));
         }
         (Step::Snapshot, _) | (Step::LastSnapshot, JobKind::Rollback { .. }) => {
             EngineRequest::Snapshot(fence(compute, job.reads()?)?, job.point())
@@ -451,10 +457,14 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
         // from an earlier stay on this host.
         (Step::Start, _) if vps()?.is_on => return Some(Action::StartLeased(start_request(compute, vps()?))),
-        (Step::AwaitIdle, _) if vps()?.is_on && matches!(vps()?.condition.0, Condition::Running(_)) => {
+        (Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback, _)
+            if vps()?.is_on && matches!(vps()?.condition.0, Condition::Running(_)) =>
+        {
             return job.vps().map(Action::AwaitIdle);
         }
-        (Step::Start | Step::AwaitIdle, _) => {
+        (Step::RunCommand, _) => return Some(Action::RunCommand(job.id)),
+        (Step::AwaitService, _) => return Some(Action::AwaitService(job.id)),
+        (Step::Start | Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback, _) => {
             let result = Ok(Output::Done);
             return Some(Action::Report(Report::Step { job: job.id, step, failures: job.failures, result }));
         }
@@ -488,6 +498,11 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         | (Step::Fence | Step::Attach | Step::Detach, _) => return None,
     };
     Some(Action::Request(order, None))
+}
+
+/// What a host asks one of its servers for a check; `None` if that is none.
+pub fn question_of(compute: &Compute, vps: &Vps, check: ServiceCheck) -> Option<Ask> {
+    Ask::of(check, run_config(compute, &vps.profile, &vps.place.pool).card)
 }
 
 /// The seconds that a job waits for its server to shut down. A stop that was asked for meanwhile
@@ -558,6 +573,7 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
         | JobKind::Import
         | JobKind::AdoptPool(_)
         | JobKind::Tidy(_)
+        | JobKind::Update { .. }
         | JobKind::Restart => return None,
     };
     let pool = job.work.target().unwrap_or(&job.at).pool.clone();
@@ -618,6 +634,7 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
             .collect(),
         name_servers: compute.name_servers_of(profile),
         expects_sip: false,
+        test_check: None,
         outside: compute
             .forwards()
             .find(|(vps, _)| vps.profile.name == profile.name)
@@ -632,6 +649,8 @@ fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
     let profile = point.map(|point| compute.guarded_settings_of(point)).or_else(|| job.profile.clone())?;
     let mut definition = test_boot_config(compute, &profile, &job.at.pool);
     definition.expects_sip = point.is_some_and(|point| compute.expects_sip(point));
+    let check = compute.check_of_copy(job.vps()?, &profile);
+    definition.test_check = Some(check).filter(|check| *check != ServiceCheck::Sip(DEFAULT_SIP_PORT));
     Some(EngineRequest::TestBoot(drill_copy_fence(job), definition))
 }
 

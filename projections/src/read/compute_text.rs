@@ -254,6 +254,9 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let servers = counted(order.servers.len() as u64, "server");
             did(&order.by, &format!("began a batch ({}) of {servers}", order.work.action.name()))
         }
+        ComputeEvent::UpdateDefined(defined) => {
+            format!("The batch runs {} in each server.", named(&defined.command.program))
+        }
         ComputeEvent::BatchAdvanced(advanced) => {
             format!("A batch has gone on with {}.", counted(advanced.turns.len() as u64, "server"))
         }
@@ -739,6 +742,7 @@ fn describe_job_start(
         JobKind::Snapshot { label } => format!("take the snapshot {} of {name}", named(label)),
         JobKind::Rollback { point, .. } => format!("roll {name} back to {:.8}", point.to_string()),
         JobKind::Restart => format!("restart {name}"),
+        JobKind::Update { .. } => format!("update {name}"),
         JobKind::Stop { .. } => format!("stop {name}"),
     };
     did(by, &format!("started {} to {what}", task_phrase(*job).to_lowercase()))

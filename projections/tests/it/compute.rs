@@ -39,6 +39,7 @@ mod sites;
 mod snapshots;
 mod tenants;
 mod tolls;
+mod updates;
 mod usage;
 
 use copies::expect;

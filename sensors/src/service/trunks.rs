@@ -185,7 +185,14 @@ impl Trunks {
     pub(super) fn iter(&self) -> impl Iterator<Item = Trunk> {
         self.held.values().filter_map(|held| {
             let (state, since) = held.state?;
-            Some(Trunk { registrar: held.registrar.clone(), account: held.account.clone(), state, since })
+            let tried_at = (held.waits_since.is_none() && held.refusal.is_none()).then_some(held.asked_at);
+            Some(Trunk {
+                registrar: held.registrar.clone(),
+                account: held.account.clone(),
+                state,
+                since,
+                tried_at,
+            })
         })
     }
 

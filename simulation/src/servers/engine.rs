@@ -303,7 +303,6 @@ impl Engine {
             | EngineRequest::Measure { .. }
             | EngineRequest::MeasureVolume(_)
             | EngineRequest::Check(_)
-            | EngineRequest::Probe(..)
             | EngineRequest::MakePool { .. }
             | EngineRequest::ChangePool(..)
             | EngineRequest::Capacity(_)
@@ -393,9 +392,6 @@ impl Engine {
                 return Ok(answer);
             }
             EngineRequest::DropVolume(fence, pool) => self.drop_volume(ceph, *fence, pool)?,
-            EngineRequest::Probe(vps, _) => {
-                return Ok(EngineResponse::Tried { answers_sip: self.guests.contains_key(vps) });
-            }
             EngineRequest::MakePool { name, .. } => _ = self.pools.insert(name.clone()),
             EngineRequest::MakeVolume { fence, pool, contents, .. } => {
                 self.make_volume(ceph, *fence, pool, contents)?;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, MigrationRequest, TransferRequest};
-use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Step, Transfer};
-use log_format::ids::{HostId, VpsId};
+use log_format::event::{CommandRun, Limiter, Output, Problem, ProblemCode, Rate, Serving, Step, Transfer};
+use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::Report;
 use projections::plan::servers::{Action, ActionKey, LiveMove, PlannedAction, expected_transfer};
 
@@ -19,6 +19,8 @@ const SLOWEST: Duration = Duration::from_secs(12);
 const LATEST: Duration = Duration::from_secs(6);
 /// How long a source waits for its target.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+/// How long the command of an update takes, and the wait after it.
+const UPDATE_STEP_TAKES: Duration = Duration::from_secs(4);
 /// The bytes of a new server, and those that a link carries in a second.
 const NEW_SERVER_BYTES: u64 = 50_000_000;
 const LINK_BYTES_A_SECOND: u64 = 125_000_000;
@@ -67,7 +69,11 @@ impl Site {
             self.outside.steps.remove(&(host, job));
             return;
         }
-        if !matches!(flight.planned.action, Action::AwaitIdle(_)) && !needs_process && self.prng.chance(500) {
+        let is_in_process = matches!(
+            flight.planned.action,
+            Action::AwaitIdle(_) | Action::RunCommand(_) | Action::AwaitService(_)
+        );
+        if !is_in_process && !needs_process && self.prng.chance(500) {
             flight.due += self.prng.between(Duration::ZERO, LATEST);
             self.engines.entry(host).and_modify(|engine| engine.late.push(flight));
         }
@@ -125,6 +131,9 @@ impl Site {
                     }
                 }
             }
+            Action::RunCommand(job) | Action::AwaitService(job) => {
+                self.update(host, *job, flight, around).map(|result| planned.report_step(result))
+            }
             Action::CheckHardware(_) => flight.has_begun.then(|| planned.report(Ok(EngineResponse::Done))),
             Action::Migrate(machine) => {
                 self.migrate(host, machine, flight, around).map(|answer| planned.report(answer))
@@ -143,6 +152,37 @@ impl Site {
         let sending = self.time_to_send(host, &planned.action).unwrap_or_default();
         (flight.has_begun, flight.due) = (true, around.now + self.delay().max(sending));
         report.map_or(Flown::OnItsWay, Flown::Landed)
+    }
+
+    /// A step of an update. The program `false` fails, and after `break` a server stays silent.
+    /// `None`: it has only begun.
+    fn update(
+        &mut self,
+        host: HostId,
+        id: JobId,
+        flight: &Flight,
+        around: &Around<'_>,
+    ) -> Option<Result<Output, Problem>> {
+        let (job, failed) = (around.compute.job(id)?, Some(Err(problem(ProblemCode::EngineFailed))));
+        let program = around.compute.update_of(job)?.program.as_str();
+        let runs = self
+            .engines
+            .get(&host)
+            .is_some_and(|engine| job.vps().is_some_and(|vps| engine.guests.contains_key(&vps)));
+        let is_command = matches!(flight.planned.action, Action::RunCommand(_));
+        if !runs || (is_command && !flight.has_begun && self.commands.insert(id, host).is_some()) {
+            return failed;
+        }
+        (flight.since + UPDATE_STEP_TAKES <= around.now && flight.has_begun).then_some(())?;
+        let exit_code = Some(u8::from(program == "false"));
+        match (is_command, program) {
+            (true, _) => {
+                let run = CommandRun { exit_code, output: None, before: Serving::default(), silent_at: None };
+                Some(Ok(Output::Ran(Box::new(run))))
+            }
+            (false, "break") => failed,
+            (false, _) => Some(Ok(Output::Done)),
+        }
     }
 
     /// How long a transfer takes that sends its server whole.
@@ -173,14 +213,18 @@ impl Site {
     ) -> Result<Option<EngineResponse>, Problem> {
         let engine = self.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
         let request = match &flight.planned.action {
-            Action::Both(first, second) | Action::Probed(first, second) => {
+            Action::Both(first, second) => {
                 let _whatever = engine.finish(&mut self.ceph, first, now);
                 second
             }
-            Action::Request(request, _) | Action::StartLeased(request) => request,
+            Action::Request(request, _) | Action::StartLeased(request) | Action::Probed(.., request) => {
+                request
+            }
             Action::Routine(_)
             | Action::Transfer(_)
             | Action::AwaitIdle(_)
+            | Action::RunCommand(_)
+            | Action::AwaitService(_)
             | Action::Report(_)
             | Action::Remote(_)
             | Action::CheckHardware(_)

@@ -60,7 +60,7 @@ pub enum Check {
     TrunkTwice,
     /// A server has lost its trunks, although no other one has them.
     TrunkLost,
-    /// A server may call abroad again, although nobody has allowed that.
+    /// A server may call abroad again, although no person has allowed that.
     RestrictionLost,
     /// A job copies a server that a site runs.
     OutdatedCopy,
@@ -108,6 +108,10 @@ pub enum Check {
     NeedlessFailover,
     /// A server fails over to a host that no phone reaches.
     FailoverToNowhere,
+    /// A server keeps what a failed update has written, and its batch does not say so.
+    HalfUpdated,
+    /// A command that harms its server runs in a second one.
+    BadUpdateSpreads,
 }
 
 impl Check {
@@ -135,7 +139,11 @@ impl Check {
             Self::StaysOff | Self::DeadEnd | Self::NoFailover | Self::MovedByCeph => 6,
             Self::OffUntold | Self::NameUntold => 7,
             Self::ForecastWrong | Self::PromiseBroken => 8,
-            Self::WorseThanPlain | Self::NeedlessFailover | Self::FailoverToNowhere => 9,
+            Self::WorseThanPlain
+            | Self::NeedlessFailover
+            | Self::FailoverToNowhere
+            | Self::HalfUpdated
+            | Self::BadUpdateSpreads => 9,
         }
     }
 }

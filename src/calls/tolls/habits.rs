@@ -21,7 +21,7 @@ const APART: Duration = Duration::from_secs(16 * 3_600);
 /// Habits are renewed so often, and each time the peak may fall by a quarter.
 const RENEWAL: Duration = Duration::from_secs(30 * 86_400);
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(400 * 86_400);
-/// Countries whose ordinary numbers cost so little that nobody shares the revenue with a thief.
+/// Countries whose ordinary numbers cost so little that no carrier shares revenue with a thief.
 /// The list is model-labelled.
 const CHEAP: &str = "AT AU BE BR CA CH CN CZ DE DK ES FI FR GB GR HK HU IE IL IN IS IT JP KR LU MX MY NL NO NZ PL PR PT RO SE SG SK TW US";
 

@@ -11,9 +11,10 @@ use std::path::{Path, PathBuf};
 use std::{fs, thread};
 
 use anyhow::{Context, anyhow};
+use api_types::compute::Uploaded;
 use clap::Args;
 use serde::Serialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
@@ -152,6 +153,7 @@ fn upload(host: &Host, source: &str, target: &InServer<'_>) -> Result<(), Failur
             folder.to_owned(),
         );
     }
+    url.push_str("&list_replaced=true");
     let total = found
         .as_ref()
         .and_then(|found| found.metadata().ok())
@@ -163,7 +165,14 @@ fn upload(host: &Host, source: &str, target: &InServer<'_>) -> Result<(), Failur
     });
     // Ctrl-C also ends the program that feeds standard input. If this one outlived the signal, it
     // could take that for the end of the file, and save half of it.
-    if source == STANDARD_STREAM { block_on(sending) } else { until_signal(sending)? }.map(|IgnoredAny| ())
+    let uploaded: Option<Uploaded> =
+        if source == STANDARD_STREAM { block_on(sending) } else { until_signal(sending)? }?;
+    let Uploaded { replaced, replaced_count } = uploaded.unwrap_or_default();
+    replaced.iter().for_each(|path| eprintln!("replaced {}", plain(path)));
+    if replaced.len() < replaced_count {
+        eprintln!("replaced {replaced_count} files in all");
+    }
+    Ok(())
 }
 
 /// Sends what `write` reads from `source` as the body of a request, and returns the answer.

@@ -10,8 +10,9 @@ use crate::client::named;
 use crate::table::all_pages;
 use crate::{Failure, Format};
 
-const SORT_KEYS: [&str; 11] = [
-    "name", "trouble", "state", "customer", "host", "address", "phones", "calls", "memory", "copy", "backup",
+const SORT_KEYS: [&str; 12] = [
+    "name", "trouble", "state", "customer", "host", "address", "phones", "calls", "pbx", "memory", "copy",
+    "backup",
 ];
 
 #[derive(Args)]
@@ -25,6 +26,9 @@ pub struct Arguments {
     /// Only the servers with this text in their name, customer, address or host
     #[arg(long, value_name = "TEXT")]
     search: Option<String>,
+    /// Only the servers with this text in the name and version of their PBX, such as "PBX 18."
+    #[arg(long, value_name = "TEXT")]
+    pbx: Option<String>,
     /// Only the servers in this state
     #[arg(long, value_parser = PossibleValuesParser::new(ServerState::WORDS))]
     state: Option<String>,
@@ -38,14 +42,14 @@ pub struct Arguments {
     #[arg(long)]
     reverse: bool,
     /// List the deleted servers that can come back
-    #[arg(long, conflicts_with_all = ["partition", "on", "search", "state", "only", "sort", "reverse"])]
+    #[arg(long, conflicts_with_all = ["partition", "on", "search", "pbx", "state", "only", "sort", "reverse"])]
     deleted: bool,
     #[command(flatten)]
     list: List,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let Arguments { partition, on, search, state, only, sort, reverse, deleted, list } = arguments;
+    let Arguments { partition, on, search, pbx, state, only, sort, reverse, deleted, list } = arguments;
     if *deleted {
         return super::deleted::list_servers(list);
     }
@@ -54,6 +58,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         ("partition", partition.as_deref()),
         ("host", on.as_deref()),
         ("q", search.as_deref()),
+        ("pbx", pbx.as_deref()),
         ("state", state.as_deref()),
         ("only", only.as_ref().map(|only| only.replace('-', "_")).as_deref()),
     ]);

@@ -122,6 +122,7 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     rows.extend(
         vps.off_network.as_ref().map(|cause| ("off the network", plain(&cause.as_str().replace('_', " ")))),
     );
+    rows.extend(vps.service.pbx.as_ref().map(|name| ("PBX", plain(name))));
     rows.extend(vps.unreachable.as_ref().map(|own| ("unreachable", plain(&own.detail))));
     rows.extend((!vps.forwards.is_empty()).then(|| ("forwards", super::forwards::in_words(&vps.forwards))));
     rows.extend(

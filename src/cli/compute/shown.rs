@@ -22,7 +22,7 @@ use crate::{Failure, Format, Host, output};
 /// How long a command waits for a started server to answer.
 const FIRST_ANSWER_WAIT: Duration = Duration::from_secs(15);
 
-pub(super) const SERVER_TABLE: Table<Vps, 11> = Table {
+pub(super) const SERVER_TABLE: Table<Vps, 12> = Table {
     headings: [
         "NAME",
         "STATE",
@@ -35,6 +35,7 @@ pub(super) const SERVER_TABLE: Table<Vps, 11> = Table {
         "CALLS",
         "CUSTOMER",
         "RECOVERY POINT",
+        "PBX",
     ],
     row: |vps| {
         [
@@ -51,6 +52,7 @@ pub(super) const SERVER_TABLE: Table<Vps, 11> = Table {
             vps.service.calls.map(|count| count.to_string()).unwrap_or_default(),
             plain(&vps.partition),
             recovery_cell(vps),
+            text_or_empty(vps.service.pbx.as_ref()),
         ]
     },
     empty: "no virtual servers; `palisade server add NAME` makes one",

@@ -72,6 +72,11 @@ pub enum Command {
         #[arg(last = true, required = true, value_name = "COMMAND")]
         command: Vec<String>,
     },
+    /// Run a command in many servers, each between its calls. One that fails is rolled back, and
+    /// the batch stops
+    Update(super::updates::Arguments),
+    /// List the batches of updates, or follow one, cancel it, or show a server's output
+    Updates(super::updates::Show),
     /// Open a shell in a container
     Shell(exec::Arguments),
     /// Open the serial console of a virtual machine, or a shell in a container. Ctrl-] leaves the
@@ -453,6 +458,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Clone(arguments) => clone(arguments),
         Command::Restart { idle, servers } => servers.each(|target| power::restart(target, *idle)),
         Command::Exec { target, command } => exec::run(target, command),
+        Command::Update(arguments) => super::updates::run(arguments),
+        Command::Updates(arguments) => super::updates::show(arguments),
         Command::Shell(target) => exec::run(target, &[]),
         Command::Console(vps) => exec::open(vps, Default::default()),
         Command::Password(vps) => set_password(vps),

@@ -37,7 +37,6 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::Reconfigure(_, given)
         | EngineRequest::TestBoot(_, given) => check_definition(given),
         EngineRequest::Check(needs) => check_definition(&needs.definition),
-        EngineRequest::Probe(_, given) => given.as_ref().map_or(Ok(()), check_card),
         EngineRequest::Ask(questions) => check_questions(questions),
         EngineRequest::Tolls(_, given, _) => check_definition(given),
         EngineRequest::Wake(_, given, connections) => {

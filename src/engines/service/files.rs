@@ -15,7 +15,7 @@ mod spool;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use engine_protocol::session::GuestPath;
+use engine_protocol::session::{GuestPath, Replaced};
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::{PointId, VpsId};
 use rustix::io::Errno;
@@ -87,10 +87,11 @@ impl Service {
         download::send(&GuestFiles::of_volume(draft.path())?, file, session)
     }
 
-    pub(super) fn upload(&self, file: &GuestPath, session: &Session) -> Result<(), Problem> {
+    /// Returns what it has replaced; `None` for a machine, whose own programs do the work.
+    pub(super) fn upload(&self, file: &GuestPath, session: &Session) -> Result<Option<Replaced>, Problem> {
         checked_path(&file.path)?;
         if self.is_machine(file.vps)? {
-            return super::agent::files::upload(&self.machine(file.vps)?, file, session);
+            return super::agent::files::upload(&self.machine(file.vps)?, file, session).map(|()| None);
         }
         let (place, (pool, _)) = (self.places.of(file.vps), self.container_volume(file.vps)?);
         let epoch = self.fences.epoch(file.vps)?;
@@ -109,7 +110,8 @@ impl Service {
             if self.fences.epoch(file.vps)? != epoch {
                 return Err(failed("the server was moved or rolled back during the copy; try again"));
             }
-            install::run(&place, &files, &Plan::new(&files, file, &spool)?, context)
+            let plan = Plan::new(&files, file, &spool)?;
+            install::run(&place, &files, &plan, context).map(|()| Some(plan.replaced()))
         })
     }
 

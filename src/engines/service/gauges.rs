@@ -11,6 +11,7 @@ use std::time::Duration;
 use engine_protocol::{Connection, Fill, Gauges};
 use log_format::event::EngineKind;
 use log_format::ids::VpsId;
+use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 
 use super::runs::LiveRun;
 use super::{Service, guest, health};
@@ -23,6 +24,9 @@ use crate::records::held;
 const MEASURE_INTERVAL: Duration = Duration::from_secs(3);
 /// The most that is read of a container's routes. With more, its addresses are unknown.
 const MAX_TABLE_BYTES: u64 = 256 << 10;
+/// systemd has these links while the shell of its emergency mode, or of its rescue mode, runs.
+const EMERGENCY_LINKS: [&str; 2] =
+    ["/run/systemd/units/invocation:emergency.service", "/run/systemd/units/invocation:rescue.service"];
 
 /// The last measurements of each running server.
 #[derive(Default)]
@@ -60,12 +64,15 @@ impl Service {
                 let place = self.places.of(vps);
                 let found = links.as_ref().and_then(|links| connection(&place, &run, links));
                 let processes = (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&place));
+                let is_in_emergency =
+                    if run.engine == EngineKind::Lxc { is_in_emergency(&run) } else { Some(false) };
                 let mut readings = held(&self.readings.0);
                 let reading = readings.entry(vps).or_default();
                 if found == Some(Connection::Connected) || found == reading.found {
                     reading.gauges.connection = found;
                 }
                 (reading.run, reading.found, reading.gauges.processes) = (run.id, found, processes.flatten());
+                reading.gauges.is_in_emergency = is_in_emergency;
             }
             thread::sleep(MEASURE_INTERVAL);
         }
@@ -91,6 +98,15 @@ fn connection(place: &InstanceDir, run: &LiveRun, links: &[Link]) -> Option<Conn
         needed.map(|own| own.addr()).all(|address| present.contains(&address))
     });
     Some(if is_whole { Connection::Connected } else { Connection::AddressMissing })
+}
+
+fn is_in_emergency(run: &LiveRun) -> Option<bool> {
+    let root = File::open(format!("/proc/{}/root", run.id)).ok()?;
+    let (flags, inside) = (
+        OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC,
+        ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS,
+    );
+    Some(EMERGENCY_LINKS.iter().any(|link| openat2(&root, *link, flags, Mode::empty(), inside).is_ok()))
 }
 
 fn read_table(process: u32, name: &str) -> Option<String> {

@@ -8,6 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::sync::mpsc::{self, Sender};
 use std::sync::{Arc, Mutex};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use engine_protocol::session::Exec;
@@ -21,10 +22,10 @@ use self::links::Found;
 pub(super) use self::links::PrivateLinks;
 use super::runs::LiveRun;
 use super::{Service, spawn_background};
-use crate::engine::InstanceDir;
+use crate::engine::{Guest, InstanceDir};
 use crate::lxc::attach::{Attached, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
-use crate::network::sip::round::{self, Target};
+use crate::network::sip::round::{self, Answer, Target};
 use crate::problem::{IoContext, missing};
 use crate::records::held;
 use crate::volume::launch::Launch;
@@ -41,7 +42,7 @@ const MAX_COMMANDS: usize = 128;
 pub(super) struct RunningChecks(Mutex<BTreeSet<VpsId>>);
 
 /// Takes a reply with the number of its question.
-type Replies = Sender<(usize, Reply)>;
+type Replies = Sender<(usize, Answer)>;
 
 impl Service {
     pub(super) fn ask(self: &Arc<Self>, questions: Vec<Question>) -> Vec<(VpsId, Reply)> {
@@ -53,7 +54,7 @@ impl Service {
             let target = match (run.engine, ask) {
                 (_, Ask::Sip { port: 0, .. }) => None,
                 (EngineKind::Lxc, Ask::Sip { card, port }) => {
-                    Some(container_target(run, card.as_ref(), port))
+                    Some(container_target(&run.pidfd, card.as_ref(), port))
                 }
                 // No question passes the port of a machine that the kernel has unplugged.
                 (EngineKind::Qemu, _) if self.need_lease(vps).is_err() => None,
@@ -69,11 +70,14 @@ impl Service {
             by_sip.extend(target.map(|target| (number, target)));
         }
         let _stay_unknown = spawn_background(self, move |_| ask_by_sip(by_sip, &sender));
-        while let Ok((number, reply)) =
+        while let Ok((number, Answer { reply, software })) =
             received.recv_timeout(deadline.saturating_duration_since(Instant::now()))
         {
-            if let Some((_, own)) = replies.get_mut(number) {
+            if let Some((vps, own)) = replies.get_mut(number) {
                 *own = reply;
+                if let Some(run) = runs.get(vps).filter(|_| reply == Reply::Answered) {
+                    self.runs.set_pbx(*vps, run.id, software);
+                }
             }
         }
         replies
@@ -110,7 +114,7 @@ impl Service {
         let mut running = held(&self.checks.0);
         // A command would be frozen with its container, or the last one has outlived its kill.
         if run.pause.is_some() || running.contains(&vps) {
-            let _too_late = replies.send((number, Reply::Silent));
+            let _too_late = replies.send((number, Reply::Silent.into()));
             return;
         }
         let work = move |service: &Arc<Self>| {
@@ -122,7 +126,7 @@ impl Service {
                 held(&service.checks.0).remove(&vps);
             }
             // The reply goes first, since a kill can take seconds.
-            let _too_late = replies.send((number, reply));
+            let _too_late = replies.send((number, reply.into()));
             drop(replies);
             if let Some(command) = overdue {
                 drop(command);
@@ -135,6 +139,28 @@ impl Service {
     }
 }
 
+/// Puts a question to a server that is on no bridge, and so has its network to itself.
+pub(super) fn ask_isolated(place: &InstanceDir, guest: &dyn Guest, ask: &Ask) -> Reply {
+    let Some(main) = guest.main_process() else { return Reply::Unknown };
+    let network = Arc::new(main.pidfd);
+    let target = match (main.engine, ask) {
+        (EngineKind::Lxc, Ask::Command(line)) => {
+            return start_command(place, line.clone()).map_or(Reply::Unknown, |own| await_command(own).0);
+        }
+        (EngineKind::Lxc, Ask::Sip { card, port }) => container_target(&network, card.as_ref(), *port),
+        (EngineKind::Qemu, Ask::Sip { card: Some(card), port }) => Target {
+            network,
+            from: SocketAddr::new(card.gateway, 0),
+            to: SocketAddr::new(card.address.addr(), *port),
+        },
+        (EngineKind::Qemu, Ask::Sip { .. } | Ask::Command(_)) => return Reply::Unknown,
+    };
+    let round = || round::ask_all(&[target], getrandom::u64().unwrap_or_default()).pop();
+    let answer =
+        thread::scope(|scope| thread::Builder::new().spawn_scoped(scope, round).ok()?.join().ok()?);
+    answer.map_or(Reply::Unknown, |answer| answer.reply)
+}
+
 /// Asks the targets, each of which has the number of its question. It uses up the calling thread.
 fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
     let (numbers, targets): (Vec<_>, Vec<_>) = targets.into_iter().unzip();
@@ -144,10 +170,10 @@ fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
 
 /// A container is asked from inside its network, and from its own address. So the request passes
 /// no bridge, no filter and no sensor.
-fn container_target(run: &LiveRun, card: Option<&NicConfig>, port: u16) -> Target {
+fn container_target(network: &Arc<OwnedFd>, card: Option<&NicConfig>, port: u16) -> Target {
     let address = card.map_or(Ipv4Addr::LOCALHOST.into(), |card| card.address.addr());
     Target {
-        network: Arc::clone(&run.pidfd),
+        network: Arc::clone(network),
         from: SocketAddr::new(address, 0),
         to: SocketAddr::new(address, port),
     }

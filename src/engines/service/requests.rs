@@ -48,7 +48,7 @@ impl Service {
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
-        let (started, tried) = (EngineResponse::Started, |answers_sip| EngineResponse::Tried { answers_sip });
+        let started = EngineResponse::Started;
         let make_pool = |name: &str, kind, site: &_| self.pools.make(name, kind, site, context);
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
@@ -75,7 +75,6 @@ impl Service {
             }
             EngineRequest::MeasureVolume(vps) => self.bytes_for_quota(vps, context),
             EngineRequest::Check(needs) => self.check(&needs, context).map(done),
-            EngineRequest::Probe(vps, card) => Ok(tried(self.probe(vps, card.as_ref()))),
             EngineRequest::MakePool { name, kind, site } => make_pool(&name, kind, &site).map(survey),
             EngineRequest::MakeVolume { fence, pool, ref contents, password, ref setup } => {
                 let (cache, password) = (&self.places.directory.join(folder::CACHE), password.as_ref());

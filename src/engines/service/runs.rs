@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use engine_protocol::{EndingCause, Pause, ServerVitals};
+use engine_protocol::{EndingCause, MemoryKills, Pause, ServerVitals};
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::VpsId;
 use rustix::buffer::spare_capacity;
@@ -59,6 +59,8 @@ struct Entry {
     is_stopping: bool,
     /// Whether something has happened that [`Runs::record`] has yet to record.
     is_due: bool,
+    /// How the PBX has last named itself, with the PID of that run.
+    pbx: Option<(u32, String)>,
 }
 
 /// A server that has its process.
@@ -98,7 +100,10 @@ impl Runs {
         let now = since_boot();
         let vitals = |(vps, entry): (&VpsId, &Entry)| {
             let pause = entry.live.as_ref().and_then(|live| live.pause);
-            Some(ServerVitals { pause, ..entry.history.vitals(*vps, entry.live.is_some(), now)? })
+            let pbx =
+                entry.pbx.clone().filter(|(id, _)| entry.live.as_ref().is_some_and(|live| live.id == *id));
+            let pbx = pbx.map(|(_, name)| name);
+            Some(ServerVitals { pause, pbx, ..entry.history.vitals(*vps, entry.live.is_some(), now)? })
         };
         table.iter().filter_map(vitals).collect()
     }
@@ -125,6 +130,15 @@ impl Runs {
         {
             live.pause = pause;
         }
+    }
+
+    pub(super) fn set_pbx(&self, vps: VpsId, id: u32, name: Option<String>) {
+        held(&self.table).entry(vps).and_modify(|entry| entry.pbx = name.map(|name| (id, name)));
+    }
+
+    /// The last program that was killed for lack of memory in a run of this length.
+    pub(super) fn memory_kills(&self, place: &InstanceDir, run_millis: u64) -> Option<MemoryKills> {
+        held(&self.oom_kills).last_in(&place.name).filter(|kills| kills.ago_millis < run_millis)
     }
 
     /// Waits until the process of a run ends, or the time is over.

@@ -50,7 +50,12 @@ fn run(service: &Arc<Service>, mut request: SessionRequest, session: &Session) -
         SessionRequest::Exec(vps, exec) => service.exec(vps, &exec, session),
         SessionRequest::Output { vps, follows } => service.send_output(vps, follows, session).map(done),
         SessionRequest::Download(file, from) => service.download(&file, from, session).map(done),
-        SessionRequest::Upload(file) => service.upload(&file, session).map(done),
+        SessionRequest::Upload(file) => service.upload(&file, session).map(|_| 0),
+        SessionRequest::ListedUpload(file) => {
+            let json = service.upload(&file, session)?.and_then(|own| serde_json::to_vec(&own).ok());
+            let _gone = json.map(|json| session.send(Frame::Data(json)));
+            Ok(0)
+        }
         SessionRequest::ExportImage(image, pool) => service.export_image(image, &pool, session).map(done),
         SessionRequest::ImportImage(image, pool) => service.import_image(image, &pool, session).map(done),
         SessionRequest::SipReports => service.relay_sip_reports(session).map(done),

@@ -1,18 +1,17 @@
-//! Checks whether a server answers SIP, either in an isolated test boot or while it is in service.
+//! Starts a copy of a server in isolation, and asks it what the server's check asks.
 
 use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{EngineResponse, Fence, NicConfig, RunConfig};
-use log_format::event::Problem;
-use log_format::ids::VpsId;
+use engine_protocol::{Ask, EngineResponse, Fence, Reply, RunConfig};
+use log_format::event::{DEFAULT_SIP_PORT, Problem, ServiceCheck};
 
 use super::locks::LockKind;
+use super::questions::ask_isolated;
 use super::{Service, engine, guest};
 use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir};
-use crate::network::sip::Reply;
 use crate::problem::{IoContext, failed, invalid};
 use crate::{console, records};
 
@@ -21,8 +20,6 @@ const TEST_BOOT_MARKER: &str = "trial";
 /// How long a server must stay up in a test boot, even if it answers SIP sooner.
 const MIN_TEST_BOOT_TIME: Duration = Duration::from_secs(1);
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
-/// How many OPTIONS requests are sent to a running server, and the timeout of each.
-const SIP_PROBE_COUNT_AND_TIMEOUT: (usize, Duration) = (4, Duration::from_millis(450));
 /// A server that is expected to answer SIP is waited for in steps. One step is the engine's boot
 /// limit divided by this number.
 const STEPS_IN_BOOT_LIMIT: u32 = 2;
@@ -68,26 +65,20 @@ impl Service {
         }
         Ok(EngineResponse::Tried { answers_sip: answers_sip? })
     }
-
-    /// Whether a running server answers SIP.
-    pub(super) fn probe(&self, vps: VpsId, card: Option<&NicConfig>) -> bool {
-        let (place, (count, patience)) = (self.places.of(vps), SIP_PROBE_COUNT_AND_TIMEOUT);
-        let probe = guest(&place).filter(|_| !is_test_boot(&place)).and_then(|guest| guest.live_probe(card));
-        let reply = probe.and_then(|probe| (0..count).find_map(|_| probe.ask(patience)));
-        reply == Some(Reply::Answered)
-    }
 }
 
-/// Whether a server in a test boot answers SIP. Fails if the server exits.
+/// Whether a server in a test boot passes its check. Fails if the server exits.
 fn wait_for_sip(
     place: &InstanceDir,
     guest: &dyn Guest,
     definition: &RunConfig,
     context: &CallContext,
 ) -> Result<bool, Problem> {
-    let (start, probe) = (Instant::now(), guest.sip_probe(definition.card.as_ref()));
+    let (start, network) = (Instant::now(), guest.open_isolated_network(definition.card.as_ref()));
+    let check = definition.test_check.clone().unwrap_or(ServiceCheck::Sip(DEFAULT_SIP_PORT));
+    let ask = Ask::of(check, definition.card.clone()).filter(|_| network == Ok(true));
     let (boot_limit, mut is_answered) = (engine(definition.engine).boot_limit(), false);
-    let is_expected = definition.expects_sip && matches!(probe, Ok(Some(_)));
+    let is_expected = definition.expects_sip && ask.is_some();
     let mut patience = is_expected.then(|| BootDeadline::new(boot_limit));
     loop {
         context.check()?;
@@ -101,10 +92,10 @@ fn wait_for_sip(
             None => start.elapsed() >= boot_limit,
         };
         if is_over {
-            return probe.map(|_| is_answered);
+            return network.map(|_| is_answered);
         }
-        is_answered |=
-            matches!(&probe, Ok(Some(probe)) if probe.ask(Duration::ZERO) == Some(Reply::Answered));
+        is_answered =
+            is_answered || ask.as_ref().is_some_and(|ask| ask_isolated(place, guest, ask) == Reply::Answered);
         thread::sleep(PROBE_INTERVAL);
     }
 }

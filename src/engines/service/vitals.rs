@@ -45,6 +45,8 @@ impl Service {
         let (mut servers, pools, runs) = (self.runs.vitals(), self.pools.kinds(), self.runs.live());
         for own in &mut servers {
             own.gauges = runs.get(&own.vps).map(|run| self.gauges_of(own.vps, run)).unwrap_or_default();
+            own.memory_kills =
+                own.run_millis.and_then(|run| self.runs.memory_kills(&self.places.of(own.vps), run));
             own.pause = own
                 .pause
                 .or((own.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(Pause::Other));

@@ -23,4 +23,5 @@ pub(crate) mod sites;
 mod standbys;
 pub(crate) mod state_backup;
 pub(crate) mod tasks;
+mod updates;
 pub(crate) mod watch;

@@ -204,6 +204,7 @@ fn after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted() {
                 task["awaits_phones"] == false && task["phones_back"]["back"] == 1
             });
         }
+        // The log has the count before this host has fetched the next report of the server's host.
+        wait_until("the server has the count", || lab.run("vps show pbx").contains("1 of 1 phone is back"));
     });
-    assert!(lab.run("vps show pbx").contains("1 of 1 phone is back"));
 }

@@ -13,6 +13,7 @@ mod database;
 mod live;
 mod lost;
 mod neighbour;
+mod updates;
 
 use std::env;
 use std::io::Write;

@@ -1,7 +1,7 @@
 //! A batch with its progress.
 
 use api_types::Time;
-use api_types::compute::{Batch, BatchRefusal, BatchRow, BatchRowState, TaskState, VpsName};
+use api_types::compute::{Batch, BatchRefusal, BatchRow, BatchRowState, BatchRowUpdate, TaskState, VpsName};
 use log_format::event::{Subject, TurnState};
 use projections::decide;
 use projections::read::{Page, actor_name};
@@ -33,6 +33,20 @@ fn row(batch: &decide::Batch, (state, subject): (BatchRowState, &Subject)) -> Ba
 }
 
 impl ComputeView<'_> {
+    fn update_of(self, batch: &decide::Batch, subject: &Subject) -> Option<BatchRowUpdate> {
+        let job = self.compute.update_in(batch, subject.id)?;
+        let at_work = batch.turns.get(&subject.id)?.job.and_then(|id| self.compute.job(id));
+        let at_work = at_work.filter(|job| job.end.is_none());
+        let (run, is_kept) = (job.command_run(), self.compute.snapshot_before(job).is_some());
+        Some(BatchRowUpdate {
+            task_kind: at_work.map(|job| job.work.name().into()),
+            step: at_work.and_then(decide::Job::step).map(|step| step.name().into()),
+            exit_code: run.and_then(|run| run.exit_code),
+            has_output: is_kept && run.is_some_and(|run| run.output.is_some()),
+            snapshot: job.label().filter(|_| is_kept).map(str::to_owned),
+        })
+    }
+
     pub(crate) fn batch(self, batch: &decide::Batch, (pages, page): (&crate::pages::Pages, Page)) -> Batch {
         let mut all =
             Vec::from_iter(batch.subjects.iter().map(|subject| (state_of(batch, subject), subject)));
@@ -44,6 +58,7 @@ impl ComputeView<'_> {
             id: batch.order.batch.to_string(),
             action: batch.order.work.action.name().into(),
             to: batch.order.work.to.map(|host| self.host(host)),
+            program: batch.update.as_ref().map(|update| escape_for_display(&update.program)),
             state: match (batch.ended_at, failed, cancelled) {
                 (None, ..) => TaskState::Running,
                 (_, 0, 0) => TaskState::Completed,
@@ -60,7 +75,7 @@ impl ComputeView<'_> {
             failed,
             cancelled,
             as_of: rows.as_of,
-            rows: rows.map(|own| row(batch, own)).items,
+            rows: rows.map(|own| BatchRow { update: self.update_of(batch, own.1), ..row(batch, own) }).items,
         }
     }
 }

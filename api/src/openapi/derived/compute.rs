@@ -9,6 +9,8 @@ pub(super) const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<compute::VpsList>,
     SchemaGenerator::subschema_for::<List<compute::VpsName>>,
     SchemaGenerator::subschema_for::<List<compute::Batch>>,
+    SchemaGenerator::subschema_for::<compute::UpdateOutput>,
+    SchemaGenerator::subschema_for::<compute::Uploaded>,
     SchemaGenerator::subschema_for::<compute::Overview>,
     SchemaGenerator::subschema_for::<List<compute::HostUsage>>,
     SchemaGenerator::subschema_for::<compute::VpsWithUsage>,

@@ -233,7 +233,7 @@ async fn send_archive(call: &mut Call, job: JobId, body: &mut BodyParts) -> Resu
         None => ArchiveSession::Import(at.pool, fence),
     };
     let session = visit.open(SessionRequest::Archive(request)).await?;
-    send_body(&visit, session, body).await?.map_err(|problem| {
+    send_body(&visit, session, body).await?.map(drop).map_err(|problem| {
         // A damaged file is the caller's input, and no failure of the host.
         let code =
             if problem.code == ProblemCode::CorruptStream { ProblemCode::Invalid } else { problem.code };

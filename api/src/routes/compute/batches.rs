@@ -2,11 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use api_types::compute::{PostVpsBatch, PostWhenIdle};
+use api_types::compute::{PostVpsBatch, PostWhenIdle, UpdateOutput};
 use http::StatusCode;
-use log_format::event::{BatchAction, BatchWork, Privilege};
+use log_format::event::{BatchAction, BatchWork, Privilege, UpdateCommand};
 use log_format::ids::{BatchId, VpsId};
-use projections::decide::{BatchCommand, CommandBody, ComputeCommand, MAX_BATCH_SERVERS, Refused, SYSTEM};
+use projections::decide::{
+    BatchCommand, CommandBody, ComputeCommand, DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, Job,
+    MAX_BATCH_SERVERS, Refused, SYSTEM,
+};
 use projections::read::{Page, ReadModels};
 use warp::reply::Response;
 
@@ -18,6 +21,9 @@ use super::{
 use crate::dto::compute::ComputeView;
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
+use crate::escape_for_display;
+use crate::ports::{UPDATE_COMMAND, UPDATE_OUTPUT};
+use crate::routes::App;
 use crate::routes::call::Call;
 use crate::routes::respond;
 use crate::routes::route::Route;
@@ -28,11 +34,15 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps-batches", |call| Box::pin(list(call))).may(Privilege::VpsRead),
     Route::post("/vps-batches", |call| Box::pin(order(call))).may(Privilege::VpsRead),
     Route::get("/vps-batches/{id}", |call| Box::pin(show(call))).paged().may(Privilege::VpsRead),
+    Route::get("/vps-batches/{id}/outputs/{vps}", |call| Box::pin(show_output(call)))
+        .may(Privilege::VpsEnter),
     Route::post("/vps-batches/{id}/cancel", |call| Box::pin(cancel(call))).may(Privilege::VpsRead),
 ];
 
 /// Room for the ids of the largest batch, each on a line of its own.
-const MAX_BODY_BYTES: usize = 64 * MAX_BATCH_SERVERS;
+const MAX_BODY_BYTES: usize = 64 * MAX_BATCH_SERVERS + MAX_COMMAND_BYTES;
+/// The most bytes of the command of an update, as JSON.
+const MAX_COMMAND_BYTES: usize = 16 << 10;
 
 fn find_servers(call: &Call, typed: &[String]) -> Result<Vec<VpsId>, ApiError> {
     if !(1..=MAX_BATCH_SERVERS).contains(&typed.len()) {
@@ -53,24 +63,32 @@ fn find_servers(call: &Call, typed: &[String]) -> Result<Vec<VpsId>, ApiError> {
 
 async fn order(mut call: Call) -> Result<Response, ApiError> {
     call.request.body.allow(MAX_BODY_BYTES);
-    let PostVpsBatch { action, vps, to, when_idle, deadline_seconds } = call.json().await?;
+    let mut form: PostVpsBatch = call.json().await?;
+    if !form.command.is_empty() {
+        call.hide_body()?;
+    }
     call.catch_up_with_log().await;
-    let to = to.filter(|typed| !is_auto(&call.app, typed));
+    let action = parse_choice("action", form.action.as_str(), &BatchAction::ALL, BatchAction::name)?;
+    let when_idle = form.when_idle || action == BatchAction::Update;
+    let to = form.to.take().filter(|typed| !is_auto(&call.app, typed));
     let work = BatchWork {
-        action: parse_choice("action", action.as_str(), &BatchAction::ALL, BatchAction::name)?,
+        action,
         to: to.map(|typed| find_host(&call.app, "to", &typed)).transpose()?,
-        idle_seconds: idle_deadline(PostWhenIdle { when_idle, deadline_seconds })?,
+        idle_seconds: idle_deadline(PostWhenIdle { when_idle, deadline_seconds: form.deadline_seconds })?,
     };
-    let (servers, write, app) = (find_servers(&call, &vps)?, call.write()?, call.app.clone());
+    let (servers, write, app) = (find_servers(&call, &form.vps)?, call.write()?, call.app.clone());
     // A customer pays as for a request about each server.
     if !call.rights()?.reaches(SYSTEM) {
         servers.iter().skip(1).try_for_each(|_| call.take_record())?;
     } else if work.action == BatchAction::Move {
         request_missing_bridge_reports(&app).await;
     }
-    write
-        .submit(&app.ports, CommandBody::compute(ComputeCommand::Batch(BatchCommand::Order(work, servers))))
-        .await?;
+    let may_enter = call.rights()?.has(Privilege::VpsEnter);
+    let asked = match update_command(&app, (work, may_enter), form).await? {
+        Some(command) => BatchCommand::Update(command, work.idle_seconds.unwrap_or(0), servers),
+        None => BatchCommand::Order(work, servers),
+    };
+    write.submit(&app.ports, CommandBody::compute(ComputeCommand::Batch(asked))).await?;
     let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
     let batch = views.compute.batches().rfind(|batch| batch.command == write.id);
     let batch = batch.ok_or_else(|| Refused::NotFound("batch of the request", write.id.to_string()))?;
@@ -78,6 +96,63 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
         StatusCode::ACCEPTED,
         &ComputeView::new(&views, now).batch(batch, (&Default::default(), page::parse(None, None)?)),
     )
+}
+
+/// The command of an update, sealed; `None` for another action.
+async fn update_command(
+    app: &App,
+    (work, may_enter): (BatchWork, bool),
+    PostVpsBatch { command, at_once, timeout_seconds, .. }: PostVpsBatch,
+) -> Result<Option<UpdateCommand>, ApiError> {
+    let is_update = work.action == BatchAction::Update;
+    let given = [
+        ("command", !command.is_empty()),
+        ("at_once", at_once.is_some()),
+        ("timeout_seconds", timeout_seconds.is_some()),
+    ];
+    if let Some((field, _)) = given.into_iter().find(|(_, is_given)| *is_given && !is_update) {
+        return Err(ApiError::invalid_field(field, "it is only for an update; leave it out"));
+    }
+    // The leader refuses an update without a command, with a host, or without the privilege.
+    let Some(program) = command.first().filter(|_| may_enter && work.to.is_none()).cloned() else {
+        return Ok(None);
+    };
+    let json = serde_json::to_vec(&command).unwrap_or_default();
+    if MAX_COMMAND_BYTES < json.len() || command.iter().any(|word| word.contains('\0')) {
+        let advice = "it may have 16 KiB of text; copy a longer script in with `palisade server cp`";
+        return Err(ApiError::invalid_field("command", advice));
+    }
+    Ok(Some(UpdateCommand {
+        program,
+        words: app.ports.secrets.seal(json, UPDATE_COMMAND.to_owned()).await?,
+        at_once: at_once.unwrap_or(DEFAULT_AT_ONCE),
+        timeout_seconds: timeout_seconds.unwrap_or(DEFAULT_TIMEOUT_SECONDS),
+    }))
+}
+
+async fn show_output(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, typed) = (call.rights()?, call.path_value("vps"));
+    let sealed = context.view(|views| {
+        let (vps, compute) = (find_vps(views, rights, typed)?, &views.compute);
+        let job =
+            compute.batch(batch_from_path(&call, views)?).and_then(|batch| compute.update_in(batch, vps));
+        let run = job.filter(|job| compute.snapshot_before(job).is_some()).and_then(Job::command_run);
+        let run = run.ok_or_else(|| Refused::NotFound("output of the update of", typed.to_owned()))?;
+        Ok::<_, ApiError>(run.output.clone())
+    })?;
+    let bytes = match sealed {
+        Some(sealed) => call.app.ports.secrets.open(sealed, UPDATE_OUTPUT.to_owned()).await?,
+        None => Vec::new(),
+    };
+    // A progress bar writes its line again after each carriage return.
+    let text = String::from_utf8_lossy(&bytes);
+    let lines = text.lines().map(|line| {
+        escape_for_display(
+            &line.rsplit('\r').find(|part| !part.is_empty()).unwrap_or_default().replace('\t', "    "),
+        )
+    });
+    respond::json(StatusCode::OK, &UpdateOutput { lines: lines.collect() })
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {

@@ -8,9 +8,10 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_types::compute::Uploaded;
 use bytes::Bytes;
 use engine_protocol::RepositorySession;
-use engine_protocol::session::{Frame, GuestPath, MAX_BODY, SessionRequest};
+use engine_protocol::session::{Frame, GuestPath, MAX_BODY, Replaced, SessionRequest};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode};
@@ -68,6 +69,15 @@ struct FileQuery {
     from: Option<String>,
     #[serde(default)]
     archive: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct UploadQuery {
+    path: Option<String>,
+    from: Option<String>,
+    archive: bool,
+    list_replaced: bool,
 }
 
 fn required_path(path: Option<String>) -> Result<String, ApiError> {
@@ -224,19 +234,27 @@ fn stream_output(
 }
 
 async fn upload(mut call: Call) -> Result<Response, ApiError> {
-    let FileQuery { path, from, archive } = call.query()?;
+    let UploadQuery { path, from, archive, list_replaced } = call.query()?;
     if from.is_some() {
         return Err(ApiError::invalid_parameter("from", "a snapshot cannot be changed; leave it out"));
     }
     let (visit, path) = (ServerAccess::of_server(&mut call).await?, required_path(path)?);
     let file = GuestPath { vps: visit.vps(), path: path.clone(), is_archive: archive };
-    let session = visit.enter(GuestAccess::Upload { path }, SessionRequest::Upload(file)).await?;
+    let is_listed = list_replaced && call.app.ports.reads.views().compute.knows_updates();
+    let request = if is_listed { SessionRequest::ListedUpload(file) } else { SessionRequest::Upload(file) };
+    let session = visit.enter(GuestAccess::Upload { path }, request).await?;
     let mut parts = call.request.body.take_parts();
     let result = send_body(&visit, session, &mut parts).await.and_then(|sent| sent.map_err(api_error));
     if result.is_err() {
         discard_rest(parts);
     }
-    result.map(|()| StatusCode::NO_CONTENT.into_response()).map_err(ApiError::closing)
+    match serde_json::from_slice(&result.map_err(ApiError::closing)?) {
+        Ok(Replaced { paths, count }) => {
+            let replaced = paths.iter().map(|path| crate::escape_for_display(path)).collect();
+            crate::routes::respond::json(StatusCode::OK, &Uploaded { replaced, replaced_count: count })
+        }
+        Err(_) => Ok(StatusCode::NO_CONTENT.into_response()),
+    }
 }
 
 pub(super) fn discard_rest(mut parts: BodyParts) {
@@ -246,20 +264,28 @@ pub(super) fn discard_rest(mut parts: BodyParts) {
     ));
 }
 
-/// Sends a request's body into a session. The inner result is that of the engine service.
+/// Sends a request's body into a session. The inner result is that of the engine service, with the
+/// last data that it has sent.
 pub(super) async fn send_body(
     visit: &ServerAccess,
     GuestSession { input, mut output }: GuestSession,
     parts: &mut BodyParts,
-) -> Result<Result<(), Problem>, ApiError> {
+) -> Result<Result<Vec<u8>, Problem>, ApiError> {
+    let result = async {
+        let mut said = Vec::new();
+        loop {
+            match output.recv().await {
+                Some(Frame::Data(bytes)) => said = bytes,
+                Some(Frame::Exit(_)) => return Ok(Ok(said)),
+                Some(Frame::Failed(problem)) => return Ok(Err(problem)),
+                _ => return Err(ended_by_host()),
+            }
+        }
+    };
     tokio::select! {
         biased;
         error = visit.ended() => Err(error),
-        last = output.recv() => match last {
-            Some(Frame::Exit(_)) => Ok(Ok(())),
-            Some(Frame::Failed(problem)) => Ok(Err(problem)),
-            _ => Err(ended_by_host()),
-        },
+        result = result => result,
         error = forward_body(parts, input) => Err(error),
     }
 }

@@ -46,7 +46,7 @@ const FILTERS: [(&str, Filter); 5] = [
     ("stopped", |row| !row.vps.is_on),
 ];
 
-const SORTS: [(&str, Sort); 11] = [
+const SORTS: [(&str, Sort); 12] = [
     ("name", |_, rows, order| sort_rows(rows, order, |row| &row.vps.profile.name)),
     ("trouble", |_, rows, order| {
         sort_rows(rows, order, |row| (row.troubles.is_empty(), row.troubles.first().cloned(), !row.vps.is_on))
@@ -63,6 +63,7 @@ const SORTS: [(&str, Sort); 11] = [
     }),
     ("phones", |_, rows, order| sort_rows(rows, order, ServerRow::phones)),
     ("calls", |_, rows, order| sort_rows(rows, order, |row| row.service.and_then(|service| service.calls))),
+    ("pbx", |_, rows, order| sort_rows(rows, order, pbx_of)),
     ("memory", |_, rows, order| sort_rows(rows, order, |row| row.vps.profile.memory_bytes)),
     ("copy", |_, rows, order| sort_rows(rows, order, |row| Reverse(row.copied_at))),
     ("backup", |shown, rows, order| {
@@ -78,6 +79,7 @@ struct Query {
     state: Option<String>,
     alert: Option<String>,
     only: Option<String>,
+    pbx: String,
     sort: Option<String>,
     page: Option<usize>,
     per: Option<usize>,
@@ -97,7 +99,7 @@ async fn list<T: Serialize>(
     answer: fn(Found<'_>, &Rights) -> T,
 ) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let Query { q, host, state, alert, only, sort, page, per } = call.query()?;
+    let Query { q, host, state, alert, only, pbx, sort, page, per } = call.query()?;
     let (rights, page, search) = (call.rights()?, page::parse(page, per)?, NameSearch::new(&q));
     let (sort, order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
     let only = page::parse_word("only", only.as_deref(), &FILTERS.map(|(name, _)| name))?;
@@ -116,6 +118,8 @@ async fn list<T: Serialize>(
         let mut rows =
             shown.rows(shown.compute.servers().filter(|vps| is_asked(vps) && is_found(shown, &search, vps)));
         rows.retain(|row| state.is_none_or(|state| row.state.as_str() == state));
+        let wanted = pbx.trim().to_lowercase();
+        rows.retain(|row| pbx_of(row).unwrap_or_default().to_lowercase().contains(&wanted));
         let [trouble, down, no_copy, no_backup, stopped] =
             FILTERS.map(|(_, keeps)| rows.iter().filter(|row| keeps(row)).count());
         let counts = ServerCounts { all: rows.len(), trouble, down, no_copy, no_backup, stopped };
@@ -126,8 +130,17 @@ async fn list<T: Serialize>(
     }))
 }
 
-fn is_found(shown: ComputeView<'_>, search: &NameSearch, Vps { profile, place, .. }: &Vps) -> bool {
+fn pbx_of<'a>(row: &ServerRow<'a>) -> Option<&'a str> {
+    row.service?.pbx.as_deref()
+}
+
+fn is_found(shown: ComputeView<'_>, search: &NameSearch, vps: &Vps) -> bool {
+    let Vps { profile, place, .. } = vps;
     search.finds(&profile.name)
+        || shown
+            .health_of(vps)
+            .and_then(|seen| seen.service.pbx.as_ref())
+            .is_some_and(|pbx| search.finds(pbx))
         || shown.finds_customer(search, &profile.partition)
         || search.finds(&shown.host_name(place.host))
         || profile.addresses().any(|own| search.finds(&own.network) || search.finds(&own.address.to_string()))

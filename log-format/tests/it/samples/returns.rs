@@ -1,7 +1,7 @@
 //! The events about what comes back: servers, customers and hosts.
 
 use log_format::event::*;
-use log_format::ids::{ChapterNumber, Epoch, HostId, JobId, PointId, UserId};
+use log_format::ids::{BatchId, ChapterNumber, Epoch, HostId, JobId, PointId, SecretId, UserId};
 use log_format::time::Timestamp;
 
 use super::compute::{place, profile, subject};
@@ -61,5 +61,29 @@ pub(super) fn events() -> Vec<Event> {
             ServerOutage { subject: subject(), host, cause, is_observed: true, from: AT, job, lost_since };
         OutageEnded { outage, until: Timestamp::from_seconds(1_767_323_073), calls_cut: Some(2) }.into()
     });
-    [&others[..], &purges, &outages].concat()
+    [&others[..], &purges, &outages, &updates()].concat()
+}
+
+fn updates() -> Vec<Event> {
+    let (batch, job, by) = (BatchId::new([0xe5; 16]), JobId::new([0xe2; 16]), Actor::System);
+    let sealed = Sealed { key: SecretId::new([0xe9; 16]), bytes: vec![1, 2, 3] };
+    let work = BatchWork { action: BatchAction::Update, to: None, idle_seconds: Some(60) };
+    let command = UpdateCommand {
+        program: "apt-get".to_owned(),
+        words: sealed.clone(),
+        at_once: 4,
+        timeout_seconds: 600,
+    };
+    let before = Serving { answers: true, trunks: 1, phones: 20, fails: false };
+    let run = CommandRun { exit_code: Some(100), output: Some(sealed), before, silent_at: Some(AT) };
+    let update = JobKind::Update { batch, label: "before-update-1".to_owned() };
+    let steps = vec![Step::AwaitIdleAgain, Step::RunCommand, Step::AwaitService, Step::AwaitRollback];
+    vec![
+        BatchOrdered { batch, work, servers: vec![subject().id], by: by.clone(), user: None, token: None }
+            .into(),
+        UpdateDefined { batch, command }.into(),
+        JobStarted { job, subject: Some(subject()), at: place(1), work: update, by }.into(),
+        JobPlanned { job, steps, cause: None }.into(),
+        JobStepDone { job, step: Step::RunCommand, output: Output::Ran(Box::new(run)) }.into(),
+    ]
 }

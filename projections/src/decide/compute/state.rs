@@ -573,6 +573,7 @@ impl Compute {
         self.open_jobs()
             .filter_map(key)
             .chain(of_setups)
+            .chain(self.keys_of_updates())
             .chain(of_repositories)
             .chain(of_sites)
             .chain(self.fence_key().map(|sealed| sealed.key))

@@ -480,7 +480,10 @@ fn no_command_changes_its_bytes() {
         .chain(learnt)
         .chain(further_routing_commands())
         .chain(fencing_commands())
-        .chain([ComputeCommand::Batch(BatchCommand::Cancel(BatchId::new([1; 16])))])
+        .chain(
+            [BatchCommand::Cancel(BatchId::new([1; 16])), super::updates::order("true", 2, vec![VPS])]
+                .map(ComputeCommand::Batch),
+        )
         .chain(partition_commands().into_iter().skip(1))
         .map(line)
         .collect();

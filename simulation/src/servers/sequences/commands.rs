@@ -1,7 +1,9 @@
 //! Every command about servers, and why the judge draws none of some. The compiler asks for the
 //! row of a new command, and a test for a step that draws it.
 
-use projections::decide::{ComputeCommand as Asked, PartitionCommand, RemoteCommand, RoutingCommand};
+use projections::decide::{
+    BatchCommand, ComputeCommand as Asked, PartitionCommand, RemoteCommand, RoutingCommand,
+};
 
 const DRAWN: Option<&str> = None;
 const REPORT: Option<&str> = Some("hosts send it, and no person");
@@ -40,6 +42,7 @@ commands! {
     "Create": Asked::Create(..) => DRAWN;
     "CreateAnywhere": Asked::CreateAnywhere(..) => DRAWN;
     "SetDefaults": Asked::SetDefaults(_) => DRAWN;
+    "Update": Asked::Batch(BatchCommand::Update(..)) => DRAWN;
     "Batch": Asked::Batch(_) => DRAWN;
     "Certificate": Asked::Certificate(_) => DRAWN;
     "Describe": Asked::Partition(_, PartitionCommand::Describe(_)) => NO_SERVER;

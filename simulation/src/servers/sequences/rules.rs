@@ -11,6 +11,7 @@ mod power;
 mod reachability;
 mod returns;
 mod shared;
+mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -81,6 +82,8 @@ pub(super) struct Judge {
     pub(super) plain: plain::Paths,
     targets: full_copies::Targets,
     grants: reachability::Grants,
+    /// The updates whose command has begun. Each has a write of that time, until its turn is judged.
+    updates: BTreeMap<JobId, Option<Write>>,
 }
 
 impl World {
@@ -163,6 +166,7 @@ impl World {
         self.watch_starts();
         self.watch_targets();
         self.write();
+        self.watch_updates();
         self.watch_data();
         self.watch_ceph();
         self.watch_plain();

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use log_format::event::{
     AllowedAddress, AllowedAddresses, BatchAction, BatchWork, EngineKind, GuestAccess, ImageOffer, Mac,
-    Point, PoolRef, SnapshotPurpose, Source, VpsOption,
+    Point, PoolRef, Sealed, SnapshotPurpose, Source, UpdateCommand, VpsOption,
 };
 use log_format::ids::{HostId, PointId, VpsId};
 use projections::decide::{
@@ -13,6 +13,7 @@ use projections::decide::{
 };
 use projections::plan::manifests::Manifests;
 
+use super::cluster::Power;
 use super::cluster::Power;
 use super::link::CLUSTER;
 use super::messages;
@@ -280,7 +281,7 @@ impl World {
 
     /// The same work for all servers. Now and then a person stops one of them before its turn.
     pub(super) fn batch(&mut self, choice: &mut Choice) -> Option<()> {
-        let (side, action) = (Side::Source, *choice.prng.pick(&BatchAction::ALL)?);
+        let (side, action) = (Side::Source, *choice.prng.pick(BatchAction::ALL.split_last()?.1)?);
         let (one, state) = (choice.server(self, side, |_| true)?, self.state(side));
         let servers = Vec::from_iter(state.servers().map(|vps| vps.id));
         // A batch can start none of the others, and their stop says nothing about later.
@@ -304,6 +305,25 @@ impl World {
         }
         // The leader begins the turns within a second.
         (0..2).for_each(|_| self.pass());
+        Some(())
+    }
+
+    /// A good or a bad update of all servers. Now and then a host dies while the command runs there.
+    pub(super) fn update(&mut self, choice: &mut Choice) -> Option<()> {
+        let program = (*choice.prng.pick(&["true", "true", "false", "break"])?).to_owned();
+        let (line, servers) = (
+            format!("vps update --all -- {program}"),
+            self.source.state().servers().map(|vps| vps.id).collect(),
+        );
+        let words = Sealed { key: Default::default(), bytes: Vec::new() };
+        let command = UpdateCommand { program, words, at_once: 2, timeout_seconds: 60 };
+        self.ask(Side::Source, &line, ComputeCommand::Batch(BatchCommand::Update(command, 20, servers)))
+            .ok()?;
+        if choice.chance(400) {
+            (0..4 + choice.prng.below(56)).for_each(|_| self.pass());
+            let host = self.source.state().open_jobs().find(|job| job.may_have_updated())?.at.host;
+            self.set_power(Side::Source, host, Power::Off);
+        }
         Some(())
     }
 

@@ -91,6 +91,9 @@ const RETURN_KINDS: &[(&str, u64, Play)] = &[
 const SIZE_KINDS: &[(&str, u64, Play)] =
     &[("grow", 12, World::grow), ("silence_target", 8, World::silence_target)];
 
+/// The further kinds for the seeds that end in 40 to 79, 560 to 599, and 960 to 999.
+const UPDATE_KINDS: &[(&str, u64, Play)] = &[("update", 24, World::update)];
+
 /// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
 const SET_UP: [&str; 11] = [
     "create",
@@ -142,8 +145,16 @@ impl FromStr for Step {
 }
 
 fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
-    let all =
-        [KINDS, SHARED_KINDS, FURTHER_KINDS, FENCING_KINDS, RETURN_KINDS, SIZE_KINDS, &[LAST_SHARED_KIND]];
+    let all = [
+        KINDS,
+        SHARED_KINDS,
+        FURTHER_KINDS,
+        FENCING_KINDS,
+        RETURN_KINDS,
+        SIZE_KINDS,
+        UPDATE_KINDS,
+        &[LAST_SHARED_KIND],
+    ];
     all.into_iter().flatten().copied().find(|(own, ..)| *own == name)
 }
 
@@ -156,6 +167,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let all = all.chain(FENCING_KINDS.iter().filter(|_| has_agents(seed)));
     let all = all.chain(RETURN_KINDS.iter().filter(|_| matches!(seed % 1_000, 100..300 | 500..600 | 900..)));
     let all = all.chain(SIZE_KINDS.iter().filter(|_| (200..300).contains(&(seed % 1_000))));
+    let all = all.chain(UPDATE_KINDS.iter().filter(|_| matches!(seed % 1_000, 40..80 | 560..600 | 960..)));
     let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance(650)));
     let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
     let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
@@ -208,8 +220,14 @@ pub fn in_order(kinds: &[&'static str], seed: u64) -> Vec<Step> {
 /// For each kind of step, a sequence that plays it a few times where it has something to do.
 pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
     let fencing = FENCING_KINDS.iter().filter(|(name, ..)| *name == "set_fence");
-    KINDS.iter().chain(SHARED_KINDS).chain(FURTHER_KINDS).chain(RETURN_KINDS).chain(fencing).map(
-        |(kind, ..)| {
+    KINDS
+        .iter()
+        .chain(SHARED_KINDS)
+        .chain(FURTHER_KINDS)
+        .chain(RETURN_KINDS)
+        .chain(UPDATE_KINDS)
+        .chain(fencing)
+        .map(|(kind, ..)| {
             let before: &[&str] = match *kind {
                 "move_live" => &["create_machine"],
                 "move_to_pool" | "interrupt" | "stall_ceph" => &["share_pool", "create", "create"],
@@ -232,8 +250,7 @@ pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
                 .zip(1..)
                 .map(|(kind, seed)| Step { kind, seed, pause: Some(if kind == "heal" { 40 } else { 8 }) })
                 .collect()
-        },
-    )
+        })
 }
 
 /// The choices of one step.

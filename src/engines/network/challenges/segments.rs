@@ -90,7 +90,7 @@ impl Answers {
     }
 
     fn choose(&mut self, ends: (IpAddr, IpAddr), tcp: &TcpSlice<'_>, now: Duration) -> Option<Reply> {
-        // All hosts of an order choose the same number, and nobody without its tokens can.
+        // All hosts of an order choose the same number, which needs its tokens.
         let flow =
             BuildHasherDefault::<DefaultHasher>::default().hash_one((&self.all, ends, tcp.source_port()));
         let first = flow as u32;

@@ -12,7 +12,7 @@ use rustix::io::Errno;
 use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
 use rustix::thread::{ThreadNameSpaceType, move_into_thread_name_spaces};
 
-use super::{RESPONSE_START, options_request};
+use super::{RESPONSE_START, options_request, software_of};
 
 /// How long after the first request it is sent again over UDP, as SIP's timer T1 has it.
 const RETRANSMISSIONS: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(1_500)];
@@ -28,6 +28,8 @@ const BURST: usize = 32;
 const MAX_OPEN: usize = 256;
 /// How often the timers are checked.
 const TICK: Duration = Duration::from_millis(100);
+/// The most bytes of a response that are read at once.
+const RESPONSE_BYTES: usize = 4_096;
 
 /// A server's SIP port, and the place from which it is asked.
 pub(crate) struct Target {
@@ -37,9 +39,22 @@ pub(crate) struct Target {
     pub(crate) to: SocketAddr,
 }
 
+/// A reply, with the software that it has named.
+#[derive(Clone)]
+pub(crate) struct Answer {
+    pub(crate) reply: Reply,
+    pub(crate) software: Option<String>,
+}
+
+impl From<Reply> for Answer {
+    fn from(reply: Reply) -> Self {
+        Self { reply, software: None }
+    }
+}
+
 struct Exchange<'a> {
     target: &'a Target,
-    reply: &'a mut Reply,
+    answer: &'a mut Answer,
     began: Instant,
     /// The request's own text for branch, tag and Call-ID.
     id: String,
@@ -58,8 +73,8 @@ enum Tcp {
 
 /// Asks all targets, and returns their replies in the same order. The calling thread is left in
 /// another network namespace, so it must have no other work.
-pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Reply> {
-    let (start, mut replies) = (Instant::now(), vec![Reply::Unknown; targets.len()]);
+pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
+    let (start, mut replies) = (Instant::now(), vec![Reply::Unknown.into(); targets.len()]);
     let (mut waiting, mut open) = (targets.iter().zip(&mut replies).enumerate(), Vec::new());
     loop {
         let room = if start.elapsed() < START_TIMEOUT { BURST.min(MAX_OPEN - open.len()) } else { 0 };
@@ -78,7 +93,7 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Reply> {
         open.retain_mut(|exchange| {
             let ready = events.by_ref().take(exchange.awaited().count()).filter(|is_ready| *is_ready).count();
             let outcome = exchange.advance(ready > 0).unwrap_or(Some(Reply::Unknown));
-            outcome.map(|reply| *exchange.reply = reply).is_none()
+            outcome.map(|reply| exchange.answer.reply = reply).is_none()
         });
     }
     replies
@@ -100,14 +115,14 @@ impl Target {
 
 impl<'a> Exchange<'a> {
     /// Sends the first request; `None` if the reply is settled already.
-    fn begin(target: &'a Target, reply: &'a mut Reply, id: String) -> Option<Self> {
+    fn begin(target: &'a Target, answer: &'a mut Answer, id: String) -> Option<Self> {
         let Some(udp) = target.connect(SocketType::DGRAM).ok()? else {
-            *reply = Reply::Silent;
+            answer.reply = Reply::Silent;
             return None;
         };
         let began = Instant::now();
         let mut exchange =
-            Self { target, reply, began, id, udp: None, retransmissions: 0, tcp: Tcp::Untried };
+            Self { target, answer, began, id, udp: None, retransmissions: 0, tcp: Tcp::Untried };
         exchange.udp = exchange.send(udp, "UDP");
         Some(exchange)
     }
@@ -145,15 +160,17 @@ impl<'a> Exchange<'a> {
     }
 
     fn is_answered_over_udp(&mut self) -> bool {
-        let (Some(socket), mut start) = (&self.udp, [0; RESPONSE_START.len()]) else { return false };
-        let received = net::recv(socket, &mut start, RecvFlags::empty());
-        if received.is_err_and(|error| error != Errno::AGAIN)
-            || (received.is_ok() && start != *RESPONSE_START)
-        {
+        let (Some(socket), mut response) = (&self.udp, [0; RESPONSE_BYTES]) else { return false };
+        match net::recv(socket, &mut response, RecvFlags::empty()) {
+            Ok((length, _)) if response.starts_with(RESPONSE_START) => {
+                self.answer.software = software_of(response.get(..length).unwrap_or(&response));
+                return true;
+            }
+            Err(Errno::AGAIN) => {}
             // The port is closed, or has another service.
-            self.udp = None;
+            Ok(_) | Err(_) => self.udp = None,
         }
-        start == *RESPONSE_START
+        false
     }
 
     fn is_answered_over_tcp(&mut self) -> bool {
@@ -164,10 +181,11 @@ impl<'a> Exchange<'a> {
             Tcp::Connecting(socket) if net::sockopt::socket_error(&socket) != Ok(Ok(())) => Tcp::Closed,
             Tcp::Reading(socket, mut start) => {
                 // Read the whole response, since closing a socket with unread data resets it.
-                let mut piece = [0; 4_096];
+                let mut piece = [0; RESPONSE_BYTES];
                 let received = net::recv(&socket, &mut piece, RecvFlags::empty()).map(|(length, _)| length);
                 start.extend(piece.iter().take(received.unwrap_or(0)));
                 if start.starts_with(RESPONSE_START) {
+                    self.answer.software = software_of(&start);
                     return true;
                 }
                 let is_open = matches!(received, Ok(1..) | Err(Errno::AGAIN));

@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use engine_protocol::session::GuestPath;
+use engine_protocol::session::{GuestPath, Replaced};
 use log_format::event::Problem;
 use rustix::fs::{Mode, OFlags, openat};
 
@@ -36,6 +36,7 @@ pub(super) struct Step<'a> {
     pub(super) owner: (u32, u32),
     /// The mode of the file that this step replaces.
     pub(super) kept_mode: Option<u32>,
+    is_replacing: bool,
 }
 
 /// A name in an existing folder of the container, and the file that has this name now, if any.
@@ -95,6 +96,14 @@ impl<'a> Plan<'a> {
         }
         Ok(Self { spool, steps })
     }
+
+    pub(super) fn replaced(&self) -> Replaced {
+        let steps = || self.steps.iter().filter(|step| step.is_replacing);
+        let path = |step: &Step<'_>| {
+            step.folder.join(&step.name).to_string_lossy().chars().take(Replaced::MAX_CHARACTERS).collect()
+        };
+        Replaced { paths: steps().take(Replaced::MAX_PATHS).map(path).collect(), count: steps().count() }
+    }
 }
 
 impl<'a> Step<'a> {
@@ -124,6 +133,7 @@ impl<'a> Step<'a> {
         };
         Ok(Self {
             source,
+            is_replacing: target.existing.is_some(),
             owner: replaced.unwrap_or(&target.folder).owner(),
             kept_mode: replaced.map(|old| old.metadata.mode() & 0o7777),
             folder: target.folder_path,

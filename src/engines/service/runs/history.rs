@@ -66,6 +66,8 @@ impl History {
         };
         (run_millis.is_some() || !self.endings.is_empty()).then(|| ServerVitals {
             gauges: Gauges::default(),
+            pbx: None,
+            memory_kills: None,
             vps,
             run_millis,
             pause: None,

@@ -1,18 +1,22 @@
 //! Learns from the kernel's log which processes were killed for lack of memory. The counter in a
 //! container's cgroup is of no use, since LXC removes the cgroup with the container.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{ErrorKind, Read, Seek, SeekFrom};
 use std::os::unix::fs::OpenOptionsExt;
 use std::time::Duration;
 
-use engine_protocol::EndingCause;
+use engine_protocol::{EndingCause, MemoryKills};
 use rustix::fs::OFlags;
 
 use crate::process::since_boot;
 
 const MAX_KILLS: usize = 256;
+/// The most containers whose last kill is remembered.
+const MAX_CONTAINERS: usize = 8_192;
+/// The kernel's limit for the name of a process.
+const MAX_PROGRAM_CHARACTERS: usize = 15;
 /// The most records that are read at once.
 const MAX_RECORDS: usize = 16_384;
 /// The kernel's limit for one record.
@@ -25,6 +29,9 @@ pub(super) struct OomKills {
     log: Option<File>,
     /// The latest kills, each with the time at which it was read.
     kills: VecDeque<(Duration, Victim)>,
+    /// By the name of a container's cgroup: the time and the program of its last kill. The kills
+    /// of a neighbour displace none.
+    last: BTreeMap<String, (Duration, String)>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -43,7 +50,7 @@ impl OomKills {
         let log = log.inspect_err(|error| {
             tracing::warn!("cannot read /dev/kmsg, so kills for lack of memory are not recognized: {error}");
         });
-        Self { log: log.ok(), kills: VecDeque::new() }
+        Self { log: log.ok(), kills: VecDeque::new(), last: BTreeMap::new() }
     }
 
     pub(super) fn read_new(&mut self) {
@@ -56,9 +63,25 @@ impl OomKills {
                 Ok(length) => length,
             };
             let text = String::from_utf8_lossy(record.get(..length).unwrap_or_default());
-            self.kills.extend(victim_in(&text).map(|victim| (since_boot(), victim)));
+            let victim = victim_in(&text);
+            if let Some(Victim::InContainer(container)) = &victim {
+                self.last.insert(container.clone(), (since_boot(), program_in(&text)));
+            }
+            self.kills.extend(victim.map(|victim| (since_boot(), victim)));
             self.kills.drain(..self.kills.len().saturating_sub(MAX_KILLS));
         }
+        while MAX_CONTAINERS < self.last.len() {
+            let oldest = self.last.values().map(|(at, _)| *at).min();
+            self.last.retain(|_, (at, _)| Some(*at) != oldest);
+        }
+    }
+
+    /// The last kill in the container with this name. LXC may add a number to that of its cgroup.
+    pub(super) fn last_in(&self, name: &str) -> Option<MemoryKills> {
+        let own = self.last.range(name.to_owned()..).take_while(|(cgroup, _)| cgroup.starts_with(name));
+        let (at, program) = own.map(|(_, kill)| kill).max()?;
+        let ago_millis = u64::try_from(since_boot().saturating_sub(*at).as_millis()).ok()?;
+        Some(MemoryKills { program: program.clone(), ago_millis })
     }
 
     /// Whether lack of memory has ended the run of this process, in the server with this name. That
@@ -86,6 +109,15 @@ fn victim_in(record: &str) -> Option<Victim> {
     message.split_once(": Killed process ")?.1.split(' ').next()?.parse().ok().map(Victim::Process)
 }
 
+/// The name of the process in a record `oom-kill:…,task=dd,pid=40,uid=0`, as plain text.
+fn program_in(record: &str) -> String {
+    let name = record.rsplit_once(",pid=").and_then(|(head, _)| head.rsplit_once(",task="));
+    let plain = |own: char| if own.is_ascii_alphanumeric() || "-_.".contains(own) { own } else { '?' };
+    name.map_or("a program".to_owned(), |(_, name)| {
+        name.chars().map(plain).take(MAX_PROGRAM_CHARACTERS).collect()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -98,6 +130,7 @@ mod tests {
         let summary = "6,711,9000,-;oom-kill:constraint=CONSTRAINT_MEMCG,cpuset=lxc.payload.b,\
                        oom_memcg=/x/lxc.payload.a,task_memcg=/x/lxc.payload.a/lxc.payload.b,task=dd";
         assert_eq!(victim_in(summary), Some(Victim::InContainer("a".to_owned())));
+        assert_eq!(program_in(&format!("{summary} `x`,pid=40,uid=0")), "dd??x?");
         assert_eq!(victim_in("6,713,9000,-;br0: port 1 entered forwarding state"), None);
     }
 }

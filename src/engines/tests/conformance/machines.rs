@@ -91,10 +91,6 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
         in_guest("cat /sys/class/net/eth0/address").trim() == mac(1).to_string()
     });
 
-    assert_eq!(
-        host.ok(EngineRequest::Probe(vps(1), host.definition(1).card)),
-        EngineResponse::Tried { answers_sip: false }
-    );
     host.run("ip link delete br9");
     host.start(1);
     wait_until("it is plugged in again", || host.reaches("10.9.0.1"));

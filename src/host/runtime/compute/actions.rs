@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use api::ports::{CEPH_KEY, GUEST_SETUP, ROOT_PASSWORD};
 use engine_protocol::{
-    Contents, EngineRequest, EngineResponse, Password, Progress, SharedRequest, image_pool,
+    Contents, EngineRequest, EngineResponse, Password, Progress, Reply, SharedRequest, image_pool,
 };
 use futures_util::FutureExt;
-use log_format::event::{Condition, Output, PoolRef, Problem, ProblemCode, Sealed};
+use log_format::event::{Condition, Output, PoolRef, Problem, ProblemCode, Sealed, Step};
 use log_format::ids::VpsId;
 use projections::decide::{Report, Vps};
 use projections::plan::resets;
@@ -70,9 +70,8 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             drop(engines.client.order(first.clone()).await);
             planned.report(engines.client.order(second.clone()).await)
         }
-        Action::Probed(probe, snapshot) => {
-            let answers_sip =
-                engines.query(probe.clone()).await == Ok(EngineResponse::Tried { answers_sip: true });
+        Action::Probed(vps, ask, snapshot) => {
+            let answers_sip = engines.ask(*vps, ask.clone()).await == Reply::Answered;
             let taken = send_engine_request(engines, planned, snapshot.clone(), None).await;
             planned.report(taken.map(|_| EngineResponse::Tried { answers_sip }))
         }
@@ -82,8 +81,13 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             .report(engines.migrate(machine, |progress| note_progress(engines, planned, progress)).await),
         Action::AwaitIdle(vps) => {
             await_idle(engines, *vps).await;
+            if let ActionKey::Step(job, Step::AwaitIdleAgain, _) = planned.name {
+                engines.allow_command(job);
+            }
             planned.report_step(Ok(Output::Done))
         }
+        Action::RunCommand(job) => planned.report_step(engines.run_command(*job).await),
+        Action::AwaitService(job) => planned.report_step(engines.await_service(*job).await),
     }?;
     if planned.name.is_batched() {
         return Some(report);

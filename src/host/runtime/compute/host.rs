@@ -12,7 +12,8 @@ use config::Config;
 use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{
-    ArchiveRequest, EngineRequest, EngineResponse, Holding, Progress, Space, TransferRequest, Usage,
+    ArchiveRequest, Ask, EngineRequest, EngineResponse, Holding, Progress, Question, Reply, Space,
+    TransferRequest, Usage,
 };
 use engines::{Client, since_boot, streams};
 use futures_util::FutureExt;
@@ -81,6 +82,8 @@ pub(crate) struct EngineHost {
     pub(super) customer_sessions: CustomerSessions,
     /// The progress of the task steps that this host is running, by task id.
     progress: Mutex<BTreeMap<JobId, Progress>>,
+    /// The open updates whose command this process may still begin.
+    pub(super) due_commands: Mutex<BTreeSet<JobId>>,
     /// Serialises capability queries, so that an old result is never reported after a newer one.
     surveying: tokio::sync::Mutex<()>,
     /// The networks whose bridge has had an uplink. It is locked while bridges are reported.
@@ -108,6 +111,7 @@ impl EngineHost {
             incoming_transfers: Semaphore::new(MAX_INCOMING_TRANSFERS),
             customer_sessions: CustomerSessions::default(),
             progress: Mutex::default(),
+            due_commands: Mutex::default(),
             surveying: tokio::sync::Mutex::default(),
             reporting_bridges: tokio::sync::Mutex::default(),
         }
@@ -131,6 +135,15 @@ impl EngineHost {
         let late =
             || Problem::new(ProblemCode::EnginesUnreachable, "the engine service does not answer in time");
         timeout(ENGINE_QUERY_TIMEOUT, self.client.order(order)).await.unwrap_or_else(|_| Err(late()))
+    }
+
+    /// Puts the question of a check to one of this host's servers.
+    pub(super) async fn ask(&self, vps: VpsId, ask: Option<Ask>) -> Reply {
+        let Some(ask) = ask else { return Reply::Unknown };
+        match self.query(EngineRequest::Ask(vec![Question { vps, ask }])).await {
+            Ok(EngineResponse::Replies(replies)) => replies.first().map_or(Reply::Unknown, |(_, own)| *own),
+            Ok(_) | Err(_) => Reply::Unknown,
+        }
     }
 
     pub(super) async fn report(&self, report: Report) -> Result<(), String> {

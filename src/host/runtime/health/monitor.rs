@@ -11,8 +11,7 @@ use api::ports::{HostHealth, ServerCondition, ServerHealth, TaskView};
 use api_types::compute::{EndingCode, ServiceState, VpsEndings};
 use config::Config;
 use engine_protocol::{
-    Ask, Connection, EndingCause, EngineRequest, EngineResponse, PoolVitals, Question, Reply, ServerVitals,
-    Vitals,
+    Connection, EndingCause, EngineRequest, EngineResponse, PoolVitals, Question, Reply, ServerVitals, Vitals,
 };
 use engines::Client;
 use futures_util::FutureExt;
@@ -29,7 +28,7 @@ use projections::decide::{
     Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, ServiceReport, Vps,
     VpsState,
 };
-use projections::plan::servers::run_config;
+use projections::plan::servers::question_of;
 use projections::read::{Hosting, ReadModels};
 use sensors::service::{Arrival, Summary};
 use tokio::task::JoinHandle;
@@ -278,6 +277,7 @@ impl ServiceMonitor {
         };
         let back = summary.back.clone();
         let (mut service, mut phones) = blocks.service(&about, &addresses, state, summary);
+        service.pbx = own.and_then(|own| own.pbx.clone());
         let system = RecordedSystem::Server(vps.id);
         let (audio, peers) = call_facts::of_system(blocks, &self.sensors.calls, system, &about, &mut service);
         phones.back =
@@ -294,6 +294,7 @@ impl ServiceMonitor {
             last_ending: endings.as_ref().map(|endings| endings.cause.clone()).unwrap_or_default(),
             is_proven: is_in_service && watched.watch.is_proven(now.monotonic),
             gauges,
+            memory_kills: own.and_then(|own| own.memory_kills.clone()),
             audio,
             phones,
         });
@@ -512,13 +513,7 @@ fn pool_news(compute: &Compute, this: HostId, pools: &[PoolVitals]) -> Vec<Repor
 }
 
 fn question(blocks: Blocks<'_>, vps: &Vps, check: ServiceCheck) -> Option<Question> {
-    let card = || run_config(&blocks.views.compute, &vps.profile, &vps.place.pool).card;
-    let ask = match check {
-        ServiceCheck::Sip(port) => Ask::Sip { card: card(), port },
-        ServiceCheck::Command(line) => Ask::Command(line),
-        ServiceCheck::Auto | ServiceCheck::Off => return None,
-    };
-    Some(Question { vps: vps.id, ask })
+    Some(Question { vps: vps.id, ask: question_of(&blocks.views.compute, vps, check)? })
 }
 
 /// An engine service that fails says nothing about the servers.

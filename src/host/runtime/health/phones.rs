@@ -71,7 +71,7 @@ impl<'a> Blocks<'a> {
         summary: Summary,
     ) -> (Service, PhoneFacts) {
         let blocked = self.blocked(system, summary.sources.iter().copied());
-        // Nobody is advised to unblock a thief.
+        // No alert advises to unblock a thief.
         let is_honest = |source: &SocketAddr| !is_thief(self.views, source.ip(), system, self.now);
         let offices = if blocked == 0 {
             0

@@ -12,6 +12,8 @@ const ASK_INTERVAL: Duration = Duration::from_millis(3_900);
 const ASK_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(900);
 /// The same for a server that is not required to answer, and has ignored a question.
 const ASK_INTERVAL_WHILE_IGNORED: Duration = Duration::from_secs(60);
+/// The same for one that its traffic spares, whose answer names its PBX.
+const ASK_INTERVAL_WHILE_BUSY: Duration = Duration::from_secs(300);
 /// A server is silent once its unanswered questions span this time. A program that is restarted
 /// inside the server is mostly back sooner.
 const SILENT_AFTER: Duration = Duration::from_secs(10);
@@ -74,7 +76,8 @@ impl Watch {
             (true, None) if !self.is_unreachable => (self.asked_at, ASK_INTERVAL_WHILE_STARTING),
             (true, answered_at) => (self.asked_at.max(answered_at), ASK_INTERVAL),
         };
-        let is_due = self.run.is_some() && last.is_none_or(|last| last + interval <= now);
+        let is_unnamed = self.asked_at.is_none_or(|at| at + ASK_INTERVAL_WHILE_BUSY <= now);
+        let is_due = self.run.is_some() && (is_unnamed || last.is_none_or(|last| last + interval <= now));
         if is_due {
             self.asked_at = Some(now);
         }
@@ -183,6 +186,8 @@ mod tests {
     fn vitals(run_seconds: u64) -> ServerVitals {
         let (endings, last_output, run_millis) = (Vec::new(), Vec::new(), Some(run_seconds * 1_000));
         ServerVitals {
+            pbx: None,
+            memory_kills: None,
             vps: VpsId::default(),
             run_millis,
             pause: None,

@@ -137,16 +137,16 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
             assert!(code == 0 && said.contains("has 1 backup"), "{said}");
             lab.run_at(ELSEWHERE, "backup restore pbx --network SPARE");
             customer.continues_from(point);
-            ring_a_phone(lab);
+            ring_a_phone(lab, ELSEWHERE);
             lab.run_at(ELSEWHERE, "backup dataset check cloud");
             assert!(lab.rows_at(ELSEWHERE, "backup dataset list")[0]["repository"]["problem"].is_null());
         },
     );
 }
 
-/// Registers a real phone in the office, and has the other cluster's server call it. An account has
-/// one contact, so it is none of the customer's own.
-fn ring_a_phone(lab: &Lab) {
+/// Registers a real phone in the office, and has the server `pbx` of this host's cluster call it. An
+/// account has one contact, so it is none of the customer's own.
+pub(super) fn ring_a_phone(lab: &Lab, at: Place) {
     let (folder, password) = (Scratch::new("phone"), traffic::registrar::password_of("103"));
     let config = "net_interface 10.77.0.50\nmodule_path /usr/lib/baresip/modules\nmodule g711.so\nmodule_app account.so\nmodule_app menu.so\n";
     fs::write(folder.path().join("config"), config).unwrap();
@@ -154,7 +154,7 @@ fn ring_a_phone(lab: &Lab) {
     let mut baresip = Command::new("setpriv");
     baresip.args(["--pdeathsig", "KILL", "baresip", "-f"]).arg(folder.path());
     let mut phone = baresip.stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
-    let ask = |line: &str| lab.shell_at(ELSEWHERE, "pbx", &format!("asterisk -rx '{line}'"));
+    let ask = |line: &str| lab.shell_at(at, "pbx", &format!("asterisk -rx '{line}'"));
     wait("the phone registers", || ask("pjsip show contacts").contains("103/sip:"));
     ask("channel originate PJSIP/103 application Echo");
     wait("the phone rings", || {

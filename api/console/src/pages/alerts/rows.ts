@@ -71,6 +71,7 @@ const TABS: Record<string, [text: Place[0], part: string]> = {
   'packets-filtered': ['filter', 'limits'],
   'filter-observed': ['filter', 'limits'],
   'processes-near-limit': ['limits', 'limits'],
+  'out-of-memory': ['limits', 'limits'],
   'processes-at-limit': ['limits', 'limits'],
   'server-disk-nearly-full': ['storage', 'storage'],
   'server-disk-full': ['storage', 'storage'],

@@ -9,6 +9,7 @@ export type VpsWithUsage = Schemas['VpsWithUsage'];
 export type VpsList = Schemas['VpsList'];
 export type VpsName = Pick<Vps, 'id' | 'name'>;
 export type Batch = Schemas['Batch'];
+export type UpdateOutput = Schemas['UpdateOutput'];
 export type DeletedVps = Schemas['DeletedVps'];
 export type RemovedCustomer = Schemas['RemovedPartition'];
 export type CustomerList = Schemas['PartitionList'];

@@ -172,6 +172,7 @@ export const KINDS = {
     'BatchOrdered',
     'BatchAdvanced',
     'BatchCancelled',
+    'UpdateDefined',
   ],
   // These come every few minutes, and would bury the other events of servers.
   copies: ['RoundClaimed', 'RoutinesBegun', 'RoutinesAdvanced', 'SpentPointsRemoved'],

@@ -46,6 +46,7 @@
       [shared.host, vps.host.name],
       [shared.addresses(addresses.length), addresses.join(', ')],
       [say.away, timeAway(vps.service)],
+      ['PBX', vps.service.pbx],
       [say.check, shownCheck(vps.check)],
       [
         say.whenSilent,

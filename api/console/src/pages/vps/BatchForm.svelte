@@ -8,6 +8,7 @@
   import { route } from '../../state/route.svelte';
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
   import type { Batch, Vps, VpsName } from '../compute/dto';
   import { given } from '../compute/fields';
@@ -31,6 +32,8 @@
   const sending = new Sending();
   let to = $state('');
   let deadline = $state<string | null>(null);
+  let line = $state('');
+  let atOnce = $state('4');
 
   const names = $derived(
     servers
@@ -46,8 +49,9 @@
 
   async function send(): Promise<void> {
     const vps = servers.map(({ id }) => id);
+    const update = action === 'update' && { command: ['/bin/sh', '-c', line], at_once: Number(atOnce) };
     const batch = await sending.run(() =>
-      api.write<Batch>('POST', '/vps-batches', { action, vps, to: given(to), ...whenIdle(deadline) }),
+      api.write<Batch>('POST', '/vps-batches', { action, vps, to: given(to), ...whenIdle(deadline), ...update }),
     );
     if (batch === null) return;
     route.filter({ page: route.params.get('page'), batch: batch.id });
@@ -73,6 +77,10 @@
       <option value="">{say.anyHost}</option>
       {#each targets as { id, name } (id)}<option>{name}</option>{/each}
     </Select>
+  {/if}
+  {#if action === 'update'}
+    <Field name="command" autocapitalize="off" label={say.command} hint={say.commandHint} required first {sending} bind:value={line} />
+    <Field name="at_once" inputmode="numeric" label={say.atOnce} hint={say.atOnceHint} required {sending} bind:value={atOnce} />
   {/if}
   {#if ['move', 'stop', 'restart'].includes(action)}<WhenIdle {sending} bind:deadline />{/if}
 </DialogForm>

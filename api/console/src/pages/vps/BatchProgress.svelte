@@ -4,6 +4,7 @@
   import * as api from '../../lib/api';
   import { worded } from '../../lib/error-text';
   import { Polled } from '../../state/polled.svelte';
+  import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Dialog from '../../components/Dialog.svelte';
   import Loading from '../../components/Loading.svelte';
@@ -13,6 +14,7 @@
   import State from '../compute/State.svelte';
   import Turn, { pageIn } from '../compute/Turn.svelte';
   import { act } from '../compute/writes';
+  import UpdateOutput from './UpdateOutput.svelte';
 
   const { id, onclose }: { id: string; onclose: () => void } = $props();
 
@@ -36,6 +38,13 @@
     if (polled.value !== null) batch = polled.value;
   });
 
+  function stepOf({ task_kind: kind, step }: NonNullable<Batch['rows'][number]['update']>): string {
+    if (kind === 'rollback' || step === 'await_rollback') return say.steps.rollback;
+    if (step === 'run_command') return say.steps.command;
+    if (step === 'await_service') return say.steps.service;
+    return step === 'snapshot' ? say.steps.snapshot : say.steps.waiting;
+  }
+
   /** In English, the host's own text says all. */
   const refusalOf = (refusal: Failure) => ({
     ...reasonOf(refusal),
@@ -52,17 +61,19 @@
       aria-label={words.compute.progress}
     ></progress>
     <p role="status"><strong>{say.tally(batch.done, batch.total, batch.failed)}</strong></p>
-    <p class="dim small">{say.endings[batch.state]}</p>
+    <p class="dim small">{batch.program && batch.failed > 0 && batch.cancelled > 0 ? say.stopped : say.endings[batch.state]}</p>
     <ul>
-      {#each batch.rows as { vps, state, refusal, problem } (vps.id)}
+      {#each batch.rows as { vps, state, refusal, problem, update } (vps.id)}
         <li>
           <a href="/vps/{vps.id}?part=tasks">{vps.name}</a>
           <State
             state={LAMPS[state]}
             text={state === 'waiting' ? say.waiting : words.compute.states[LAMPS[state]]}
           />
-          {#if problem}<p class="small"><Reason {...reasonOf(problem)} /></p>
+          {#if update?.step}<p class="dim small">{stepOf(update)}</p>
+          {:else if problem}<p class="small"><Reason {...reasonOf(problem)} {...update && { text: say.notUpdated }} /></p>
           {:else if refusal}<p class="small"><Reason {...refusalOf(refusal)} /></p>{/if}
+          {#if update?.has_output && may('vps.enter')}<UpdateOutput path="{path}/outputs/{vps.id}" />{/if}
         </li>
       {/each}
     </ul>

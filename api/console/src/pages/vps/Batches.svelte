@@ -14,6 +14,8 @@
 
   /** A user who has closed the progress still learns of a failure. */
   const FAILED_SHOWN_MS = 3_600_000;
+  /** The updates of a night are looked at on the next day. */
+  const UPDATES_SHOWN = { most: 3, ms: 86_400_000 };
   const say = words.batches;
   const batches = new Polled<Page<Batch>>(() => (hasList ? '/vps-batches' : null), {
     isBusy: ({ items }) => items.some(({ state }) => state === 'running'),
@@ -27,8 +29,10 @@
   const page = $derived(route.params.get('page'));
   const shown = $derived(
     (batches.value?.items ?? []).filter(
-      ({ ended_at: at, failed }, place) =>
-        !at || (place === 0 && failed > 0 && clock.now - instant(at) < FAILED_SHOWN_MS),
+      ({ ended_at: at, failed, action }, place) =>
+        !at ||
+        (place === 0 && failed > 0 && clock.now - instant(at) < FAILED_SHOWN_MS) ||
+        (action === 'update' && place < UPDATES_SHOWN.most && clock.now - instant(at) < UPDATES_SHOWN.ms),
     ),
   );
 </script>

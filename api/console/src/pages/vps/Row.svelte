@@ -69,6 +69,7 @@
     <a class="name" href={page} title={vps.name}><strong>{vps.name}</strong></a>
     <div class="dim small nowrap">
       {#each shown as address (address)}<div class="figures">{address}</div>{:else}{say.isolated}{/each}
+      {#if vps.service.pbx}<div class="short" title={vps.service.pbx}>{vps.service.pbx}</div>{/if}
       {#if more > 0}<a class="line" href="{page}?part=network">{say.moreAddresses(more)}</a>{/if}
     </div>
   </th>

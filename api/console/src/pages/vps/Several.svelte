@@ -24,6 +24,7 @@
     ['move', 'vps.takeover'],
     ['replicate', 'replication.edit'],
     ['backup', 'replication.edit'],
+    ['update', 'vps.enter'],
     ['takeOver', 'vps.takeover'],
   ];
   const say = words.batches;
@@ -41,7 +42,7 @@
   /** The host decides about servers on other pages, whose states are not known here. */
   function serversFor(action: Action): readonly VpsName[] {
     const fitsAll = action === 'move' || action === 'replicate' || action === 'backup';
-    return isInSight && !fitsAll ? fitting(action, picked) : selection.servers;
+    return isInSight && !fitsAll ? fitting(action === 'update' ? 'restart' : action, picked) : selection.servers;
   }
 
   async function ask(action: Action): Promise<void> {

@@ -173,6 +173,18 @@ export const alerts: Words['alerts'] = {
       (names) => `Die Platte von ${names} ist voll.`,
       'Registrierungen und Voicemail können fehlschlagen. Löschen Sie Dateien im Server, oder vergrößern Sie seine Platte.',
     ],
+    'server-emergency-mode': [
+      (names, n) => `${names} ${verb(n, 'ist', 'sind')} im Notfallmodus gestartet.`,
+      'Kein Dienst läuft. Die Ausgabe des Servers zeigt den Fehler; oft ist es eine Zeile in /etc/fstab.',
+    ],
+    'out-of-memory': [
+      (names) => `In ${names} wurde ein Programm wegen Speichermangels beendet.`,
+      'Sorgen Sie dafür, dass es wieder läuft, und geben Sie dem Server mehr Arbeitsspeicher.',
+    ],
+    'update-failed': [
+      (names) => `Die Aktualisierung von ${names} ist fehlgeschlagen.`,
+      'Die Aktion wurde angehalten. Die Liste der Server zeigt sie mit der Ausgabe jedes Servers.',
+    ],
     'processes-near-limit': [
       (names, n) => `${names} ${verb(n, 'hat', 'haben')} die Höchstzahl an Prozessen fast erreicht.`,
       'Finden Sie heraus, was so viele startet, oder erhöhen Sie die Grenze.',

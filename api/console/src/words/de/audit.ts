@@ -181,6 +181,7 @@ export const audit: Words['audit'] = {
     'vps.start': 'Server starten',
     'vps.stop': 'Server stoppen',
     'vps.restart': 'Server neu starten',
+    'vps.update': 'Server aktualisieren',
     'vps.delete': 'Server löschen',
     'vps.remove': 'Server entfernt',
     'certificate.set-acme': 'Zertifizierungsstelle gewählt',

@@ -14,6 +14,7 @@ export const batches: Words['batches'] = {
     move: 'Umziehen',
     replicate: 'Jetzt kopieren',
     backup: 'Jetzt sichern',
+    update: 'Aktualisieren',
     takeOver: 'Übernehmen',
   },
   titles: {
@@ -23,6 +24,7 @@ export const batches: Words['batches'] = {
     move: title('umziehen'),
     replicate: title('kopieren'),
     backup: title('sichern'),
+    update: title('aktualisieren'),
   },
   effects: {
     start: 'Der Cluster startet sie nach und nach.',
@@ -31,7 +33,22 @@ export const batches: Words['batches'] = {
     move: 'Die Server ziehen nach und nach um. Jeder stoppt kurz und behält seine Daten und Adressen.',
     replicate: 'Jeder wird nach seinen Einstellungen oder Aufträgen kopiert. Gespräche laufen weiter.',
     backup: 'Jeder wird nach seinen Einstellungen oder Aufträgen gesichert. Gespräche laufen weiter.',
+    update: 'Jeder Server wartet auf einen Moment ohne Gespräch, erhält einen Snapshot und führt den Befehl aus. Schlägt der fehl oder arbeitet der Server danach nicht mehr, wird er zurückgesetzt, und die übrigen bleiben unverändert. Der erste Server geht allein voran.',
   },
+  command: 'Befehl',
+  commandHint: 'Eine Zeile für die Shell, die als root und ohne Eingabe läuft, etwa apt-get update && apt-get -y upgrade.',
+  atOnce: 'Server zugleich',
+  atOnceHint: 'Nach dem ersten: 1 bis 16.',
+  notUpdated: 'Nicht aktualisiert.',
+  steps: {
+    waiting: 'Wartet auf einen Moment ohne Gespräch',
+    snapshot: 'Legt den Snapshot an',
+    command: 'Führt den Befehl aus',
+    service: 'Wartet auf Prüfung, Trunks und Telefone',
+    rollback: 'Setzt zurück',
+  },
+  output: 'Ausgabe',
+  stopped: 'Die Aktion wurde angehalten. Fehlgeschlagene Server stehen oben; wartende bleiben unverändert.',
   andMore: (n) => `und ${count.format(n)} weitere`,
   anyHost: 'Der Cluster wählt für jeden einen',
   tally: (done, total, failed) =>

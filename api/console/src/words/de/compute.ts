@@ -101,6 +101,7 @@ export const compute: Words['compute'] = {
     snapshot: 'Snapshot',
     rollback: 'Zurücksetzen',
     restart: 'Neustart',
+    update: 'Aktualisierung',
     stop: 'Stopp',
     import: 'Import',
     adopt_pool: 'Aufnahme des Pools',

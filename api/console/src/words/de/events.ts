@@ -29,6 +29,7 @@ const BATCH_WORKS: Record<string, string> = {
   move: 'verschieben',
   replicate: 'kopieren',
   backup: 'sichern',
+  update: 'aktualisieren',
 };
 const WHEREABOUTS: Record<string, string> = {
   at_site: 'läuft am Standort',
@@ -117,6 +118,7 @@ const WORKS: Record<string, string> = {
   restart: 'Neu starten',
   stop: 'Stoppen',
   import: 'Importieren',
+  update: 'Aktualisieren',
   tidy_repository: 'Repository aufräumen',
 };
 const ENDINGS: Record<string, string> = {
@@ -424,6 +426,7 @@ export const events: Words['events'] = {
     BatchOrdered: (told) =>
       `${who(told)} hat für ${told.of('servers')} Server beauftragt: ${BATCH_WORKS[told.of('work')] ?? told.of('work')}.`,
     BatchAdvanced: ({ of }) => `Eine Aktion für mehrere Server ist bei ${of('servers')} davon vorangekommen.`,
+    UpdateDefined: ({ of }) => `Die Aktion führt in jedem Server ${of('program')} aus.`,
     BatchCancelled: () => 'Eine Aktion für mehrere Server wurde abgebrochen.',
     PartitionResumed: ({ of }) => `Der Kunde ${of('partition')} ist wieder aktiv.`,
     RoleDefined: ({ of }) => `Die Rolle ${of('role')} wurde festgelegt.`,

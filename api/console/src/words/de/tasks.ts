@@ -19,6 +19,8 @@ export const tasks: Words['tasks'] = {
     removing: 'Entfernt die Daten',
     returning: 'Kehrt zum früheren Stand zurück',
     waiting: 'Wartet auf einen Moment ohne Gespräch',
+    updating: 'Führt den Befehl aus',
+    checking: 'Wartet auf Prüfung, Trunks und Telefone',
     working: 'In Arbeit',
   },
   left: (time) => `noch etwa ${time}`,

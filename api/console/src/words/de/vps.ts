@@ -3,7 +3,7 @@ import type { Words } from '../en';
 import { count, many } from './counts';
 
 export const vps: Words['vps'] = {
-  searchHint: 'Name, Kunde, Adresse, MAC oder Host',
+  searchHint: 'Name, Kunde, Adresse, MAC, Host oder PBX',
   only: {
     all: 'Alle',
     trouble: 'Gestört',

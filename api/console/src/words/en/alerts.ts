@@ -153,6 +153,18 @@ const kinds = {
     (names) => `The disk of ${names} is full.`,
     'Registrations and voicemail may fail. Delete files in the server, or give it a larger disk.',
   ],
+  'server-emergency-mode': [
+    (names, n) => `${names} ${verb(n, 'has', 'have')} booted into emergency mode.`,
+    'No service runs. The server’s output shows what has failed; often that is a line of /etc/fstab.',
+  ],
+  'out-of-memory': [
+    (names) => `A program in ${names} was killed for lack of memory.`,
+    'See that it runs again, and give the server more memory.',
+  ],
+  'update-failed': [
+    (names) => `The update of ${names} has failed.`,
+    'Its batch has stopped. The list of servers shows the batch, with each server’s output.',
+  ],
   'processes-near-limit': [
     (names, n) => `${names} ${verb(n, 'is', 'are')} near the limit of processes.`,
     'Find out what starts so many, or raise the limit.',

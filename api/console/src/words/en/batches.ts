@@ -13,6 +13,7 @@ export const batches = {
     move: 'Move',
     replicate: 'Copy now',
     backup: 'Back up now',
+    update: 'Update',
     takeOver: 'Take over',
   },
   titles: {
@@ -22,6 +23,7 @@ export const batches = {
     move: title('Move'),
     replicate: title('Copy'),
     backup: title('Back up'),
+    update: title('Update'),
   },
   effects: {
     start: 'The cluster starts them, a few at a time.',
@@ -30,7 +32,22 @@ export const batches = {
     move: 'They move a few at a time. Each stops briefly, and keeps its data and its addresses.',
     replicate: 'Each is copied as its settings or its jobs say. Calls go on.',
     backup: 'Each is backed up as its settings or its jobs say. Calls go on.',
+    update: 'Each server waits for a moment without a call, gets a snapshot, and runs the command. If that fails, or the server no longer serves, it is rolled back and the others are left as they are. The first server goes alone.',
   },
+  command: 'Command',
+  commandHint: 'A line for the shell, which runs as root and without input, such as apt-get update && apt-get -y upgrade.',
+  atOnce: 'Servers at once',
+  atOnceHint: 'After the first one: 1 to 16.',
+  notUpdated: 'Not updated.',
+  steps: {
+    waiting: 'Waiting for a moment without a call',
+    snapshot: 'Taking the snapshot',
+    command: 'Running the command',
+    service: 'Waiting for check, trunks and phones',
+    rollback: 'Rolling back',
+  },
+  output: 'Output',
+  stopped: 'The batch has stopped. Servers that failed come first, and those that still waited are left as they were.',
   andMore: (n: number) => `and ${count.format(n)} more`,
   anyHost: 'The cluster chooses one for each',
   tally: (done: number, total: number, failed: number) =>

@@ -222,9 +222,9 @@ export const calls = {
     mode: 'When it is found',
     modes: {
       cluster: { name: 'As in the cluster', about: 'The rule account-fraud decides.' },
-      observe: { name: 'Alert', about: 'The calls go on until somebody stops them.' },
+      observe: { name: 'Alert', about: 'The calls go on until a person stops them.' },
       enforce: { name: 'Alert and stop', about: 'The server may then call only at home.' },
-      off: { name: 'Nothing', about: 'Nobody looks for it.' },
+      off: { name: 'Nothing', about: 'Palisade does not look for it.' },
     },
     always: 'Countries that count as home',
     alwaysHint: 'Such as FR, AT.',

@@ -99,6 +99,7 @@ export const compute = {
     add_image: 'Add image',
     snapshot: 'Snapshot',
     rollback: 'Roll back',
+    update: 'Update',
     restart: 'Restart',
     stop: 'Stop',
     import: 'Import',

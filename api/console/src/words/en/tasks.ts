@@ -18,6 +18,8 @@ export const tasks = {
     removing: 'Removing the data',
     returning: 'Going back to the former state',
     waiting: 'Waiting for a moment without a call',
+    updating: 'Running the command',
+    checking: 'Waiting for check, trunks and phones',
     working: 'In progress',
   },
   left: (time: string) => `about ${time} left`,

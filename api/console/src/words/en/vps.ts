@@ -2,7 +2,7 @@
 import { count, many } from './counts';
 
 export const vps = {
-  searchHint: 'Name, customer, address, MAC or host',
+  searchHint: 'Name, customer, address, MAC, host or PBX',
   only: {
     all: 'All',
     trouble: 'Trouble',

@@ -1,6 +1,6 @@
 //! The commands about batches. Variants are only ever added at the end.
 
-use log_format::event::BatchWork;
+use log_format::event::{BatchWork, UpdateCommand};
 use log_format::ids::{BatchId, VpsId};
 use serde::{Deserialize, Serialize};
 
@@ -11,4 +11,6 @@ pub enum BatchCommand {
     Order(BatchWork, Vec<VpsId>),
     /// Leave the servers alone that still wait.
     Cancel(BatchId),
+    /// Run this command in these servers. Each waits so many seconds for a moment without a call.
+    Update(UpdateCommand, u32, Vec<VpsId>),
 }

@@ -2,9 +2,10 @@
 //! snapshots and failed rollbacks.
 
 use log_format::event::{
-    ComputeEvent, Event, JobEnded, JobKind, JobOutcome, Leftover, Output, Point, PointChecked, Problem,
-    ProblemCode, SnapshotPurpose, Step, Topic,
+    ComputeEvent, DEFAULT_SIP_PORT, Event, JobEnded, JobKind, JobOutcome, Leftover, Output, Point,
+    PointChecked, Problem, ProblemCode, ServiceCheck, SnapshotPurpose, Step, Topic, VpsOption, VpsSpec,
 };
+use log_format::ids::VpsId;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
@@ -17,6 +18,16 @@ impl Compute {
     pub fn expects_sip(&self, point: &Point) -> bool {
         let mut own_and_older = self.peers_of(point).skip_while(|peer| peer.id != point.id);
         own_and_older.any(|peer| self.answered_sip(peer))
+    }
+
+    /// What a copy of a server with these settings is asked: the server's own check, or else SIP.
+    pub fn check_of_copy(&self, vps: VpsId, settings: &VpsSpec) -> ServiceCheck {
+        match VpsOption::check(&settings.options) {
+            Some(chosen @ (ServiceCheck::Sip(_) | ServiceCheck::Command(_))) => chosen.clone(),
+            Some(ServiceCheck::Auto | ServiceCheck::Off) | None => {
+                ServiceCheck::Sip(self.sip_port(vps).unwrap_or(DEFAULT_SIP_PORT))
+            }
+        }
     }
 
     fn answered_sip(&self, point: &Point) -> bool {
@@ -43,7 +54,14 @@ impl Rules<'_> {
             "at an earlier copy that is still kept"
         };
         let name = self.compute.subject_of(point).name;
-        let detail = format!("the copy started, but answered no SIP on port 5060, which {name} did {when}");
+        let detail = match self.compute.check_of_copy(point.vps, &point.profile) {
+            ServiceCheck::Sip(port) => {
+                format!("the copy started, but answered no SIP on port {port}, which {name} did {when}")
+            }
+            ServiceCheck::Auto | ServiceCheck::Off | ServiceCheck::Command(_) => {
+                format!("the copy started, but failed the command of its check, which {name} passed {when}")
+            }
+        };
         Some(Problem::new(ProblemCode::EngineFailed, detail))
     }
 

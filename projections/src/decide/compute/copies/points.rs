@@ -108,8 +108,17 @@ impl Compute {
         let later = self.points_of(point.vps).iter().enumerate().find(|(_, own)| is_later(own));
         let order = later.and_then(|(_, own)| self.facts(own)).map_or(order, |facts| facts.order);
         let position = later.map(|(position, _)| position);
-        let facts =
-            PointFacts { order, answered_sip, is_unseen, is_outdated, is_found, ..PointFacts::default() };
+        let is_before_update =
+            self.job_that_created(point.id).is_some_and(|job| matches!(job.work, JobKind::Update { .. }));
+        let facts = PointFacts {
+            order,
+            answered_sip,
+            is_unseen,
+            is_outdated,
+            is_found,
+            is_before_update,
+            ..PointFacts::default()
+        };
         self.facts.entry(point.id).or_insert(facts);
         let (gives_new_purpose, points) =
             (self.has(Feature::PointAfterMove), self.points.entry(point.vps).or_default());

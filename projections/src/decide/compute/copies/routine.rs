@@ -58,6 +58,7 @@ impl Compute {
                     && self.hindrance(place, &[]).is_none()
             })
             && !self.has_outdated_volume(id)
+            && !self.is_in_update(id)
             && !self.open_jobs().any(takes_it_away);
         may_go_on.then_some(routine)
     }

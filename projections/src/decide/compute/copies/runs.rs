@@ -52,6 +52,7 @@ impl Compute {
             || self.has_queued_moves()
             || !self.removals.is_empty()
             || self.has_chores_of_kept(now)
+            || self.expired_snapshots(now).next().is_some()
             || self.untidy_dataset(now).is_some()
             || !self.backups_to_prove(now).is_empty()
             || !self.routines.open.is_empty()
@@ -244,6 +245,7 @@ impl Rules<'_> {
             |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.has_own_epoch();
         let is_free = |vps: &&Vps| {
             !self.compute.routines.open.contains_key(&vps.id)
+                && !self.compute.is_in_update(vps.id)
                 && (self.compute.awaits_move(vps)
                     || !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job)))
         };

@@ -20,7 +20,7 @@ use crate::decide::compute::state::{Compute, Vps};
 use crate::decide::compute::values::check_name;
 
 /// The most snapshots that a user can take of one server.
-const MAX_SNAPSHOTS: usize = 50;
+pub(in crate::decide::compute) const MAX_SNAPSHOTS: usize = 50;
 /// The most snapshots of one server, including those that rollbacks take of the replaced data.
 const MAX_SNAPSHOTS_AFTER_ROLLBACK: usize = 64;
 
@@ -113,7 +113,11 @@ impl Rules<'_> {
         if labels.contains(&label.as_str()) { Err(Refused::Exists("snapshot", label)) } else { Ok(label) }
     }
 
-    fn need_room_for_snapshot(&self, vps: &Vps, most: usize) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn need_room_for_snapshot(
+        &self,
+        vps: &Vps,
+        most: usize,
+    ) -> Result<(), Refused> {
         let (count, name) = (self.compute.labels_of(vps.id).len(), &vps.profile.name);
         let detail = format!(
             "{name} has {count} snapshots; remove one with `palisade server snapshot {name} LABEL --remove`"

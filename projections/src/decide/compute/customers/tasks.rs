@@ -52,8 +52,13 @@ impl Rules<'_> {
 
     /// The event that makes a new job count for its customer's quotas, if he has asked for it.
     pub(in crate::decide::compute) fn job_charged_event(&self, work: &JobKind) -> Option<Event> {
-        let takes =
-            matches!(work, JobKind::Drill { .. } | JobKind::Snapshot { .. } | JobKind::Rollback { .. });
+        let takes = matches!(
+            work,
+            JobKind::Drill { .. }
+                | JobKind::Snapshot { .. }
+                | JobKind::Rollback { .. }
+                | JobKind::Update { .. }
+        );
         (takes && !self.is_provider() && self.compute.has(Feature::CustomerTerms))
             .then(|| JobCharged { job: self.new_job_id() }.into())
     }

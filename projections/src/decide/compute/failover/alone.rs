@@ -22,7 +22,11 @@ impl Rules<'_> {
         let gives_way = |job: &Job| {
             matches!(
                 job.work,
-                JobKind::Copy { .. } | JobKind::Snapshot { .. } | JobKind::Restart | JobKind::Stop { .. }
+                JobKind::Copy { .. }
+                    | JobKind::Snapshot { .. }
+                    | JobKind::Update { .. }
+                    | JobKind::Restart
+                    | JobKind::Stop { .. }
             ) || (job.changes_host() && !job.has_switched() && !job.may_have_arrived())
         };
         let mut events = self.end_jobs_or_refuse(vps, gives_way).ok()?;

@@ -107,7 +107,7 @@ impl<'a> Rules<'a> {
                 !job.is_replacing_volume() || self.silent_since(job.at.host).is_some()
             }
             JobKind::Move { .. } => !job.may_have_arrived(),
-            JobKind::Copy { .. } | JobKind::Snapshot { .. } => true,
+            JobKind::Copy { .. } | JobKind::Snapshot { .. } | JobKind::Update { .. } => true,
             JobKind::Restart | JobKind::Stop { .. } => true,
             JobKind::MakePool { .. }
             | JobKind::ChangePool(_)

@@ -25,7 +25,7 @@ const MAX_OPEN_BATCHES: usize = 64;
 /// The most open batches with servers of one customer, for him to get another.
 const MAX_BATCHES_OF_CUSTOMER: usize = 2;
 /// The most turns of a batch at once, with those that wait for a moment without a call.
-const MAX_TURNS: usize = 64;
+pub(super) const MAX_TURNS: usize = 64;
 /// Of those, the most that start or stop, and the most that move.
 const MAX_POWER_TURNS: usize = 16;
 const MAX_MOVING_TURNS: usize = 4;
@@ -40,6 +40,7 @@ const fn privilege_for(action: BatchAction) -> Privilege {
     match action {
         BatchAction::Start | BatchAction::Stop | BatchAction::Restart => Privilege::VpsOperate,
         BatchAction::Move => Privilege::VpsTakeover,
+        BatchAction::Update => Privilege::VpsEnter,
         BatchAction::Replicate | BatchAction::Backup => Privilege::ReplicationEdit,
     }
 }
@@ -50,7 +51,7 @@ fn refused_turn(vps: VpsId, why: &Refused) -> Turn {
 }
 
 /// `None` while the job is at work.
-fn end_of(job: &Job) -> Option<TurnState> {
+pub(super) fn end_of(job: &Job) -> Option<TurnState> {
     Some(match &job.end.as_ref()?.1 {
         JobOutcome::Completed => TurnState::Done,
         JobOutcome::Failed(problem) => TurnState::Failed(problem.clone()),
@@ -89,11 +90,21 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn decide_for_batch(&self, asked: BatchCommand) -> Decided {
         match asked {
             BatchCommand::Cancel(batch) => self.cancel_batch(batch),
+            BatchCommand::Order(work, _) if work.action == BatchAction::Update => {
+                self.rights.need(privilege_for(work.action))?;
+                self.check_batch_work(work)?;
+                Err(Refused::invalid(
+                    "action",
+                    "update",
+                    "needs a command, such as [\"apt-get\", \"-y\", \"upgrade\"]",
+                ))
+            }
             BatchCommand::Order(work, servers) => self.order_batch(work, servers),
+            BatchCommand::Update(command, seconds, servers) => self.order_update(command, seconds, servers),
         }
     }
 
-    fn order_batch(&self, work: BatchWork, mut servers: Vec<VpsId>) -> Decided {
+    pub(super) fn order_batch(&self, work: BatchWork, mut servers: Vec<VpsId>) -> Decided {
         let mut seen = BTreeSet::new();
         servers.retain(|id| seen.insert(*id));
         if !(1..=MAX_BATCH_SERVERS).contains(&servers.len()) {
@@ -115,8 +126,12 @@ impl Rules<'_> {
             let detail = "too many batches are at work; wait for the end of one, or cancel it";
             return Err(Refused::Conflict("list_full", detail.to_owned()));
         }
-        let (batch, Rights { user, token, .. }) = (BatchId::new(self.unique_bytes(b"batch")), &self.rights);
+        let (batch, Rights { user, token, .. }) = (self.new_batch_id(), &self.rights);
         Ok(vec![BatchOrdered { batch, work, servers, by: self.actor(), user: *user, token: *token }.into()])
+    }
+
+    pub(super) fn new_batch_id(&self) -> BatchId {
+        BatchId::new(self.unique_bytes(b"batch"))
     }
 
     fn check_batch_work(&self, BatchWork { action, to, idle_seconds }: BatchWork) -> Result<(), Refused> {
@@ -124,7 +139,10 @@ impl Rules<'_> {
             return Err(Refused::invalid("to", &self.host_name(host), "is only for a move; leave it out"));
         }
         if idle_seconds.is_some()
-            && !matches!(action, BatchAction::Move | BatchAction::Stop | BatchAction::Restart)
+            && !matches!(
+                action,
+                BatchAction::Move | BatchAction::Stop | BatchAction::Restart | BatchAction::Update
+            )
         {
             return Err(Refused::invalid("when_idle", action.name(), "cuts no call; leave when_idle out"));
         }
@@ -143,7 +161,13 @@ impl Rules<'_> {
     pub(super) fn advance_batches(&self) -> Option<Vec<Event>> {
         self.compute.open_batches().find_map(|batch| {
             let BatchOrdered { batch: id, work, by, .. } = &batch.order;
-            let ended = batch.running().filter_map(|turn| self.end_of_turn(work.action, turn));
+            if let Some(events) = self.advance_update(batch) {
+                return Some(events);
+            }
+            let ended = batch
+                .running()
+                .filter(|_| batch.update.is_none())
+                .filter_map(|turn| self.end_of_turn(work.action, turn));
             let (mut events, mut turns) = (Vec::new(), Vec::from_iter(ended.take(MAX_TURNS_PER_ENTRY)));
             if turns.is_empty() && batch.waiting().next().is_some() {
                 let Some(rights) = self.rights_of_author(&batch.order) else {
@@ -178,7 +202,7 @@ impl Rules<'_> {
         let is_busy =
             |turn: &&Turn| !turn.job.and_then(|id| self.compute.job(id)).is_some_and(Job::awaits_idle);
         let most = if work.action == BatchAction::Move { MAX_MOVING_TURNS } else { MAX_POWER_TURNS };
-        (batch.running().count() < MAX_TURNS && batch.running().filter(is_busy).count() < most)
+        (batch.running().count() < batch.most_turns() && batch.running().filter(is_busy).count() < most)
             .then_some(())?;
         let begun = match (work.action, work.idle_seconds) {
             (BatchAction::Replicate | BatchAction::Backup, _) => return Some(self.next_copies(batch)),
@@ -188,6 +212,7 @@ impl Rules<'_> {
             (BatchAction::Restart, None) => self.restart(vps),
             (BatchAction::Restart, Some(seconds)) => self.when_idle(vps, IdleWork::Restart, seconds),
             (BatchAction::Move, _) => self.move_in_batch(vps, work),
+            (BatchAction::Update, _) => self.begin_update(vps, batch),
         };
         match begun.and_then(|events| self.refuse_start_while_suspended(&events).map(|()| events)) {
             Ok(events) => {
@@ -260,7 +285,7 @@ impl Rules<'_> {
     }
 
     /// A start or a stop is over when the server's host has answered it, or cannot.
-    fn end_of_power(&self, id: VpsId, is_on: bool) -> Option<TurnState> {
+    pub(super) fn end_of_power(&self, id: VpsId, is_on: bool) -> Option<TurnState> {
         let Some(vps) = self.compute.vps(id).filter(|vps| vps.is_on == is_on) else {
             return Some(TurnState::Cancelled);
         };

@@ -40,6 +40,7 @@ impl Rules<'_> {
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. } => Privilege::VpsEdit,
             JobKind::Restart | JobKind::Stop { .. } if job.deadline.is_some() => Privilege::VpsOperate,
+            JobKind::Update { .. } => Privilege::VpsEnter,
             JobKind::AddImage { .. } | JobKind::Tidy(_) | JobKind::ChangePool(PoolChange::Scrub) => {
                 Privilege::StorageEdit
             }
@@ -62,6 +63,7 @@ impl Rules<'_> {
             None if job.is_replacing_volume() => {
                 refuse("is replacing the data already; roll back again afterwards")
             }
+            None if job.step() == Some(Step::RunCommand) => Ok(self.cancel_command(job)),
             None if job.may_have_arrived() => Ok(self.cancel_live_move(job)),
             None => Ok(self.end(job, JobOutcome::Cancelled(self.actor()))),
             Some((_, JobOutcome::Cancelled(_))) => Ok(Vec::new()),
@@ -107,6 +109,7 @@ impl Rules<'_> {
             | JobKind::AddImage { .. }
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. }
+            | JobKind::Update { .. }
             | JobKind::Restart => {}
             JobKind::Stop { grace_seconds } => {
                 let (subject, grace_seconds) = (vps.subject(), *grace_seconds);
@@ -203,6 +206,7 @@ impl Rules<'_> {
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. }
             | JobKind::Stop { .. }
+            | JobKind::Update { .. }
             | JobKind::Restart => {}
             JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } | JobKind::Import => {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
@@ -340,7 +344,9 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
         JobKind::Drill { .. } => {
             vec![leftover_in(&job.at, job.drill_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
         }
-        JobKind::Snapshot { .. } | JobKind::Rollback { .. } => temporary_snapshots_of(job),
+        JobKind::Snapshot { .. } | JobKind::Rollback { .. } | JobKind::Update { .. } => {
+            temporary_snapshots_of(job)
+        }
         JobKind::MakePool { .. }
         | JobKind::ChangePool(_)
         | JobKind::AddImage { .. }

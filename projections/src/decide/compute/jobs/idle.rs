@@ -89,6 +89,6 @@ impl Rules<'_> {
         let is_overdue = is_overdue || (job.awaits_idle() && log_format::planted::is_on("idle_not_awaited"));
         let may_have_calls = job.vps().and_then(|id| self.compute.vps(id)).is_some_and(|vps| vps.is_on);
         let output = if may_have_calls { Output::Overdue } else { Output::Done };
-        is_overdue.then(|| self.step_done_events(job, Step::AwaitIdle, output))
+        job.step().filter(|_| is_overdue).map(|step| self.step_done_events(job, step, output))
     }
 }

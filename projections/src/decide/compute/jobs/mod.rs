@@ -7,3 +7,4 @@ mod live;
 pub(super) mod moves;
 mod reports;
 mod steps;
+pub(super) mod updates;

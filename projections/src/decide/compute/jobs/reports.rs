@@ -76,6 +76,7 @@ impl Rules<'_> {
                 .or_else(|| self.advance_kept_customers())
                 .or_else(|| self.purge_due_server())
                 .or_else(|| self.advance_batches())
+                .or_else(|| self.remove_expired_snapshot())
                 .or_else(|| self.advance_runs())
                 .or_else(|| self.tidy_repository())
                 .or_else(|| self.prove_backup()),
@@ -145,7 +146,7 @@ impl Rules<'_> {
             Ok(output) => self.step_done_events(job, step, output),
             Err(Problem { code, detail }) => {
                 let problem = Problem::new(code, detail);
-                match job.failures < RETRIES && is_transient(code) {
+                match job.failures < RETRIES && is_transient(code) && step != Step::RunCommand {
                     true => vec![JobStepFailed { job: job.id, step, problem }.into()],
                     // The server's data is partly deleted, so the deletion cannot be rolled back.
                     false if step == Step::Wipe => self.end(job, JobOutcome::Completed),
@@ -154,6 +155,9 @@ impl Rules<'_> {
                     }
                     false if step == Step::CheckHardware && !is_transient(problem.code) => {
                         self.after_misfit(job, &problem)
+                    }
+                    false if matches!(step, Step::RunCommand | Step::AwaitService) => {
+                        self.give_update_up(job, problem)
                     }
                     false if job.has_switched() => self.after_failed_start(job, problem),
                     false => self.after_failed_step(job, problem),
@@ -178,12 +182,14 @@ impl Rules<'_> {
     }
 
     /// Cancels the copy of a server that a site has turned out to run, a failover whose source is
-    /// back, a full copy whose former target is back, and a tidying for which a restore waits.
+    /// back, a full copy whose former target is back, a tidying for which a restore waits, and an
+    /// update's wait for a server that was switched off.
     fn cancel_needless_job(&self, job: &Job) -> Option<Vec<Event>> {
         ((job.run().is_some() && self.compute.has_outdated_volume(job.vps()?))
             || self.compute.is_source_back(job)
             || self.compute.is_needless_copy(job) == Some(true)
-            || self.compute.holds_up_restore(job))
+            || self.compute.holds_up_restore(job)
+            || self.compute.awaits_stopped_server(job))
         .then(|| self.end(job, JobOutcome::Cancelled(self.actor())))
     }
 
@@ -203,7 +209,10 @@ impl Rules<'_> {
         events.extend(self.keep_labelled_snapshot(job, step).into_iter().chain(size));
         match self.outcome_after_step(&done, step) {
             Some(ending) => events.extend(self.end(&done, ending)),
-            None => events.extend(self.events_after_move_step(&done, step)),
+            None => events.extend(
+                self.after_failed_command(&done, step)
+                    .unwrap_or_else(|| self.events_after_move_step(&done, step)),
+            ),
         }
         events
     }
@@ -219,7 +228,10 @@ impl Rules<'_> {
 
     /// How a job ends now that this step is done; `None`: it goes on.
     fn outcome_after_step(&self, job: &Job, step: Step) -> Option<JobOutcome> {
-        let problem = self.missing_sip_answer(job).or_else(|| self.reason_to_undo_move(job, step));
+        let problem = self
+            .missing_sip_answer(job)
+            .or_else(|| self.reason_to_undo_move(job, step))
+            .or_else(|| self.reason_to_end_update(job, step));
         problem
             .map(JobOutcome::Failed)
             .or_else(|| failed_rollback(job, Ok(())))

@@ -64,6 +64,7 @@ fn local_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
         | JobKind::Snapshot { .. }
         | JobKind::Rollback { .. }
         | JobKind::Stop { .. }
+        | JobKind::Update { .. }
         | JobKind::Restart => default_steps(work, at),
     }
 }

@@ -50,7 +50,7 @@ impl Rules<'_> {
     }
 }
 
-fn check_access(access: &GuestAccess) -> Result<(), Refused> {
+pub(in crate::decide::compute) fn check_access(access: &GuestAccess) -> Result<(), Refused> {
     let check = |field, text: &String, start: &str, example: &str| {
         let is_right =
             !text.is_empty() && text.starts_with(start) && text.len() <= LONGEST_PATH && !text.contains('\0');

@@ -418,6 +418,7 @@ impl<'a> Rules<'a> {
             | JobKind::Import
             | JobKind::AdoptPool(_)
             | JobKind::Tidy(_)
+            | JobKind::Update { .. }
             | JobKind::Restart => job.vps() == Some(vps),
         };
         self.compute.open_jobs().filter(uses_volume)

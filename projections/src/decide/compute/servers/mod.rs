@@ -3,7 +3,7 @@
 mod capacity;
 pub(super) mod certificates;
 pub(super) mod deletion;
-mod guests;
+pub(super) mod guests;
 mod heirs;
 mod images;
 pub(super) mod lifecycle;

@@ -93,8 +93,8 @@ impl<'a> Rules<'a> {
         if self.compute.is_shared(&vps.place) && self.compute.pool_broken_since(&vps.place).is_some() {
             return None;
         }
-        // A restart would cancel a person's stop.
-        if self.compute.waiting_stops(id).next().is_some() {
+        // A restart would cancel a person's stop, or end the command of an update.
+        if self.compute.waiting_stops(id).next().is_some() || self.compute.is_in_update(id) {
             return None;
         }
         self.compute.may_restart_when_silent(vps, self.now.log).then(|| self.restart(id).ok())?

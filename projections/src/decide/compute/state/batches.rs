@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use log_format::event::{BatchAction, BatchAdvanced, BatchOrdered, Subject, Turn, TurnState};
-use log_format::ids::{BatchId, CommandId, VpsId};
+use log_format::event::{
+    BatchAction, BatchAdvanced, BatchOrdered, JobKind, JobStarted, Subject, Turn, TurnState, UpdateCommand,
+};
+use log_format::ids::{BatchId, CommandId, JobId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +34,12 @@ pub struct Batch {
     pub started_at: Timestamp,
     /// When its last turn ended.
     pub ended_at: Option<Timestamp>,
+    /// What it runs, if it is an update.
+    #[serde(default)]
+    pub update: Option<UpdateCommand>,
+    /// The job that has updated each server. Its turn may have gone on with a rollback.
+    #[serde(default)]
+    pub updated_by: BTreeMap<VpsId, JobId>,
 }
 
 /// Whether an action switches its servers on or off, if it does either.
@@ -39,7 +47,7 @@ const fn power_of(action: BatchAction) -> Option<bool> {
     match action {
         BatchAction::Start | BatchAction::Restart => Some(true),
         BatchAction::Stop => Some(false),
-        BatchAction::Move | BatchAction::Replicate | BatchAction::Backup => None,
+        BatchAction::Move | BatchAction::Replicate | BatchAction::Backup | BatchAction::Update => None,
     }
 }
 
@@ -99,12 +107,20 @@ impl Compute {
             overruled: BTreeSet::new(),
             started_at: at,
             ended_at: None,
+            update: None,
+            updated_by: BTreeMap::new(),
         });
     }
 
     pub(super) fn apply_batch_advanced(&mut self, advanced: &BatchAdvanced, at: Timestamp) {
         let turns = advanced.turns.iter().map(|turn| (turn.vps, turn.clone()));
         self.change_batch(advanced.batch, at, |batch| batch.turns.extend(turns));
+    }
+
+    pub(super) fn note_update(&mut self, started: &JobStarted, at: Timestamp) {
+        if let (JobKind::Update { batch, .. }, Some(subject)) = (&started.work, &started.subject) {
+            self.change_batch(*batch, at, |batch| _ = batch.updated_by.insert(subject.id, started.job));
+        }
     }
 
     pub(super) fn change_batch(&mut self, id: BatchId, at: Timestamp, change: impl FnOnce(&mut Batch)) {

@@ -36,6 +36,9 @@ pub struct PointFacts {
     pub is_unseen: bool,
     /// Whether its settings come from a manifest, and not from this cluster's log.
     pub is_found: bool,
+    /// Whether an update has taken the snapshot, so that it expires.
+    #[serde(default)]
+    pub is_before_update: bool,
 }
 
 /// The server from which a server was restored, and whether it ever had schedules and copies.

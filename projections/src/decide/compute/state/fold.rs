@@ -333,6 +333,9 @@ impl Compute {
             }
             ComputeEvent::BatchOrdered(order) => self.apply_batch_ordered(order, command, at),
             ComputeEvent::BatchAdvanced(advanced) => self.apply_batch_advanced(advanced, at),
+            ComputeEvent::UpdateDefined(defined) => {
+                self.change_batch(defined.batch, at, |batch| batch.update = Some(defined.command.clone()))
+            }
             ComputeEvent::BatchCancelled(cancelled) => {
                 self.change_batch(cancelled.batch, at, |batch| batch.is_cancelled = true)
             }

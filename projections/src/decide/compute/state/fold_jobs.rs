@@ -24,6 +24,7 @@ const MAX_RUNS: usize = 50;
 impl Compute {
     pub(super) fn apply_job_started(&mut self, started: &JobStarted, command: CommandId, at: Timestamp) {
         self.count_restart(started, at);
+        self.note_update(started, at);
         let job = self.job_from_start_event(started, command, at);
         self.count_failover(&job);
         self.note_copy_target(&job);

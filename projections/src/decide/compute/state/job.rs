@@ -227,7 +227,7 @@ impl Job {
 
     /// Whether the job is waiting for a moment at which its server has no call.
     pub fn awaits_idle(&self) -> bool {
-        self.step() == Some(Step::AwaitIdle)
+        matches!(self.step(), Some(Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback))
     }
 
     /// Whether the job is a takeover that has reached its stop. Its server's lease is not renewed
@@ -251,7 +251,9 @@ impl Job {
 
     /// The label under which the job keeps its snapshot.
     pub fn label(&self) -> Option<&str> {
-        if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } = &self.work {
+        if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } | JobKind::Update { label, .. } =
+            &self.work
+        {
             Some(label)
         } else {
             None
@@ -438,6 +440,9 @@ pub(in crate::decide::compute) fn default_steps(work: &JobKind, at: &PoolRef) ->
         JobKind::Rollback { from, .. } if from == at => &[Stop, LastSnapshot, Step::ReplaceVolume],
         JobKind::Rollback { .. } => &[Send, Stop, LastSnapshot, Step::ReplaceVolume],
         JobKind::Restart => &[Stop],
+        JobKind::Update { .. } => {
+            &[Step::AwaitIdle, Snapshot, Step::AwaitIdleAgain, Step::RunCommand, Step::AwaitService]
+        }
         JobKind::Stop { .. } => &[Step::AwaitIdle],
         JobKind::Import => &[Step::Receive],
         JobKind::AdoptPool(_) => &[Step::AdoptPool],

@@ -43,6 +43,15 @@ pub(super) const ROWS: &[Row] = &[
         |scene| scene.server().gauges.snapshot = Some(engine_protocol::SnapshotTrouble::HookFails),
         |scene| scene.server().gauges.snapshot = None,
     ),
+    (AlertKind::ServerInEmergency, |scene| scene.server().gauges.is_in_emergency = Some(true), serve),
+    (
+        AlertKind::OutOfMemory,
+        |scene| {
+            scene.server().memory_kills =
+                Some(engine_protocol::MemoryKills { program: "mariadbd".to_owned(), ago_millis: 9 })
+        },
+        |scene| scene.server().memory_kills.as_mut().unwrap().ago_millis = 86_400_000,
+    ),
     (AlertKind::ServerKeepsEnding, keep_ending, serve),
     (
         AlertKind::ServerOffNetwork,

@@ -169,6 +169,7 @@ pub(super) fn serving(id: VpsId) -> ServerFacts {
         is_proven: true,
         gauges: Gauges {
             snapshot: None,
+            is_in_emergency: Some(false),
             connection: Some(Connection::Connected),
             disk: filled(10),
             processes: filled(10),

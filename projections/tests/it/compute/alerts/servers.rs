@@ -40,6 +40,7 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::PoolAwaited, reinstall, |scene| {
         _ = scene.cluster.report(HostId::new(4), Report::Survey(Some(survey()), 20))
     }),
+    (AlertKind::UpdateFailed, fail_an_update, |scene| scene.cluster.world.pass(86_400)),
     (AlertKind::DeletedErased, erase_early, |scene| scene.cluster.world.pass(86_400)),
     (AlertKind::DeletedKept, |scene| scene.sees_gaps = true, |scene| scene.cluster.world.pass(30 * 86_400)),
     (AlertKind::RepositoryFailing, fail_to_tidy, |scene| scene.cluster.complete(vault(false))),
@@ -53,6 +54,11 @@ pub(super) const ROWS: &[Row] = &[
 fn reinstall(scene: &mut Scene) {
     scene.cluster.lose(ONE);
     scene.cluster.join_as_the_first().unwrap();
+}
+
+fn fail_an_update(scene: &mut Scene) {
+    scene.cluster.update(0);
+    scene.cluster.fail_update();
 }
 
 fn erase_early(scene: &mut Scene) {

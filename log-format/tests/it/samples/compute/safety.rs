@@ -1,0 +1,299 @@
+//! The events about what keeps servers safe and reachable: defaults, pools, fences, certificates.
+
+use super::*;
+
+/// The kinds and variants of level 16.
+pub(super) fn sequences() -> Vec<Event> {
+    let (before, site) = (profile(BackupExclusion::Never), || "offsite".to_owned());
+    let after = VpsSpec { options: vec![VpsOption::Trunks(Trunks::Off)], ..before.clone() };
+    let settings = SettingsAtSource {
+        name: before.name.clone(),
+        customer: "acme".to_owned(),
+        nics: before.nics.clone(),
+        trunks: Trunks::On,
+        ancestor: VpsId::new([0xe5; 16]),
+    };
+    let told = SourceState::ALL.map(|state| {
+        let settings = (state != SourceState::Deleted).then(|| settings.clone());
+        let is_stopped_here = state == SourceState::Suspended;
+        SourceServerSet { site: site(), vps: VPS, state, settings, is_stopped_here }.into()
+    });
+    let others = [
+        VpsChanged { vps: VPS, after, before, is_live: false }.into(),
+        PowerAtSiteSet { site: site(), subject: subject(), is_on: false }.into(),
+        VpsImported { subject: subject(), original: settings.ancestor }.into(),
+        LimitsImposed {
+            partition: "acme".to_owned(),
+            vps: Some(VPS),
+            limits: vec![VpsOption::Io(5)],
+            grace_seconds: Some(90),
+        }
+        .into(),
+        JobCharged { job: JOB }.into(),
+        JobStepDone { job: JOB, step: Step::Snapshot, output: Output::Measured(1 << 30) }.into(),
+        VolumeMeasured { subject: subject(), bytes: 1 << 30 }.into(),
+        ServerRemembered { vps: VPS, profile: profile(BackupExclusion::Never) }.into(),
+        BillingZoneSet { time_zone: "Europe/Berlin".to_owned() }.into(),
+        FaultObserved { host: HostId::new(2), fault: HostFault::Stalled, seconds: Some(15) }.into(),
+        FaultObserved { host: HostId::new(2), fault: HostFault::Uplink("lan".to_owned()), seconds: Some(0) }
+            .into(),
+        FaultObserved { host: HostId::new(2), fault: HostFault::Pool("default".to_owned()), seconds: None }
+            .into(),
+        PhonesCounted {
+            subject: subject(),
+            job: JOB,
+            count: PhonesBack {
+                phones: 420,
+                back: 412,
+                unheard: 3,
+                offices: vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 5 }],
+            },
+        }
+        .into(),
+    ];
+    [&told[..], &others, &safety()].concat()
+}
+
+/// The defaults, a server's own settings for them, and routine copies.
+fn safety() -> Vec<Event> {
+    let (before, others) = (profile(BackupExclusion::Never), || OtherServers(vec![VpsId::new([0xe5; 16])]));
+    let options = [
+        (CopyEvery::Minutes(5), OwnFailover::Automatic, BackupTo::Dataset("vault".to_owned())),
+        (CopyEvery::Off, OwnFailover::Manual, BackupTo::Off),
+        (CopyEvery::Default, OwnFailover::Default, BackupTo::Default),
+    ];
+    let changes = options.map(|(every, failover, backup)| {
+        let options = vec![
+            VpsOption::CopyEvery(every),
+            VpsOption::Failover(failover),
+            VpsOption::Backup(backup),
+            VpsOption::ApartFrom(others()),
+            VpsOption::TogetherWith(others()),
+        ];
+        VpsChanged {
+            vps: VPS,
+            after: VpsSpec { options, ..before.clone() },
+            before: before.clone(),
+            is_live: false,
+        }
+        .into()
+    });
+    let schedule = Schedule {
+        name: "default_copies".to_owned(),
+        destination: Destination::AnyHost(2),
+        selection: Selection::All,
+        is_enabled: true,
+        cycle_minutes: 5,
+        start_minute: 0,
+        time_zone: "UTC".to_owned(),
+        limit_mbps: None,
+    };
+    let one = |byte| vec![VpsId::new([byte; 16])];
+    let others = [
+        DefaultsSet { defaults: Defaults::SAFE }.into(),
+        ScheduleDefined { schedule }.into(),
+        DefaultsFollowed { schedule: "acme-copies".to_owned(), is_following: true }.into(),
+        RoundClaimed { round: RUN, at: AT, servers: vec![VPS] }.into(),
+        RoutinesBegun { at: AT, servers: vec![VPS] }.into(),
+        RoutinesAdvanced {
+            unchanged: one(1),
+            changed: one(2),
+            copied: one(3),
+            bytes: vec![4_096],
+            dropped: one(4),
+        }
+        .into(),
+        SpentPointsRemoved { host: HostId::new(2), servers: vec![VPS] }.into(),
+        CallRecordsSet { partition: None, retention: CallRetention::USUAL, size_bytes: Some(1 << 30) }.into(),
+        CallRecordsSet {
+            partition: Some("acme".to_owned()),
+            retention: CallRetention::default(),
+            size_bytes: None,
+        }
+        .into(),
+        CallsRead { system: "pbx1".to_owned(), partition: "acme".to_owned(), has_messages: true }.into(),
+        PartitionDescribed {
+            partition: "acme".to_owned(),
+            display_name: "Acme Ltd".to_owned(),
+            contact: "ana@example.net".to_owned(),
+            note: "Pays yearly".to_owned(),
+        }
+        .into(),
+    ];
+    [&changes[..], &others, &repository_checks(), &routing(), &CpuModel::ALL.map(with_model)].concat()
+}
+
+pub(super) fn certificates() -> Vec<Event> {
+    let (name, directory) = ("pbx.example.net".to_owned(), "https://ca.example.net/dir".to_owned());
+    let subject = Subject { id: VPS, name: "pbx1".to_owned(), partition: "acme".to_owned() };
+    let (server, names, serial) = (|| Some(subject.clone()), || vec![name.clone()], || "0a1b".to_owned());
+    let sealed = || Sealed { key: SecretId::new([0xe7; 16]), bytes: vec![1, 2, 3] };
+    let settings = AcmeSettings {
+        directory: directory.clone(),
+        email: "ops@example.net".to_owned(),
+        directory_ca: Some("PEM".to_owned()),
+        dns_hook: Some("dns".to_owned()),
+        may_be_inside: true,
+    };
+    let changes = CertificateChange::ALL.map(|change| {
+        CertificateChanged { server: server(), name: name.clone(), change, is_charged: true }.into()
+    });
+    let others = [
+        AcmeSet { settings, key: sealed() }.into(),
+        CertificateNamesGiven { partition: "acme".to_owned(), names: names() }.into(),
+        CertificateIssued {
+            server: server(),
+            names: names(),
+            directory,
+            serial: serial(),
+            renew_at: AT,
+            expires_at: AT,
+            pem: sealed(),
+        }
+        .into(),
+        CertificateFailed {
+            server: server(),
+            names: names(),
+            at: AT,
+            problem: "too many".to_owned(),
+            hook_problem: Some("no zone".to_owned()),
+            not_before: Some(AT),
+        }
+        .into(),
+        CertificateInstalled {
+            subject,
+            serial: serial(),
+            run: AT,
+            is_in_use: false,
+            problem: Some("full".to_owned()),
+        }
+        .into(),
+    ];
+    [&changes[..], &others].concat()
+}
+
+pub(super) fn batches() -> Vec<Event> {
+    let (batch, by) = (BatchId::new([0xe5; 16]), Actor::Administrator(Text::new(b"ana")));
+    let ordered = |action| {
+        let is_move = action == BatchAction::Move;
+        let work =
+            BatchWork { action, to: is_move.then_some(HostId::new(2)), idle_seconds: is_move.then_some(60) };
+        let (user, token) =
+            (Some(UserId::new([0xe6; 16])), ApiTokenId::parse("abcd1234").filter(|_| is_move));
+        BatchOrdered { batch, work, servers: vec![VPS], by: by.clone(), user, token }.into()
+    };
+    let states = [
+        TurnState::Running(vec![RUN]),
+        TurnState::Done,
+        TurnState::Refused("no_job".to_owned(), "no job copies pbx1".to_owned()),
+        TurnState::Failed(Problem::new(ProblemCode::Missing, "no pool")),
+        TurnState::Cancelled,
+    ];
+    let turns = states.map(|state| Turn { vps: VPS, job: Some(JOB), state }).into();
+    let later = [BatchAdvanced { batch, turns, by: by.clone() }.into(), BatchCancelled { batch }.into()];
+    let released = BatchAction::ALL.into_iter().filter(|action| *action != BatchAction::Update);
+    released.map(ordered).chain(later).collect()
+}
+
+pub(super) fn shared_pools() -> Vec<Event> {
+    let (kind, [monitors, pool, user]) =
+        (StoreKind::Rbd, ["192.0.2.1", "pbx", "palisade"].map(str::to_owned));
+    let site = PoolSite::Ceph(Box::new((CephPool { monitors, pool, user }, sealed())));
+    let pools = vec![Pool { name: "shared".to_owned(), kind, location: "0d53/pbx".to_owned(), lack: None }];
+    let survey = Some(HostCapabilities {
+        engines: Vec::new(),
+        stores: Vec::new(),
+        virtualization: Virtualization::Active,
+        templates: Vec::new(),
+        pools,
+    });
+    let left = |remains| Leftover { place: place(1), vps: VPS, remains };
+    vec![
+        JobStarted {
+            job: JOB,
+            subject: None,
+            at: place(1),
+            work: JobKind::MakePool { kind, site },
+            by: Actor::System,
+        }
+        .into(),
+        HostSurveyed { host: HostId::new(1), survey, lease_seconds: 20 }.into(),
+        JobPlanned { job: JOB, steps: vec![Step::Detach, Step::Attach], cause: None }.into(),
+        JobStepDone { job: JOB, step: Step::Fence, output: Output::Fenced(vec!["192.0.2.9:0/7".to_owned()]) }
+            .into(),
+        LeftoversNoted { job: Some(JOB), leftovers: vec![left(LeftoverKind::Attachment(Epoch::new(2)))] }
+            .into(),
+        LeftoverRemoved { leftover: left(LeftoverKind::SecondVolume(Epoch::new(2))) }.into(),
+        LeftoverRemoved { leftover: left(LeftoverKind::Image(Epoch::new(2), Some(POINT))) }.into(),
+    ]
+}
+
+fn routing() -> [Event; 6] {
+    let (host, at) = (HostId::new(2), [203, 0, 113, 7].into());
+    let routing =
+        NetworkRouting { spans: true, tunnel: 3, is_routed: true, on_move: Some("switch".to_owned()) };
+    let forward = Forward { protocol: Protocol::Udp, ports: PortRange::single(5070), to_port: 5060 };
+    let fault = |fault| FaultObserved { host, fault, seconds: Some(0) }.into();
+    [
+        NetworkRoutingSet { name: "public".to_owned(), routing }.into(),
+        ForwardSet { subject: subject(), at, host: Some(host), forward, is_added: true }.into(),
+        AddressRouted { address: at, host, problem: Some("no answer".to_owned()) }.into(),
+        fault(HostFault::Route("public".to_owned())),
+        fault(HostFault::Tunnel(HostId::new(3))),
+        fault(HostFault::Port(Protocol::Tcp, 5060)),
+    ]
+}
+
+pub(super) fn fencing() -> Vec<Event> {
+    let (host, peers) = (HostId::new(2), vec![(HostId::new(1), true), (HostId::new(3), false)]);
+    let probed = |path| PathProbed { host, network: "LAN".to_owned(), path }.into();
+    let path = GuestPath { gateway: Some(MAC), filter: None, has_address: true, is_gateway: false, peers };
+    let others = [
+        FenceKeySet { key: Sealed { key: SecretId::new([0xe7; 16]), bytes: vec![1, 2, 3] } }.into(),
+        VpsRanAlone { subject: subject(), host, epoch: Epoch::new(4) }.into(),
+        probed(path.clone()),
+        probed(GuestPath { is_gateway: true, ..GuestPath::default() }),
+    ];
+    [
+        &others[..],
+        &BridgeFilter::ALL.map(|filter| probed(GuestPath { filter: Some(filter), ..path.clone() })),
+        &NetworkFence::ALL.map(|fence| NetworkFenceSet { name: "LAN".to_owned(), fence }.into()),
+        &FenceStage::ALL.map(|stage| FenceStageSet { servers: vec![VPS], stage }.into()),
+        &[Some(true), Some(false), None]
+            .map(|answer| ServersAsked { host, servers: vec![VPS], answer }.into()),
+    ]
+    .concat()
+}
+
+pub(super) fn pool_care() -> Vec<Event> {
+    let replace = PoolChange::Replace { old: "missing".to_owned(), new: "/dev/sdc".to_owned() };
+    let started = |change| JobStarted {
+        job: JOB,
+        subject: None,
+        at: place(1),
+        work: JobKind::ChangePool(change),
+        by: Actor::System,
+    };
+    vec![started(PoolChange::Scrub).into(), started(replace).into()]
+}
+
+fn repository_checks() -> [Event; 6] {
+    let (dataset, problem) =
+        (|| "vault".to_owned(), || Problem::new(ProblemCode::EngineFailed, "a pack is lost"));
+    let examined =
+        |integrity| RepositoryExamined { dataset: dataset(), refuses_removal: true, integrity }.into();
+    [
+        RepositoryRemovalSet { dataset: dataset(), never_deletes: true }.into(),
+        RepositoryCheckBegun { dataset: dataset(), share: DataShare { number: 3, of: 64 } }.into(),
+        examined(None),
+        examined(Some(Integrity::Whole)),
+        examined(Some(Integrity::LacksData(problem()))),
+        examined(Some(Integrity::Damaged(problem()))),
+    ]
+}
+
+fn with_model(model: CpuModel) -> Event {
+    let before = profile(BackupExclusion::Never);
+    let after = VpsSpec { options: vec![VpsOption::CpuModel(model)], ..before.clone() };
+    VpsChanged { vps: VPS, after, before, is_live: false }.into()
+}

@@ -1,0 +1,34 @@
+//! Updates that have failed after their command had begun.
+
+use std::collections::BTreeSet;
+
+use log_format::event::TurnState;
+
+use super::{About, AlertKind, Findings};
+use crate::read::Hosting;
+use crate::times::DAY;
+
+/// An alert lasts for a day, or until a later update of its server has come as far as its command.
+pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
+    let (compute, mut judged) = (shown.compute, BTreeSet::new());
+    let recent = compute
+        .batches()
+        .rev()
+        .filter(|batch| batch.update.is_some() && batch.ended_at.is_none_or(|at| shown.now.since(at) < DAY));
+    for (batch, turn) in recent.flat_map(|batch| batch.turns.values().map(move |turn| (batch, turn))) {
+        let has_run = compute.update_in(batch, turn.vps).is_some_and(|job| job.may_have_updated());
+        let Some(vps) = compute.vps(turn.vps).filter(|_| has_run) else { continue };
+        let is_newest = !matches!(turn.state, TurnState::Running(_)) && judged.insert(turn.vps);
+        let (true, TurnState::Failed(problem)) = (is_newest, &turn.state) else { continue };
+        let about = About::server(vps);
+        if shown.views.mail.alerts.is_dismissed_since(&about.id(AlertKind::UpdateFailed), batch.started_at) {
+            continue;
+        }
+        let (name, id) = (&vps.profile.name, batch.order.batch.to_string());
+        findings.found.push(about.alert(
+            AlertKind::UpdateFailed,
+            &format!("the update of {name} has failed: {problem}"),
+            &format!("its batch has stopped; `palisade server updates {id:.8} --output {name}` shows what was printed"),
+        ));
+    }
+}

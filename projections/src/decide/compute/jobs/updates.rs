@@ -1,0 +1,325 @@
+//! The rules for updates: a batch that runs a command in each server.
+//!
+//! ```text
+//! no call ─ snapshot ─ no call ─ command ─ check, trunks, phones ─ done
+//!                                   └─ fails ─┴─> the batch stops ─ no call ─ rollback
+//! ```
+
+use std::time::Duration;
+
+use log_format::event::{
+    Actor, BatchAction, BatchAdvanced, BatchCancelled, BatchWork, CommandRun, Event, Feature, GuestAccess,
+    JobDeadlineSet, JobKind, JobOutcome, JobPlanned, Output, Point, Privilege, Problem, ProblemCode,
+    SnapshotPurpose, Step, Turn, TurnState, UpdateCommand, UpdateDefined,
+};
+use log_format::ids::{SecretId, VpsId};
+use log_format::time::Timestamp;
+
+use super::batches::{MAX_TURNS, end_of};
+use crate::decide::compute::copies::snapshots::MAX_SNAPSHOTS;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::guests::check_access;
+use crate::decide::compute::state::batches::Batch;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, Vps, VpsState};
+use crate::decide::compute::values::check_range;
+use crate::decide::{Caller, Command, Refused, Rights};
+use crate::read::actor_name;
+
+/// How many servers are updated at once, unless a person sets another number.
+pub const DEFAULT_AT_ONCE: u16 = 4;
+/// The most that a person may set.
+pub const MAX_AT_ONCE: u16 = 16;
+/// How long the command may take, unless a person sets another time, and the longest such time.
+pub const DEFAULT_TIMEOUT_SECONDS: u32 = 30 * 60;
+const MAX_TIMEOUT_SECONDS: u32 = 6 * 3_600;
+/// How long the snapshot before an update is kept, and with it the command's output.
+const SNAPSHOT_LASTS: Duration = Duration::from_secs(7 * 86_400);
+/// How long a rollback waits for the end of calls: after a failed command, and if the server has
+/// ceased to serve.
+const ROLLBACK_WAIT_SECONDS: (u32, u32) = (30 * 60, 60);
+
+impl Job {
+    /// How the command of an update has ended.
+    pub fn command_run(&self) -> Option<&CommandRun> {
+        if let Output::Ran(run) = self.output_of(Step::RunCommand)? { Some(run) } else { None }
+    }
+
+    /// Whether the job is an update that has come as far as its command.
+    pub fn may_have_updated(&self) -> bool {
+        let has_ended_there = |at| self.end.as_ref().is_some_and(|(ended_at, _)| *ended_at == at);
+        self.result_of(Step::AwaitIdleAgain).is_some_and(|wait| !has_ended_there(wait.at))
+    }
+}
+
+impl Batch {
+    /// One server goes first, until an update has succeeded.
+    pub(super) fn most_turns(&self) -> usize {
+        let is_proven = || self.turns.values().any(|turn| turn.state == TurnState::Done);
+        self.update.as_ref().map_or(MAX_TURNS, |update| if is_proven() { update.at_once.into() } else { 1 })
+    }
+}
+
+impl Compute {
+    /// Whether all hosts know updates, and what else has come with them.
+    pub fn knows_updates(&self) -> bool {
+        self.has(Feature::Updates)
+    }
+
+    /// The command that a job runs.
+    pub fn update_of(&self, job: &Job) -> Option<&UpdateCommand> {
+        let JobKind::Update { batch, .. } = job.work else { return None };
+        self.batch(batch)?.update.as_ref()
+    }
+
+    /// The job that has updated a server in a batch, or has tried to.
+    pub fn update_in(&self, batch: &Batch, vps: VpsId) -> Option<&Job> {
+        self.job(*batch.updated_by.get(&vps)?)
+    }
+
+    /// The snapshot that an update has taken, while it is kept.
+    pub fn snapshot_before(&self, job: &Job) -> Option<&Point> {
+        let is_labelled = |point: &&Point| matches!(point.keeper, SnapshotPurpose::Labelled(_));
+        self.points_of(job.vps()?).iter().filter(is_labelled).find(|point| point.id == job.point())
+    }
+
+    /// Whether a server may be half updated. No copy is made of it then, so that a failover starts
+    /// the data from before.
+    pub(in crate::decide::compute) fn is_in_update(&self, id: VpsId) -> bool {
+        let has_turn = |batch: &&Batch| {
+            batch.turns.get(&id).is_some_and(|turn| matches!(turn.state, TurnState::Running(_)))
+        };
+        self.open_batches()
+            .filter(has_turn)
+            .any(|batch| self.update_in(batch, id).is_some_and(Job::may_have_updated))
+    }
+
+    pub(super) fn awaits_stopped_server(&self, job: &Job) -> bool {
+        job.step() == Some(Step::AwaitService)
+            && job.vps().and_then(|id| self.vps(id)).is_some_and(|vps| !vps.is_on)
+    }
+
+    /// When the cluster removes a snapshot by itself.
+    pub fn expiry_of(&self, point: &Point) -> Option<Timestamp> {
+        let is_ours =
+            matches!(point.keeper, SnapshotPurpose::Labelled(_)) && self.facts(point)?.is_before_update;
+        is_ours.then(|| point.taken_at.after(SNAPSHOT_LASTS))
+    }
+
+    pub(in crate::decide::compute) fn expired_snapshots(
+        &self,
+        now: Timestamp,
+    ) -> impl Iterator<Item = &Point> {
+        let all = self.servers().flat_map(|vps| self.points_of(vps.id));
+        all.filter(move |point| self.expiry_of(point).is_some_and(|at| at <= now))
+    }
+
+    /// The keys of the commands that may still run, and of the outputs that are still shown.
+    pub(in crate::decide::compute) fn keys_of_updates(&self) -> impl Iterator<Item = SecretId> {
+        let commands = self.open_batches().filter_map(|batch| Some(batch.update.as_ref()?.words.key));
+        let jobs = self.batches().flat_map(|batch| batch.updated_by.values()).filter_map(|id| self.job(*id));
+        let shown = jobs.filter(|job| self.snapshot_before(job).is_some());
+        commands.chain(shown.filter_map(|job| Some(job.command_run()?.output.as_ref()?.key)))
+    }
+}
+
+/// Whether an ended update leaves its server in a state that no check has passed. A person who
+/// cancels the wait after a command keeps the server as it is.
+fn needs_rollback(job: &Job, vps: &Vps) -> bool {
+    job.may_have_updated()
+        && match job.end.as_ref().map(|(_, ending)| ending) {
+            None | Some(JobOutcome::Completed) => false,
+            Some(JobOutcome::Failed(_)) => true,
+            Some(JobOutcome::Cancelled(by)) => {
+                (job.command_run().is_none() && job.cause.is_none())
+                    || (*by == Actor::System && vps.is_on)
+                    || vps.place != job.at
+            }
+        }
+}
+
+/// The failure of a turn: that of its update, and what has become of the server.
+fn failed(job: &Job, sequel: &str) -> TurnState {
+    let own = job
+        .end
+        .as_ref()
+        .and_then(|(_, end)| if let JobOutcome::Failed(own) = end { Some(own) } else { None });
+    TurnState::Failed(match own.or(job.cause.as_ref()) {
+        Some(Problem { code, detail }) => Problem::new(*code, format!("{detail:.250}; {sequel}")),
+        None => Problem::new(ProblemCode::EngineFailed, format!("the update was interrupted; {sequel}")),
+    })
+}
+
+/// What follows for a turn whose update has ended.
+enum Sequel {
+    End(TurnState),
+    Rollback(Vec<Event>),
+}
+
+impl Rules<'_> {
+    pub(super) fn order_update(
+        &self,
+        command: UpdateCommand,
+        idle_seconds: u32,
+        servers: Vec<VpsId>,
+    ) -> Decided {
+        check_range("at_once", command.at_once.into(), 1, MAX_AT_ONCE.into())?;
+        check_range("timeout_seconds", command.timeout_seconds, 1, MAX_TIMEOUT_SECONDS)?;
+        let work = BatchWork { action: BatchAction::Update, to: None, idle_seconds: Some(idle_seconds) };
+        let mut events = self.order_batch(work, servers)?;
+        self.rights.need(Privilege::VpsEdit)?;
+        check_access(&access_of(&command))?;
+        events.push(UpdateDefined { batch: self.new_batch_id(), command }.into());
+        Ok(events)
+    }
+
+    pub(super) fn begin_update(&self, id: VpsId, batch: &Batch) -> Decided {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        let Some(command) = &batch.update else { return Ok(Vec::new()) };
+        let mut events = self.enter(id, access_of(command))?;
+        self.refuse_if_busy(vps, |job| job.run().is_none())?;
+        if self.compute.state_of(vps) != VpsState::Running || self.compute.is_in_update(id) {
+            let detail =
+                format!("{} does not run, or is in another update; it was left out", vps.profile.name);
+            return Err(Refused::Conflict("vps_busy", detail));
+        }
+        self.need_active_host(vps.place.host)?;
+        self.need_room_for_snapshot(vps, MAX_SNAPSHOTS)?;
+        self.need_quota_for_snapshot(vps)?;
+        let label = self.label_for_replaced_data(vps, "before-update-")?;
+        let work = JobKind::Update { batch: batch.order.batch, label };
+        events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
+        let seconds = batch.order.work.idle_seconds.unwrap_or(0);
+        events.push(JobDeadlineSet { job: self.new_job_id(), seconds }.into());
+        Ok(events)
+    }
+
+    /// Why an update ends after a wait for calls. It cuts none, so a deadline leaves its server out.
+    pub(super) fn reason_to_end_update(&self, job: &Job, step: Step) -> Option<Problem> {
+        let vps = job
+            .vps()
+            .filter(|_| matches!(job.work, JobKind::Update { .. }))
+            .and_then(|id| self.compute.vps(id))?;
+        if step == Step::AwaitRollback {
+            return job.cause.clone();
+        }
+        let output =
+            job.output_of(step).filter(|_| matches!(step, Step::AwaitIdle | Step::AwaitIdleAgain))?;
+        let is_off = self.compute.state_of(vps) != VpsState::Running;
+        let why = if *output == Output::Overdue {
+            "had calls until the deadline"
+        } else {
+            is_off.then_some("does not run")?
+        };
+        Some(Problem::new(ProblemCode::Invalid, format!("{} {why}, and was left as it is", vps.profile.name)))
+    }
+
+    pub(super) fn after_failed_command(&self, job: &Job, step: Step) -> Option<Vec<Event>> {
+        let detail = match job.command_run().filter(|_| step == Step::RunCommand)?.exit_code {
+            Some(0) => return None,
+            Some(code) => format!("the command has ended with code {code}"),
+            None => "the command has not ended in time".to_owned(),
+        };
+        Some(self.give_update_up(job, Problem::new(ProblemCode::EngineFailed, detail)))
+    }
+
+    pub(super) fn cancel_command(&self, job: &Job) -> Vec<Event> {
+        let detail = format!("{} has cancelled the command", actor_name(&self.actor()));
+        self.give_update_up(job, Problem::new(ProblemCode::EngineFailed, detail))
+    }
+
+    /// Lets a failed update wait for the end of its server's calls. Its batch then rolls it back.
+    pub(super) fn give_update_up(&self, job: &Job, cause: Problem) -> Vec<Event> {
+        let has_succeeded = job.command_run().is_some_and(|run| run.exit_code == Some(0));
+        let seconds = if has_succeeded { ROLLBACK_WAIT_SECONDS.1 } else { ROLLBACK_WAIT_SECONDS.0 };
+        let steps = job.done.iter().map(|done| done.step).chain([Step::AwaitRollback]).collect();
+        vec![
+            JobPlanned { job: job.id, steps, cause: Some(cause) }.into(),
+            JobDeadlineSet { job: job.id, seconds }.into(),
+        ]
+    }
+
+    /// Stops a batch in which an update has failed, or else takes one of its turns further.
+    pub(super) fn advance_update(&self, batch: &Batch) -> Option<Vec<Event>> {
+        batch.update.as_ref()?;
+        let (id, by) = (batch.order.batch, &batch.order.by);
+        let has_failed = |job: &Job| {
+            let is_given_up = job.end.as_ref().is_some_and(|(_, end)| *end != JobOutcome::Completed);
+            job.may_have_updated() && (job.cause.is_some() || is_given_up)
+        };
+        let mut jobs = batch.running().filter_map(|turn| self.compute.update_in(batch, turn.vps));
+        if !batch.is_cancelled && jobs.any(has_failed) {
+            return Some(vec![BatchCancelled { batch: id }.into()]);
+        }
+        // A rollback is owed to the server, whatever has become of the author's rights.
+        let command = Command { by: Caller { actor: by.clone(), ..Caller::SYSTEM }, ..self.command.clone() };
+        let rules = Rules { rights: Rights::all(), command: &command, ..*self };
+        batch.running().find_map(|turn| {
+            let (mut events, turn) = match rules.sequel_of(batch, turn)? {
+                Sequel::End(state) => (Vec::new(), Turn { state, ..*turn }),
+                Sequel::Rollback(events) => (events, Turn { job: Some(self.new_job_id()), ..turn.clone() }),
+            };
+            events.push(BatchAdvanced { batch: id, turns: vec![turn], by: by.clone() }.into());
+            Some(events)
+        })
+    }
+
+    /// `None` while the turn has to wait.
+    fn sequel_of(&self, batch: &Batch, turn: &Turn) -> Option<Sequel> {
+        let Some((job, vps)) = self.compute.update_in(batch, turn.vps).zip(self.compute.vps(turn.vps)) else {
+            return Some(Sequel::End(TurnState::Cancelled));
+        };
+        let (name, state) = (&vps.profile.name, end_of(job)?);
+        if let Some(rollback) = turn.job.filter(|id| *id != job.id).and_then(|id| self.compute.job(id)) {
+            return self.end_of_rollback(rollback, vps).map(|sequel| Sequel::End(failed(job, &sequel)));
+        }
+        let is_needed = needs_rollback(job, vps);
+        #[cfg(bug = "failed_update_stays")]
+        let is_needed = is_needed && !log_format::planted::is_on("failed_update_stays");
+        if !is_needed {
+            return Some(Sequel::End(state));
+        }
+        // A takeover may be on its way, or the host may come back.
+        self.refuse_if_busy(vps, |job| job.run().is_none()).ok()?;
+        self.need_active_host(vps.place.host).ok()?;
+        let sequel = match self.compute.snapshot_before(job) {
+            Some(point) if point.place == vps.place || self.compute.is_shared(&vps.place) => {
+                match self.roll_back(point.id) {
+                    Ok(events) => return Some(Sequel::Rollback(events)),
+                    Err(why) => format!("{name} could not be rolled back: {why}"),
+                }
+            }
+            _ if vps.place != job.at => {
+                format!("{name} has been taken over, with a copy from before the update")
+            }
+            Some(_) | None => format!("{name} could not be rolled back, since its snapshot is gone"),
+        };
+        Some(Sequel::End(failed(job, &sequel)))
+    }
+
+    /// What has become of a server that was to be rolled back; `None` while that lasts.
+    fn end_of_rollback(&self, rollback: &Job, vps: &Vps) -> Option<String> {
+        let (name, kept) = (&vps.profile.name, rollback.label().unwrap_or_default());
+        let ended = end_of(rollback)?;
+        Some(if let TurnState::Failed(why) = ended {
+            format!("{name} could not be rolled back: {why}")
+        } else if ended != TurnState::Done {
+            format!("the rollback of {name} was cancelled")
+        } else if let TurnState::Failed(why) = self.end_of_power(vps.id, vps.is_on)? {
+            format!("{name} was rolled back, but does not start: {why}")
+        } else {
+            format!("{name} was rolled back, and the snapshot {kept} keeps its newer data")
+        })
+    }
+
+    pub(super) fn remove_expired_snapshot(&self) -> Option<Vec<Event>> {
+        self.compute.expired_snapshots(self.now.clock).find_map(|point| {
+            let SnapshotPurpose::Labelled(label) = &point.keeper else { return None };
+            (!self.compute.is_in_update(point.vps)).then(|| self.remove_snapshot(point.vps, label).ok())?
+        })
+    }
+}
+
+fn access_of(command: &UpdateCommand) -> GuestAccess {
+    GuestAccess::Command { program: command.program.clone(), user: "root".to_owned() }
+}

@@ -1,0 +1,156 @@
+//! Batches that run a command in each server.
+
+use super::*;
+
+pub(super) fn order(program: &str, at_once: u16, servers: Vec<VpsId>) -> BatchCommand {
+    let words = Sealed { key: SecretId::new([7; 16]), bytes: Vec::new() };
+    BatchCommand::Update(
+        UpdateCommand { program: program.to_owned(), words, at_once, timeout_seconds: 60 },
+        600,
+        servers,
+    )
+}
+
+fn ran(code: u8) -> Result<Output, Problem> {
+    let output = Some(Sealed { key: SecretId::new([8; 16]), bytes: Vec::new() });
+    Ok(Output::Ran(Box::new(CommandRun {
+        exit_code: Some(code),
+        output,
+        before: Serving::default(),
+        silent_at: None,
+    })))
+}
+
+impl Cluster {
+    /// Begins an update of `pbx` and of so many further servers, two at once.
+    pub(super) fn update(&mut self, further: usize) {
+        let mut servers = vec![self.pbx];
+        self.observe("pbx", Condition::Running(None));
+        for name in (0..further).map(|number| format!("other{number}")) {
+            servers.push(self.create(new(&name)));
+            self.observe(&name, Condition::Running(None));
+        }
+        self.grant(ComputeCommand::Batch(order("apt-get", 2, servers)));
+        self.start_due();
+    }
+
+    /// Lets the command of `pbx` fail, and its rollback end.
+    pub(super) fn fail_update(&mut self) {
+        self.work_until(Some(Step::RunCommand));
+        self.answer(ran(100));
+        self.answer(Ok(Output::Done));
+        self.finish_rollback();
+    }
+
+    fn finish_rollback(&mut self) {
+        self.start_due();
+        assert!(matches!(self.job().work, JobKind::Rollback { .. }), "{:?}", self.job());
+        self.work_until(None);
+        self.observe("pbx", Condition::Running(None));
+        self.start_due();
+    }
+
+    fn batch(&self) -> &Batch {
+        self.state().batches().next_back().unwrap()
+    }
+
+    fn failure_of_turn(&self) -> &str {
+        let TurnState::Failed(problem) = &self.batch().turns[&self.pbx].state else {
+            panic!("{:?}", self.batch())
+        };
+        &problem.detail
+    }
+
+    fn has_key(&self, byte: u8) -> bool {
+        self.state().secret_keys().contains(&SecretId::new([byte; 16]))
+    }
+}
+
+#[test]
+fn one_server_goes_first_and_its_snapshot_expires_with_its_output() {
+    let mut cluster = Cluster::new();
+    cluster.update(3);
+    assert_eq!((cluster.state().open_jobs().count(), cluster.has_key(7)), (1, true));
+    cluster.work_until(Some(Step::RunCommand));
+    cluster.answer(ran(0));
+    assert_eq!((cluster.due(), cluster.job().step()), (vec![], Some(Step::AwaitService)));
+    cluster.answer(Ok(Output::Done));
+    cluster.start_due();
+    assert_eq!(cluster.state().open_jobs().count(), 2);
+
+    cluster.grant(ComputeCommand::Batch(BatchCommand::Cancel(cluster.batch().order.batch)));
+    cluster.complete(ComputeCommand::Snapshot(cluster.pbx, "before-update-9".to_owned()));
+    let kept = |cluster: &Cluster| {
+        [1, 9].map(|own| cluster.state().labelled(cluster.pbx, &format!("before-update-{own}")).is_some())
+    };
+    cluster.world.pass(7 * 86_400 - 60);
+    cluster.start_due();
+    assert_eq!((kept(&cluster), cluster.has_key(7), cluster.has_key(8)), ([true, true], false, true));
+    cluster.world.pass(120);
+    cluster.start_due();
+    assert_eq!((kept(&cluster), cluster.has_key(8)), ([false, true], false));
+}
+
+#[test]
+fn a_failed_command_stops_the_batch_and_is_rolled_back_between_calls() {
+    let mut cluster = Cluster::new();
+    cluster.update(2);
+    cluster.work_until(Some(Step::RunCommand));
+    cluster.answer(ran(100));
+    cluster.start_due();
+    assert_eq!((cluster.batch().is_cancelled, cluster.job().step()), (true, Some(Step::AwaitRollback)));
+    cluster.answer(Ok(Output::Done));
+    cluster.finish_rollback();
+    assert_eq!(
+        cluster.failure_of_turn(),
+        "the command has ended with code 100; pbx was rolled back, and the snapshot before-rollback-1 keeps its newer data"
+    );
+    assert_eq!((cluster.batch().turns.len(), cluster.batch().ended_at.is_some()), (1, true));
+}
+
+#[test]
+fn a_command_is_never_repeated_and_a_cancelled_one_is_rolled_back() {
+    let cut =
+        |cluster: &mut Cluster| cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "cut")));
+    let cancel = |cluster: &mut Cluster| cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    for interrupt in [cut, cancel] {
+        let mut cluster = Cluster::new();
+        cluster.update(0);
+        cluster.work_until(Some(Step::RunCommand));
+        interrupt(&mut cluster);
+        assert_eq!(cluster.job().step(), Some(Step::AwaitRollback));
+        cluster.answer(Ok(Output::Done));
+        cluster.finish_rollback();
+    }
+}
+
+#[test]
+fn a_server_with_calls_until_the_deadline_is_left_out_and_the_next_goes_first() {
+    for step in [Step::AwaitIdle, Step::AwaitIdleAgain] {
+        let mut cluster = Cluster::new();
+        cluster.update(2);
+        cluster.work_until(Some(step));
+        cluster.world.pass(601);
+        cluster.start_due();
+        assert_eq!(cluster.failure_of_turn(), "pbx had calls until the deadline, and was left as it is");
+        let open = Vec::from_iter(cluster.state().open_jobs().map(|job| job.vps()));
+        assert_eq!(open, [Some(cluster.vps("other0").id)]);
+    }
+}
+
+#[test]
+fn a_failover_during_the_command_starts_a_copy_from_before_it() {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.update(1);
+    cluster.work_until(Some(Step::RunCommand));
+    cluster.grant(ComputeCommand::Replicate(cluster.pbx));
+    cluster.start_due();
+    assert_eq!(cluster.state().open_jobs().count(), 1, "no copy holds half an update");
+    cluster.lose(ONE);
+    cluster.take_over(true);
+    cluster.start_due();
+    assert!(
+        cluster.failure_of_turn().ends_with("pbx has been taken over, with a copy from before the update")
+    );
+    assert!(cluster.batch().is_cancelled);
+}

@@ -1,0 +1,62 @@
+//! Rule 9 for updates: a bad one reaches one server, and that server does not keep it.
+
+use log_format::event::{JobKind, TurnState};
+use log_format::ids::{HostId, JobId};
+
+use crate::servers::sequences::Check;
+use crate::servers::sequences::world::{Side, World};
+
+impl World {
+    pub(super) fn watch_updates(&mut self) {
+        for (job, host) in self.source.site.commands.clone() {
+            if self.judge.updates.contains_key(&job) {
+                self.judge_update(job);
+            } else {
+                self.note_command(job, host);
+            }
+        }
+    }
+
+    /// The server has just written, unless it is off the network.
+    fn note_command(&mut self, id: JobId, host: HostId) -> Option<()> {
+        self.judge.updates.insert(id, None);
+        let state = self.source.state();
+        let (job, engine) = (state.job(id)?, self.source.site.engines.get(&host)?);
+        let (vps, program) = (job.vps()?, state.update_of(job)?.program.clone());
+        let JobKind::Update { batch, .. } = job.work else { return None };
+        let begun = state
+            .batch(batch)?
+            .updated_by
+            .values()
+            .filter(|own| self.judge.updates.contains_key(own))
+            .count();
+        let has_written =
+            engine.is_plugged_in(vps, self.now) && self.judge.guests.contains_key(&(Side::Source, host, vps));
+        let write = self.volume((Side::Source, vps), host).filter(|_| has_written);
+        self.judge.updates.insert(id, write);
+        (program != "true" && 1 < begun)
+            .then(|| self.find(Check::BadUpdateSpreads, format!("`{program}` runs in {begun} servers")))
+    }
+
+    fn judge_update(&mut self, id: JobId) -> Option<()> {
+        let (state, write) = (self.source.state(), (*self.judge.updates.get(&id)?)?);
+        let job = state.job(id)?;
+        let (JobKind::Update { batch, .. }, Some(vps)) = (&job.work, job.vps().and_then(|id| state.vps(id)))
+        else {
+            return None;
+        };
+        let is_untold = match &state.batch(*batch)?.turns.get(&vps.id)?.state {
+            TurnState::Running(_) => return None,
+            TurnState::Failed(problem) => !["could not be rolled back", "was cancelled"]
+                .iter()
+                .any(|told| problem.detail.contains(told)),
+            TurnState::Done | TurnState::Cancelled | TurnState::Refused(..) => false,
+        };
+        let holds = self
+            .volume((Side::Source, vps.id), vps.place.host)
+            .is_some_and(|last| self.judge.writes.has(last, write));
+        let detail = format!("{} keeps what its failed update has written", vps.profile.name);
+        self.judge.updates.insert(id, None);
+        (is_untold && holds).then(|| self.find(Check::HalfUpdated, detail))
+    }
+}

@@ -1,0 +1,218 @@
+//! `palisade server update` and `server updates`. The cluster does the work, and these only watch.
+
+use std::collections::BTreeSet;
+
+use anyhow::anyhow;
+use api_types::List;
+use api_types::compute::{
+    Batch, BatchAction, BatchRow, BatchRowState, PostVpsBatch, TaskState, UpdateOutput, VpsName,
+};
+use clap::{ArgGroup, Args};
+use projections::decide::MAX_AT_ONCE;
+
+use super::idle::parse_deadline;
+use super::tasks::{Status, poll};
+use super::{
+    format_time, get_items, more_parameters, problem_text, resource_path, short_id, submit_empty,
+    text_or_empty, underscores_to_spaces,
+};
+use crate::ask::{get, send};
+use crate::client::{escaped, named};
+use crate::print::{counted, plain};
+use crate::progress::clear_status_line;
+use crate::table::Table;
+use crate::{Failure, Format, Host, Received, output};
+
+/// The rows of one request, which is the most that the API gives.
+const ROWS_PER_PAGE: usize = 200;
+/// The last lines of its output that are shown for a server whose update has failed.
+const FAILURE_LINES: usize = 10;
+
+const TABLE: Table<Batch, 7> = Table {
+    headings: ["BATCH", "PROGRAM", "STATE", "STARTED", "BY", "UPDATED", "FAILED"],
+    row: |batch| {
+        [
+            short_id(&batch.id),
+            text_or_empty(batch.program.as_ref()),
+            plain(batch.state.as_str()),
+            format_time(&batch.started_at),
+            plain(&batch.by),
+            format!("{} of {}", batch.done, batch.total),
+            batch.failed.to_string(),
+        ]
+    },
+    empty: "no updates; `palisade server update NAME -- COMMAND` begins one",
+};
+
+#[derive(Args)]
+#[command(group(ArgGroup::new("servers").required(true).args(["name", "all", "partition"])))]
+pub struct Arguments {
+    /// The servers to update. The first one goes alone
+    #[arg(id = "name", value_name = "NAME", value_parser = named)]
+    names: Vec<String>,
+    /// Update all servers that are switched on
+    #[arg(long)]
+    all: bool,
+    /// Update this customer's servers that are switched on
+    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
+    partition: Option<String>,
+    /// With --all or --customer: only those with this text in the name and version of their PBX
+    #[arg(long, value_name = "TEXT", conflicts_with = "name")]
+    pbx: Option<String>,
+    /// How many servers are updated at once after the first, up to 16 [default: 4]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=i64::from(MAX_AT_ONCE)))]
+    at_once: Option<u16>,
+    /// Leave a server out that still has calls after this time, up to 24h [default: 30m]
+    #[arg(long, value_name = "TIME", value_parser = parse_deadline, allow_hyphen_values = true)]
+    deadline: Option<u32>,
+    /// End the command after this time, up to 6h [default: 30m]
+    #[arg(long, value_name = "TIME", value_parser = parse_deadline, allow_hyphen_values = true)]
+    timeout: Option<u32>,
+    /// Do not wait for the result; `palisade server updates` shows the progress
+    #[arg(long)]
+    no_wait: bool,
+    #[command(flatten)]
+    host: Host,
+    /// The program and its arguments. It runs as root, without input
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    command: Vec<String>,
+}
+
+#[derive(Args)]
+pub struct Show {
+    /// The batch to follow to its end: its id, or the first digits of that
+    #[arg(value_name = "BATCH", value_parser = named)]
+    id: Option<String>,
+    /// Print the end of what the command has printed in this server
+    #[arg(long, value_name = "NAME", requires = "id", value_parser = named)]
+    output: Option<String>,
+    /// Leave the servers alone that still wait
+    #[arg(long, requires = "id", conflicts_with = "output")]
+    cancel: bool,
+    #[command(flatten)]
+    list: super::List,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let Arguments { names, at_once, deadline, timeout, no_wait, host, command, .. } = arguments;
+    let form = PostVpsBatch {
+        action: BatchAction::Update,
+        vps: if names.is_empty() { switched_on(arguments)? } else { names.clone() },
+        deadline_seconds: *deadline,
+        command: command.clone(),
+        at_once: *at_once,
+        timeout_seconds: *timeout,
+        ..PostVpsBatch::default()
+    };
+    let batch: Batch = send(host, "POST", "/vps-batches", &form)?;
+    let (id, servers) = (short_id(&batch.id), counted(batch.total as u64, "server", "servers"));
+    println!(
+        "the cluster updates {servers}, also without this terminal; `palisade server updates {id}` follows it"
+    );
+    if *no_wait { Ok(()) } else { follow(host, &batch.id) }
+}
+
+fn switched_on(Arguments { partition, pbx, host, .. }: &Arguments) -> Result<Vec<String>, Failure> {
+    let filter = more_parameters(&[("partition", partition.as_deref()), ("pbx", pbx.as_deref())]);
+    let ids = |which: &str| {
+        let names: List<VpsName> = get(host, &format!("/vps-names?{which}{filter}"))?;
+        Ok::<_, Failure>(Vec::from_iter(names.items.into_iter().map(|own| own.id)))
+    };
+    let (mut servers, stopped) = (ids("sort=name")?, BTreeSet::from_iter(ids("only=stopped")?));
+    servers.retain(|id| !stopped.contains(id));
+    if servers.is_empty() {
+        return Err(Failure::Refused("no such server is switched on; see `palisade server list`".to_owned()));
+    }
+    if !stopped.is_empty() {
+        println!("left out, since switched off: {}", counted(stopped.len() as u64, "server", "servers"));
+    }
+    Ok(servers)
+}
+
+pub(super) fn show(Show { id, output: name, cancel, list }: &Show) -> Result<(), Failure> {
+    let Some(id) = id else {
+        let mut batches: Vec<Received<Batch>> = get_items(&list.host, "/vps-batches")?;
+        batches.retain(|batch| batch.action == BatchAction::Update);
+        TABLE.print(&batches, list.format);
+        return Ok(());
+    };
+    if let Some(name) = name {
+        let printed = output_of(&list.host, id, name)?;
+        match list.format == Format::Text {
+            true => printed.lines.iter().for_each(|line| println!("{}", plain(line))),
+            false => output::document(&printed),
+        }
+        return Ok(());
+    }
+    if *cancel {
+        submit_empty(&list.host, "POST", &format!("{}/cancel", resource_path("vps-batches", id)))?;
+        println!("no further server is updated; those at work finish");
+        return Ok(());
+    }
+    follow(&list.host, id)
+}
+
+fn output_of(host: &Host, batch: &str, vps: &str) -> Result<UpdateOutput, Failure> {
+    get(host, &format!("{}/outputs/{}", resource_path("vps-batches", batch), escaped(vps)))
+}
+
+/// Prints each server as its turn ends. It fails unless all are updated.
+fn follow(host: &Host, id: &str) -> Result<(), Failure> {
+    let (path, mut told) =
+        (format!("{}?per={ROWS_PER_PAGE}", resource_path("vps-batches", id)), BTreeSet::new());
+    let rows_of = |batch: &Batch| {
+        let further = (2..=batch.total.div_ceil(ROWS_PER_PAGE))
+            .filter_map(|page| get::<Batch>(host, &format!("{path}&page={page}")).ok());
+        Vec::from_iter(batch.rows.iter().cloned().chain(further.flat_map(|page| page.rows)))
+    };
+    let batch = poll(host, &path, |batch: &Batch| {
+        if told.len() < batch.done + batch.failed {
+            let has_ended =
+                |row: &&BatchRow| matches!(row.state, BatchRowState::Done | BatchRowState::Failed);
+            let rows = rows_of(batch);
+            rows.iter()
+                .filter(has_ended)
+                .filter(|row| told.insert(row.vps.id.clone()))
+                .for_each(|row| print_turn(host, id, row));
+        }
+        (batch.state == TaskState::Running).then(|| Status::from(progress_of(batch)))
+    })?;
+    output::merge(&Batch { rows: rows_of(&batch), ..batch.clone() });
+    let tally = format!("{} of {} updated", batch.done, counted(batch.total as u64, "server", "servers"));
+    if batch.state == TaskState::Completed {
+        println!("{tally}");
+        return Ok(());
+    }
+    Err(anyhow!("{tally}, {} failed, {} left as they were", batch.failed, batch.cancelled).into())
+}
+
+fn progress_of(batch: &Batch) -> String {
+    let at_work = batch.rows.iter().filter_map(|row| {
+        Some(format!(
+            "; {}: {}",
+            plain(&row.vps.name),
+            underscores_to_spaces(row.update.as_ref()?.step.as_ref()?)
+        ))
+    });
+    format!("{} of {} updated{}", batch.done, batch.total, String::from_iter(at_work))
+}
+
+fn print_turn(host: &Host, batch: &str, row: &BatchRow) {
+    clear_status_line();
+    let name = plain(&row.vps.name);
+    if row.state == BatchRowState::Done {
+        return println!("{name}: updated");
+    }
+    let refusal = row.refusal.as_ref().map(|refusal| plain(&refusal.detail));
+    eprintln!("{name}: {}", refusal.unwrap_or_else(|| problem_text(row.problem.as_ref())));
+    let printed = row
+        .update
+        .as_ref()
+        .filter(|own| own.has_output)
+        .and_then(|_| output_of(host, batch, &row.vps.id).ok());
+    let lines = printed.map(|own| own.lines).unwrap_or_default();
+    lines
+        .iter()
+        .skip(lines.len().saturating_sub(FAILURE_LINES))
+        .for_each(|line| eprintln!("  | {}", plain(line)));
+}

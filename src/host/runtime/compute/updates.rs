@@ -1,0 +1,146 @@
+//! The two steps of an update that its server's host carries out: the command, and the wait until
+//! the server serves again.
+
+mod verdict;
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use api::ports::{UPDATE_COMMAND, UPDATE_OUTPUT};
+use engine_protocol::session::{Exec, Frame, SessionRequest};
+use engine_protocol::{Ask, Reply};
+use log_format::event::{CommandRun, Output, Problem, ProblemCode, Sealed, UpdateCommand};
+use log_format::ids::{JobId, VpsId};
+use log_format::time::Timestamp;
+use projections::plan::servers::question_of;
+use sensors::service::Summary;
+use tokio::time::{sleep, timeout};
+
+use self::verdict::{Wait, serving};
+use super::host::EngineHost;
+use crate::runtime::locks::lock;
+
+/// How many bytes from the end of a command's output are kept.
+const KEPT_BYTES: usize = 4_096;
+/// The pause between two questions. No PBX starts again in less.
+const ASK_INTERVAL: Duration = Duration::from_millis(300);
+/// A package manager must ask nothing, since the command has no input.
+const VARIABLES: [&str; 1] = ["DEBIAN_FRONTEND=noninteractive"];
+
+/// What the log says of an update.
+struct Update {
+    vps: VpsId,
+    addresses: Vec<IpAddr>,
+    ask: Option<Ask>,
+    boot_limit: Duration,
+    command: UpdateCommand,
+    run: Option<CommandRun>,
+}
+
+fn failed(detail: impl std::fmt::Display) -> Problem {
+    Problem::new(ProblemCode::EngineFailed, detail)
+}
+
+impl EngineHost {
+    /// The log cannot tell whether a command had begun when its host's process ended. So only the
+    /// process that has seen the last wait of an update end runs its command, and only once.
+    pub(super) fn allow_command(&self, job: JobId) {
+        let (views, mut due) = (self.host.views(), lock(&self.due_commands));
+        due.retain(|id| views.compute.job(*id).is_some_and(|job| job.end.is_none()));
+        due.insert(job);
+    }
+
+    fn update(&self, job: JobId) -> Result<Update, Problem> {
+        let compute = &self.host.views().compute;
+        let found = compute.job(job).and_then(|job| {
+            let vps = compute.vps(job.vps()?)?;
+            Some(Update {
+                vps: vps.id,
+                addresses: vps.profile.addresses().map(|own| own.address).collect(),
+                ask: compute.required_check(vps).and_then(|check| question_of(compute, vps, check)),
+                boot_limit: vps.boot_limit(),
+                command: compute.update_of(job)?.clone(),
+                run: job.command_run().cloned(),
+            })
+        });
+        found.ok_or_else(|| Problem::new(ProblemCode::Missing, "the update is no longer in the log"))
+    }
+
+    fn summary_of(&self, update: &Update) -> Summary {
+        let now = self.host.clocks.now().wall;
+        self.sensors.get().map(|sensors| sensors.summary(&update.addresses, now)).unwrap_or_default()
+    }
+
+    pub(super) async fn run_command(&self, job: JobId) -> Result<Output, Problem> {
+        if !lock(&self.due_commands).remove(&job) {
+            return Err(failed("the command was interrupted, since Palisade was restarted on its host"));
+        }
+        let update = self.update(job)?;
+        let opened = self.secrets.open(update.command.words.clone(), UPDATE_COMMAND.to_owned()).await;
+        let words = serde_json::from_slice(&opened.map_err(failed)?)
+            .map_err(|_| failed("the command cannot be read"))?;
+        let answers = self.ask(update.vps, update.ask.clone()).await == Reply::Answered;
+        let (before, mut output, mut silent_at) =
+            (serving(answers, &self.summary_of(&update)), Vec::new(), None);
+        let limit = Duration::from_secs(update.command.timeout_seconds.into());
+        let exit_code = tokio::select! {
+            ended = timeout(limit, self.execute(update.vps, words, &mut output)) => ended.ok().transpose()?,
+            never = self.note_silence(&update, &mut silent_at) => match never {},
+        };
+        let run = CommandRun { exit_code, output: self.seal_output(output).await, before, silent_at };
+        Ok(Output::Ran(Box::new(run)))
+    }
+
+    /// Keeps the end of the output. The command is ended if this is dropped.
+    async fn execute(&self, vps: VpsId, command: Vec<String>, output: &mut Vec<u8>) -> Result<u8, Problem> {
+        let exec = Exec { command, env: VARIABLES.map(str::to_owned).into(), ..Exec::default() };
+        let mut session = self.open_session_at(self.local_host_id(), SessionRequest::Exec(vps, exec)).await?;
+        let _its_last_frame_says_why = session.input.send(Frame::End).await;
+        loop {
+            match session.output.recv().await.ok_or_else(|| failed("the command's session was cut"))? {
+                Frame::Data(bytes) | Frame::Errors(bytes) => output.extend(bytes),
+                Frame::Exit(code) => return Ok(code),
+                Frame::Failed(problem) => return Err(problem),
+                Frame::End | Frame::Resize(_) => {}
+            }
+            output.drain(..output.len().saturating_sub(KEPT_BYTES));
+        }
+    }
+
+    /// Finds out whether the command restarts the PBX, whose trunks must then register again.
+    async fn note_silence(
+        &self,
+        update: &Update,
+        silent_at: &mut Option<Timestamp>,
+    ) -> std::convert::Infallible {
+        while silent_at.is_none() && matches!(update.ask, Some(Ask::Sip { .. })) {
+            let asked_at = self.host.clocks.now().wall;
+            if self.ask(update.vps, update.ask.clone()).await == Reply::Silent {
+                *silent_at = Some(asked_at);
+            }
+            sleep(ASK_INTERVAL).await;
+        }
+        std::future::pending().await
+    }
+
+    async fn seal_output(&self, output: Vec<u8>) -> Option<Sealed> {
+        let sealed =
+            self.secrets.seal(Some(output).filter(|own| !own.is_empty())?, UPDATE_OUTPUT.to_owned()).await;
+        sealed.inspect_err(|error| tracing::warn!("cannot keep the output of an update: {error}")).ok()
+    }
+
+    pub(super) async fn await_service(&self, job: JobId) -> Result<Output, Problem> {
+        let update = self.update(job)?;
+        let run = update.run.as_ref().ok_or_else(|| failed("the command has not ended"))?;
+        let (mut wait, began) = (Wait::new(run, update.boot_limit), self.host.clocks.now().monotonic);
+        loop {
+            let asked_at = self.host.clocks.now().wall;
+            let reply = self.ask(update.vps, update.ask.clone()).await;
+            let waited = self.host.clocks.now().monotonic.saturating_sub(began);
+            if let Some(verdict) = wait.see((reply, asked_at), &self.summary_of(&update), waited) {
+                return verdict.map(|()| Output::Done).map_err(failed);
+            }
+            sleep(ASK_INTERVAL).await;
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! Judges whether a server serves after an update as it did before. It reads no clock.
+
+use std::time::Duration;
+
+use engine_protocol::Reply;
+use log_format::event::{CommandRun, Serving};
+use log_format::time::Timestamp;
+use sensors::service::{Summary, Trunk, TrunkState};
+
+/// How long all must be well. A PBX that crashes at its start mostly does so by then.
+const STEADY_FOR: Duration = Duration::from_secs(10);
+/// A server gets this share of its boot's limit for its check, since it need not boot.
+const BOOT_LIMIT_DIVISOR: u32 = 2;
+/// How long trunks and phones get beyond that. Asterisk repeats a failed REGISTER after a minute.
+const PEERS_LIMIT: Duration = Duration::from_secs(60);
+
+pub(super) fn serving(answers: bool, summary: &Summary) -> Serving {
+    let outcomes = &summary.outcomes;
+    Serving {
+        answers,
+        trunks: registered(summary, None),
+        phones: summary.known_phones.saturating_sub(summary.unreachable),
+        fails: outcomes.responses.failure().is_some()
+            || outcomes.registrations.failure().is_some()
+            || outcomes.calls.failure().is_some(),
+    }
+}
+
+/// The trunks that are registered, and with `since` those that have registered again by then.
+fn registered(summary: &Summary, since: Option<Timestamp>) -> u32 {
+    let is_up = |trunk: &&Trunk| trunk.state == TrunkState::Registered && since <= trunk.tried_at;
+    u32::try_from(summary.trunks.iter().filter(is_up).count()).unwrap_or(u32::MAX)
+}
+
+/// The wait for one server.
+pub(super) struct Wait {
+    before: Serving,
+    check_limit: Duration,
+    /// When the PBX was first seen to be away. A registration from before that proves nothing.
+    silent_at: Option<Timestamp>,
+    /// How long the wait had lasted when something was last amiss.
+    amiss_at: Duration,
+}
+
+impl Wait {
+    pub(super) fn new(run: &CommandRun, boot_limit: Duration) -> Self {
+        let check_limit = boot_limit / BOOT_LIMIT_DIVISOR;
+        Self { before: run.before, check_limit, silent_at: run.silent_at, amiss_at: Duration::ZERO }
+    }
+
+    /// Takes a reply with the time of its question. Returns the verdict once there is one.
+    pub(super) fn see(
+        &mut self,
+        (reply, asked_at): (Reply, Timestamp),
+        summary: &Summary,
+        waited: Duration,
+    ) -> Option<Result<(), String>> {
+        let (before, now) = (self.before, serving(reply == Reply::Answered, summary));
+        self.silent_at = self.silent_at.or((reply == Reply::Silent).then_some(asked_at));
+        let (trunks, peers_limit) = (registered(summary, self.silent_at), self.check_limit + PEERS_LIMIT);
+        let (lack, limit) = if before.answers && !now.answers {
+            ("it fails its check".to_owned(), self.check_limit)
+        } else if trunks < before.trunks {
+            (format!("{trunks} of its {} trunks have registered", before.trunks), peers_limit)
+        } else if now.fails && !before.fails {
+            ("it fails the requests of its phones".to_owned(), peers_limit)
+        } else if now.phones.saturating_mul(2) < before.phones {
+            (format!("{} of its {} phones are back", now.phones, before.phones), peers_limit)
+        } else {
+            return (self.amiss_at + STEADY_FOR <= waited).then_some(Ok(()));
+        };
+        self.amiss_at = waited;
+        (limit <= waited).then(|| Err(format!("{} s after the command, {lack}", waited.as_secs())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(second: u64) -> Timestamp {
+        Timestamp::ZERO.after(Duration::from_secs(1_000 + second))
+    }
+
+    fn office(tried_at: Timestamp, phones: u32) -> Summary {
+        let (state, since, tried_at) = (TrunkState::Registered, Timestamp::ZERO, Some(tried_at));
+        let trunk = Trunk { registrar: "carrier".into(), account: "1".into(), state, since, tried_at };
+        Summary { trunks: vec![trunk], known_phones: phones, ..Summary::default() }
+    }
+
+    /// The second of the verdict, and what has stayed away.
+    fn verdict(seen: impl Fn(u64) -> (bool, Summary)) -> (u64, Option<String>) {
+        let before = serving(true, &office(Timestamp::ZERO, 10));
+        let run = CommandRun { exit_code: Some(0), output: None, before, silent_at: None };
+        let mut wait = Wait::new(&run, Duration::from_secs(120));
+        let look = |second| {
+            let (answers, summary) = seen(second);
+            let reply = if answers { Reply::Answered } else { Reply::Silent };
+            Some((second, wait.see((reply, at(second)), &summary, Duration::from_secs(second))?.err()))
+        };
+        (0..1_000).find_map(look).unwrap()
+    }
+
+    #[test]
+    fn a_server_must_serve_steadily_as_before() {
+        let (old, lacks) =
+            (Timestamp::ZERO, |second, what| (second, Some(format!("{second} s after the command, {what}"))));
+        assert_eq!(verdict(|_| (true, office(old, 9))), (10, None));
+        assert_eq!(
+            verdict(|second| (5 < second, office(if second < 20 { old } else { at(20) }, 10))),
+            (29, None)
+        );
+        assert_eq!(verdict(|_| (false, office(old, 10))), lacks(60, "it fails its check"));
+        assert_eq!(
+            verdict(|second| (second % 7 != 0, office(at(second), 10))),
+            lacks(63, "it fails its check")
+        );
+        assert_eq!(
+            verdict(|second| (5 < second, office(old, 10))),
+            lacks(120, "0 of its 1 trunks have registered")
+        );
+        assert_eq!(verdict(|_| (true, office(old, 4))), lacks(120, "4 of its 10 phones are back"));
+    }
+}
