@@ -304,6 +304,11 @@ test-month: lab
 test-plugs: lab
 	tests/faults/plugs.py --palisade $(PROGRAM) $(TEST_PLUGS)
 
+## a running Debian with 2 GB of recordings moves in over ssh, and becomes a customer's image
+test-moving-in: lab
+	scripts/packages.sh mmdebstrap debian-archive-keyring openssh-client
+	tests/faults/moving_in.py --palisade $(PROGRAM)
+
 ## breaks the way of a call at every link: the alert names the right side (LINKS='uplink disk': only these)
 test-links: lab
 	tests/faults/links.py --palisade $(PROGRAM) $(LINKS)

@@ -1,7 +1,9 @@
 //! Requests that take servers out of the cluster and into it: manifests, archives, and pools of
 //! other clusters.
 
-use log_format::event::EngineKind;
+use std::net::IpAddr;
+
+use log_format::event::{EngineKind, Mac};
 use log_format::ids::{Epoch, PointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -42,6 +44,18 @@ pub enum ArchiveSession {
     Import(String, Fence),
     /// The same, but it fails as soon as the server turns out to need a disk of more bytes.
     ImportWithin(String, Fence, u64),
+    /// Receives the root of a machine as a tar archive, and makes it this server's volume in this
+    /// pool, with a disk of at most so many bytes. It sends an [`Arrival`] as JSON.
+    MoveIn(String, Fence, Option<u64>),
+    /// Sends the [`crate::Listing`] of a container's files.
+    List(VpsId),
+    /// Receives a later pass for a stopped container, and sends an [`Arrival`] as JSON.
+    Pass {
+        /// The server.
+        vps: VpsId,
+        /// Whether the archive has only changes, after the paths that are to be removed.
+        has_changes: bool,
+    },
 }
 
 impl ArchiveSession {
@@ -49,8 +63,50 @@ impl ArchiveSession {
     pub const fn vps(&self) -> VpsId {
         match self {
             Self::Export(_, manifest) => manifest.id,
-            Self::Import(_, fence) | Self::ImportWithin(_, fence, _) => fence.vps,
+            Self::Import(_, fence) | Self::ImportWithin(_, fence, _) | Self::MoveIn(_, fence, _) => fence.vps,
+            Self::List(vps) | Self::Pass { vps, .. } => *vps,
         }
+    }
+}
+
+/// What a pass has changed in the files of a machine, and the settings that it has found in them.
+/// All of it is untrusted.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Arrival {
+    /// One line for each change.
+    pub changes: Vec<String>,
+    /// The machine's first IPv4 address.
+    pub address: Option<IpAddr>,
+    /// The MAC address of that card.
+    pub mac: Option<Mac>,
+    /// The machine's memory, in bytes.
+    pub memory_bytes: Option<u64>,
+}
+
+impl Arrival {
+    /// What a server that has moved in has in place of a template's name.
+    pub const ORIGIN: &str = "(moved in)";
+}
+
+/// The source of an image that is made from a server, written as `server:NAME/ID`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ServerSource(pub VpsId);
+
+impl ServerSource {
+    /// How such a source begins.
+    pub const PREFIX: &str = "server:";
+    /// What the log puts before the path of an image that is an export.
+    pub const EXPORT_PREFIX: &str = "export:";
+
+    /// Reads a source; `None`: it names no server.
+    pub fn parse(source: &str) -> Option<Self> {
+        VpsId::parse(source.strip_prefix(Self::PREFIX)?.rsplit('/').next()?).map(Self)
+    }
+
+    /// The source for a server of this name.
+    pub fn named(self, name: &str) -> String {
+        format!("{}{name}/{}", Self::PREFIX, self.0)
     }
 }
 

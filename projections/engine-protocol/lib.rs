@@ -12,6 +12,7 @@ pub mod fencing;
 mod figures;
 mod isolation;
 mod lease;
+mod listing;
 mod manifest;
 mod migration;
 mod repository;
@@ -36,11 +37,12 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub use self::alone::{AloneRequest, AloneResult, Startable, Tenure};
-pub use self::archives::{ArchiveRequest, ArchiveSession, HeldCopy, Holding};
+pub use self::archives::{ArchiveRequest, ArchiveSession, Arrival, HeldCopy, Holding, ServerSource};
 pub use self::ceph_files::{CephFlaw, check_ceph_pool, read_ceph_files};
 pub use self::figures::{BusiestProcesses, Counters};
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::lease::LeaseGrant;
+pub use self::listing::{Listed, Listing, MACHINE_ID_FILE, Pass};
 pub use self::manifest::{Manifest, ManifestAddress, ManifestCard};
 pub use self::migration::{Devices, Hardware, MigrationRequest, MigrationSession};
 pub use self::repository::{
@@ -340,13 +342,14 @@ pub enum EngineRequest {
         point: PointId,
     },
     /// Unpacks an image into a pool, which keeps it as the snapshot [`ImageId::snapshot`] until
-    /// [`EngineRequest::DropSnapshot`]. Answered by [`EngineResponse::Bytes`].
+    /// [`EngineRequest::DropSnapshot`]. Answered by [`EngineResponse::Bytes`] or
+    /// [`EngineResponse::BytesOfExport`].
     AddImage {
         /// The image's identity.
         image: ImageId,
         /// The pool.
         pool: String,
-        /// A path on this host, with `:TAG` if needed, or `docker://…`.
+        /// A path on this host, with `:TAG` if needed, `docker://…`, or a [`ServerSource`].
         source: String,
     },
     /// Starts a virtual server with these settings. A server that already runs is reattached to its
@@ -533,6 +536,8 @@ pub enum EngineResponse {
     Points(Vec<PointId>),
     /// The size of a snapshot, in bytes.
     Bytes(u64),
+    /// The same for an added image that is the export of a server.
+    BytesOfExport(u64),
     /// The server is running, in this state.
     Started(Running),
     /// The server has stayed up in [`EngineRequest::TestBoot`].

@@ -2,6 +2,8 @@
 //! and its name, name servers and time zone at each start. docs/internals/guests.md has the rules.
 
 mod config_files;
+mod first_boot;
+mod fitting;
 mod host_keys;
 mod hosts;
 mod identity;
@@ -16,6 +18,7 @@ use engine_protocol::{Contents, RunConfig};
 use log_format::event::Problem;
 
 use self::config_files::{ConfigFiles, Entry};
+pub(crate) use self::fitting::fit_machine;
 use self::managed::ManagedFiles;
 pub(crate) use self::managed::RECORD_FILE;
 use crate::engine::VolumeSource;
@@ -42,8 +45,8 @@ pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Prob
     host_keys::renew(&managed.files).doing("give the server its own SSH host keys")?;
     managed.allow_replacing(&[HOST_NAME_FILE, hosts::FILE]);
     if is_new {
-        if let Err(error) = network::switch_off_dhcp(&managed.files) {
-            tracing::warn!(%error, "a new server keeps its DHCP client");
+        if matches!(source.contents, Contents::Image(_) | Contents::Added(_)) {
+            set_up_from_image(draft, &managed.files)?;
         }
         managed.allow_replacing(&[name_servers::FILE, time_zone::RULES_FILE, time_zone::NAME_FILE]);
         if let Some(Err(problem)) = time_zone::of_host().map(|zone| time_zone::update(&mut managed, &zone)) {
@@ -51,6 +54,17 @@ pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Prob
         }
     }
     managed.save()
+}
+
+fn set_up_from_image(draft: &Path, files: &ConfigFiles) -> Result<(), Problem> {
+    if let Err(error) = fitting::fit_image(files) {
+        tracing::warn!(%error, "a new server keeps files that do not suit a container");
+    }
+    hosts::remove_added_lines(files).doing("write /etc/hosts")?;
+    let before = Launch::read(draft)?;
+    let mut launch = before.clone();
+    first_boot::prepare(files, &mut launch).doing("prepare the first-boot script")?;
+    if launch.command == before.command { Ok(()) } else { records::write(&draft.join(launch::FILE), &launch) }
 }
 
 /// Brings a container's name, name servers and time zone up to date. The container may be running.

@@ -12,6 +12,7 @@ mod folder;
 mod forms;
 mod layer;
 mod layout;
+pub(crate) mod passes;
 mod programs;
 mod registry;
 mod room;
@@ -129,6 +130,15 @@ pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
         (None, false) => {}
     }
     guest::set_up(draft, source)
+}
+
+/// Fills the empty draft of an image with the files of a server's volume, in which nothing runs.
+pub(crate) fn copy_server(volume: &Path, draft: &Path, context: &CallContext) -> Result<(), Problem> {
+    close_volume(draft)?;
+    let (launch, root) = (Launch::read(volume)?, Root::create(&draft.join(ROOTFS))?);
+    let top = folder::open(&volume.join(ROOTFS)).doing("open the server's root folder")?;
+    forms::copy_files(&root, context, |archive| folder::pack_root(&top, Path::new("."), archive, context))?;
+    finish_volume(draft, &root, &forms::launch_as_image(launch, &root)?)
 }
 
 /// The bytes of all files of the container in this volume.

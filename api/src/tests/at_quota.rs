@@ -119,6 +119,8 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "GET /vps/{vps}/logs"
         | "GET /vps/{vps}/files"
         | "PUT /vps/{vps}/files"
+        | "GET /vps/{vps}/import"
+        | "PUT /vps/{vps}/import"
         | "PUT /vps/{vps}/root-password"
         | "GET /vps/{vps}/export"
         | "GET /points/{point}/export" => (Stream, none),

@@ -37,7 +37,12 @@ impl Engines for Figures {
                 request,
                 SessionRequest::Exec(..)
                     | SessionRequest::Upload(_)
-                    | SessionRequest::Archive(ArchiveSession::Import(..) | ArchiveSession::ImportWithin(..))
+                    | SessionRequest::Archive(
+                        ArchiveSession::Import(..)
+                            | ArchiveSession::ImportWithin(..)
+                            | ArchiveSession::MoveIn(..)
+                            | ArchiveSession::Pass { .. }
+                    )
             ) {
                 while let Some(frame @ Frame::Data(_)) = inputs.recv().await {
                     if matches!(request, SessionRequest::Exec(..)) {

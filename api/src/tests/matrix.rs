@@ -89,6 +89,7 @@ fn enters_a_server(route: &Route) -> bool {
         "/vps/{vps}/root-password",
         "/vps/{vps}/logs",
         "/vps/{vps}/files",
+        "/vps/{vps}/import",
     ]
     .contains(&route.path)
         || route.path.ends_with("/export")

@@ -179,9 +179,9 @@ async fn a_file_that_is_no_export_is_refused_with_the_reason_and_changes_nothing
     let (before, whole) = (host.world.applied(), archive(Manifest::FILE, &manifest_of(&host, "pbx1")));
     for (file, reason) in [
         (Vec::new(), "it is empty"),
-        (b"just some text".to_vec(), "zstd cannot unpack it"),
+        (b"just some text".to_vec(), "it holds no tar archive"),
         (whole[..whole.len() / 2].to_vec(), "it ends too early"),
-        (archive("\u{1b}[2J", &json!({})), "its first entry is '\\u001b[2J'"),
+        (b"\x89LZO\0".to_vec(), "`lzop -d`"),
         (archive(Manifest::FILE, &json!({ "format": 1 })), "manifest.json cannot be read"),
         (archive(Manifest::FILE, &json!({ "format": 99 })), "upgrade Palisade first"),
         (archive(Manifest::FILE, &json!("x".repeat(Manifest::MAX_BYTES))), "has more than"),

@@ -134,7 +134,21 @@ pub struct PostFirstUser {
 #[serde(deny_unknown_fields)]
 pub struct PostFirstServer {
     /// Such as asterisk.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub template: String,
+    /// In place of a template: the name of an added image. Root gets a random password that is not
+    /// shown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// Public keys with which root may sign in, each one line of authorized_keys.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ssh_keys: Vec<String>,
+    /// The CPU limit as a number of processors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpus: Option<f64>,
+    /// The most that its files may take.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disk_bytes: Option<u64>,
     /// Defaults to the partition's name with -pbx.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,

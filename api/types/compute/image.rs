@@ -44,7 +44,12 @@ pub struct PostImage {
     pub name: String,
     /// A full path on the host, with :TAG if it holds several images, or docker://… . A path
     /// that ends in .iso is an installer for virtual machines.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub source: String,
+    /// In place of a source: the container whose files become the image, on its host. It needs
+    /// vps.enter. Servers from the image begin with their trunks off.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from_server: Option<String>,
     /// The host that reads the image. Defaults to the host that handles the request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,

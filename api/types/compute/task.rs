@@ -139,6 +139,23 @@ pub struct VpsTaskStarted {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(with = "super::LostReachability"))]
     pub lost: Option<super::LostReachability>,
+    /// After the import of a machine's root.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "MovedIn"))]
+    pub moved_in: Option<MovedIn>,
+}
+
+/// What a pass of a machine that moves in has done.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct MovedIn {
+    /// What was changed in its files, since a container cannot have it. Each line begins with a path.
+    pub changes: Vec<String>,
+    /// What needs attention, such as an old address that the server has not got.
+    pub notes: Vec<String>,
+    /// After the first pass: the task that boots a copy without a network.
+    pub test_boot: Option<String>,
 }
 
 /// The response to the creation of a server.

@@ -396,6 +396,8 @@ pub enum Output {
     Fenced(Vec<String>),
     /// The command of an update has ended.
     Ran(Box<CommandRun>),
+    /// Like [`Self::Unpacked`], for an image that turned out to be the export of a server.
+    UnpackedExport(u64),
 }
 
 /// A step is done.
@@ -423,7 +425,9 @@ impl JobStepDone {
             Output::Stopped(stop) => stop.list_fields(out),
             Output::Lapsed => out.word("lapsed", true),
             Output::Tried(answers_sip) => out.word("answers_sip", answers_sip),
-            Output::Unpacked(bytes) | Output::Uploaded(bytes) => out.word("bytes", bytes),
+            Output::Unpacked(bytes) | Output::UnpackedExport(bytes) | Output::Uploaded(bytes) => {
+                out.word("bytes", bytes)
+            }
             Output::Overdue => out.word("overdue", true),
             Output::Arrived(millis) => out.word("pause_millis", millis),
             Output::Measured(bytes) => out.word("bytes", bytes),

@@ -163,7 +163,7 @@ impl Event {
                 ComputeEvent::JobStepDone(done) => Some(done.step.level()).max(match done.output {
                     Output::Arrived(_) | Output::Cancelled(_) => Some(Level::new(14)),
                     Output::Measured(_) | Output::Fenced(_) => Some(Level::new(16)),
-                    Output::Ran(_) => Some(Level::new(17)),
+                    Output::Ran(_) | Output::UnpackedExport(_) => Some(Level::new(17)),
                     _ => None,
                 }),
                 ComputeEvent::BatchOrdered(order) => {

@@ -13,7 +13,7 @@ use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, VpsId};
 use super::shared;
 use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Vps};
 use engine_protocol::{
-    ArchiveRequest, Ask, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
+    ArchiveRequest, Arrival, Ask, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
     NicConfig, Password, Priority, RunConfig, Running, SharedRequest, TransferRequest,
 };
 
@@ -126,6 +126,8 @@ impl PlannedAction {
                     Output::Tried(answers_sip)
                 } else if let EngineResponse::Bytes(bytes) = answer {
                     Output::Unpacked(bytes)
+                } else if let EngineResponse::BytesOfExport(bytes) = answer {
+                    Output::UnpackedExport(bytes)
                 } else if let EngineResponse::Arrived(Some(millis)) = answer {
                     Output::Arrived(millis)
                 } else if let EngineResponse::Fenced(clients) = answer {
@@ -648,7 +650,8 @@ fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
     let point = compute.point_booted_by(job);
     let profile = point.map(|point| compute.guarded_settings_of(point)).or_else(|| job.profile.clone())?;
     let mut definition = test_boot_config(compute, &profile, &job.at.pool);
-    definition.expects_sip = point.is_some_and(|point| compute.expects_sip(point));
+    definition.expects_sip =
+        point.is_some_and(|point| compute.expects_sip(point)) || profile.origin == Arrival::ORIGIN;
     let check = compute.check_of_copy(job.vps()?, &profile);
     definition.test_check = Some(check).filter(|check| *check != ServiceCheck::Sip(DEFAULT_SIP_PORT));
     Some(EngineRequest::TestBoot(drill_copy_fence(job), definition))

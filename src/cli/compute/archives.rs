@@ -3,6 +3,9 @@
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads and writes files")]
 
+mod old_machine;
+mod passes;
+
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
 use std::os::fd::AsFd;
@@ -10,11 +13,13 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
-use api_types::compute::VpsTaskStarted;
+use api_types::compute::{MovedIn, VpsTaskStarted};
 use clap::{Args, Subcommand};
 use engine_protocol::bytes_in_words;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
+use self::old_machine::OldMachine;
 use super::copy::{STANDARD_STREAM, interrupted, refuse_copied_link, send_stream, until_signal};
 use super::tasks::Wait;
 use super::{NameArguments, parse_size, query_string, resource_path, shown};
@@ -38,11 +43,12 @@ pub enum Command {
         #[arg(long, value_name = "SNAPSHOT")]
         from: Option<String>,
     },
-    /// Make a virtual server from an export, in any kind of pool, and start it
+    /// Make a virtual server from an export, or move a machine in
     ///
     /// `palisade server export pbx1 --out - | ssh other palisade server import -` copies a server to
-    /// another cluster.
-    Import(Import),
+    /// another cluster, and starts it. A machine is copied while it serves; its server is test-booted
+    /// without a network, and stays stopped until a second pass with --update.
+    Import(Box<Import>),
 }
 
 /// Where an export goes.
@@ -53,11 +59,36 @@ pub struct Out {
     out: String,
 }
 
+const FIRST_PASS_ONLY: [&str; 11] = [
+    "network",
+    "address",
+    "mac",
+    "memory",
+    "isolated",
+    "with_trunks",
+    "keep_settings",
+    "disk",
+    "on",
+    "pool",
+    "partition",
+];
+
 #[derive(Args)]
 pub struct Import {
-    /// The export, or - for standard input
-    #[arg(value_parser = named)]
-    file: String,
+    /// An export, a machine's root as a tar archive, a container's vzdump, or - for standard input
+    #[arg(value_parser = named, required_unless_present = "from_ssh")]
+    file: Option<String>,
+    /// Copy this running machine, as root or with sudo. It needs only tar and find
+    #[arg(long, value_name = "USER@HOST", value_parser = OldMachine::parse, conflicts_with = "file", requires = "name")]
+    from_ssh: Option<OldMachine>,
+    /// Bring what the machine has changed or deleted into its stopped server, and start that unless
+    /// the machine still serves or has its address
+    #[arg(long, requires = "name", conflicts_with_all = FIRST_PASS_ONLY)]
+    update: bool,
+    /// With --from-ssh and --update: stop the machine's services for the last changes, and then power
+    /// it off
+    #[arg(long, requires = "update", conflicts_with = "file")]
+    switch_off: bool,
     /// The new server's name [default: the name in the export]
     #[arg(long = "as", visible_alias = "name", value_name = "NAME")]
     name: Option<String>,
@@ -67,8 +98,14 @@ pub struct Import {
     /// The new server's IP address [default: the address that it had, if that is free]
     #[arg(long)]
     address: Option<String>,
+    /// The new server's MAC address [default: the one that it had, if that is known and free]
+    #[arg(long)]
+    mac: Option<String>,
+    /// The new server's memory, such as 2G [default: what it had, over ssh at most 4G; or else 2G]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    memory: Option<u64>,
     /// Import the server without a network interface
-    #[arg(long, conflicts_with_all = ["network", "address"])]
+    #[arg(long, conflicts_with_all = ["network", "address", "mac"])]
     isolated: bool,
     /// Let the server use its trunks although the exported one exists
     #[arg(long)]
@@ -196,21 +233,58 @@ impl Out {
     }
 }
 
+/// What an old machine has, for the settings that the user has left open.
+#[derive(Default)]
+struct Former {
+    address: Option<String>,
+    mac: Option<String>,
+    memory_bytes: Option<u64>,
+}
+
+impl Import {
+    fn url(&self, former: &Former) -> String {
+        let query = query_string(&[
+            ("name", self.name.as_deref()),
+            ("network", self.network.as_deref()),
+            ("address", self.address.as_deref().or(former.address.as_deref())),
+            ("mac", self.mac.as_deref().or(former.mac.as_deref())),
+            ("isolated", self.isolated.then_some("true")),
+            ("with_trunks", self.with_trunks.then_some("true")),
+            ("keep_settings", self.keep_settings.then_some("true")),
+            ("disk_bytes", self.disk.map(|bytes| bytes.to_string()).as_deref()),
+            ("memory_bytes", self.memory.or(former.memory_bytes).map(|bytes| bytes.to_string()).as_deref()),
+            ("host", self.on.as_deref()),
+            ("pool", self.pool.as_deref()),
+            ("partition", self.partition.as_deref()),
+            ("start", self.no_start.then_some("false")),
+        ]);
+        format!("/vps-imports?{query}")
+    }
+}
+
 fn import(arguments: &Import) -> Result<(), Failure> {
-    let Import {
-        file,
-        name,
-        network,
-        address,
-        isolated,
-        with_trunks,
-        on,
-        pool,
-        partition,
-        no_start,
-        host,
-        ..
-    } = arguments;
+    let (host, name) = (&arguments.host, arguments.name.as_deref().unwrap_or_default());
+    let file = arguments.file.as_deref().unwrap_or_default();
+    let started: VpsTaskStarted = match (&arguments.from_ssh, arguments.update) {
+        (Some(old), true) => return passes::update_over_ssh(arguments, name, old),
+        (None, true) => {
+            let moved: MovedIn = send_file(host, ("PUT", &passes::url_of_passes(name)), file)?;
+            passes::print_changes(&moved);
+            return passes::start(arguments, name);
+        }
+        (Some(old), false) => passes::first_over_ssh(arguments, old)?,
+        (None, false) => send_file(host, ("POST", &arguments.url(&Former::default())), file)?,
+    };
+    print_dropped(&started.dropped);
+    super::forwards::print_lost(started.lost.as_ref());
+    let task = Wait { no_wait: false }.wait_for_task(host, &started)?;
+    match &started.moved_in {
+        Some(moved) => passes::finish_first(arguments, name, moved),
+        None => task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task)),
+    }
+}
+
+fn send_file<T: DeserializeOwned>(host: &Host, request: (&str, &str), file: &str) -> Result<T, Failure> {
     let opened = if file == STANDARD_STREAM {
         io::stdin().as_fd().try_clone_to_owned().map(File::from)
     } else {
@@ -218,33 +292,15 @@ fn import(arguments: &Import) -> Result<(), Failure> {
     };
     let mut input = opened.map_err(|error| Failure::Usage(format!("read '{}': {error}", plain(file))))?;
     if input.is_terminal() {
-        return Err(Failure::Usage("an export cannot be typed; name its file, or pipe it in".to_owned()));
+        return Err(Failure::Usage("an archive cannot be typed; name its file, or pipe it in".to_owned()));
     }
-    let query = query_string(&[
-        ("name", name.as_deref()),
-        ("network", network.as_deref()),
-        ("address", address.as_deref()),
-        ("isolated", isolated.then_some("true")),
-        ("with_trunks", with_trunks.then_some("true")),
-        ("keep_settings", arguments.keep_settings.then_some("true")),
-        ("disk_bytes", arguments.disk.map(|bytes| bytes.to_string()).as_deref()),
-        ("host", on.as_deref()),
-        ("pool", pool.as_deref()),
-        ("partition", partition.as_deref()),
-        ("start", no_start.then_some("false")),
-    ]);
     let total = input.metadata().ok().filter(fs::Metadata::is_file).map(|file| file.len());
     let copy = move |inner: &mut dyn Write| {
         io::copy(&mut input, &mut Counted::new(inner, "importing", total)).map(drop)
     };
-    let url = format!("/vps-imports?{query}");
-    let started = block_on(send_stream(host, ("POST", &url), file, copy));
+    let answer = block_on(send_stream(host, request, file, copy));
     clear_status_line();
-    let started: VpsTaskStarted = started?;
-    print_dropped(&started.dropped);
-    super::forwards::print_lost(started.lost.as_ref());
-    let task = Wait { no_wait: false }.wait_for_task(host, &started)?;
-    task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task))
+    answer
 }
 
 /// Says which settings of a manifest a new server has not got.

@@ -1,6 +1,7 @@
 //! `palisade customer add|set|suspend|resume|remove`: the life of a customer.
 
 use std::io::IsTerminal;
+use std::path::PathBuf;
 
 use api_types::access::Written;
 use api_types::compute::{
@@ -8,6 +9,7 @@ use api_types::compute::{
     PostFirstServer, PostFirstUser, PostPartition, PostSuspension,
 };
 use clap::Args;
+use log_format::event::Cpus;
 
 use super::quotas::Quotas;
 use super::{
@@ -34,20 +36,32 @@ pub struct Add {
     #[arg(long, value_name = "EMAIL")]
     admin: Option<String>,
     /// Make its first server from this template, such as asterisk
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", group = "server")]
     template: Option<String>,
+    /// Make its first server from this added image
+    #[arg(long, value_name = "NAME", group = "server")]
+    image: Option<String>,
     /// The name of that server [default: the customer's, with -pbx]
-    #[arg(long, value_name = "NAME", requires = "template")]
+    #[arg(long, value_name = "NAME", requires = "server")]
     server_name: Option<String>,
     /// The network of that server, if there are several. One of the provider is then offered to the
     /// customer
-    #[arg(long, value_name = "NAME", requires = "template")]
+    #[arg(long, value_name = "NAME", requires = "server")]
     network: Option<String>,
     /// The memory of that server, such as 1G
-    #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "template")]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "server")]
     server_memory: Option<u64>,
+    /// The processors of that server, such as 2 or 0.5
+    #[arg(long, value_name = "N", requires = "server")]
+    server_cpus: Option<Cpus>,
+    /// The disk of that server, such as 20G
+    #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "server")]
+    server_disk: Option<u64>,
+    /// Let root sign in to that server with the public keys in this file. It can be repeated
+    #[arg(long, value_name = "FILE", requires = "server")]
+    ssh_key: Vec<PathBuf>,
     /// Neither copy that server nor back it up
-    #[arg(long, requires = "template")]
+    #[arg(long, requires = "server")]
     no_jobs: bool,
     #[command(flatten)]
     quotas: Quotas,
@@ -72,26 +86,20 @@ pub struct Description {
 }
 
 pub fn add(arguments: &Add) -> Result<(), Failure> {
-    let Add {
-        name,
-        admin,
-        template,
-        server_name,
-        network,
-        server_memory,
-        no_jobs,
-        quotas,
-        format,
-        host,
-        description,
-    } = arguments;
-    let server = template.as_ref().map(|template| PostFirstServer {
-        template: template.clone(),
-        name: server_name.clone(),
-        network: network.clone(),
+    let Add { name, admin, template, image, quotas, format, host, description, .. } = arguments;
+    let keys: Vec<_> =
+        arguments.ssh_key.iter().map(|file| vps::read_ssh_keys(file)).collect::<Result<_, _>>()?;
+    let server = (template.is_some() || image.is_some()).then(|| PostFirstServer {
+        template: template.clone().unwrap_or_default(),
+        image: image.clone(),
+        ssh_keys: keys.concat(),
+        name: arguments.server_name.clone(),
+        network: arguments.network.clone(),
         host: None,
-        memory_bytes: *server_memory,
-        jobs: Some(!no_jobs),
+        memory_bytes: arguments.server_memory,
+        cpus: arguments.server_cpus.map(Cpus::number),
+        disk_bytes: arguments.server_disk,
+        jobs: Some(!arguments.no_jobs),
     });
     let quota = Some(quotas.form()?).filter(|form| *form != PatchPartition::default());
     let admin =

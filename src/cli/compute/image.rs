@@ -10,6 +10,7 @@ use super::tasks::Wait;
 use super::{List, NameArguments, resource_path, submit, submit_empty, text_or_empty};
 use crate::Failure;
 use crate::ask::send;
+use crate::client::named;
 use crate::print::plain;
 use crate::table::{Table, all_pages};
 
@@ -35,9 +36,13 @@ pub enum Command {
         #[command(flatten)]
         image: NameArguments,
         /// A root file system as a folder or a tar archive, an OCI layout or archive, or a Docker
-        /// archive, on the host that reads it, with :TAG if it holds several; or docker://…; or for
-        /// virtual machines an installer whose name ends in .iso
-        source: String,
+        /// archive, or an export, on the host that reads it, with :TAG if it holds several; or
+        /// docker://…; or for virtual machines an installer whose name ends in .iso
+        #[arg(required_unless_present = "from_server")]
+        source: Option<String>,
+        /// Make the image from the files that this container has now. It runs on
+        #[arg(long, value_name = "SERVER", value_parser = named, conflicts_with_all = ["source", "on"])]
+        from_server: Option<String>,
         /// The host that reads the image [default: the host that receives this command]
         #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
         on: Option<String>,
@@ -76,10 +81,11 @@ pub struct Audience {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Add { image: NameArguments { name, host }, source, on, pool, offer, wait } => {
+        Command::Add { image: NameArguments { name, host }, source, from_server, on, pool, offer, wait } => {
             let form = PostImage {
                 name: name.clone(),
-                source: full_source(source)?,
+                source: source.as_deref().map(full_source).transpose()?.unwrap_or_default(),
+                from_server: from_server.clone(),
                 host: on.clone(),
                 pool: pool.clone(),
                 offered_to_all: offer.all_partitions,

@@ -355,7 +355,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(),
         }
     }
     if vps.trunks == Trunks::Off
-        && matches!(task.kind, TaskKind::Clone | TaskKind::Restore | TaskKind::Import)
+        && matches!(task.kind, TaskKind::Create | TaskKind::Clone | TaskKind::Restore | TaskKind::Import)
     {
         println!(
             "its trunks are off, so that it takes no call of its original; `palisade server set {} --trunks on` ends that",

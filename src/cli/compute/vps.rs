@@ -589,7 +589,7 @@ fn read_user_data(file: &Path) -> Result<String, Failure> {
 }
 
 /// The lines of a file of public keys, without empty ones and comments.
-fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
+pub(super) fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
     let unusable = |why: String| Failure::Usage(format!("read the SSH key '{}': {why}", file.display()));
     let bytes = config::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
     let text = String::from_utf8_lossy(&bytes);

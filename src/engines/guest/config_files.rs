@@ -72,6 +72,11 @@ impl ConfigFiles {
         self.0.read_text(path)
     }
 
+    /// Whether two paths lead to one file.
+    pub(super) fn is_same_file(&self, one: &str, other: &str) -> bool {
+        self.0.is_same_file(Path::new(one), Path::new(other))
+    }
+
     /// The paths of those entries of a folder whose names `is_wanted` accepts, in sorted order.
     pub(super) fn list(&self, folder: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
         let Ok(open) = self.0.root.find(Path::new(folder), OFlags::DIRECTORY) else { return Vec::new() };

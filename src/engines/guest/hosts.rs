@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use engine_protocol::RunConfig;
 use log_format::event::Problem;
 
-use super::config_files::Entry;
+use super::config_files::{ConfigFiles, Entry};
 use super::managed::ManagedFiles;
 
 pub(super) const FILE: &str = "etc/hosts";
@@ -48,6 +48,14 @@ pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Resu
     managed.record.host_lines = lines;
     managed.set_replaceable(FILE, &[]);
     Ok(())
+}
+
+/// Removes the lines that the service has added for the server from which an image was made.
+pub(super) fn remove_added_lines(files: &ConfigFiles) -> std::io::Result<()> {
+    let Entry::File(old) = files.entry(FILE) else { return Ok(()) };
+    let kept = lines_of(&old).filter(|line| !line.trim_ascii_end().ends_with(LINE_MARKER.as_bytes()));
+    let kept: Vec<u8> = kept.flatten().copied().collect();
+    if kept == old { Ok(()) } else { files.write(FILE, &Entry::File(kept), 0o644) }
 }
 
 fn lines_of(file: &[u8]) -> impl Iterator<Item = &[u8]> {

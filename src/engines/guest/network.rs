@@ -3,7 +3,6 @@
 use std::io;
 
 use engine_protocol::RunConfig;
-use log_format::event::Nic;
 
 use super::config_files::{ConfigFiles, Entry};
 
@@ -17,6 +16,7 @@ const NETWORK_MANAGER_SETTINGS: &str = "\
 unmanaged-devices+=interface-name:eth*
 ";
 const DHCPCD_FILE: &str = "etc/dhcpcd.conf";
+const DHCPCD_LINE: &str = "denyinterfaces eth*\n";
 
 /// A server without forwards has no such file, also if it is the copy of one that has.
 pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io::Result<()> {
@@ -44,48 +44,19 @@ pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io
     if files.entry(FORWARDS_FILE) == wanted { Ok(()) } else { files.write(FORWARDS_FILE, &wanted, 0o644) }
 }
 
-/// Switches off the DHCP clients of a new container, which would clear its cards. netplan works
-/// through NetworkManager or systemd-networkd, and an image has its file for the latter already.
-pub(super) fn switch_off_dhcp(files: &ConfigFiles) -> io::Result<()> {
-    let write = |path: &str, text: String| files.write(path, &Entry::text(text), 0o644);
-    let further = files.list("etc/network/interfaces.d", |_| true);
-    for path in further.iter().map(String::as_str).chain(["etc/network/interfaces"]) {
-        let before = files.read_text(path);
-        let after = String::from_iter(before.split_inclusive('\n').map(without_dhcp));
-        if after != before {
-            write(path, after)?;
-        }
-    }
+/// Keeps NetworkManager and dhcpcd from clearing the cards of a new container, and returns the files
+/// that say so. An image has its file for systemd-networkd already.
+pub(super) fn keep_managers_off_cards(files: &ConfigFiles) -> io::Result<Vec<&'static str>> {
+    let mut wanted = Vec::new();
     if files.entry("etc/NetworkManager") != Entry::Missing {
-        write(NETWORK_MANAGER_FILE, NETWORK_MANAGER_SETTINGS.to_owned())?;
+        wanted.push((NETWORK_MANAGER_FILE, NETWORK_MANAGER_SETTINGS.to_owned()));
     }
-    match files.read_text(DHCPCD_FILE) {
-        none if none.is_empty() => Ok(()),
-        settings => write(DHCPCD_FILE, format!("denyinterfaces eth*\n{settings}")),
+    let settings = files.read_text(DHCPCD_FILE);
+    if !settings.is_empty() && !settings.starts_with(DHCPCD_LINE) {
+        wanted.push((DHCPCD_FILE, format!("{DHCPCD_LINE}{settings}")));
     }
-}
-
-/// A line of ifupdown, with the method `manual` in place of an automatic one.
-fn without_dhcp(line: &str) -> String {
-    match Vec::from_iter(line.trim_start_matches('\u{feff}').split_whitespace()).as_slice() {
-        ["iface", card, family, "dhcp" | "auto", ..] if card.starts_with(Nic::PREFIX) => {
-            format!("# Palisade sets the addresses of this card.\niface {card} {family} manual\n")
-        }
-        _ => line.to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_automatic_methods_of_cards_are_changed() {
-        for line in ["iface eth0 inet dhcp", " iface\teth0  inet dhcp\r\n"] {
-            assert!(without_dhcp(line).ends_with("\niface eth0 inet manual\n"), "{line}");
-        }
-        for line in ["iface tap0 inet dhcp\n", "iface eth0 inet static\n", "# iface eth0 inet dhcp\n"] {
-            assert_eq!(without_dhcp(line), line);
-        }
-    }
+    wanted
+        .into_iter()
+        .map(|(path, text)| files.write(path, &Entry::text(text), 0o644).map(|()| path))
+        .collect()
 }

@@ -16,7 +16,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 const START_BYTES: u64 = 33 << 10;
 const XZ_MEMORY_LIMIT: &str = "--memlimit-decompress=512MiB";
 /// Files that are no image for a container: the offset and bytes of a signature, and the advice.
-const UNSUPPORTED_FORMATS: [(usize, &[u8], &str); 7] = [
+const UNSUPPORTED_FORMATS: [(usize, &[u8], &str); 8] = [
     (0, b"hsqs", "a squashfs; convert it: `sqfs2tar FILE >rootfs.tar`, from the package squashfs-tools-ng"),
     (0, b"QFI\xfb", "the qcow2 disk of a virtual machine; create the server in a pool of the store qcow2"),
     (
@@ -35,6 +35,7 @@ const UNSUPPORTED_FORMATS: [(usize, &[u8], &str); 7] = [
         "a virtual machine of Proxmox; run `vma extract FILE FOLDER` there, and give its raw disk with --engine qemu",
     ),
     (0, b"BZh", "compressed with bzip2; unpack it with `bunzip2`, or use gzip, xz or zstd"),
+    (0, b"\x89LZO", "compressed with LZO; unpack it with `lzop -d`, or use gzip, xz or zstd"),
     (0, b"PK\x03\x04", "a zip file; give a tar archive, such as rootfs.tar.gz"),
 ];
 /// The offset and the bytes of the signature of a tar archive.

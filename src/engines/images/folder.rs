@@ -147,6 +147,15 @@ pub(super) fn measure(top: &OwnedFd, context: &CallContext) -> Result<u64, Probl
     Ok(bytes)
 }
 
+/// Calls `visit` with the path and the state of everything below `top`.
+pub(super) fn visit_all(
+    top: &OwnedFd,
+    context: &CallContext,
+    mut visit: impl FnMut(&Path, &Metadata) -> io::Result<()>,
+) -> Result<(), Problem> {
+    walk(top, Path::new(""), context, &mut |found| visit(found.path, found.metadata))
+}
+
 /// Hashes the name and the state of everything below `top`.
 pub(super) fn hash_tree(
     top: &OwnedFd,

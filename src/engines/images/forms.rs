@@ -4,7 +4,7 @@
 //! the draft. A root file system is then moved into place, and a layout is read from there.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufReader, BufWriter, PipeWriter, Read, Write};
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -22,8 +22,9 @@ use super::{catalogue, folder, image_problem, registry};
 use crate::context::CallContext;
 use crate::problem::{IoContext, failed, invalid, quoted};
 use crate::records;
+use crate::stores::{DISK, RAW_DISK};
 use crate::volume::ROOTFS;
-use crate::volume::launch::Launch;
+use crate::volume::launch::{self, Launch, REPORTS_MARKER};
 use crate::volume::root::{Access, Root};
 
 /// The name of the temporary folder in a draft for an archive's files or a download.
@@ -33,12 +34,16 @@ const FIRST_SYSTEMD_FOR_CGROUP_V2: u32 = 232;
 /// The files that list the images of an OCI layout, and those of `docker save`.
 const IMAGE_INDEX_FILES: [&str; 2] = ["index.json", "manifest.json"];
 const BUFFER_BYTES: usize = 128 << 10;
+const NO_KNOWN_FORM: &str = "the image is no root file system with /sbin/init, no OCI layout with index.json, \
+                             and no archive of `docker save` with manifest.json";
 
 /// The kind of image that a folder holds, and the subfolder in which it lies.
 enum Form {
     RootFileSystem(PathBuf),
     /// An OCI layout, or the files of `docker save`.
     Layout(PathBuf),
+    /// The files of `palisade server export`.
+    Export(PathBuf),
 }
 
 /// A file that reports how much of it was read.
@@ -61,6 +66,11 @@ pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -
                     let root = Root::create(&draft.join(ROOTFS))?;
                     copy_folder(source, top, &inner, &root, context)?;
                     prepare_system(&root)?
+                }
+                Form::Export(_) => {
+                    return Err(invalid(
+                        "the image is an unpacked export; give the export's file, or its folder rootfs",
+                    ));
                 }
                 Form::Layout(inner) => {
                     let open = |name: &Path| source.reader.open_image(&path.join(&inner).join(name));
@@ -86,7 +96,7 @@ pub(super) fn hash_folder(
 ) -> Result<(), Problem> {
     let path = records::path_of(top);
     match recognise(&path)? {
-        Form::RootFileSystem(_) => folder::hash_tree(top, hasher, context),
+        Form::RootFileSystem(_) | Form::Export(_) => folder::hash_tree(top, hasher, context),
         Form::Layout(inner) => {
             // Hashing the lists is enough, since they hold the digests of all other files.
             let lists =
@@ -111,17 +121,47 @@ fn unpack_archive(
     let unpacker = with_decompressed(archive, source.reader, context, |plain| {
         Unpacker::run(plain, Role::Whole, &files, &mut room, context)
     })?;
-    match recognise(&scratch)? {
-        Form::Layout(inner) => unpack_layout_in(&files, &inner, source, draft, context),
-        Form::RootFileSystem(inner) => {
-            refuse_tag(source)?;
-            let (unpacked, rootfs) = (scratch.join(inner), draft.join(ROOTFS));
-            let root = Root::open(&unpacked)?;
-            unpacker.finish(&root)?;
-            let moved = fs::rename(&unpacked, &rootfs).and_then(|()| Access::root(0o755).apply(&rootfs));
-            moved.doing("move the image's files into the volume")?;
-            prepare_system(&root)
+    let (inner, launch) = match recognise(&scratch)? {
+        Form::Layout(inner) => return unpack_layout_in(&files, &inner, source, draft, context),
+        Form::RootFileSystem(inner) => (inner, None),
+        Form::Export(inner) => {
+            (inner.join(ROOTFS), Some(Launch { is_from_export: true, ..Launch::read(&scratch.join(inner))? }))
         }
+    };
+    refuse_tag(source)?;
+    let (unpacked, rootfs) = (scratch.join(inner), draft.join(ROOTFS));
+    let root = Root::open(&unpacked)?;
+    unpacker.finish(&root)?;
+    let moved = fs::rename(&unpacked, &rootfs).and_then(|()| Access::root(0o755).apply(&rootfs));
+    moved.doing("move the image's files into the volume")?;
+    launch.map_or_else(|| prepare_system(&root), |launch| launch_as_image(launch, &root))
+}
+
+/// How the servers start whose image is made from a server. They ask for the socket of SIP reports
+/// as any image does, if their original had it from its template.
+pub(super) fn launch_as_image(launch: Launch, root: &Root) -> Result<Launch, Problem> {
+    if launch.reports_sip {
+        root.write_text(REPORTS_MARKER.trim_start_matches('/'), Access::root(0o644), "")?;
+    }
+    Ok(Launch { reports_sip: false, ..launch })
+}
+
+/// The subfolder of an unpacked archive that is the root of a machine.
+pub(super) fn root_of_machine(top: &Path) -> Result<PathBuf, Problem> {
+    match recognise(top) {
+        Ok(Form::RootFileSystem(inner)) => Ok(inner),
+        Ok(Form::Export(_)) => Err(invalid(
+            "the archive is an export in another form; pack it as in \
+             `tar --zstd -cf pbx.tar.zst manifest.json launch.json written.json rootfs`",
+        )),
+        Ok(Form::Layout(_)) => {
+            Err(invalid("the archive is an OCI or Docker image; give it to `palisade image add`"))
+        }
+        Err(problem) if problem.detail == NO_KNOWN_FORM => Err(invalid(
+            "the archive is no export, and has no /sbin/init; pack a machine's whole root, as in \
+             `tar -C / --one-file-system --numeric-owner --xattrs --acls -c .`",
+        )),
+        Err(problem) => Err(problem),
     }
 }
 
@@ -151,17 +191,32 @@ fn copy_folder(
     root: &Root,
     context: &CallContext,
 ) -> Result<(), Problem> {
+    let pack = |archive: &mut PipedArchive| {
+        let system = folder::open(&records::path_of(top).join(inner).join("."));
+        folder::pack(&system.map_err(|error| image_problem("read the image", error))?, archive, context)
+    };
+    copy_files(root, context, |archive| source.reader.run(|| pack(archive)).doing("read the image")?)
+}
+
+type PipedArchive = Writer<BufWriter<PipeWriter>>;
+
+/// Unpacks what `pack` writes in another thread.
+pub(super) fn copy_files(
+    root: &Root,
+    context: &CallContext,
+    pack: impl FnOnce(&mut PipedArchive) -> Result<(), Problem> + Send,
+) -> Result<(), Problem> {
     let (input, output) = io::pipe().doing("copy the image")?;
     let pack = move || {
-        let unreadable = |error| image_problem("read the image", error);
-        let system = folder::open(&records::path_of(top).join(inner).join(".")).map_err(unreadable)?;
         let mut archive = Writer(BufWriter::with_capacity(BUFFER_BYTES, output));
-        folder::pack(&system, &mut archive, context)?;
-        archive.finish().and_then(|mut output| output.flush()).map_err(unreadable)
+        pack(&mut archive)?;
+        archive
+            .finish()
+            .and_then(|mut output| output.flush())
+            .map_err(|error| image_problem("read the image", error))
     };
     thread::scope(|scope| {
-        let packer =
-            thread::Builder::new().spawn_scoped(scope, || source.reader.run(pack)).doing("start a thread")?;
+        let packer = thread::Builder::new().spawn_scoped(scope, pack).doing("start a thread")?;
         let mut input = BufReader::with_capacity(BUFFER_BYTES, input);
         let unpacked = super::layer::apply(&mut input, root, context);
         // If the packing thread is still writing, unpacking has failed first, so report that error.
@@ -169,7 +224,7 @@ fn copy_folder(
             return unpacked;
         }
         let packed = packer.join().map_err(|_| failed("the thread that reads the image has failed"))?;
-        packed.doing("read the image")?.and(unpacked)
+        packed.and(unpacked)
     })
 }
 
@@ -183,6 +238,12 @@ fn recognise(top: &Path) -> Result<Form, Problem> {
         let has = |name: &str| fs::symlink_metadata(folder.join(name)).is_ok();
         if has_init(&folder) {
             return Ok(Form::RootFileSystem(inner));
+        } else if has("manifest.json") && has(launch::FILE) && is_folder(&folder.join(ROOTFS)) {
+            return Ok(Form::Export(inner));
+        } else if has("manifest.json") && (has(DISK) || has(RAW_DISK)) {
+            return Err(invalid(
+                "the image is the export of a virtual machine; give it to `palisade server import`",
+            ));
         } else if has("manifest.json") && has("version") && !has("index.json") {
             return Err(invalid(
                 "the image is a folder of `skopeo copy … dir:`; convert it: `skopeo copy dir:FOLDER oci:NEW`",
@@ -204,10 +265,7 @@ fn recognise(top: &Path) -> Result<Form, Problem> {
             ));
         }
     }
-    Err(invalid(
-        "the image is no root file system with /sbin/init, no OCI layout with index.json, and no archive of \
-         `docker save` with manifest.json",
-    ))
+    Err(invalid(NO_KNOWN_FORM))
 }
 
 /// The root file system in the folder `backup` of `incus export` or `lxc export`.
@@ -225,7 +283,7 @@ fn root_of_incus_export(backup: &Path) -> Result<PathBuf, Problem> {
 }
 
 /// Refuses a system whose systemd would hang at its start, since this host has only cgroup v2.
-fn refuse_old_systemd(root: &Root) -> Result<(), Problem> {
+pub(super) fn refuse_old_systemd(root: &Root) -> Result<(), Problem> {
     let found =
         root.find(Path::new(INIT), OFlags::empty()).and_then(|found| records::reopen_regular_file(&found));
     let version = systemd_version(&found.and_then(records::contents).unwrap_or_default());
@@ -261,7 +319,7 @@ fn refuse_tag(source: &Source<'_>) -> Result<(), Problem> {
 }
 
 /// Makes a root file system fit for a container, and returns how it is started.
-fn prepare_system(root: &Root) -> Result<Launch, Problem> {
+pub(super) fn prepare_system(root: &Root) -> Result<Launch, Problem> {
     refuse_old_systemd(root)?;
     catalogue::mask_units(root)?;
     catalogue::keep_addresses(root)?;

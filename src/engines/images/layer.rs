@@ -42,7 +42,7 @@ pub(super) enum Role {
     /// [`Unpacker::finish`], since owners do not matter if the archive turns out to hold an OCI
     /// layout.
     Whole,
-    /// An exported server, whose folders, links and pipes keep their times too.
+    /// An exported server or a machine that moves in, whose folders, links and pipes keep their times too.
     Server,
 }
 
@@ -174,6 +174,10 @@ impl<'a> Unpacker<'a> {
             Kind::Symlink(target) => return self.root.link(&path, access, target),
             Kind::HardLink(target) => {
                 let target = safe_relative_path(target)?;
+                // GNU tar writes a file that it is given twice as a link to itself.
+                if target == path {
+                    return Ok(());
+                }
                 self.check_depth(target.parent().unwrap_or(&target))?;
                 let original = self.root.resolve(&target)?;
                 return fs::hard_link(&original.path, &self.root.resolve_and_remove(&path)?.path);

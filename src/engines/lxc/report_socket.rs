@@ -14,10 +14,8 @@ use super::attach::RunningContainer;
 use crate::engine::InstanceDir;
 use crate::problem::IoContext;
 use crate::process::Process;
-use crate::volume::launch::Launch;
+use crate::volume::launch::{Launch, REPORTS_MARKER};
 
-/// The file by which any container asks for the socket.
-const MARKER: &str = "/etc/palisade/sip-reports";
 /// The size of the socket's buffer, which holds about a thousand reports. The kernel may allow
 /// less.
 const BUFFER_BYTES: usize = 1 << 20;
@@ -47,7 +45,7 @@ impl ReportSocket {
 
 /// Whether a container is one of a template, or asks for the socket. Others may use its port.
 pub(crate) fn wants_reports(place: &InstanceDir) -> bool {
-    let asks = || Some(RunningContainer::find(place).ok()??.files().ok()?.exists(MARKER));
+    let asks = || Some(RunningContainer::find(place).ok()??.files().ok()?.exists(REPORTS_MARKER));
     Launch::read(&place.folder).is_ok_and(|launch| launch.reports_sip) || asks() == Some(true)
 }
 

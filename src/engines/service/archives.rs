@@ -4,6 +4,7 @@ mod export;
 mod holdings;
 mod import;
 mod leftovers;
+mod passes;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,6 +13,7 @@ use engine_protocol::{ArchiveRequest, ArchiveSession, EngineResponse, Manifest};
 use log_format::event::Problem;
 
 pub(super) use self::import::Imports;
+use self::import::Sent;
 use super::Service;
 use super::session::Session;
 use crate::context::CallContext;
@@ -39,10 +41,15 @@ impl Service {
     pub(super) fn serve_archive(&self, request: ArchiveSession, session: &Session) -> Result<(), Problem> {
         match request {
             ArchiveSession::Export(pool, manifest) => self.export(&pool, &manifest, session),
-            ArchiveSession::Import(pool, fence) => self.import((&pool, None), fence, session),
+            ArchiveSession::Import(pool, fence) => self.import((&pool, None), fence, Sent::Export, session),
             ArchiveSession::ImportWithin(pool, fence, bytes) => {
-                self.import((&pool, Some(bytes)), fence, session)
+                self.import((&pool, Some(bytes)), fence, Sent::Export, session)
             }
+            ArchiveSession::MoveIn(pool, fence, bytes) => {
+                self.import((&pool, bytes), fence, Sent::Root, session)
+            }
+            ArchiveSession::List(vps) => self.list_files(vps, session),
+            ArchiveSession::Pass { vps, has_changes } => self.receive_pass(vps, has_changes, session),
         }
     }
 

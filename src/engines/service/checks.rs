@@ -12,6 +12,7 @@ use engine_protocol::AloneRequest;
 use engine_protocol::fencing::{MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders};
 use engine_protocol::{
     Ask, Contents, DeadConnection, EngineRequest, HiddenResets, LeaseGrant, NicConfig, Question, RunConfig,
+    ServerSource,
 };
 use log_format::event::{EngineKind, Mac, Problem, VpsSpec};
 
@@ -57,6 +58,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
             Err(invalid(format!("the image {} needs a full path, such as /srv/images/pbx", quoted(path))))
         }
         EngineRequest::MakeVolume { setup, .. } => setup::check(setup),
+        EngineRequest::AddImage { source, .. } if ServerSource::parse(source).is_some() => Ok(()),
         EngineRequest::AddImage { source, .. } => check_image_source(source),
         EngineRequest::Lease { millis, .. } if Duration::from_millis(*millis) > MAX_LEASE => {
             Err(invalid(format!("a lease of {millis} ms is longer than a day")))

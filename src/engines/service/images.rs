@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use engine_protocol::session::MAX_BODY;
-use engine_protocol::{Contents, image_pool};
+use engine_protocol::{Contents, EngineResponse, ServerSource, image_pool};
 use log_format::event::{EngineKind, Problem, ProblemCode};
 use log_format::ids::{ImageId, VpsId};
 
@@ -22,6 +22,7 @@ use crate::problem::{IoContext, invalid, missing, quoted};
 use crate::qemu::iso;
 use crate::records;
 use crate::stores::{ISO, VolumeStore, copy_snapshot, parts_of};
+use crate::volume::launch::Launch;
 
 /// The draft of a new server.
 pub(super) struct Draft {
@@ -31,14 +32,14 @@ pub(super) struct Draft {
 }
 
 impl Service {
-    /// Unpacks an image into a pool, unless the pool has it. Returns the bytes of its files.
+    /// Unpacks an image into a pool, unless the pool has it. Answers with the bytes of its files.
     pub(super) fn add_image(
         &self,
         image: ImageId,
         pool: &str,
         source: &str,
         context: &CallContext,
-    ) -> Result<u64, Problem> {
+    ) -> Result<EngineResponse, Problem> {
         let store = self.pools.get(pool)?;
         let _lock = self.locks.take(image.snapshot().0, LockKind::Volume, context)?;
         if store.kind().engine() == EngineKind::Qemu {
@@ -46,15 +47,30 @@ impl Service {
                 let file = self.user.open_image(Path::new(source))?;
                 self.store_image(image, pool, context, |draft| iso::import(file, draft, context))?;
             }
-            return Ok(open_iso(store.as_ref(), image)?.metadata().doing("read the ISO")?.len());
+            return Ok(EngineResponse::Bytes(
+                open_iso(store.as_ref(), image)?.metadata().doing("read the ISO")?.len(),
+            ));
         }
+        let server = ServerSource::parse(source);
+        let measure = |volume: &Path| {
+            let is_export = server.is_none() && Launch::read(volume)?.is_from_export;
+            let answer = if is_export { EngineResponse::BytesOfExport } else { EngineResponse::Bytes };
+            images::measure(volume, context).map(answer)
+        };
         if has_image(store.as_ref(), image)? {
-            return images::measure(self.open_image(image, pool, context)?.path(), context);
+            return measure(self.open_image(image, pool, context)?.path());
         }
         self.with_room(pool, context, || {
+            if let Some(ServerSource(vps)) = server {
+                return self.with_copy_of_volume(vps, context, |volume| {
+                    self.store_image(image, pool, context, |draft| {
+                        images::copy_server(volume, draft, context).and_then(|()| measure(draft))
+                    })
+                });
+            }
             let base = Base::of_image(source, self.user, context)?;
             self.store_image(image, pool, context, |draft| {
-                base.unpack(draft, context).and_then(|()| images::measure(draft, context))
+                base.unpack(draft, context).and_then(|()| measure(draft))
             })
         })
     }

@@ -85,9 +85,7 @@ impl Service {
             EngineRequest::ReplaceVolume { fence, pool, point } => {
                 self.replace_volume(fence, &pool, point, context).map(done)
             }
-            EngineRequest::AddImage { image, pool, source } => {
-                self.add_image(image, &pool, &source, context).map(EngineResponse::Bytes)
-            }
+            EngineRequest::AddImage { image, pool, source } => self.add_image(image, &pool, &source, context),
             EngineRequest::Start(fence, definition) => self.start(fence, &definition, context).map(started),
             EngineRequest::Reconfigure(fence, new) => self.reconfigure(fence, &new, context).map(started),
             EngineRequest::TestBoot(fence, definition) => self.run_test_boot(fence, definition, context),

@@ -12,6 +12,8 @@ use crate::records;
 
 /// The name of the file in a volume that holds the launch settings.
 pub(crate) const FILE: &str = "launch.json";
+/// The file by which any container asks for what [`Launch::reports_sip`] gives.
+pub(crate) const REPORTS_MARKER: &str = "/etc/palisade/sip-reports";
 pub(crate) const SIGTERM: i32 = 15;
 const SIGPWR: i32 = 30;
 /// `SIGRTMIN` as programs see it: the C library reserves the real-time signals 32 and 33.
@@ -41,6 +43,9 @@ pub(crate) struct Launch {
     /// Whether the container's telephone system reports its SIP messages to the host.
     #[serde(default)]
     pub(crate) reports_sip: bool,
+    /// Whether the files have come from an export that was given as an image.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_from_export: bool,
     /// The signal that stops the container; with `None`, [`usual_stop_signal`] chooses it.
     pub(crate) stop_signal: Option<i32>,
 }

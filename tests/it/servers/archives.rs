@@ -75,6 +75,45 @@ fn an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of
 }
 
 #[test]
+fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
+    let test = "a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer";
+    let Some(mut lab) = Lab::bare(test) else { return };
+    lab.start_engine_service(Host1, false);
+    lab.run("storage init --loop 1G");
+    let folder = Scratch::new("root");
+    let shell = |line: &str| output_of(Command::new("sh").args(["-ec", line]).current_dir(folder.path()));
+    let path = folder.path().display();
+    lab.run("vps create old --no-start");
+    lab.run(&format!("vps export old --out {path}/old.tar.zst"));
+    shell(
+        r"tar -xf old.tar.zst; cd rootfs; mkdir -p etc/palisade; echo 'UUID=1 /boot/efi vfat ro' >etc/fstab; touch gone
+          printf '#!/bin/sh\necho once >>/ran\n' >etc/palisade/first-boot; tar -czf ../first.tgz .
+          rm gone; touch new; tar -cf ../last.tar .; head -c 1M ../last.tar >../cut.tar",
+    );
+    lab.refused(&format!("vps import {path}/first.tgz"), 2, "--as pbx1");
+    // Without room for a copy it is not test-booted, which would wait for SIP.
+    lab.run("customer add acme --servers 1 --memory 64M");
+    let said =
+        lab.run(&format!("vps import {path}/first.tgz --as moved --memory 64M --isolated --customer acme"));
+    assert!(said.contains("set aside the mount of /boot/efi") && said.contains("stays stopped"), "{said}");
+    lab.refused(&format!("vps import {path}/cut.tar --as moved --update"), 2, "cut short");
+    assert!(lab.file("moved", "gone").exists() && !lab.file("moved", "new").exists());
+    lab.run(&format!("vps import {path}/last.tar --as moved --update --no-start"));
+    assert!(!lab.file("moved", "gone").exists() && lab.file("moved", "new").exists());
+
+    lab.run("image add gold --from-server moved");
+    lab.run(&format!("image add exported {path}/old.tar.zst"));
+    for (customer, image) in [("bank", "gold"), ("shop", "exported")] {
+        lab.run(&format!(
+            "customer add {customer} --image {image} --server-memory 64M --server-cpus 0.5 --no-jobs"
+        ));
+        let server = lab.vps(&format!("{customer}-pbx"));
+        assert_eq!((server["trunks"].as_str(), server["cpus"].as_f64()), (Some("off"), Some(0.5)));
+    }
+    wait_until("the first-boot script has run", || lab.file("bank-pbx", "ran").exists());
+}
+
+#[test]
 fn a_virtual_machine_is_exported_and_imported_with_its_disk() {
     let Some(mut lab) = Lab::bare("a_virtual_machine_is_exported_and_imported_with_its_disk") else { return };
     lab.start_engine_service(Host1, false);

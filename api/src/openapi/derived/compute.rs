@@ -17,6 +17,7 @@ pub(super) const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<List<compute::VpsTask>>,
     SchemaGenerator::subschema_for::<List<compute::Outage>>,
     SchemaGenerator::subschema_for::<compute::VpsTaskStarted>,
+    SchemaGenerator::subschema_for::<compute::MovedIn>,
     SchemaGenerator::subschema_for::<compute::VpsCreated>,
     SchemaGenerator::subschema_for::<compute::PartitionAdded>,
     SchemaGenerator::subschema_for::<compute::PartitionChanged>,

@@ -1,13 +1,15 @@
-//! Routes that export a server or a backup as one `.tar.zst`, and make a server from such a file.
+//! Routes that export a server or a backup as one `.tar.zst`, and make a server from such a file
+//! or from the root of a machine.
 
 #![expect(clippy::disallowed_methods, reason = "an import goes on in a task of its own")]
 
 mod head;
+mod passes;
 
 use api_types::compute::VpsTaskStarted;
 use bytes::Bytes;
 use engine_protocol::session::SessionRequest;
-use engine_protocol::{ArchiveSession, Fence, Manifest, RepositorySession};
+use engine_protocol::{ArchiveSession, Arrival, Fence, Manifest, RepositorySession};
 use futures_util::stream::{self, StreamExt};
 use log_format::event::{GuestAccess, Point, Privilege, Problem, ProblemCode, VpsOption, VpsSpec};
 use log_format::ids::JobId;
@@ -20,6 +22,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use self::head::Head;
+use self::passes::Choices;
 use super::entering::{ServerAccess, api_error};
 use super::files::{BodyParts, attachment, discard_rest, next_part, readable_point, send_body};
 use super::vps::parse_nic_request;
@@ -33,6 +36,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps/{vps}/export", |call| Box::pin(export_server(call))).may(Privilege::VpsEnter),
     Route::get("/points/{point}/export", |call| Box::pin(export_by_id(call))).may(Privilege::VpsEnter),
     Route::post("/vps-imports", |call| Box::pin(import(call))).may(Privilege::VpsEdit),
+    Route::get("/vps/{vps}/import", |call| Box::pin(passes::list_files(call))).may(Privilege::VpsEnter),
+    Route::put("/vps/{vps}/import", |call| Box::pin(passes::receive(call))).may(Privilege::VpsEnter),
 ];
 
 #[derive(Deserialize)]
@@ -106,6 +111,8 @@ struct ImportQuery {
     #[serde(default)]
     keep_settings: bool,
     disk_bytes: Option<u64>,
+    memory_bytes: Option<u64>,
+    mac: Option<String>,
 }
 
 /// The server's primary card; `None`: it gets no network, since it had none or is `isolated`.
@@ -136,55 +143,70 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskStarted, ApiError> {
-    let ImportQuery {
-        name,
-        network,
-        address,
-        isolated,
-        host,
-        pool,
-        partition,
-        start,
-        with_trunks,
-        keep_settings,
-        disk_bytes,
-    } = call.query()?;
-    let wanted = parse_nic_request(network, address.as_deref(), None)?;
-    let host = host.map(|typed| find_host(&call.app, "host", &typed)).transpose()?;
+    let query: ImportQuery = call.query()?;
+    let wanted = parse_nic_request(query.network.clone(), query.address.as_deref(), query.mac.as_deref())?;
+    let host = query.host.as_ref().map(|typed| find_host(&call.app, "host", typed)).transpose()?;
     let place = call.stream_place()?;
-    let (manifest, first_bytes) = read_manifest(parts).await?;
-    let (mut given, has_partition) = (manifest.spec(), partition.is_some());
-    disk_bytes.into_iter().for_each(|bytes| given.set(VpsOption::Disk(bytes)));
-    let new = Newcomer {
-        spec: given.clone(),
-        name,
-        partition: partition.as_deref().map(plain_name),
-        card: card_for(!manifest.cards.is_empty(), wanted, isolated)?,
-        is_on: start.unwrap_or(true),
-    };
+    let (manifest, first_bytes) = read_head(parts).await?;
+    let card = card_for(manifest.as_ref().is_none_or(|own| !own.cards.is_empty()), wanted, query.isolated)?;
+    let new = newcomer(&query, manifest.as_ref(), card.clone())?;
     // The body is not known yet, so a repeated request cannot be told from another one.
     call.hide_body()?;
-    let (app, write) = (call.app.clone(), call.write()?);
-    let import = Box::new(NewImport { new, host, pool, original: Some(manifest.id), with_trunks });
-    let command = if keep_settings {
+    let (app, write, given) = (call.app.clone(), call.write()?, new.spec.clone());
+    let original = manifest.as_ref().map(|own| own.id);
+    let import =
+        Box::new(NewImport { new, host, pool: query.pool, original, with_trunks: query.with_trunks });
+    let command = if query.keep_settings {
         RemoteCommand::KeepSettings(Trusted::Import(import))
     } else {
         RemoteCommand::ImportCopy(import)
     };
     let mut started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
-    started.dropped = dropped_in(&app, &started, &given, has_partition || !call.rights()?.reaches(SYSTEM));
+    let is_owner_chosen = query.partition.is_some() || !call.rights()?.reaches(SYSTEM);
     let job = started.task.as_deref().and_then(JobId::parse);
     let job = job.ok_or_else(|| ApiError::new(Code::Internal, "the import has no task"))?;
+    started.dropped =
+        original.map(|_| dropped_in(&app, &started, &given, is_owner_chosen)).unwrap_or_default();
     drop(place);
     let rest = std::mem::replace(parts, stream::empty().boxed());
     *parts = stream::iter([Ok(Bytes::from(first_bytes))]).chain(rest).boxed();
-    if let Err(error) = send_archive(call, job, parts).await {
-        // The task may have failed by itself. If the leader is gone, it fails after a minute.
-        let cancel = CommandBody::compute(ComputeCommand::Cancel(job));
-        drop(write.part_named(b"cancel").submit(&app.ports, cancel).await);
-        return Err(error);
+    match fill_volume(call, job, manifest.is_some(), parts).await {
+        Ok(_) if manifest.is_some() => Ok(started),
+        Ok(arrival) => {
+            let choices = Choices { card, has_memory: query.memory_bytes.is_some() };
+            Ok(passes::settle((&app, write), started, &arrival, choices).await)
+        }
+        Err(error) => {
+            // The task may have failed by itself. If the leader is gone, it fails after a minute.
+            let cancel = CommandBody::compute(ComputeCommand::Cancel(job));
+            drop(write.part_named(b"cancel").submit(&app.ports, cancel).await);
+            Err(error)
+        }
     }
-    Ok(started)
+}
+
+/// The server of an export, or without a manifest that of a machine. The old machine may still
+/// serve, so its server stays off. Its files may name its address, so that is left open.
+fn newcomer(
+    query: &ImportQuery,
+    manifest: Option<&Manifest>,
+    card: Option<NicRequest>,
+) -> Result<Newcomer, ApiError> {
+    let advice = "this is no export, so it needs a name for its server, as in --as pbx1";
+    let mut spec = match (manifest, &query.name) {
+        (Some(manifest), _) => manifest.spec(),
+        (None, Some(name)) => passes::spec_of_machine(name.clone()),
+        (None, None) => return Err(ApiError::invalid_field("name", advice)),
+    };
+    query.disk_bytes.into_iter().for_each(|bytes| spec.set(VpsOption::Disk(bytes)));
+    spec.memory_bytes = query.memory_bytes.unwrap_or(spec.memory_bytes);
+    Ok(Newcomer {
+        spec,
+        name: query.name.clone(),
+        partition: query.partition.as_deref().map(plain_name),
+        card: card.filter(|card| manifest.is_some() || card.address.is_some()),
+        is_on: manifest.is_some() && query.start.unwrap_or(true),
+    })
 }
 
 /// The settings in a manifest that the server of a new task has not got.
@@ -206,8 +228,9 @@ pub(super) fn dropped(given: &VpsSpec, made: &VpsSpec, is_owner_chosen: bool) ->
     owner.into_iter().chain(dropped_settings(given, made)).map(str::to_owned).collect()
 }
 
-/// Reads the manifest from the start of the body, and returns the bytes that it has taken.
-async fn read_manifest(parts: &mut BodyParts) -> Result<(Manifest, Vec<u8>), ApiError> {
+/// Reads the manifest from the start of the body, unless that is the root of a machine. Returns the
+/// bytes that it has taken too.
+async fn read_head(parts: &mut BodyParts) -> Result<(Option<Manifest>, Vec<u8>), ApiError> {
     let no_export = |why: String| ApiError::new(Code::InvalidField, why).in_field("body");
     let mut head = Head::new().map_err(no_export)?;
     while !head.is_complete()
@@ -218,7 +241,12 @@ async fn read_manifest(parts: &mut BodyParts) -> Result<(Manifest, Vec<u8>), Api
     head.finish().map_err(no_export)
 }
 
-async fn send_archive(call: &mut Call, job: JobId, body: &mut BodyParts) -> Result<(), ApiError> {
+async fn fill_volume(
+    call: &mut Call,
+    job: JobId,
+    is_export: bool,
+    body: &mut BodyParts,
+) -> Result<Arrival, ApiError> {
     let found = {
         let compute = &call.app.ports.reads.views().compute;
         compute.job(job).and_then(|job| {
@@ -229,11 +257,22 @@ async fn send_archive(call: &mut Call, job: JobId, body: &mut BodyParts) -> Resu
     let visit = ServerAccess::new(call, subject.id, subject.partition, at.host)?.needing(Privilege::VpsEdit);
     let fence = Fence { vps: subject.id, epoch };
     let request = match limit {
+        _ if !is_export => ArchiveSession::MoveIn(at.pool, fence, limit),
         Some(bytes) => ArchiveSession::ImportWithin(at.pool, fence, bytes),
         None => ArchiveSession::Import(at.pool, fence),
     };
+    send_archive(&visit, request, body).await
+}
+
+/// An export has an empty result.
+async fn send_archive(
+    visit: &ServerAccess,
+    request: ArchiveSession,
+    body: &mut BodyParts,
+) -> Result<Arrival, ApiError> {
     let session = visit.open(SessionRequest::Archive(request)).await?;
-    send_body(&visit, session, body).await?.map(drop).map_err(|problem| {
+    let said = send_body(visit, session, body).await?;
+    said.map(|json| serde_json::from_slice(&json).unwrap_or_default()).map_err(|problem| {
         // A damaged file is the caller's input, and no failure of the host.
         let code =
             if problem.code == ProblemCode::CorruptStream { ProblemCode::Invalid } else { problem.code };

@@ -1,13 +1,14 @@
 //! Routes that list, add, offer and remove the images from which servers are made.
 
 use api_types::compute::{PatchImage, PostImage};
+use engine_protocol::ServerSource;
 use http::StatusCode;
 use log_format::event::{ImageOffer, Privilege, Source};
 use projections::decide::{AddedImage, ComputeCommand, NewImage, Refused, Rights, SYSTEM, short_name};
 use projections::read::ReadModels;
 use warp::reply::Response;
 
-use super::{named_or_local_host, paginate, requested_page};
+use super::{find_vps, named_or_local_host, paginate, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -62,7 +63,24 @@ fn parse_offer(is_for_all: bool, partitions: Vec<String>) -> Result<ImageOffer, 
 }
 
 async fn add_image(mut call: Call) -> Result<Response, ApiError> {
-    let PostImage { name, source, host, pool, offered_to_all, offered_to } = call.json().await?;
+    let PostImage { name, source, from_server, host, pool, offered_to_all, offered_to } = call.json().await?;
+    let source = match from_server {
+        None if source.is_empty() => {
+            return Err(ApiError::invalid_field(
+                "source",
+                "give a path such as /srv/pbx.tar.zst, or from_server",
+            ));
+        }
+        None => source,
+        Some(_) if !source.is_empty() || host.is_some() => {
+            let advice = "an image from a server is made on its host; leave source and host out";
+            return Err(ApiError::invalid_field("from_server", advice));
+        }
+        Some(typed) => {
+            call.catch_up_with_log().await;
+            ServerSource(find_vps(&call.app.ports.reads.views(), call.rights()?, &typed)?).named("")
+        }
+    };
     let (host, offer) =
         (named_or_local_host(&call.app, host.as_deref())?, parse_offer(offered_to_all, offered_to)?);
     call.submit_task(ComputeCommand::AddImage(NewImage { name, source, host, pool, offer })).await

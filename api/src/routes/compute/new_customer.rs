@@ -18,8 +18,8 @@ use log_format::event::{
 use log_format::ids::{CommandId, LogIndex, UserId, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{
-    CommandBody, Compute, ComputeCommand, NewVps, NicRequest, PartitionCommand, SYSTEM, ScheduleState, Vps,
-    VpsChange, plain_email, plain_name, short_name,
+    CommandBody, Compute, ComputeCommand, NewVps, NicRequest, PartitionCommand, Rights, SYSTEM,
+    ScheduleState, Vps, VpsChange, plain_email, plain_name, short_name,
 };
 use projections::read::{EntryFilter, ReadModels, SortOrder};
 use warp::reply::Response;
@@ -27,7 +27,9 @@ use warp::reply::Response;
 use super::deleted;
 use super::quotas::{description_command, limits_command, parse_quotas};
 
-use super::setup::{new_accounts, seal_setup};
+use super::images::find_source;
+use super::options::parse_cpus;
+use super::setup::{new_accounts, seal_random_password, seal_setup};
 use super::{LONGEST_NAME, anywhere, await_task, find_host, is_auto, start_task};
 use crate::app::App;
 use crate::dto::compute::{ComputeView, vps_created};
@@ -197,15 +199,28 @@ async fn add_user(
 }
 
 async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Result<VpsCreated, ApiError> {
-    let PostFirstServer { template, name, network, host, memory_bytes, jobs } = form;
-    check_template(&steps.app.ports.reads.views(), &template)?;
-    let host = host.filter(|typed| !is_auto(&steps.app, typed));
-    let (source, write) = (Source::Template(template), steps.part("server"));
-    let setup = GuestSetup { accounts: new_accounts(call, &source)?, ..GuestSetup::default() };
+    let PostFirstServer {
+        template,
+        image,
+        ssh_keys,
+        cpus,
+        disk_bytes,
+        name,
+        network,
+        host,
+        memory_bytes,
+        jobs,
+    } = form;
+    let source = first_source(&steps.app.ports.reads.views(), call.rights()?, template, image)?;
+    let (host, write) = (host.filter(|typed| !is_auto(&steps.app, typed)), steps.part("server"));
+    let setup = GuestSetup { accounts: new_accounts(call, &source)?, ssh_keys, ..GuestSetup::default() };
+    let sizes = [cpus.map(parse_cpus).transpose()?.map(VpsOption::Cpus), disk_bytes.map(VpsOption::Disk)];
+    let password = if matches!(source, Source::Added(_)) { seal_random_password(call).await? } else { None };
     let new = NewVps {
         partition: Some(steps.partition.clone()),
         host: host.as_deref().map(|typed| find_host(&steps.app, "host", typed)).transpose()?,
         memory_bytes,
+        password,
         card: NicRequest { network, ..NicRequest::default() },
         ..NewVps::named(&name.unwrap_or_else(|| name_with(&steps.partition, "pbx")), source)
     };
@@ -213,9 +228,35 @@ async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Re
     let sealed = seal_setup(call, &setup).await?;
     let is_off = jobs == Some(false) && steps.app.ports.reads.views().compute.defaults().is_some();
     let off = [VpsOption::CopyEvery(CopyEvery::Off), VpsOption::Backup(BackupTo::Off)];
-    let command = ComputeCommand::create(new, off.into_iter().filter(|_| is_off).collect(), sealed);
+    let command = ComputeCommand::create(
+        new,
+        off.into_iter().filter(|_| is_off).chain(sizes.into_iter().flatten()).collect(),
+        sealed,
+    );
     let started = start_task(&steps.app, &write, anywhere(&steps.app, command)).await?;
     Ok(vps_created(started, if is_repeated { Vec::new() } else { setup.accounts }))
+}
+
+fn first_source(
+    views: &ReadModels,
+    rights: &Rights,
+    template: String,
+    image: Option<String>,
+) -> Result<Source, ApiError> {
+    let Some(typed) = image else {
+        return check_template(views, &template).map(|()| Source::Template(template));
+    };
+    let found = find_source(views, rights, typed.clone()).ok();
+    let advice =
+        match found.filter(|source| matches!(source, Source::Added(_)) && !views.compute.is_iso(source)) {
+            _ if !template.is_empty() => "give a template or an image, not both".to_owned(),
+            Some(source) => return Ok(source),
+            None => format!(
+                "{} is no image for containers; `palisade image list` shows them",
+                projections::decide::quoted(&typed)
+            ),
+        };
+    Err(ApiError::invalid_field("image", advice))
 }
 
 /// A name that no host knows is the caller's mistake, and no fault of a host.

@@ -143,7 +143,7 @@ pub(super) fn parse_copy_every(typed: &str) -> Result<CopyEvery, ApiError> {
     CopyEvery::parse(typed.trim()).ok_or_else(|| ApiError::invalid_field("copy_every", advice()))
 }
 
-fn parse_cpus(number: f64) -> Result<Cpus, ApiError> {
+pub(super) fn parse_cpus(number: f64) -> Result<Cpus, ApiError> {
     let typed = number.to_string();
     typed
         .parse()

@@ -99,6 +99,12 @@ pub(super) fn new_accounts(call: &Call, source: &Source) -> Result<Vec<SipAccoun
     SipAccount::NUMBERS.into_iter().filter(|_| is_telephone_system).map(account).collect()
 }
 
+/// A root password that no person knows, for a server whose image has a public one.
+pub(super) async fn seal_random_password(call: &mut Call) -> Result<Option<Sealed>, ApiError> {
+    let random: [u8; 24] = auth::draw(&call.app.ports.random)?;
+    seal_root_password(call, Some(STANDARD.encode(random))).await
+}
+
 /// Refuses a variable that is not one line of `NAME=value`. The error quotes only the name, since
 /// the value may be a secret.
 pub(super) fn check_variables(variables: &[String]) -> Result<(), ApiError> {

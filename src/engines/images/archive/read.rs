@@ -110,10 +110,6 @@ impl<'a> Incoming<'a> {
             Kind::HardLink(target) => {
                 *target =
                     inside_root(target).ok_or_else(|| bad_data("it is a link to a file outside rootfs"))?;
-                // GNU tar writes a file that it is given twice as a link to itself.
-                if *target == entry.path {
-                    return Ok(());
-                }
             }
             Kind::Folder if entry.path.file_name().is_none() => entry.access.apply(&draft.join(ROOTFS))?,
             Kind::Folder

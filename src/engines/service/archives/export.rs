@@ -1,10 +1,12 @@
 //! Exports a snapshot, or a volume through a temporary snapshot.
 
+use std::path::Path;
+
 use engine_protocol::Manifest;
 use log_format::event::{Problem, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
-use super::leftovers::Leftover;
+use super::leftovers::{Leftover, Removal};
 use crate::context::CallContext;
 use crate::problem::{failed, invalid, quoted};
 use crate::service::locks::LockKind;
@@ -27,13 +29,30 @@ impl Service {
         if let Some(point) = manifest.point {
             return self.send_snapshot(pool, point, manifest, session);
         }
+        let (point, _removal) = self.temporary_point(pool, manifest.id)?;
+        session.cancelling(|context| self.take_temporary_snapshot(pool, manifest.id, point, context))?;
+        self.send_snapshot(pool, point, manifest, session)
+    }
+
+    /// Calls `read` with the files of a container as they are now, while it runs on.
+    pub(in crate::service) fn with_copy_of_volume<T>(
+        &self,
+        vps: VpsId,
+        context: &CallContext,
+        read: impl FnOnce(&Path) -> Result<T, Problem>,
+    ) -> Result<T, Problem> {
+        let (pool, _) = self.container_volume(vps)?;
+        let (point, _removal) = self.temporary_point(&pool, vps)?;
+        self.take_temporary_snapshot(&pool, vps, point, context)?;
+        read(self.open_snapshot(&pool, (vps, point), context)?.path())
+    }
+
+    /// The id for a temporary snapshot, and what removes that snapshot.
+    fn temporary_point(&self, pool: &str, vps: VpsId) -> Result<(PointId, Removal<'_>), Problem> {
         let mut id = [TEMPORARY_PREFIX; 2];
         getrandom::fill(&mut id[1]).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
         let point = PointId::new(id.as_flattened().try_into().unwrap_or_default());
-        let _removal =
-            self.note_leftover(Leftover { pool: pool.to_owned(), vps: manifest.id, point: Some(point) })?;
-        session.cancelling(|context| self.take_temporary_snapshot(pool, manifest.id, point, context))?;
-        self.send_snapshot(pool, point, manifest, session)
+        Ok((point, self.note_leftover(Leftover { pool: pool.to_owned(), vps, point: Some(point) })?))
     }
 
     /// Takes a snapshot with the hook and the pause of any other. It only reads the volume, so it

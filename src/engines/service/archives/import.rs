@@ -12,10 +12,12 @@ use log_format::event::{EngineKind, Problem, ProblemCode};
 use log_format::ids::PointId;
 
 use super::leftovers::Leftover;
+use super::passes::send_arrival;
 use crate::context::CallContext;
 use crate::engine::VolumeSource;
 use crate::folder;
 use crate::images::archive::Incoming;
+use crate::images::passes;
 use crate::problem::{IoContext, failed, invalid, quoted};
 use crate::records::held;
 use crate::service::locks::LockKind;
@@ -40,6 +42,14 @@ struct Import {
     state: State,
     /// When the host's task last waited for this import; `None`: it has not asked yet.
     awaited_at: Option<Instant>,
+}
+
+/// What the archive of an import holds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sent {
+    Export,
+    /// The root of a machine.
+    Root,
 }
 
 #[derive(Clone)]
@@ -74,11 +84,12 @@ impl Service {
         &self,
         (pool, disk_bytes): (&str, Option<u64>),
         fence: Fence,
+        sent: Sent,
         session: &Session,
     ) -> Result<(), Problem> {
         self.imports.open(fence)?;
         let result = self.while_wanted(fence, session, |context| {
-            let result = self.receive_volume((pool, disk_bytes), fence, session, context);
+            let result = self.receive_volume((pool, disk_bytes), (fence, sent), session, context);
             if result.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace) {
                 // An upload cannot be repeated from here, but the user's next one finds this room.
                 self.evict_cached_images(pool, 0);
@@ -166,7 +177,7 @@ impl Service {
     fn receive_volume(
         &self,
         (pool, disk_bytes): (&str, Option<u64>),
-        fence: Fence,
+        (fence, sent): (Fence, Sent),
         session: &Session,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -176,9 +187,10 @@ impl Service {
             return Err(invalid(format!("{vps} has a volume here already, in {}", folder.display())));
         }
         session.accept()?;
-        let archive = Incoming::begin(session.input())?;
-        if archive.manifest.engine != store.kind().engine() {
-            let (guest, kinds) = match archive.manifest.engine {
+        let archive = (sent == Sent::Export).then(|| Incoming::begin(session.input())).transpose()?;
+        let needed = archive.as_ref().map_or(EngineKind::Lxc, |archive| archive.manifest.engine);
+        if needed != store.kind().engine() {
+            let (guest, kinds) = match needed {
                 EngineKind::Lxc => ("a container", "btrfs or ZFS"),
                 EngineKind::Qemu => ("a virtual machine", "qcow2"),
             };
@@ -189,8 +201,19 @@ impl Service {
         }
         self.fences.record_volume(fence, Some(pool))?;
         let _removal = self.note_leftover(Leftover { pool: pool.to_owned(), vps, point: None })?;
-        let (draft, original) = (store.draft(vps, None, context)?, archive.manifest.id);
-        archive.unpack(&draft, disk_bytes, context)?;
+        let draft = store.draft(vps, None, context)?;
+        let original = archive.as_ref().map_or(vps, |archive| archive.manifest.id);
+        if let Some(archive) = archive {
+            archive.unpack(&draft, disk_bytes, context)?;
+        } else {
+            let root = passes::Incoming {
+                input: session.input(),
+                has_changes: false,
+                disk_bytes,
+                reader: self.user,
+            };
+            send_arrival(&root.stage(&draft, context)?.apply(&draft)?, session)?;
+        }
         // As after a restore, the engine checks the files, and the guest keeps its identity.
         let source = VolumeSource {
             contents: &Contents::Point { of: original, point: PointId::default() },

@@ -37,7 +37,11 @@ impl Service {
         use SessionRequest::{Archive, Download, Migration, Repository};
         let Some(vps) = request.vps() else { return };
         let pool = match request {
-            Archive(ArchiveSession::Import(pool, _) | ArchiveSession::ImportWithin(pool, ..)) => {
+            Archive(
+                ArchiveSession::Import(pool, _)
+                | ArchiveSession::ImportWithin(pool, ..)
+                | ArchiveSession::MoveIn(pool, ..),
+            ) => {
                 wait_for(IMPORT_WAIT, || self.pools.shared(pool).ok().is_none_or(|own| own.has(vps)));
                 pool
             }

@@ -1,4 +1,4 @@
-<!-- Makes a new server of an exported file. -->
+<!-- Makes a new server of an exported file or a machine's root, or sends a second pass. -->
 <script lang="ts">
   import { words } from '../../words';
   import { getAll } from '../../lib/all';
@@ -11,11 +11,12 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { HostStorage, Network, Started } from '../compute/dto';
+  import type { HostStorage, MovedIn, Network, Started } from '../compute/dto';
   import { given, refuse } from '../compute/fields';
   import { placesOf } from '../compute/places';
   import { size } from '../compute/units';
   import { began } from '../compute/writes';
+  import Changes from './Changes.svelte';
 
   const { onclose }: { onclose: () => void } = $props();
 
@@ -42,9 +43,20 @@
     start: true,
     withTrunks: false,
     keepSettings: false,
+    isUpdate: false,
   });
   let files = $state<FileList | null>(null);
   const file = $derived(files?.[0]);
+
+  let moved = $state.raw<MovedIn | null>(null);
+
+  async function update(): Promise<void> {
+    const path = `/vps/${encodeURIComponent(given(wish.name) ?? refuse('name', say.updateHint))}`;
+    const chosen = file ?? refuse('file', say.noFile);
+    const answer = await api.upload<MovedIn>('PUT', `${path}/import`, {}, chosen, request.signal);
+    if (wish.start) await api.write('POST', `${path}/start`);
+    moved = answer;
+  }
 
   async function upload(): Promise<void> {
     const card =
@@ -61,13 +73,16 @@
     const chosen = file ?? refuse('file', say.noFile);
     const started = await api.upload<Started>('POST', '/vps-imports', params, chosen, request.signal);
     began(given(wish.name) ?? chosen.name, 'import', started);
+    moved = started.moved_in ?? null;
+    if (moved?.test_boot) began(wish.name.trim(), 'drill', { task: moved.test_boot });
   }
 
   async function send(): Promise<void> {
-    if ((await sending.run(upload)) !== null) onclose();
+    if ((await sending.run(wish.isUpdate ? update : upload)) !== null && moved === null) onclose();
   }
 </script>
 
+{#if moved !== null}<Changes name={wish.name.trim()} {moved} {onclose} />{:else}
 <DialogForm
   title={say.importServer}
   submit={sending.busy ? say.uploading : say.import}
@@ -92,10 +107,12 @@
     name="name"
     autocapitalize="off"
     label={shared.name}
-    hint={say.nameHint}
+    hint={wish.isUpdate ? say.updateHint : say.nameHint}
     {sending}
     bind:value={wish.name}
   />
+  {#if may('vps.enter')}<Check label={say.update} bind:checked={wish.isUpdate} />{/if}
+{#if !wish.isUpdate}
   {#if partitions.length > 1}
     <Select label={shared.partition} bind:value={wish.partition}>
       {#each partitions as name (name)}<option>{name}</option>{/each}
@@ -123,8 +140,10 @@
   {/if}
   {#if wish.network !== null}<Check label={shared.withTrunks} bind:checked={wish.withTrunks} />{/if}
   {#if isProvider()}<Check label={shared.keepSettings} bind:checked={wish.keepSettings} />{/if}
+{/if}
   <Check label={say.start} bind:checked={wish.start} />
   <p role="status" class:unseen={!sending.busy}>
     {sending.busy && file !== undefined ? say.keepOpen(size(file.size)) : ''}
   </p>
 </DialogForm>
+{/if}

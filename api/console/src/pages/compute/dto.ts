@@ -18,6 +18,7 @@ export type Filtered = Schemas['FilteredPackets'];
 export type VpsAddress = Schemas['VpsAddress'];
 export type Task = Schemas['VpsTask'];
 export type Started = Schemas['VpsTaskStarted'];
+export type MovedIn = Schemas['MovedIn'];
 export type Created = Schemas['VpsCreated'];
 export type Point = Schemas['Point'];
 export type Rate = Schemas['TransferRate'];

@@ -10,14 +10,15 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { DefaultsEffect, Network, PartitionAdded, Templates } from '../compute/dto';
-  import { given, refuse } from '../compute/fields';
+  import type { DefaultsEffect, Image, Network, PartitionAdded, Templates } from '../compute/dto';
+  import { bytes, given, refuse } from '../compute/fields';
   import Missing from '../compute/Missing.svelte';
   import { aboutTemplate } from '../compute/readiness';
   import Remark from '../compute/Remark.svelte';
   import { began, done } from '../compute/writes';
   import { summary } from '../safety/settings';
   import Handover from './Handover.svelte';
+  import { readCpus } from '../vps/cpus';
   import { AMOUNTS, isSize, readQuota, type TypedQuotas } from '../partitions/quotas';
 
   const { onclose }: { onclose: () => void } = $props();
@@ -31,21 +32,26 @@
     fetch: getAll,
     idleMs: 60_000,
   });
+  const images = new Polled<Image[]>(() => (hasServers ? '/images' : null), { fetch: getAll, idleMs: 60_000 });
   const cluster = new Polled<DefaultsEffect>(
     () => (hasServers && may('host.read') ? '/readiness/defaults' : null),
     { idleMs: 60_000 },
   );
   $effect(() => cluster.follow());
   $effect(() => templates.follow());
+  $effect(() => images.follow());
   $effect(() => networks.follow());
 
   const wish = $state({ name: '', contact: '', email: '', template: '', network: '', jobs: true });
+  const sizes = $state({ memory: '', cpus: '', disk: '' });
   const typed = $state(Object.fromEntries(AMOUNTS.map((amount) => [amount, ''])) as TypedQuotas);
   let added = $state.raw<PartitionAdded | null>(null);
   let isUnfolded = $state(false);
 
   const offered = $derived((templates.value?.items ?? []).filter(({ engine }) => engine === 'lxc'));
   const template = $derived(offered.find(({ name }) => name === wish.template));
+  const ownImages = $derived((images.value ?? []).filter(({ iso }) => !iso));
+  const image = $derived(ownImages.find(({ name }) => `image ${name}` === wish.template));
   const lack = $derived(templates.value?.missing ?? template?.missing);
   const jobsHint = $derived.by(() => {
     const defaults = cluster.value?.defaults;
@@ -61,6 +67,16 @@
     if (AMOUNTS.some((amount) => sending.isWrong(amount))) isUnfolded = true;
   });
 
+  const server = () => ({
+    template: template?.name,
+    image: image?.name,
+    network: given(wish.network),
+    jobs: wish.jobs,
+    ...(given(sizes.memory) && { memory_bytes: bytes('server.memory', sizes.memory) }),
+    cpus: (readCpus(sizes.cpus, 'lxc') ?? refuse('server.cpus', say.notCpus(sizes.cpus))) || undefined,
+    ...(given(sizes.disk) && { disk_bytes: bytes('server.disk_bytes', sizes.disk) }),
+  });
+
   function request() {
     const quotas = AMOUNTS.filter((amount) => given(typed[amount])).map((amount) => [
       amount,
@@ -73,7 +89,7 @@
       contact: given(wish.contact),
       ...(quotas.length > 0 && { quota: Object.fromEntries(quotas) }),
       ...(given(wish.email) && { admin: { email: wish.email.trim() } }),
-      ...(template && { server: { template: template.name, network: given(wish.network), jobs: wish.jobs } }),
+      ...((template ?? image) && { server: server() }),
     };
   }
 
@@ -118,9 +134,18 @@
         {#each offered as { name, missing } (name)}<option value={name}>
             {missing === null ? name : words.readiness.notReady(name)}
           </option>{/each}
+        {#each ownImages as { id, name } (id)}<option value="image {name}">{say.image(name)}</option>{/each}
       </Select>
     {/if}
-    {#if template}
+    {#if template ?? image}
+      <details open={image !== undefined}>
+        <summary>{say.sizes}</summary>
+        <div class="fields">
+          <Field name="server.memory" label={say.serverMemory} placeholder="512M" {sending} bind:value={sizes.memory} />
+          <Field name="server.cpus" inputmode="decimal" label={say.serverCpus} placeholder={say.default} {sending} bind:value={sizes.cpus} />
+          <Field name="server.disk_bytes" label={say.serverDisk} placeholder={say.default} {sending} bind:value={sizes.disk} />
+        </div>
+      </details>
       {#if shareable.length > 0}
         <Select label={shared.network} hint={say.networkHint} bind:value={wish.network}>
           {#each shareable as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}

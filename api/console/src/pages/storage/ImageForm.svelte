@@ -3,14 +3,16 @@
   import { untrack } from 'svelte';
   import { words } from '../../words';
   import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
+  import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import { sessions } from '../../state/session.svelte';
+  import { may, sessions } from '../../state/session.svelte';
   import Check from '../../components/Check.svelte';
   import Checks from '../../components/Checks.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { HostStorage, Image, Started } from '../compute/dto';
+  import type { HostStorage, Image, Started, Vps } from '../compute/dto';
   import { given } from '../compute/fields';
   import { began, done } from '../compute/writes';
 
@@ -27,6 +29,7 @@
     untrack(() => ({
       name: '',
       source: '',
+      server: '',
       host: '',
       pool: '',
       toAll: image?.offered_to_all ?? false,
@@ -36,6 +39,8 @@
   const customers = untrack(() =>
     [...new Set([...(sessions.me?.partitions ?? []), ...wish.to])].filter((name) => name !== 'system'),
   );
+  const servers = new Polled<Page<Pick<Vps, 'name'>>>(() => (image === null && may('vps.enter') ? '/vps-names' : null));
+  $effect(() => servers.follow());
   // An ISO goes into a pool of virtual machines, and any other image into one of containers.
   const poolsOf = ({ pools }: HostStorage) =>
     pools.filter(({ kind }) => (kind === 'qcow2') === /\.iso$/i.test(wish.source.trim()));
@@ -50,9 +55,10 @@
     }
     const body = {
       name: wish.name.trim(),
+      ...(wish.server !== '' ? { from_server: wish.server } : {
       source: wish.source.trim(),
       host: given(wish.host),
-      pool: pools.find(({ name }) => name === wish.pool)?.name,
+      pool: pools.find(({ name }) => name === wish.pool)?.name }),
       ...offer,
     };
     began(body.name, 'add_image', await api.write<Started>('POST', '/images', body));
@@ -80,6 +86,14 @@
       {sending}
       bind:value={wish.name}
     />
+    {#if servers.value?.items.length}
+      <Select label={say.madeFrom} hint={wish.server && say.fromServerHint} bind:value={wish.server}>
+        <option value="">{say.fromFile}</option>
+        {#each servers.value.items as { name } (name)}<option>{name}</option>{/each}
+      </Select>
+    {/if}
+  {/if}
+  {#if image === null && wish.server === ''}
     <Field
       name="source"
       autocapitalize="off"

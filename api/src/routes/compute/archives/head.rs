@@ -1,4 +1,5 @@
-//! Reads the manifest from the first bytes of an export. The file may come from anyone.
+//! Tells an export from the root of a machine by its first bytes, and reads an export's manifest. The
+//! file may come from anyone.
 
 use std::io::Read;
 
@@ -15,6 +16,9 @@ const MAX_PACKED_BYTES: usize = 1 << 20;
 /// The largest window, as a power of two: that of `zstd --long`. Only its first blocks are filled.
 const MAX_WINDOW_LOG: u32 = 27;
 
+/// The bytes of the longest signature, and of the first header of a tar archive.
+const HEADER_BYTES: usize = 512;
+
 /// The start of a file, as it has arrived and unpacked. Errors are for people.
 pub(super) struct Head {
     decoder: Decoder<'static>,
@@ -25,7 +29,10 @@ pub(super) struct Head {
 
 fn no_export(why: &str) -> String {
     let why = escape_for_display(&format!("{why:.200}"));
-    format!("this file is no whole export: {why}; `palisade server export` makes one")
+    format!(
+        "this file is no whole export and no machine's root: {why}; give a file of `palisade server export`, or a \
+         tar archive that is plain or compressed with gzip, xz or zstd"
+    )
 }
 
 impl Head {
@@ -36,12 +43,21 @@ impl Head {
     }
 
     /// Whether more bytes cannot belong to the manifest.
-    pub(super) const fn is_complete(&self) -> bool {
-        self.filled == UNPACKED_BYTES || MAX_PACKED_BYTES <= self.packed.len()
+    pub(super) fn is_complete(&self) -> bool {
+        self.filled == UNPACKED_BYTES
+            || MAX_PACKED_BYTES <= self.packed.len()
+            || (HEADER_BYTES <= self.packed.len() && !self.is_zstd())
+    }
+
+    /// `pzstd` begins a file with a frame that decoders skip.
+    fn is_zstd(&self) -> bool {
+        matches!(self.packed[..], [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..])
     }
 
     pub(super) fn push(&mut self, part: &[u8]) -> Result<(), String> {
+        let unread = if self.is_zstd() { self.packed.len() } else { 0 };
         self.packed.extend_from_slice(part);
+        let part = self.packed.get(unread..).filter(|_| self.is_zstd()).unwrap_or_default();
         let mut input = InBuffer::around(part);
         while input.pos() < part.len() && self.filled < UNPACKED_BYTES {
             let mut output = OutBuffer::around_pos(self.unpacked.as_mut_slice(), self.filled);
@@ -52,17 +68,22 @@ impl Head {
         Ok(())
     }
 
-    /// The manifest, and all bytes that were pushed.
-    pub(super) fn finish(mut self) -> Result<(Manifest, Vec<u8>), String> {
+    /// The manifest of an export, and all bytes that were pushed.
+    pub(super) fn finish(mut self) -> Result<(Option<Manifest>, Vec<u8>), String> {
         #[derive(Deserialize)]
         struct Versioned {
             format: u32,
+        }
+        if !self.packed.is_empty() && !self.is_zstd() {
+            return check_root(&self.packed).map(|()| (None, self.packed)).map_err(no_export);
         }
         if self.filled == 0 {
             return Err(no_export(if self.packed.is_empty() { "it is empty" } else { "it ends too early" }));
         }
         self.unpacked.truncate(self.filled);
-        let json = first_entry(&self.unpacked).map_err(|why| no_export(&why))?;
+        let Some(json) = manifest_in(&self.unpacked).map_err(|why| no_export(&why))? else {
+            return Ok((None, self.packed));
+        };
         let unreadable = |error| no_export(&format!("its {} cannot be read ({error})", Manifest::FILE));
         let Versioned { format } = serde_json::from_slice(&json).map_err(unreadable)?;
         if Manifest::FORMAT < format {
@@ -71,22 +92,43 @@ impl Head {
                 Manifest::FORMAT
             ));
         }
-        Ok((serde_json::from_slice(&json).map_err(unreadable)?, self.packed))
+        Ok((Some(serde_json::from_slice(&json).map_err(unreadable)?), self.packed))
     }
 }
 
-/// The content of a tar archive's first entry, which must be the manifest.
-fn first_entry(start: &[u8]) -> Result<Vec<u8>, String> {
+/// Refuses the start of a file that is no tar archive, plain or in gzip or xz. The engine service
+/// judges the rest.
+fn check_root(start: &[u8]) -> Result<(), &'static str> {
+    let has_entry = || {
+        tar::Archive::new(start)
+            .entries()
+            .is_ok_and(|all| all.raw(true).next().is_some_and(|first| first.is_ok()))
+    };
+    match start {
+        _ if has_entry() => Ok(()),
+        [0x1f, 0x8b, ..] | [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Ok(()),
+        [0x89, b'L', b'Z', b'O', ..] => Err("it is compressed with LZO, which `lzop -d` unpacks"),
+        [b'B', b'Z', b'h', ..] => Err("it is compressed with bzip2, which `bunzip2` unpacks"),
+        [b'V', b'M', b'A', 0, ..] => {
+            Err("it is a virtual machine of Proxmox, which moves in with --from-ssh")
+        }
+        _ => Err("it holds no tar archive"),
+    }
+}
+
+/// The content of a tar archive's first entry, if that is a manifest.
+fn manifest_in(start: &[u8]) -> Result<Option<Vec<u8>>, String> {
+    check_root(start)?;
     let mut archive = tar::Archive::new(start);
     let first = archive.entries().ok().and_then(|mut entries| entries.next()?.ok());
-    let mut entry = first.ok_or("it holds no tar archive")?;
+    let mut entry = first.ok_or("it ends too early")?;
     let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
     if name.strip_prefix("./").unwrap_or(&name) != Manifest::FILE || !entry.header().entry_type().is_file() {
-        return Err(format!("its first entry is '{name:.64}', and not {}", Manifest::FILE));
+        return Ok(None);
     }
     let size = usize::try_from(entry.size()).ok().filter(|size| *size <= Manifest::MAX_BYTES);
     let too_large = || format!("its {} has more than {} bytes", Manifest::FILE, Manifest::MAX_BYTES);
     let mut json = vec![0; size.ok_or_else(too_large)?];
     entry.read_exact(&mut json).map_err(|_| "it ends too early")?;
-    Ok(json)
+    Ok(Some(json))
 }

@@ -1,10 +1,11 @@
 //! The images of the cluster: which pools hold each, and which partitions may use it.
 
+use engine_protocol::ServerSource;
 use log_format::event::{
     EngineKind, Event, Image, ImageDefined, ImageOffer, ImageRemoved, ImageUnpacked, JobKind, JobOutcome,
     Leftover, LeftoverKind, Output, PoolRef, Privilege, Source, Step, StoreKind, VpsOption, VpsSpec,
 };
-use log_format::ids::ImageId;
+use log_format::ids::{HostId, ImageId};
 
 use super::placement::Needs;
 use crate::decide::compute::command::NewImage;
@@ -44,6 +45,13 @@ impl Compute {
             Source::Image(path) => Image::is_iso(path),
             Source::Added(id) => self.image(*id).is_some_and(|added| Image::is_iso(&added.image.source)),
         }
+    }
+
+    /// Whether a new server's source has the files of another server, and so its trunks.
+    pub(super) fn is_made_from_server(&self, source: &Source) -> bool {
+        let Source::Added(id) = source else { return false };
+        let starts = [ServerSource::PREFIX, ServerSource::EXPORT_PREFIX];
+        self.image(*id).is_some_and(|added| starts.iter().any(|start| added.image.source.starts_with(start)))
     }
 
     pub(in crate::decide::compute) fn apply_image_defined(&mut self, image: &Image) {
@@ -87,6 +95,10 @@ impl<'a> Rules<'a> {
         if MAX_IMAGES <= names.len() {
             return Err(Refused::Full("images", MAX_IMAGES));
         }
+        let (source, host, pool) = match ServerSource::parse(&source) {
+            Some(original) => self.source_and_place_of(original, pool)?,
+            None => (source, host, pool),
+        };
         let place = self.place_on(
             host,
             Needs {
@@ -97,6 +109,23 @@ impl<'a> Rules<'a> {
             },
         )?;
         self.start(None, place, JobKind::AddImage { name, source, offer: self.checked_offer(offer)? })
+    }
+
+    /// An image is made on the host of its server, and in its pool unless that is shared.
+    fn source_and_place_of(
+        &self,
+        original: ServerSource,
+        pool: Option<String>,
+    ) -> Result<(String, HostId, Option<String>), Refused> {
+        let vps = self.vps(original.0, Privilege::VpsEnter)?;
+        if vps.profile.engine != EngineKind::Lxc {
+            let advice =
+                "is a virtual machine, and only a container becomes an image; use `palisade server clone`";
+            return Err(Refused::invalid("from_server", &vps.profile.name, advice));
+        }
+        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        let own = (!self.compute.is_shared(&vps.place)).then(|| vps.place.pool.clone());
+        Ok((original.named(&vps.profile.name), vps.place.host, pool.or(own)))
     }
 
     pub(in crate::decide::compute) fn offer_image(&self, name: &str, offer: ImageOffer) -> Decided {
@@ -193,8 +222,12 @@ impl<'a> Rules<'a> {
         let (place, is_done) = (job.at.clone(), *ending == JobOutcome::Completed);
         if let JobKind::AddImage { name, source, mut offer } = job.work.clone() {
             let id = job.added_image_id();
-            let (true, Some(&Output::Unpacked(bytes))) = (is_done, job.output_of(Step::Unpack)) else {
-                return leftovers.push(image_leftover(&place, id));
+            let (bytes, source) = match job.output_of(Step::Unpack).filter(|_| is_done) {
+                Some(&Output::Unpacked(bytes)) => (bytes, source),
+                Some(&Output::UnpackedExport(bytes)) => {
+                    (bytes, format!("{}{source}", ServerSource::EXPORT_PREFIX))
+                }
+                _ => return leftovers.push(image_leftover(&place, id)),
             };
             // A partition may have been removed meanwhile, and a later one may get its name.
             if let ImageOffer::Partitions(names) = &mut offer {

@@ -2,8 +2,8 @@
 
 use log_format::event::{
     AddressFilter, BackupExclusion, EngineKind, Event, GuestSetupSealed, JobKind, JobOutcome, Mac, OwnRules,
-    Point, PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, VpsAdded, VpsChanged, VpsOption,
-    VpsPowerSet, VpsSpec,
+    Point, PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, Trunks, VpsAdded, VpsChanged,
+    VpsOption, VpsPowerSet, VpsSpec,
 };
 use log_format::ids::{PointId, VpsId};
 
@@ -55,6 +55,9 @@ impl<'a> Rules<'a> {
         };
         self.give_first_address(&mut profile, &new.card)?;
         profile.set(VpsOption::AddressFilter(AddressFilter::On));
+        if self.compute.is_made_from_server(&new.source) {
+            profile.set(VpsOption::Trunks(Trunks::Off));
+        }
         let iso = self.iso_option(&new.source, &profile, &options)?;
         let imposed =
             self.limits_imposed_event((self.new_id(), &profile.partition), &options, new.grace_seconds);

@@ -1,0 +1,32 @@
+<!-- What a pass of a machine that moves in has changed in its files. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { visible } from '../../lib/text';
+  import Dialog from '../../components/Dialog.svelte';
+  import type { MovedIn } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+
+  const { name, moved, onclose }: { name: string; moved: MovedIn; onclose: () => void } = $props();
+
+  const say = words.archives;
+</script>
+
+<Dialog title={say.arrived(name)} {onclose}>
+  {#if moved.test_boot !== null}<p>{say.staysStopped}</p>{/if}
+  {#each moved.notes as note, place (place)}<Remark>{visible(note)}</Remark>{/each}
+  {#if moved.changes.length > 0}
+    <p>{say.changed}</p>
+    <ul class="small">
+      {#each moved.changes as change, place (place)}<li>{visible(change)}</li>{/each}
+    </ul>
+  {/if}
+  <button type="button" class="button" onclick={onclose}>{say.close}</button>
+</Dialog>
+
+<style>
+  p,
+  ul {
+    margin-bottom: 12px;
+    overflow-wrap: anywhere;
+  }
+</style>

@@ -1,0 +1,203 @@
+//! The passes of a machine that moves in: what follows the first one, and the routes of later ones.
+
+use std::time::Duration;
+
+use api_types::compute::{MovedIn, TaskState, VpsTaskStarted};
+use engine_protocol::session::SessionRequest;
+use engine_protocol::{ArchiveSession, Arrival};
+use http::StatusCode;
+use log_format::event::{BackupExclusion, EngineKind, GuestAccess, OwnRules, VpsSpec};
+use log_format::ids::VpsId;
+use projections::decide::{CommandBody, ComputeCommand, NicRequest, Refused, SYSTEM, VpsChange};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::super::entering::ServerAccess;
+use super::super::files::{attachment, discard_rest};
+use super::super::{await_task, start_task};
+use super::send_archive;
+use crate::app::App;
+use crate::dto::compute::escape_for_display;
+use crate::error::{ApiError, Code};
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::write::IdempotentWrite;
+
+/// The memory of a machine whose own is unknown. FreePBX asks for this much.
+const USUAL_MEMORY_BYTES: u64 = 2 << 30;
+/// A database needs longer to shut down than a template does.
+const GRACE_SECONDS: u32 = 90;
+/// The label of the snapshot that is taken after the first pass, and test-booted.
+const FIRST_LABEL: &str = "moved-in";
+/// How long a request waits for one of its own tasks, none of which copies data.
+const TASK_WAIT: Duration = Duration::from_secs(120);
+
+/// The settings of a machine that moves in, before its files say more.
+pub(super) fn spec_of_machine(name: String) -> VpsSpec {
+    VpsSpec {
+        name,
+        partition: SYSTEM.to_owned(),
+        engine: EngineKind::Lxc,
+        origin: Arrival::ORIGIN.to_owned(),
+        memory_bytes: USUAL_MEMORY_BYTES,
+        may_emulate: false,
+        grace_seconds: GRACE_SECONDS,
+        nics: Vec::new(),
+        exclusion: BackupExclusion::Never,
+        rules: OwnRules::default(),
+        options: Vec::new(),
+    }
+}
+
+/// What the caller of a first pass has left to the machine's files.
+pub(super) struct Choices {
+    /// `None`: the server is isolated.
+    pub(super) card: Option<NicRequest>,
+    pub(super) has_memory: bool,
+}
+
+/// The commands that one request sends about a server.
+struct Steps<'a> {
+    app: &'a App,
+    write: IdempotentWrite,
+    vps: VpsId,
+}
+
+impl Steps<'_> {
+    async fn submit(&self, name: &str, command: ComputeCommand) -> Result<(), ApiError> {
+        let write = self.write.part_named(name.as_bytes());
+        write.submit(&self.app.ports, CommandBody::compute(command)).await.map(drop)
+    }
+
+    async fn change(&self, name: &str, change: VpsChange) -> Result<(), ApiError> {
+        self.submit(name, ComputeCommand::Change(self.vps, change, Vec::new())).await
+    }
+
+    async fn snapshot(&self, label: &str) -> Result<(), ApiError> {
+        let command = ComputeCommand::Snapshot(self.vps, label.to_owned());
+        let started = start_task(self.app, &self.write.part_named(b"snapshot"), command).await?;
+        let ended = await_task(self.app, started, TASK_WAIT).await;
+        let failed = || {
+            ApiError::new(Code::Refused, format!("the snapshot {label} was not taken; see `palisade tasks`"))
+        };
+        (ended.state == Some(TaskState::Completed)).then_some(()).ok_or_else(failed)
+    }
+
+    /// Returns the task.
+    async fn start_test_boot(&self) -> Result<Option<String>, ApiError> {
+        self.snapshot(FIRST_LABEL).await?;
+        let point = self.app.ports.reads.views().compute.labelled(self.vps, FIRST_LABEL).map(|own| own.id);
+        let point = point.ok_or_else(|| Refused::NotFound("snapshot", FIRST_LABEL.to_owned()))?;
+        Ok(start_task(self.app, &self.write.part_named(b"test boot"), ComputeCommand::Check(point))
+            .await?
+            .task)
+    }
+
+    /// Gives the server the machine's address and MAC address, unless the caller has chosen others.
+    async fn give_card(&self, wanted: NicRequest, arrival: &Arrival, notes: &mut Vec<String>) {
+        let mut has_former = wanted.address.is_some() && wanted.address == arrival.address;
+        if let (None, Some(former)) = (wanted.address, arrival.address) {
+            let request = NicRequest { address: Some(former), ..wanted.clone() };
+            let given = self.submit("former address", ComputeCommand::AddAddress(self.vps, request)).await;
+            has_former = given.is_ok();
+            notes.extend(refusal(&format!("it has not got its old address {former}"), given));
+        }
+        if wanted.address.is_none() && !has_former {
+            let given = self.submit("address", ComputeCommand::AddAddress(self.vps, wanted.clone())).await;
+            notes.extend(refusal("it has no address", given));
+        }
+        if has_former && wanted.mac.is_none() && arrival.mac.is_some() {
+            let given = self.change("mac", VpsChange { mac: arrival.mac, ..VpsChange::default() }).await;
+            notes.extend(refusal("it has not got its old MAC address", given));
+        }
+    }
+}
+
+fn refusal<T>(what: &str, result: Result<T, ApiError>) -> Option<String> {
+    result.err().map(|error| format!("{what}: {}", error.detail()))
+}
+
+fn shown(arrival: &Arrival) -> MovedIn {
+    MovedIn {
+        changes: arrival.changes.iter().map(|line| escape_for_display(line)).collect(),
+        ..MovedIn::default()
+    }
+}
+
+/// Gives a new server the settings that its files name, and begins its test boot. The server exists
+/// by now, so each refusal becomes a note.
+pub(super) async fn settle(
+    (app, write): (&App, IdempotentWrite),
+    started: VpsTaskStarted,
+    arrival: &Arrival,
+    Choices { card, has_memory }: Choices,
+) -> VpsTaskStarted {
+    let (started, mut moved) = (await_task(app, started, TASK_WAIT).await, shown(arrival));
+    let Some(vps) = started.vps.as_deref().and_then(VpsId::parse) else { return started };
+    let steps = Steps { app, write, vps };
+    if let Some(wanted) = card {
+        steps.give_card(wanted, arrival, &mut moved.notes).await;
+    }
+    if !has_memory && arrival.memory_bytes.is_some() {
+        let change = VpsChange { memory_bytes: arrival.memory_bytes, ..VpsChange::default() };
+        moved.notes.extend(refusal("it has not got its old memory", steps.change("memory", change).await));
+    }
+    let test_boot = steps.start_test_boot().await;
+    moved.test_boot = test_boot.as_ref().ok().cloned().flatten();
+    moved.notes.extend(refusal("it was not test-booted", test_boot));
+    VpsTaskStarted { moved_in: Some(moved), ..started }
+}
+
+/// Refuses a server that takes no pass. Returns the label for a snapshot of what it has written
+/// itself, if it has run and lacks that snapshot.
+fn check_server(app: &App, id: VpsId) -> Result<Option<String>, ApiError> {
+    let compute = &app.ports.reads.views().compute;
+    let vps = compute.vps(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+    let name = &vps.profile.name;
+    let detail = if vps.profile.origin != Arrival::ORIGIN {
+        format!("{name} has not moved in from a machine, so it takes no second pass; import under a new name")
+    } else if vps.is_on {
+        format!(
+            "{name} is switched on, and a pass replaces its files; run `palisade server stop {name}` first"
+        )
+    } else {
+        let label = format!("before-pass-{}", Duration::from_nanos(vps.condition.1.nanos()).as_secs());
+        return Ok(
+            Some(label).filter(|label| vps.last_stop.is_some() && compute.labelled(id, label).is_none())
+        );
+    };
+    Err(ApiError::new(Code::Refused, detail))
+}
+
+pub(super) async fn list_files(mut call: Call) -> Result<Response, ApiError> {
+    let visit = ServerAccess::of_server(&mut call).await?;
+    check_server(&visit.app, visit.vps())?;
+    let access = GuestAccess::Download { path: "/".to_owned(), point: None };
+    let session = visit.enter(access, SessionRequest::Archive(ArchiveSession::List(visit.vps()))).await?;
+    attachment(visit, session, call.request.connection.cut, "files").await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PassQuery {
+    #[serde(default)]
+    changes: bool,
+}
+
+pub(super) async fn receive(mut call: Call) -> Result<Response, ApiError> {
+    let PassQuery { changes: has_changes } = call.query()?;
+    let visit = ServerAccess::of_server(&mut call).await?;
+    let (vps, label) = (visit.vps(), check_server(&visit.app, visit.vps())?);
+    if let Some(label) = &label {
+        Steps { app: &visit.app, write: call.write()?, vps }.snapshot(label).await?;
+    }
+    visit.record(GuestAccess::Upload { path: "/".to_owned() }).await?;
+    let mut parts = call.request.body.take_parts();
+    let arrival = send_archive(&visit, ArchiveSession::Pass { vps, has_changes }, &mut parts).await;
+    if arrival.is_err() {
+        discard_rest(parts);
+    }
+    let notes = label.map(|label| format!("the server had run, so the snapshot {label} keeps what it had"));
+    let moved = MovedIn { notes: Vec::from_iter(notes), ..shown(&arrival.map_err(ApiError::closing)?) };
+    respond::json(StatusCode::OK, &moved)
+}

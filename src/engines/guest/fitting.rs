@@ -1,0 +1,183 @@
+//! Sets aside what the root of a machine has and a container cannot have, and lists each change.
+//! It can be repeated. docs/internals/moving-in.md has the reasons.
+
+mod cards;
+mod mounts;
+mod units;
+
+use std::io;
+use std::path::Path;
+
+use engine_protocol::Arrival;
+use log_format::event::{Mac, Problem};
+
+use super::config_files::{ConfigFiles, Entry};
+use super::managed::ManagedFiles;
+use super::{name_servers, network};
+use crate::problem::IoContext;
+
+/// The folder in the guest that keeps the original of each changed file, under its path.
+const ORIGINALS: &str = "var/lib/palisade/set-aside";
+/// The list of the changes, in that folder.
+const CHANGES_FILE: &str = "changes.txt";
+/// What is put before a line that no longer counts.
+const COMMENT: &str = "# Set aside by Palisade: ";
+/// The most changes that are listed, and the most characters of each.
+const MAX_CHANGES: usize = 100;
+const MAX_CHANGE_CHARACTERS: usize = 300;
+/// The settings of a container, in an archive of `vzdump`.
+const PROXMOX_SETTINGS: &str = "etc/vzdump/pct.conf";
+const CLOUD_INIT_SWITCH: &str = "etc/cloud/cloud-init.disabled";
+
+struct Fitting<'a> {
+    files: &'a ConfigFiles,
+    changes: Vec<String>,
+    /// The changes beyond [`MAX_CHANGES`].
+    unlisted: usize,
+}
+
+/// Fits the files of a new server from an image.
+pub(super) fn fit_image(files: &ConfigFiles) -> io::Result<()> {
+    let mut fitting = Fitting { files, changes: Vec::new(), unlisted: 0 };
+    fitting.fit()?;
+    fitting.finish().map(drop)
+}
+
+/// Fits the files of a machine that moves in. It keeps its identity, time zone and name servers.
+pub(crate) fn fit_machine(volume: &Path) -> Result<Arrival, Problem> {
+    const ACTION: &str = "adapt the machine's files to a container";
+    let mut managed = ManagedFiles::open(volume)?;
+    let mut fitting = Fitting { files: &managed.files, changes: Vec::new(), unlisted: 0 };
+    let found = fitting.fit().doing(ACTION)?;
+    if fitting.files.entry("etc/cloud/cloud.cfg") != Entry::Missing {
+        fitting.files.write(CLOUD_INIT_SWITCH, &Entry::text(String::new()), 0o644).doing(ACTION)?;
+        fitting.note(CLOUD_INIT_SWITCH, "added, so that cloud-init makes no new identity");
+    }
+    // Such a link leads to a file that a program wrote from the settings of the cards.
+    let is_link = matches!(fitting.files.entry(name_servers::FILE), Entry::Link(_));
+    let lacks_servers = is_link && fitting.files.read(name_servers::FILE).is_none();
+    let is_kept = lacks_servers && !found.name_servers.is_empty();
+    if is_kept {
+        let lines = found.name_servers.iter().map(|server| format!("nameserver {server}\n"));
+        let search = (!found.domains.is_empty()).then(|| format!("search {}\n", found.domains.join(" ")));
+        let text = lines.chain(search).collect();
+        fitting
+            .replace(name_servers::FILE, text, "was a link, and now has the name servers of the interfaces")
+            .doing(ACTION)?;
+    } else if lacks_servers {
+        fitting.note(name_servers::FILE, "was a link, and gets the name servers of the network");
+    }
+    let arrival =
+        Arrival { changes: fitting.finish().doing(ACTION)?, address: found.address, ..Arrival::default() };
+    let arrival = with_proxmox_settings(arrival, &managed.files.read_text(PROXMOX_SETTINGS));
+    if lacks_servers && !is_kept {
+        managed.allow_replacing(&[name_servers::FILE]);
+    }
+    managed.save().map(|()| arrival)
+}
+
+/// Adds the address, MAC address and memory of a container of Proxmox. Sections are snapshots.
+fn with_proxmox_settings(arrival: Arrival, settings: &str) -> Arrival {
+    let lines = settings.lines().take_while(|line| !line.starts_with('['));
+    let value = |key: &str| lines.clone().find_map(|line| line.strip_prefix(key)).map(str::trim);
+    let of_card = |key: &str| value("net0:")?.split(',').find_map(|part| part.strip_prefix(key));
+    Arrival {
+        address: of_card("ip=").and_then(|range| range.split('/').next()?.parse().ok()).or(arrival.address),
+        mac: of_card("hwaddr=").and_then(|mac| mac.parse::<Mac>().ok()),
+        memory_bytes: value("memory:")
+            .and_then(|mebibytes| mebibytes.parse::<u64>().ok()?.checked_mul(1 << 20)),
+        changes: arrival.changes,
+    }
+}
+
+impl Fitting<'_> {
+    fn fit(&mut self) -> io::Result<cards::Found> {
+        mounts::fit(self)?;
+        units::fit(self)?;
+        let found = cards::fit(self)?;
+        for path in network::keep_managers_off_cards(self.files)? {
+            self.note(path, "now leaves the interfaces to Palisade");
+        }
+        Ok(found)
+    }
+
+    fn note(&mut self, path: &str, what: &str) {
+        if self.changes.len() == MAX_CHANGES {
+            self.unlisted += 1;
+            return;
+        }
+        let line = format!("/{path}: {what}").replace(char::is_control, " ");
+        self.changes.push(line.chars().take(MAX_CHANGE_CHARACTERS).collect());
+    }
+
+    /// Only root may read an original, since the settings of a network may hold passwords.
+    fn keep_original(&self, path: &str) -> io::Result<()> {
+        match self.files.entry(path) {
+            Entry::Missing | Entry::Other => Ok(()),
+            original @ (Entry::File(_) | Entry::Link(_)) => {
+                self.files.write(&format!("{ORIGINALS}/{path}"), &original, 0o600)
+            }
+        }
+    }
+
+    fn rewrite(&self, path: &str, text: String) -> io::Result<()> {
+        self.keep_original(path)?;
+        self.files.write(path, &Entry::text(text), 0o644)
+    }
+
+    fn replace(&mut self, path: &str, text: String, what: &str) -> io::Result<()> {
+        self.rewrite(path, text).map(|()| self.note(path, what))
+    }
+
+    fn set_aside(&mut self, path: &str, why: &str) -> io::Result<()> {
+        self.keep_original(path)?;
+        self.files.remove(path).map(|()| self.note(path, &format!("set aside, since {why}")))
+    }
+
+    /// Whether a file has more than comments. A link to /dev/null, which masks a file, has not.
+    fn has_settings(&self, path: &str) -> bool {
+        self.files.read_text(path).lines().any(|line| !words_of(line).is_empty())
+    }
+
+    fn finish(mut self) -> io::Result<Vec<String>> {
+        self.changes.extend((self.unlisted != 0).then(|| format!("and {} more", self.unlisted)));
+        if !self.changes.is_empty() {
+            let text = Entry::text(self.changes.join("\n") + "\n");
+            self.files.write(&format!("{ORIGINALS}/{CHANGES_FILE}"), &text, 0o644)?;
+        }
+        Ok(self.changes)
+    }
+}
+
+/// The words of a line; none if it is a comment.
+fn words_of(line: &str) -> Vec<&str> {
+    let line = line.trim_start_matches('\u{feff}').trim_start();
+    if line.starts_with(['#', ';']) { Vec::new() } else { line.split_whitespace().collect() }
+}
+
+fn commented(line: &str) -> String {
+    format!("{COMMENT}{}\n", line.trim_start_matches('\u{feff}').trim())
+}
+
+/// The key and the value of each line of a unit. The last line of a key wins.
+fn unit_settings(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    text.lines().filter_map(|line| line.split_once('=')).map(|(key, value)| (key.trim(), value.trim()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_settings_of_proxmox_count_without_those_of_its_snapshots() {
+        let settings =
+            "memory: 2048\nnet0: name=eth0,hwaddr=BC:24:11:5E:7A:01,ip=192.0.2.25/24\n[old]\nmemory: 1\n";
+        let found = with_proxmox_settings(Arrival::default(), settings);
+        assert_eq!((found.address, found.memory_bytes), ("192.0.2.25".parse().ok(), Some(2 << 30)));
+        assert_eq!(found.mac, "bc:24:11:5e:7a:01".parse().ok());
+        assert_eq!(
+            with_proxmox_settings(Arrival::default(), "net0: ip=dhcp\n[a]\nmemory: 1"),
+            Arrival::default()
+        );
+    }
+}

@@ -1,0 +1,227 @@
+//! Sets aside what renames a machine's network cards or gives them addresses, and notes those.
+
+use std::io;
+use std::net::IpAddr;
+
+use log_format::event::Nic;
+
+use super::{Fitting, commented, unit_settings, words_of};
+
+const INTERFACES: &str = "etc/network/interfaces";
+const PACKAGED_RULES: [&str; 2] = ["usr/lib/udev/rules.d", "lib/udev/rules.d"];
+/// The starts of the names of interfaces that need no hardware, and so work in a container.
+const VIRTUAL: [&str; 6] = ["tun", "tap", "wg", "dummy", "gre", "ppp"];
+/// The options of ifupdown that run a command.
+const COMMANDS: [&str; 6] = ["pre-up", "up", "post-up", "pre-down", "down", "post-down"];
+/// The most name servers and search domains that a resolver uses.
+const MAX_NAME_SERVERS: usize = 3;
+const MAX_DOMAINS: usize = 6;
+const SETS_ADDRESSES: Option<&str> = Some("Palisade sets the addresses");
+
+/// A folder with settings of cards: the start and the end of their files' names, and why they are
+/// set aside. Those without a reason are only read, since their programs are told to leave the
+/// cards alone.
+const PLACES: [(&str, &str, &str, Option<&str>); 7] = [
+    (
+        "etc/udev/rules.d",
+        "",
+        ".rules",
+        Some("a container has no devices, and its interfaces keep their names"),
+    ),
+    ("etc/systemd/network", "", ".link", Some("the interfaces keep their names")),
+    ("etc/netplan", "", ".yaml", SETS_ADDRESSES),
+    ("etc/sysconfig/network-scripts", "ifcfg-", "", SETS_ADDRESSES),
+    ("etc/sysconfig/network", "ifcfg-", "", SETS_ADDRESSES),
+    ("etc/systemd/network", "", ".network", None),
+    ("etc/NetworkManager/system-connections", "", "", None),
+];
+
+/// What the settings of the cards say.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Found {
+    /// The first IPv4 address.
+    pub(super) address: Option<IpAddr>,
+    pub(super) name_servers: Vec<IpAddr>,
+    pub(super) domains: Vec<String>,
+}
+
+pub(super) fn fit(fitting: &mut Fitting<'_>) -> io::Result<Found> {
+    let (files, mut found) = (fitting.files, Found::default());
+    for path in [INTERFACES.to_owned()].into_iter().chain(files.list(&format!("{INTERFACES}.d"), |_| true)) {
+        let before = files.read_text(&path);
+        found.read(&before);
+        let (text, changes) = fitted_interfaces(&before);
+        if !changes.is_empty() {
+            fitting.rewrite(&path, text)?;
+            changes.iter().for_each(|change| fitting.note(&path, change));
+        }
+    }
+    for (folder, start, end, why) in PLACES {
+        for path in
+            files.list(folder, |name| name.starts_with(start) && name.ends_with(end) && name != "ifcfg-lo")
+        {
+            found.read(&files.read_text(&path));
+            if let Some(why) = why.filter(|_| fitting.has_settings(&path)) {
+                fitting.set_aside(&path, why)?;
+            }
+        }
+    }
+    for path in PACKAGED_RULES.iter().flat_map(|folder| files.list(folder, |name| name.ends_with(".rules"))) {
+        if files.read_text(&path).lines().any(renames_by_address) {
+            fitting.set_aside(&path, "the interfaces keep their names")?;
+        }
+    }
+    // systemd-networkd would wait for such an interface, which gets no card.
+    for path in files.list("etc/systemd/network", |name| name.ends_with(".netdev")) {
+        if unit_settings(&files.read_text(&path)).any(|line| matches!(line, ("Kind", "bond" | "bridge" | "vlan"))) {
+            fitting.set_aside(&path, "Palisade makes the interfaces")?;
+        }
+    }
+    Ok(found)
+}
+
+/// Whether a rule of udev gives a fixed name to the card with a MAC address.
+fn renames_by_address(line: &str) -> bool {
+    let rule = words_of(line).concat();
+    rule.contains("{address}==") && rule.contains(",NAME=\"") && !rule.contains(",NAME=\"$")
+}
+
+impl Found {
+    /// Reads a file of ifupdown, netplan, systemd-networkd, NetworkManager or network-scripts.
+    fn read(&mut self, text: &str) {
+        // The indentation of netplan's key `nameservers`, while its block lasts.
+        let mut block = None;
+        for line in text.lines().filter(|line| !words_of(line).is_empty()) {
+            let depth = line.len() - line.trim_start().len();
+            let mut words =
+                line.split([' ', '\t', '=', ',', ';', '[', ']', '"', '\'']).filter(|word| !word.is_empty());
+            let key = words.next().unwrap_or_default().trim_end_matches(':').to_ascii_lowercase();
+            block = block.filter(|outer| *outer < depth).or((key == "nameservers").then_some(depth));
+            let parse = |word: &str| word.split('/').next()?.parse::<IpAddr>().ok();
+            match key.as_str() {
+                "dns-search" | "domains" | "domain" | "search" => {
+                    let is_name = |word: &&str| {
+                        word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte))
+                    };
+                    self.domains.extend(words.filter(is_name).map(str::to_owned));
+                }
+                _ if block.is_some() || key.starts_with("dns") => {
+                    self.name_servers.extend(words.filter_map(parse))
+                }
+                "address" | "address1" | "addresses" | "ipaddr" | "-" => {
+                    let own = words.next().and_then(parse).filter(|own| own.is_ipv4() && !own.is_loopback());
+                    self.address = self.address.or(own);
+                }
+                _ => {}
+            }
+            self.name_servers.truncate(MAX_NAME_SERVERS);
+            self.domains.truncate(MAX_DOMAINS);
+        }
+    }
+}
+
+/// What becomes of an interface of ifupdown.
+#[derive(Clone, Copy, PartialEq)]
+enum Fate {
+    Kept,
+    /// The container may have a card of this name, so its commands still run.
+    Manual,
+    Gone,
+}
+
+fn fate_of(name: &str) -> Fate {
+    let name = name.split('=').next().unwrap_or_default();
+    if name.split(':').next() == Some("lo") || VIRTUAL.iter().any(|start| name.starts_with(start)) {
+        Fate::Kept
+    } else if name.strip_prefix(Nic::PREFIX).is_some_and(|number| number.parse::<u8>().is_ok()) {
+        Fate::Manual
+    } else {
+        Fate::Gone
+    }
+}
+
+/// The new text of a file of ifupdown, and its changes.
+fn fitted_interfaces(before: &str) -> (String, Vec<String>) {
+    let (mut text, mut changes, mut fate) = (String::new(), Vec::new(), Fate::Kept);
+    for line in before.replace("\\\r\n", " ").replace("\\\n", " ").lines() {
+        let kept = format!("{line}\n");
+        text.push_str(&match *words_of(line) {
+            [] => kept,
+            [start @ ("iface" | "mapping"), name, ref rest @ ..] => {
+                fate = if start == "iface" { fate_of(name) } else { Fate::Gone };
+                match (fate, rest) {
+                    (Fate::Kept, _) | (Fate::Manual, [] | [_, "manual", ..]) => kept,
+                    (Fate::Manual, [family, ..]) => {
+                        changes.push(format!("Palisade sets the addresses of {name} ({family})"));
+                        format!("{}iface {name} {family} manual\n", commented(line))
+                    }
+                    (Fate::Gone, _) => {
+                        changes.push(format!("set aside the interface {name}"));
+                        commented(line)
+                    }
+                }
+            }
+            [start, ref names @ ..]
+                if start == "auto" || start == "rename" || start.starts_with("allow-") =>
+            {
+                let left = names.iter().filter(|name| start != "rename" && fate_of(name) != Fate::Gone);
+                let left = Vec::from_iter(left.copied());
+                if left.len() == names.len() {
+                    kept
+                } else {
+                    changes.push(format!("set aside the line `{}`", line.trim()));
+                    let rest =
+                        if left.is_empty() { String::new() } else { format!("{start} {}\n", left.join(" ")) };
+                    commented(line) + &rest
+                }
+            }
+            [start, ..] if fate == Fate::Kept || start.starts_with("source") => kept,
+            [start, ..] if fate == Fate::Manual && (COMMANDS.contains(&start) || start == "mtu") => kept,
+            [start, ..] => {
+                if COMMANDS.contains(&start) {
+                    changes.push(format!("NO LONGER RUNS `{}`", line.trim()));
+                } else if changes.is_empty() {
+                    changes.push("set aside the options of an interface".to_owned());
+                }
+                commented(line)
+            }
+        });
+    }
+    (text, changes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_virtual_interfaces_and_the_commands_of_eth0_stay() {
+        let before = "auto lo ens18 eth0\r\niface lo inet loopback\n iface\teth0  inet static\n address 10.0.0.5/24\n\
+                      up ip route \\\n add x\niface eth0:1 inet static\n address 10.0.0.6\niface ens18 inet dhcp\n\
+                      pre-up nft -f a\nsource /x\n# iface eth1 inet dhcp\niface tap0 inet dhcp\n mtu 1400";
+        let (text, changes) = fitted_interfaces(before);
+        let kept =
+            Vec::from_iter(text.lines().map(|line| words_of(line).join(" ")).filter(|line| !line.is_empty()));
+        let wanted = "auto lo eth0|iface lo inet loopback|iface eth0 inet manual|up ip route add x|source /x|\
+                      iface tap0 inet dhcp|mtu 1400";
+        assert_eq!(kept.join("|"), wanted);
+        assert_eq!((changes.len(), changes[4].as_str()), (5, "NO LONGER RUNS `pre-up nft -f a`"));
+        assert_eq!(fitted_interfaces(&text), (text, Vec::new()));
+    }
+
+    #[test]
+    fn the_address_and_the_name_servers_are_found_in_every_form() {
+        for text in [
+            "iface lo:1 inet static\n address 127.0.0.2\n address 10.0.0.5\n dns-nameservers 10.0.0.53\n dns-search a.net",
+            "[Network]\nAddress=10.0.0.5/24\nGateway=10.0.0.1\nDNS=10.0.0.53\nDomains=a.net ~.",
+            "IPADDR=\"10.0.0.5\"\nDNS1=10.0.0.53\nDOMAIN=a.net",
+            "[ipv4]\naddress1=10.0.0.5/24,10.0.0.1\ndns=10.0.0.53;\ndns-search=a.net;",
+            "  nameservers:\n    addresses:\n    - 10.0.0.53\n    search: [a.net]\n  routes:\n  - to: 0.0.0.0/0\n  addresses:\n  - 10.0.0.5/24",
+        ] {
+            let mut found = Found::default();
+            found.read(text);
+            let (address, name_servers) = ("10.0.0.5".parse().ok(), vec![[10, 0, 0, 53].into()]);
+            assert_eq!(found, Found { address, name_servers, domains: vec!["a.net".to_owned()] }, "{text}");
+        }
+    }
+}

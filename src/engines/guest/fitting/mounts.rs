@@ -1,0 +1,99 @@
+//! Sets aside the mounts of disks and servers, for which systemd would wait in vain.
+
+use std::io;
+
+use super::{Fitting, commented, unit_settings, words_of};
+
+const FSTAB: &str = "etc/fstab";
+const CRYPTTAB: &str = "etc/crypttab";
+const UNIT_FOLDER: &str = "etc/systemd/system";
+/// Options with which a mount comes before the services, and its failure does not end the boot.
+const HARMLESS: &str = "nofail,x-systemd.before=local-fs.target";
+/// The most folders of dependencies that are searched for the links to units.
+const MAX_DEPENDENCY_FOLDERS: usize = 256;
+
+pub(super) fn fit(fitting: &mut Fitting<'_>) -> io::Result<()> {
+    let is_empty = |folder: &str| fitting.files.list(folder, |_| true).is_empty();
+    let (text, changes) = fitted_table(&fitting.files.read_text(FSTAB), &is_empty);
+    if !changes.is_empty() {
+        fitting.rewrite(FSTAB, text)?;
+        changes.iter().for_each(|change| fitting.note(FSTAB, change));
+    }
+    if fitting.has_settings(CRYPTTAB) {
+        fitting.set_aside(CRYPTTAB, "a container has no disks to unlock")?;
+    }
+    let mut names = Vec::new();
+    for path in fitting.files.list(UNIT_FOLDER, |name| name.ends_with(".mount") || name.ends_with(".swap")) {
+        let text = fitting.files.read_text(&path);
+        let value =
+            |wanted| unit_settings(&text).filter(|(key, _)| *key == wanted).last().map_or("", |own| own.1);
+        if !value("What").is_empty() && !is_possible(value("Type"), value("Options")) {
+            fitting.set_aside(&path, &format!("a container cannot mount {}", value("What")))?;
+            let name = path.rsplit('/').next().unwrap_or_default();
+            names.extend([name.to_owned(), name.replace(".mount", ".automount")]);
+        }
+    }
+    let folders =
+        fitting.files.list(UNIT_FOLDER, |name| name.ends_with(".wants") || name.ends_with(".requires"));
+    for folder in folders.iter().take(MAX_DEPENDENCY_FOLDERS) {
+        let links = fitting.files.list(folder, |name| names.iter().any(|own| own == name));
+        links.iter().try_for_each(|link| fitting.files.remove(link))?;
+    }
+    Ok(())
+}
+
+fn is_possible(kind: &str, options: &str) -> bool {
+    kind == "tmpfs" || options.split(',').any(|option| ["bind", "rbind"].contains(&option))
+}
+
+/// The new text of an fstab, and its changes.
+fn fitted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<String>) {
+    let (mut text, mut changes) = (String::new(), Vec::new());
+    for line in table.lines() {
+        let words = words_of(line);
+        let [source, folder, kind, options] =
+            [0, 1, 2, 3].map(|at| words.get(at).copied().unwrap_or_default());
+        let is_possible = is_possible(kind, options) && folder != "/";
+        if words.is_empty() || (is_possible && options.split(',').any(|option| option == "nofail")) {
+            text.extend([line, "\n"]);
+        } else if is_possible {
+            let comma = if options.is_empty() { "" } else { "," };
+            text.push_str(&format!("{source} {folder} {kind} {options}{comma}{HARMLESS} 0 0\n"));
+            changes.push(format!("a failed mount of {folder} no longer ends the boot"));
+        } else {
+            text.push_str(&commented(line));
+            let is_for_data = folder.starts_with('/')
+                && !["/boot", "/efi", "/proc", "/sys", "/dev", "/media"]
+                    .iter()
+                    .any(|own| folder.starts_with(own));
+            let lack = if is_for_data && is_empty(&folder.replace("\\040", " ")) {
+                "; NO FILES of it have come"
+            } else {
+                ""
+            };
+            changes.push(match kind {
+                "swap" => format!("set aside the swap space {source}"),
+                _ => format!("set aside the mount of {folder} from {source}{lack}"),
+            });
+        }
+    }
+    (text, changes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_mounts_that_need_no_disk_stay_and_none_can_end_the_boot() {
+        let table = "\u{feff}UUID=1 / ext4 defaults 0 1\r\n# old\n\n\t/dev/sda2 none swap sw\nnas:/a /srv/a nfs ro\n\
+                     tmpfs /var/cache tmpfs\n/srv/b /b none bind 0 0\nbroken";
+        let (text, changes) = fitted_table(table, &|folder| folder == "/srv/a");
+        let kept = Vec::from_iter(text.lines().filter(|line| !words_of(line).is_empty()));
+        let wanted =
+            ["tmpfs /var/cache tmpfs ", "/srv/b /b none bind,"].map(|start| format!("{start}{HARMLESS} 0 0"));
+        assert_eq!((kept, changes.len()), (Vec::from_iter(wanted.iter().map(String::as_str)), 6));
+        assert_eq!(changes[2], "set aside the mount of /srv/a from nas:/a; NO FILES of it have come");
+        assert_eq!(fitted_table(&text, &|_| true), (text, Vec::new()));
+    }
+}

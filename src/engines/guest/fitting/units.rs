@@ -1,0 +1,66 @@
+//! Overrides the lines of services that ask for real-time scheduling or a raised priority, with
+//! which they would not start. The override is a file of its own, so it outlives a package's update.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use super::{Entry, Fitting, unit_settings};
+
+const UNIT_FOLDERS: [&str; 4] =
+    ["etc/systemd/system", "usr/local/lib/systemd/system", "usr/lib/systemd/system", "lib/systemd/system"];
+/// systemd reads the overrides of a unit in the order of their names.
+const OVERRIDE_NAME: &str = "zz-palisade.conf";
+const HEADING: &str = "# A container gets no real-time scheduling and no raised priority.\n[Service]\n";
+/// The most units and overrides that are read.
+const MAX_FILES: usize = 8_192;
+
+pub(super) fn fit(fitting: &mut Fitting<'_>) -> io::Result<()> {
+    let files = fitting.files;
+    let is_service = |name: &str| name.trim_end_matches(".d").rsplit('.').next() == Some("service");
+    let units = UNIT_FOLDERS.iter().flat_map(|folder| files.list(folder, is_service));
+    let sources = units.flat_map(|path| {
+        let unit = path.rsplit('/').next().unwrap_or_default().trim_end_matches(".d").to_owned();
+        let paths = match path.ends_with(".d") {
+            true => files.list(&path, |name| name.ends_with(".conf") && name != OVERRIDE_NAME),
+            false => vec![path],
+        };
+        paths.into_iter().map(move |path| (unit.clone(), path))
+    });
+    let mut overrides = BTreeMap::<String, BTreeSet<&str>>::new();
+    for (unit, path) in sources.take(MAX_FILES) {
+        let text = files.read_text(&path);
+        for line in unit_settings(&text).filter_map(override_of) {
+            overrides.entry(unit.clone()).or_default().insert(line);
+        }
+    }
+    for (unit, lines) in overrides {
+        let (path, lines) = (format!("etc/systemd/system/{unit}.d/{OVERRIDE_NAME}"), Vec::from_iter(lines));
+        files.write(&path, &Entry::text(format!("{HEADING}{}\n", lines.join("\n"))), 0o644)?;
+        fitting.note(&path, &format!("sets real-time lines aside with {}", lines.join(" ")));
+    }
+    Ok(())
+}
+
+/// The line that undoes a setting which a container is refused.
+fn override_of(setting: (&str, &str)) -> Option<&'static str> {
+    match setting {
+        ("CPUSchedulingPolicy", "fifo" | "rr" | "1" | "2") => Some("CPUSchedulingPolicy=other"),
+        ("CPUSchedulingPriority", value) if value != "0" => Some("CPUSchedulingPriority=0"),
+        ("IOSchedulingClass", "realtime" | "1") => Some("IOSchedulingClass=best-effort"),
+        ("LimitRTPRIO", value) if value != "0" => Some("LimitRTPRIO=0"),
+        ("Nice", value) if value.starts_with('-') => Some("Nice=0"),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_lines_that_ask_for_more_are_overridden() {
+        let unit = "[Service]\r\nCPUSchedulingPolicy = rr\r\n#Nice=-5\nNice=5\nIOSchedulingClass=idle\n LimitRTPRIO=infinity";
+        let lines = Vec::from_iter(unit_settings(unit).filter_map(override_of));
+        assert_eq!(lines, ["CPUSchedulingPolicy=other", "LimitRTPRIO=0"]);
+    }
+}

@@ -1,0 +1,233 @@
+//! The passes in which a machine's root moves into a volume. docs/internals/moving-in.md has the form.
+//!
+//! A later pass is unpacked beside the root folder, and renamed into it only once it is whole.
+
+use std::ffi::OsStr;
+use std::fs::{self, File, Metadata};
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::os::fd::OwnedFd;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use engine_protocol::session::MAX_BODY;
+use engine_protocol::{Arrival, Listed, Listing, MACHINE_ID_FILE};
+use log_format::event::Problem;
+use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
+
+use super::compression::with_decompressed;
+use super::layer::{MAX_DEPTH, Role, Unpacker, is_folder, safe_relative_path};
+use super::tar::bad_data;
+use super::{Room, attributes, close_volume, finish_volume, folder, forms, image_problem};
+use crate::context::CallContext;
+use crate::engine::FIRST_ID;
+use crate::problem::{IoContext, invalid, quoted};
+use crate::user::User;
+use crate::volume::ROOTFS;
+use crate::volume::root::{Access, Root};
+use crate::{guest, records};
+
+/// The folder of a volume in which a pass is unpacked. The next pass removes one that a crash left.
+const STAGE: &str = "incoming";
+
+/// The files of a pass, which are removed when this is dropped.
+pub(crate) struct Staged {
+    stage: PathBuf,
+    /// The old machine's root: the stage, or a folder in it.
+    top: PathBuf,
+    /// `None`: the pass has the whole root.
+    removed: Option<Vec<PathBuf>>,
+}
+
+/// The data of a pass.
+pub(crate) struct Incoming<R> {
+    pub(crate) input: R,
+    /// Whether the input has only changes, after the paths that are to be removed.
+    pub(crate) has_changes: bool,
+    /// The most that the files may need.
+    pub(crate) disk_bytes: Option<u64>,
+    /// The user who decompresses it.
+    pub(crate) reader: User,
+}
+
+impl<R: Read + Send> Incoming<R> {
+    /// Succeeds only after the input has ended. It changes none of the server's files.
+    pub(crate) fn stage(self, volume: &Path, context: &CallContext) -> Result<Staged, Problem> {
+        self.unpack(volume, context)
+            .map_err(|problem| Problem::new(problem.code, problem.detail.replace("the image", "the archive")))
+    }
+
+    fn unpack(self, volume: &Path, context: &CallContext) -> Result<Staged, Problem> {
+        close_volume(volume)?;
+        let (stage, mut input) = (volume.join(STAGE), BufReader::with_capacity(MAX_BODY, self.input));
+        records::remove(&stage).doing("remove an earlier pass")?;
+        let removed = self.has_changes.then(|| read_removed(&mut input)).transpose();
+        let removed = removed.map_err(|error| image_problem("read the paths to remove", error))?;
+        let mut staged = Staged { top: stage.clone(), stage, removed };
+        let files = Root::create(&staged.stage)?;
+        let mut room = Room::around(&files)?.within(self.disk_bytes);
+        let unpacker = with_decompressed(input, self.reader, context, |plain| {
+            Unpacker::run(plain, Role::Server, &files, &mut room, context)
+        })?;
+        if !self.has_changes {
+            staged.top = staged.stage.join(forms::root_of_machine(&staged.stage)?);
+            forms::refuse_old_systemd(&Root::open(&staged.top.join("."))?)?;
+        }
+        // The names in ACLs are those of the machine's accounts, which a later pass may not have.
+        let has_accounts = !self.has_changes || files.find(Path::new("etc/passwd"), OFlags::empty()).is_ok();
+        let system = if has_accounts { staged.top.join(".") } else { volume.join(ROOTFS) };
+        unpacker.finish(&Root::open(&system)?).map(|()| staged)
+    }
+}
+
+impl Staged {
+    /// Refuses the files of another machine than the one that has moved into the volume.
+    pub(crate) fn check_identity(&self, volume: &Path) -> Result<(), Problem> {
+        let id_in = |top: PathBuf| {
+            let (text, _) = Root::open(&top).ok()?.read_text(MACHINE_ID_FILE).ok()??;
+            Some(text.trim().to_owned()).filter(|id| id.len() == 32)
+        };
+        match id_in(self.top.join(".")).zip(id_in(volume.join(ROOTFS))) {
+            Some((new, own)) if new != own => Err(invalid(format!(
+                "these files have the machine id {}, and the server has {}; name the machine from which it has come",
+                quoted(new),
+                quoted(own)
+            ))),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Makes the files those of the volume, in which no container may run.
+    pub(crate) fn apply(self, volume: &Path) -> Result<Arrival, Problem> {
+        let rootfs = volume.join(ROOTFS);
+        match &self.removed {
+            Some(removed) => apply_changes(&self.top, removed, &rootfs),
+            None => replace_root(&self.top, &rootfs),
+        }
+        .doing("put the files into the server")?;
+        let root = Root::open(&rootfs)?;
+        finish_volume(volume, &root, &forms::prepare_system(&root)?)?;
+        guest::fit_machine(volume)
+    }
+}
+
+impl Drop for Staged {
+    fn drop(&mut self) {
+        if let Err(error) = records::remove(&self.stage) {
+            tracing::warn!(%error, "cannot remove the files of a pass");
+        }
+    }
+}
+
+/// Reads paths that each end with a zero byte, up to an empty one.
+fn read_removed(input: &mut impl BufRead) -> io::Result<Vec<PathBuf>> {
+    let (mut paths, mut left) = (Vec::new(), Listing::MAX_BYTES);
+    loop {
+        let mut path = Vec::new();
+        let length = input.take(left).read_until(0, &mut path)?;
+        left = left.saturating_sub((length + size_of::<PathBuf>()) as u64);
+        match path.strip_suffix(b"\0") {
+            Some([]) => return Ok(paths),
+            Some(path) => match safe_relative_path(Path::new(OsStr::from_bytes(path)))? {
+                path if path.file_name().is_none() => return Err(bad_data("one is the root folder")),
+                path => paths.push(path),
+            },
+            None if left == 0 => return Err(bad_data("they are too many")),
+            None => return Err(io::ErrorKind::UnexpectedEof.into()),
+        }
+    }
+}
+
+fn replace_root(top: &Path, rootfs: &Path) -> io::Result<()> {
+    let top: PathBuf = top.components().collect();
+    Access::root(0o755).apply(&top)?;
+    if renameat_with(CWD, &top, CWD, rootfs, RenameFlags::EXCHANGE).is_ok() {
+        return Ok(());
+    }
+    // A first pass has no root folder yet, and some versions of ZFS cannot exchange two names.
+    records::remove(rootfs).and_then(|()| fs::rename(top, rootfs))
+}
+
+fn apply_changes(top: &Path, removed: &[PathBuf], rootfs: &Path) -> io::Result<()> {
+    let root = Root::open(rootfs).map_err(io::Error::other)?;
+    for path in removed.iter().filter(|path| root.find(path, OFlags::NOFOLLOW).is_ok()) {
+        root.resolve_and_remove(path)?;
+    }
+    merge(&folder::open(top)?, &folder::open(rootfs)?, 0)
+}
+
+/// Moves all that is in one folder into another. It follows no link in either.
+fn merge(from: &OwnedFd, into: &OwnedFd, depth: usize) -> io::Result<()> {
+    if depth > MAX_DEPTH {
+        return Err(bad_data("a path is too deep"));
+    }
+    let names: Vec<_> = fs::read_dir(records::path_of(from))?
+        .map(|entry| Ok(entry?.file_name()))
+        .collect::<io::Result<_>>()?;
+    for name in names {
+        let [new, old] = [from, into].map(|folder| records::path_of(folder).join(&name));
+        let state = fs::symlink_metadata(&new)?;
+        if state.is_dir() && is_folder(&old) {
+            merge(&folder::open(&new)?, &folder::open(&old)?, depth + 1)?;
+            access_of(&state).apply(&old)?;
+            for (name, value) in attributes::read(&new, FIRST_ID)? {
+                attributes::set(&old, &name, &value, Role::Server)?;
+            }
+            File::open(&old)?.set_modified(state.modified()?)?;
+        } else {
+            if state.is_dir() || is_folder(&old) {
+                records::remove(&old)?;
+            }
+            fs::rename(&new, &old)?;
+        }
+    }
+    Ok(())
+}
+
+fn access_of(state: &Metadata) -> Access {
+    let [uid, gid] = [state.uid(), state.gid()].map(|id| id.saturating_sub(FIRST_ID));
+    Access { uid, gid, mode: state.mode() & 0o7777 }
+}
+
+/// Writes the [`Listing`] of a container's files.
+pub(crate) fn list(volume: &Path, out: impl Write, context: &CallContext) -> Result<(), Problem> {
+    const ACTION: &str = "list the server's files";
+    let (top, mut out) =
+        (folder::open(&volume.join(ROOTFS)).doing(ACTION)?, BufWriter::with_capacity(MAX_BODY, out));
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    out.write_all(&Listing::first_record(now)).doing(ACTION)?;
+    folder::visit_all(&top, context, |path, state| {
+        let (kind, Access { uid, gid, mode }) = (state.file_type(), access_of(state));
+        let kinds =
+            [(kind.is_file(), 'f'), (kind.is_dir(), 'd'), (kind.is_symlink(), 'l'), (kind.is_fifo(), 'p')];
+        let Some((_, kind)) = kinds.into_iter().find(|(is_so, _)| *is_so) else { return Ok(()) };
+        let touched =
+            Duration::new(state.ctime().try_into().unwrap_or(0), state.ctime_nsec().try_into().unwrap_or(0));
+        let listed = Listed {
+            kind,
+            mode,
+            owner: (uid, gid),
+            size: state.len(),
+            modified: folder::modified(state),
+            touched,
+        };
+        out.write_all(&listed.record(path.as_os_str().as_bytes()))
+    })?;
+    out.flush().doing(ACTION)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_paths_to_remove_are_whole_and_lie_below_the_root() {
+        let mut input = &b"./a b\0/c/d\0\0rest"[..];
+        assert_eq!(read_removed(&mut input).unwrap(), ["a b", "c/d"].map(PathBuf::from));
+        assert_eq!(input, b"rest");
+        for wrong in ["", "a\0", "a\0b", "../a\0\0", "/\0\0"] {
+            assert!(read_removed(&mut wrong.as_bytes()).is_err(), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Serves the later passes of a machine that moves in: the list of its server's files, and changes.
+
+use std::fs::File;
+
+use engine_protocol::Arrival;
+use engine_protocol::session::Frame;
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use crate::images::passes::{self, Incoming};
+use crate::problem::{IoContext, failed, invalid};
+use crate::service::locks::LockKind;
+use crate::service::session::Session;
+use crate::service::{Service, guest};
+
+impl Service {
+    pub(super) fn list_files(&self, vps: VpsId, session: &Session) -> Result<(), Problem> {
+        let (_, volume) = self.container_volume(vps)?;
+        session.accept()?;
+        session.cancelling(|context| passes::list(&volume, session, context))
+    }
+
+    pub(super) fn receive_pass(
+        &self,
+        vps: VpsId,
+        has_changes: bool,
+        session: &Session,
+    ) -> Result<(), Problem> {
+        let (epoch, place) = (self.fences.epoch(vps)?, self.places.of(vps));
+        let need_stopped = || match guest(&place) {
+            Some(_) => Err(invalid("the server runs, so its files cannot be replaced; stop it first")),
+            None => Ok(()),
+        };
+        let arrival = session.cancelling(|context| {
+            session.accept()?;
+            // The lock keeps the pass out of snapshots until it is whole.
+            let _volume = self.locks.take(vps, LockKind::Volume, context)?;
+            let (pool, volume) = need_stopped().and_then(|()| self.container_volume(vps))?;
+            let incoming =
+                Incoming { input: session.input(), has_changes, disk_bytes: None, reader: self.user };
+            let staged = incoming.stage(&volume, context)?;
+            staged.check_identity(&volume)?;
+            let _power = self.locks.take(vps, LockKind::Power, context)?;
+            need_stopped()?;
+            if self.fences.epoch(vps)? != epoch {
+                return Err(failed("the server was moved or rolled back during the pass; try again"));
+            }
+            let arrival = staged.apply(&volume)?;
+            let synced = File::open(&volume).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
+            synced.doing(format_args!("write to the pool {pool}")).map(|()| arrival)
+        })?;
+        send_arrival(&arrival, session)
+    }
+}
+
+pub(super) fn send_arrival(arrival: &Arrival, session: &Session) -> Result<(), Problem> {
+    let json = serde_json::to_vec(arrival).doing("list the changes")?;
+    session.send(Frame::Data(json)).doing("send the list of changes")
+}
