@@ -64,7 +64,7 @@ pub struct Gauges {
     /// What its last snapshot has left to mend; `None` also if there is nothing.
     #[serde(default)]
     pub snapshot: Option<SnapshotTrouble>,
-    /// Whether a container's systemd has ended its boot in emergency mode.
+    /// Whether its output shows that systemd has ended its boot in emergency mode.
     #[serde(default)]
     pub is_in_emergency: Option<bool>,
 }

@@ -19,6 +19,8 @@ pub(crate) const FILE_BYTES: u64 = 1 << 20;
 const START_MARK: &str = "--- the server starts at ";
 /// How many bytes from the end of a server's output are searched for its last lines.
 pub(crate) const TAIL_BYTES: usize = 4_096;
+/// The same for what it says of its boot.
+const BOOT_TAIL_BYTES: usize = 32 << 10;
 const MAX_LAST_LINES: usize = 5;
 const MAX_LINE_CHARACTERS: usize = 200;
 
@@ -78,6 +80,29 @@ pub(crate) fn last_lines_of(output: &str) -> Vec<String> {
     lines
 }
 
+/// The length of the newer file, which tells whether a server has printed more.
+pub(crate) fn length(folder: &Path) -> u64 {
+    fs::metadata(folder.join(FILE)).map_or(0, |found| found.len())
+}
+
+/// Whether the last that a server has printed of its boot is systemd's emergency mode; `None`: the
+/// end of its output does not tell. The mode's shell is no sign, since it ends without a terminal.
+pub(crate) fn is_in_emergency(folder: &Path) -> Option<bool> {
+    emergency_in(&records::last_bytes(&folder.join(FILE), BOOT_TAIL_BYTES))
+}
+
+fn emergency_in(output: &str) -> Option<bool> {
+    output.lines().rev().find_map(|line| {
+        let (is_reached, is_about_it) = (line.contains("Reached target"), line.contains("Emergency Mode"));
+        if (is_reached && is_about_it) || line.contains("You are in emergency mode") {
+            return Some(true);
+        }
+        let is_over =
+            (is_about_it && line.contains("Stopped target")) || (is_reached && line.contains("Basic System"));
+        (is_over || line.starts_with(START_MARK) || line.starts_with("Welcome to ")).then_some(false)
+    })
+}
+
 fn since_last_start(tail: String) -> String {
     match tail.rsplit_once(START_MARK) {
         Some((_, run)) => run.split_once('\n').map_or("", |(_, output)| output).trim().to_owned(),
@@ -123,6 +148,16 @@ fn inode(file: &File) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn emergency_mode_lasts_until_the_boot_goes_on_or_begins_again() {
+        let boot = "Welcome to Debian\r\n[  OK  ] Reached target \x1b[0;1;39memergency.target\x1b[0m - Emergency Mode.\r\n";
+        let after =
+            |line: &str| emergency_in(&format!("{boot}{line}\r\n[  OK  ] Finished ldconfig.service\r\n"));
+        assert_eq!([after(""), after("[  OK  ] Reached target Sockets.")], [Some(true); 2]);
+        assert_eq!([after(START_MARK), after("[  OK  ] Reached target Basic System.")], [Some(false); 2]);
+        assert_eq!(emergency_in("an emergency call"), None);
+    }
 
     #[test]
     fn a_reader_gets_each_byte_once_when_the_log_is_renamed_or_emptied() {

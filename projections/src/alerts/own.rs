@@ -348,7 +348,7 @@ fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&Serv
     })
 }
 
-/// The troubles inside a container that its first process outlives.
+/// The troubles inside a server that its first process outlives.
 fn of_guest(shown: Hosting<'_>, about: &About, facts: &ServerFacts, findings: &mut Findings) {
     let name = about.name();
     match facts.gauges.is_in_emergency {

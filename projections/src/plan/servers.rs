@@ -437,13 +437,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::ChangePool, JobKind::ChangePool(change)) => {
             EngineRequest::ChangePool(job.at.pool.clone(), change.clone())
         }
-        (Step::Snapshot, JobKind::Copy { .. }) => {
-            let (vps, snapshot) = (vps()?, EngineRequest::Snapshot(own()?, job.snapshot_point()));
-            // A question to a machine changes its port, so only one that has a check gets it.
-            let may_ask = vps.profile.engine == EngineKind::Lxc || compute.required_check(vps).is_some();
-            let ask = may_ask.then(|| question_of(compute, vps, compute.check_of_copy(vps.id, &vps.profile)));
-            return Some(Action::Probed(vps.id, ask.flatten(), snapshot));
-        }
+        (Step::Snapshot, JobKind::Copy { .. }) => return probed_snapshot(compute, job),
         (Step::Snapshot, _) | (Step::LastSnapshot, JobKind::Rollback { .. }) => {
             EngineRequest::Snapshot(fence(compute, job.reads()?)?, job.point())
         }
@@ -500,6 +494,14 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         | (Step::Fence | Step::Attach | Step::Detach, _) => return None,
     };
     Some(Action::Request(order, None))
+}
+
+fn probed_snapshot(compute: &Compute, job: &Job) -> Option<Action> {
+    let vps = compute.vps(job.vps()?)?;
+    // A question to a machine changes its port, so only one that has a check gets it.
+    let may_ask = vps.profile.engine == EngineKind::Lxc || compute.required_check(vps).is_some();
+    let ask = question_of(compute, vps, compute.check_of_copy(vps.id, &vps.profile)).filter(|_| may_ask);
+    Some(Action::Probed(vps.id, ask, EngineRequest::Snapshot(fence(compute, vps.id)?, job.snapshot_point())))
 }
 
 /// What a host asks one of its servers for a check; `None` if that is none.

@@ -135,6 +135,7 @@ impl Checks {
             | Kind::Drill { .. }
             | Kind::AddImage { .. }
             | Kind::Stop { .. }
+            | Kind::Update { .. }
             | Kind::Restart => is_done,
             Kind::Snapshot { label } => job.vps().and_then(|vps| state.labelled(vps, label)).is_some(),
             Kind::Rollback { .. } if is_interrupted(job) => {

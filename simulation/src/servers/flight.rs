@@ -163,8 +163,9 @@ impl Site {
         flight: &Flight,
         around: &Around<'_>,
     ) -> Option<Result<Output, Problem>> {
-        let (job, failed) = (around.compute.job(id)?, Some(Err(problem(ProblemCode::EngineFailed))));
-        let program = around.compute.update_of(job)?.program.as_str();
+        let state = around.states.get(&host)?;
+        let (job, failed) = (state.job(id)?, Some(Err(problem(ProblemCode::EngineFailed))));
+        let program = state.update_of(job)?.program.as_str();
         let runs = self
             .engines
             .get(&host)

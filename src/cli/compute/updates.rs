@@ -8,7 +8,7 @@ use api_types::compute::{
     Batch, BatchAction, BatchRow, BatchRowState, PostVpsBatch, TaskState, UpdateOutput, VpsName,
 };
 use clap::{ArgGroup, Args};
-use projections::decide::MAX_AT_ONCE;
+use projections::decide::{MAX_AT_ONCE, MAX_TIMEOUT_SECONDS};
 
 use super::idle::parse_deadline;
 use super::tasks::{Status, poll};
@@ -66,7 +66,7 @@ pub struct Arguments {
     #[arg(long, value_name = "TIME", value_parser = parse_deadline, allow_hyphen_values = true)]
     deadline: Option<u32>,
     /// End the command after this time, up to 6h [default: 30m]
-    #[arg(long, value_name = "TIME", value_parser = parse_deadline, allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", value_parser = parse_timeout, allow_hyphen_values = true)]
     timeout: Option<u32>,
     /// Do not wait for the result; `palisade server updates` shows the progress
     #[arg(long)]
@@ -91,6 +91,12 @@ pub struct Show {
     cancel: bool,
     #[command(flatten)]
     list: super::List,
+}
+
+fn parse_timeout(typed: &str) -> Result<u32, String> {
+    let allowed =
+        u32::try_from(crate::address::seconds(typed)?).ok().filter(|own| *own <= MAX_TIMEOUT_SECONDS);
+    allowed.ok_or_else(|| "it is more than six hours; use a time up to 6h, such as 30m".to_owned())
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {

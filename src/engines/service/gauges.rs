@@ -11,22 +11,18 @@ use std::time::Duration;
 use engine_protocol::{Connection, Fill, Gauges};
 use log_format::event::EngineKind;
 use log_format::ids::VpsId;
-use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 
 use super::runs::LiveRun;
 use super::{Service, guest, health};
 use crate::engine::InstanceDir;
-use crate::lxc;
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::records::held;
+use crate::{console, lxc};
 
 const MEASURE_INTERVAL: Duration = Duration::from_secs(3);
 /// The most that is read of a container's routes. With more, its addresses are unknown.
 const MAX_TABLE_BYTES: u64 = 256 << 10;
-/// systemd has these links while the shell of its emergency mode, or of its rescue mode, runs.
-const EMERGENCY_LINKS: [&str; 2] =
-    ["/run/systemd/units/invocation:emergency.service", "/run/systemd/units/invocation:rescue.service"];
 
 /// The last measurements of each running server.
 #[derive(Default)]
@@ -39,6 +35,8 @@ struct Reading {
     gauges: Gauges,
     /// The last finding. A fault is shown once it is found twice, since changes take a moment.
     found: Option<Connection>,
+    /// The length of its output when that was last read.
+    printed: u64,
 }
 
 impl Readings {
@@ -64,15 +62,19 @@ impl Service {
                 let place = self.places.of(vps);
                 let found = links.as_ref().and_then(|links| connection(&place, &run, links));
                 let processes = (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&place));
+                let last = held(&self.readings.0).get(&vps).map(|last| last.printed);
+                let printed = console::length(&place.folder);
                 let is_in_emergency =
-                    if run.engine == EngineKind::Lxc { is_in_emergency(&run) } else { Some(false) };
+                    (last != Some(printed)).then(|| console::is_in_emergency(&place.folder));
                 let mut readings = held(&self.readings.0);
                 let reading = readings.entry(vps).or_default();
                 if found == Some(Connection::Connected) || found == reading.found {
                     reading.gauges.connection = found;
                 }
                 (reading.run, reading.found, reading.gauges.processes) = (run.id, found, processes.flatten());
-                reading.gauges.is_in_emergency = is_in_emergency;
+                reading.gauges.is_in_emergency =
+                    is_in_emergency.flatten().or(reading.gauges.is_in_emergency).or(Some(false));
+                reading.printed = printed;
             }
             thread::sleep(MEASURE_INTERVAL);
         }
@@ -98,15 +100,6 @@ fn connection(place: &InstanceDir, run: &LiveRun, links: &[Link]) -> Option<Conn
         needed.map(|own| own.addr()).all(|address| present.contains(&address))
     });
     Some(if is_whole { Connection::Connected } else { Connection::AddressMissing })
-}
-
-fn is_in_emergency(run: &LiveRun) -> Option<bool> {
-    let root = File::open(format!("/proc/{}/root", run.id)).ok()?;
-    let (flags, inside) = (
-        OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC,
-        ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS,
-    );
-    Some(EMERGENCY_LINKS.iter().any(|link| openat2(&root, *link, flags, Mode::empty(), inside).is_ok()))
 }
 
 fn read_table(process: u32, name: &str) -> Option<String> {

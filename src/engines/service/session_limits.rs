@@ -12,7 +12,7 @@ use crate::records::held;
 
 /// The most sessions in one server.
 const MAX_SESSIONS_PER_SERVER: usize = 16;
-/// The most sessions in all servers. Each needs up to eight of the service's 1,024 descriptors.
+/// The most sessions in all servers. Each needs up to eight of the service's descriptors.
 const MAX_SESSIONS_IN_ALL_SERVERS: usize = 64;
 /// The most sessions for SIP reports. A host needs one.
 const MAX_SIP_REPORT_SESSIONS: usize = 4;

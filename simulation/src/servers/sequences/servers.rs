@@ -14,7 +14,6 @@ use projections::decide::{
 use projections::plan::manifests::Manifests;
 
 use super::cluster::Power;
-use super::cluster::Power;
 use super::link::CLUSTER;
 use super::messages;
 use super::rules::Wish;

@@ -144,7 +144,7 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
     );
 }
 
-/// Registers a real phone in the office, and has the server `pbx` of this host's cluster call it. An
+/// Registers a real phone in the office, and has `pbx` of this host's cluster call it. An
 /// account has one contact, so it is none of the customer's own.
 pub(super) fn ring_a_phone(lab: &Lab, at: Place) {
     let (folder, password) = (Scratch::new("phone"), traffic::registrar::password_of("103"));

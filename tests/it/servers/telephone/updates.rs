@@ -28,8 +28,8 @@ fn call(number: u8) -> Call {
 
 /// Begins an update of all servers, and returns the path of its batch.
 fn update(lab: &Lab, script: &str) -> String {
-    let mut command = lab.command(Host1, "server update --all --at-once 3 --no-wait -- sh -c");
-    crate::support::output_of(command.arg(script));
+    let mut command = lab.command(Host1, "server update --all --at-once 3 --no-wait");
+    crate::support::output_of(command.args(["--", "sh", "-c", script]));
     format!("/vps-batches/{}", lab.items("/vps-batches")[0]["id"].as_str().unwrap())
 }
 

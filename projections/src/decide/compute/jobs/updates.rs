@@ -30,9 +30,10 @@ use crate::read::actor_name;
 pub const DEFAULT_AT_ONCE: u16 = 4;
 /// The most that a person may set.
 pub const MAX_AT_ONCE: u16 = 16;
-/// How long the command may take, unless a person sets another time, and the longest such time.
+/// How long the command may take, unless a person sets another time.
 pub const DEFAULT_TIMEOUT_SECONDS: u32 = 30 * 60;
-const MAX_TIMEOUT_SECONDS: u32 = 6 * 3_600;
+/// The longest such time.
+pub const MAX_TIMEOUT_SECONDS: u32 = 6 * 3_600;
 /// How long the snapshot before an update is kept, and with it the command's output.
 const SNAPSHOT_LASTS: Duration = Duration::from_secs(7 * 86_400);
 /// How long a rollback waits for the end of calls: after a failed command, and if the server has
@@ -178,10 +179,13 @@ impl Rules<'_> {
         let Some(command) = &batch.update else { return Ok(Vec::new()) };
         let mut events = self.enter(id, access_of(command))?;
         self.refuse_if_busy(vps, |job| job.run().is_none())?;
-        if self.compute.state_of(vps) != VpsState::Running || self.compute.is_in_update(id) {
-            let detail =
-                format!("{} does not run, or is in another update; it was left out", vps.profile.name);
-            return Err(Refused::Conflict("vps_busy", detail));
+        let is_off = self.compute.state_of(vps) != VpsState::Running;
+        if is_off || self.compute.is_in_update(id) {
+            let why = if is_off { "does not run" } else { "is in another update" };
+            return Err(Refused::Conflict(
+                "vps_busy",
+                format!("{} {why}, and was left as it is", vps.profile.name),
+            ));
         }
         self.need_active_host(vps.place.host)?;
         self.need_room_for_snapshot(vps, MAX_SNAPSHOTS)?;

@@ -84,7 +84,8 @@ mod tests {
 
     fn office(tried_at: Timestamp, phones: u32) -> Summary {
         let (state, since, tried_at) = (TrunkState::Registered, Timestamp::ZERO, Some(tried_at));
-        let trunk = Trunk { registrar: "carrier".into(), account: "1".into(), state, since, tried_at };
+        let name = log_format::event::Text::new(b"carrier");
+        let trunk = Trunk { registrar: name.clone(), account: name, state, since, tried_at };
         Summary { trunks: vec![trunk], known_phones: phones, ..Summary::default() }
     }
 
