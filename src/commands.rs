@@ -250,6 +250,7 @@ fn program() -> clap::Command {
 fn program_with(is_wanted: impl Fn(&clap::Command) -> bool) -> clap::Command {
     fn complete(command: clap::Command, above: &str) -> clap::Command {
         let path = format!("{above} {}", command.get_name());
+        let command = help::name_the_object(command, path.trim());
         let command = help::add_examples(options::add_missing(command, path.trim()), path.trim());
         vocabulary::add_aliases(command, path.trim()).mut_subcommands(|below| complete(below, &path))
     }

@@ -79,7 +79,7 @@ pub struct List {
 /// The arguments of a command that acts on one named object, such as a server, network or job.
 #[derive(Args)]
 pub struct NameArguments {
-    /// The name of the virtual server, network, template, image, dataset or job
+    /// The name of the server
     #[arg(value_parser = named)]
     name: String,
     #[command(flatten)]

@@ -37,6 +37,17 @@ pub(super) const GROUPS: [(&str, &[&str]); 10] = [
     ("Tools", &["capture", "bench", "completions", "manual"]),
 ];
 
+const SERVER_NAME: &str = "The name of the server";
+/// How the commands begin whose argument NAME is no server, each with what that names.
+const NAMED_OBJECTS: [(&str, &str); 6] = [
+    ("template ", "template"),
+    ("image ", "image"),
+    ("network ", "network"),
+    ("replication ", "replication job"),
+    ("backup dataset ", "dataset"),
+    ("backup job ", "backup job"),
+];
+
 /// One example on each line. It belongs to the command that its first words name.
 pub(super) const EXAMPLES: &str = include_str!("examples.txt");
 /// How many examples of its subcommands a command such as `server` shows.
@@ -71,6 +82,21 @@ pub(super) fn add_groups(program: Command) -> Command {
             let place = names().position(|name| name == command.get_name());
             command.display_order(place)
         })
+}
+
+/// Commands share their argument NAME with those of servers. Its help names each one's own object.
+pub(super) fn name_the_object(command: Command, path: &str) -> Command {
+    let Some((_, noun)) = NAMED_OBJECTS.iter().find(|(above, _)| path.starts_with(above)) else {
+        return command;
+    };
+    command.mut_args(|argument| {
+        match argument.get_id() == "name"
+            && argument.get_help().is_some_and(|help| help.to_string() == SERVER_NAME)
+        {
+            true => argument.help(format!("The name of the {noun}")),
+            false => argument,
+        }
+    })
 }
 
 pub(super) fn add_examples(command: Command, path: &str) -> Command {

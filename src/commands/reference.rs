@@ -18,6 +18,11 @@ use serde_json::Value;
 use super::{help, policy, program};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+/// How the rows begin that nearly every command has. The introduction explains them once.
+const USUAL_ROWS: [&str; 2] = [
+    "| `--format <FORMAT>` | Output format: `text`, `json`, `jsonl` [default: `text`]",
+    "| `--config <FILE>` | Configuration file of a host that runs on this machine",
+];
 /// The generated part of `cli.md` follows the comment that ends with this.
 const MARK: &str = "cargo test -p palisade reference -->\n";
 
@@ -160,7 +165,9 @@ fn write_sections(command: &mut Command, text: &mut String) {
         let is_own = |arg: &&Arg| {
             arg.get_id() != "help" && !arg.is_hide_set() && arg.get_help_heading() != Some(host::REMOTE)
         };
-        let rows: String = command.get_arguments().filter(is_own).map(row).collect();
+        let rows = command.get_arguments().filter(is_own).map(row);
+        let rows: String =
+            rows.filter(|row| !USUAL_ROWS.iter().any(|usual| row.starts_with(usual))).collect();
         if !rows.is_empty() {
             text.push_str(&format!("\n| argument | meaning |\n|---|---|\n{rows}"));
         }

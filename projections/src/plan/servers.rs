@@ -13,8 +13,9 @@ use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, VpsId};
 use super::shared;
 use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Vps};
 use engine_protocol::{
-    ArchiveRequest, Arrival, Ask, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
-    NicConfig, Password, Priority, RunConfig, Running, SharedRequest, TransferRequest,
+    ArchiveRequest, Arrival, Ask, Contents, EngineRequest, EngineResponse, Fence, GuestSetup,
+    MigrationRequest, Needs, NicConfig, Password, Priority, RunConfig, Running, SharedRequest,
+    TransferRequest,
 };
 
 /// Seconds before the second, third and fourth attempt at a step.

@@ -62,7 +62,8 @@ pub(super) fn events() -> Vec<Event> {
         OutageEnded { outage, until: Timestamp::from_seconds(1_767_323_073), calls_cut: Some(2) }.into()
     });
     let (job, output) = (JobId::new([0xe2; 16]), Output::UnpackedExport(541 << 20));
-    [&others[..], &purges, &outages, &updates(), &[JobStepDone { job, step: Step::Unpack, output }.into()]].concat()
+    [&others[..], &purges, &outages, &updates(), &[JobStepDone { job, step: Step::Unpack, output }.into()]]
+        .concat()
 }
 
 fn updates() -> Vec<Event> {

@@ -73,7 +73,9 @@ pub(super) fn fit(fitting: &mut Fitting<'_>) -> io::Result<Found> {
     }
     // systemd-networkd would wait for such an interface, which gets no card.
     for path in files.list("etc/systemd/network", |name| name.ends_with(".netdev")) {
-        if unit_settings(&files.read_text(&path)).any(|line| matches!(line, ("Kind", "bond" | "bridge" | "vlan"))) {
+        if unit_settings(&files.read_text(&path))
+            .any(|line| matches!(line, ("Kind", "bond" | "bridge" | "vlan")))
+        {
             fitting.set_aside(&path, "Palisade makes the interfaces")?;
         }
     }
