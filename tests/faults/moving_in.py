@@ -17,7 +17,17 @@ from pathlib import Path
 
 from dialler import Dialler, Line
 from nat import Office
-from rack import GATEWAY, TESTS, Failure, Rack, SetupError, answering, exit_on_signals, run, wait
+from rack import (
+    GATEWAY,
+    TESTS,
+    Failure,
+    Rack,
+    SetupError,
+    answering,
+    exit_on_signals,
+    run,
+    wait,
+)
 from softphones import Baresip
 
 # `rack` has put tests/protection first on the path.
@@ -37,6 +47,16 @@ MODULES = """res_timing_timerfd res_pjproject res_sorcery_astdb res_sorcery_conf
     res_pjsip_nat res_pjsip_endpoint_identifier_user chan_pjsip codec_ulaw pbx_config app_dial bridge_simple"""
 ACCOUNT = """[{0}]\ntype=endpoint\ncontext=phones\nallow=!all,ulaw\nauth={0}\naors={0}\nrewrite_contact=yes
 [{0}]\ntype=aor\nmax_contacts=1\nremove_existing=yes\n[{0}]\ntype=auth\nusername={0}\npassword={1}\n"""
+# While the file `cut` exists, an archive breaks off once the services are stopped.
+SSH = """#!/bin/sh
+cd "$(dirname "$0")"
+set -- /usr/bin/ssh -F none -i key -o UserKnownHostsFile=hosts -o StrictHostKeyChecking=no "$@"
+case $* in
+*"systemctl stop"*) [ ! -e cut ] || echo due >cut ;;
+*"tar --create"*) [ ! -s cut ] || { "$@" | head -c 1M; exit 255; } ;;
+esac
+exec "$@"
+"""
 FILES = {
     "etc/fstab": "UUID=0b6a4a52-6f0c-4a51-9d0e-2f4c7e1a9b11 / ext4 errors=remount-ro 0 1\n"
                  "UUID=5C1E-77A0 /boot/efi vfat umask=0077 0 1\n/dev/sda3 none swap sw 0 0\n",
@@ -87,7 +107,7 @@ class OldMachine:
         key = self.folder / "key"
         run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key)
         ssh = self.folder / "ssh"
-        ssh.write_text(f'#!/bin/sh\nexec /usr/bin/ssh -F none -i {key} -o UserKnownHostsFile={key}.hosts -o StrictHostKeyChecking=no "$@"\n')
+        ssh.write_text(SSH)
         ssh.chmod(0o755)
         os.environ["PATH"] = f"{self.folder}:{os.environ['PATH']}"
         for name, text in (FILES | {"root/.ssh/authorized_keys": key.with_suffix(".pub").read_text()}).items():
@@ -141,6 +161,7 @@ class Trial:
         self.ring()
         said = self.command(f"server import --from-ssh root@{ADDRESS} --as pbx1 --update")
         expect("the server stays stopped while the old machine serves", "stays stopped" in said, True)
+        self.cut_last_pass()
         self.old.run(f"rm {INBOX}/msg0000.wav; echo new >{INBOX}/msg0001.wav; mariadb -e 'insert into pbx.calls values (7)'")
         began = time.monotonic()
         self.dialler.dial([self.line], float("inf"))
@@ -158,6 +179,16 @@ class Trial:
         expect("the database", self.inside("mariadb -Ne 'select id from pbx.calls'"), "7")
         expect("the identity", self.inside(IDENTITY), identity)
         expect("the MAC address", self.inside("cat /sys/class/net/eth0/address"), MAC)
+
+    def cut_last_pass(self) -> None:
+        (cut := self.old.folder / "cut").touch()
+        try:
+            said = self.command(f"server import --from-ssh root@{ADDRESS} --as pbx1 --update --switch-off")
+        except Failure as failure:
+            print(said := str(failure), flush=True)
+        cut.unlink()
+        expect("the old machine serves again after a cut", "are started again" in said, True)
+        self.ring()
 
     def make_image(self) -> None:
         self.inside("rm -r /var/spool/asterisk/monitor; mkdir -p /etc/palisade; "

@@ -44,8 +44,8 @@ pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io
     if files.entry(FORWARDS_FILE) == wanted { Ok(()) } else { files.write(FORWARDS_FILE, &wanted, 0o644) }
 }
 
-/// Keeps NetworkManager and dhcpcd from clearing the cards of a new container, and returns the files
-/// that say so. An image has its file for systemd-networkd already.
+/// Keeps NetworkManager and dhcpcd from clearing the cards of a new container, and returns the
+/// files that say so. An image has its file for systemd-networkd already.
 pub(super) fn keep_managers_off_cards(files: &ConfigFiles) -> io::Result<Vec<&'static str>> {
     let mut wanted = Vec::new();
     if files.entry("etc/NetworkManager") != Entry::Missing {

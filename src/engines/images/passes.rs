@@ -1,4 +1,4 @@
-//! The passes in which a machine's root moves into a volume. docs/internals/moving-in.md has the form.
+//! The passes in which a machine's root moves into a volume; see docs/internals/moving-in.md.
 //!
 //! A later pass is unpacked beside the root folder, and renamed into it only once it is whole.
 

@@ -1,5 +1,5 @@
 //! Overrides the lines of services that ask for real-time scheduling or a raised priority, with
-//! which they would not start. The override is a file of its own, so it outlives a package's update.
+//! which they would not start. The override is a file of its own, and so outlives an update.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -83,67 +83,67 @@
 </script>
 
 {#if moved !== null}<Changes name={wish.name.trim()} {moved} {onclose} />{:else}
-<DialogForm
-  title={say.importServer}
-  submit={sending.busy ? say.uploading : say.import}
-  busy={sending.busy}
-  problem={sending.message}
-  onsubmit={send}
-  {onclose}
->
-  <div>
-    <label for={id}>{say.file}</label>
-    <input
-      {id}
-      type="file"
-      class="field"
-      aria-invalid={sending.isWrong('file')}
-      aria-describedby="{id}-hint"
-      bind:files
-    />
-    <p id="{id}-hint" class="dim small">{say.fileHint}</p>
-  </div>
-  <Field
-    name="name"
-    autocapitalize="off"
-    label={shared.name}
-    hint={wish.isUpdate ? say.updateHint : say.nameHint}
-    {sending}
-    bind:value={wish.name}
-  />
-  {#if may('vps.enter')}<Check label={say.update} bind:checked={wish.isUpdate} />{/if}
-{#if !wish.isUpdate}
-  {#if partitions.length > 1}
-    <Select label={shared.partition} bind:value={wish.partition}>
-      {#each partitions as name (name)}<option>{name}</option>{/each}
-    </Select>
-  {/if}
-  <Select label={shared.network} bind:value={wish.network}>
-    <option value="">{say.ownNetwork}</option>
-    {#each networks.value ?? [] as { name, range } (name)}<option value={name}>
-        {name} - {range}
-      </option>{/each}
-    <option value={null}>{say.noNetwork}</option>
-  </Select>
-  {#if wish.network !== null && networks.value?.length}<Field
-      name="address"
-      label={shared.address}
-      hint={say.addressHint}
+  <DialogForm
+    title={say.importServer}
+    submit={sending.busy ? say.uploading : say.import}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={send}
+    {onclose}
+  >
+    <div>
+      <label for={id}>{say.file}</label>
+      <input
+        {id}
+        type="file"
+        class="field"
+        aria-invalid={sending.isWrong('file')}
+        aria-describedby="{id}-hint"
+        bind:files
+      />
+      <p id="{id}-hint" class="dim small">{say.fileHint}</p>
+    </div>
+    <Field
+      name="name"
+      autocapitalize="off"
+      label={shared.name}
+      hint={wish.isUpdate ? say.updateHint : say.nameHint}
       {sending}
-      bind:value={wish.address}
-    />{/if}
-  {#if places.size > 1}
-    <Select label={say.place} bind:value={wish.place}>
-      <option value="">{say.anyPlace}</option>
-      {#each places.keys() as place (place)}<option>{place}</option>{/each}
-    </Select>
-  {/if}
-  {#if wish.network !== null}<Check label={shared.withTrunks} bind:checked={wish.withTrunks} />{/if}
-  {#if isProvider()}<Check label={shared.keepSettings} bind:checked={wish.keepSettings} />{/if}
-{/if}
-  <Check label={say.start} bind:checked={wish.start} />
-  <p role="status" class:unseen={!sending.busy}>
-    {sending.busy && file !== undefined ? say.keepOpen(size(file.size)) : ''}
-  </p>
-</DialogForm>
+      bind:value={wish.name}
+    />
+    {#if may('vps.enter')}<Check label={say.update} bind:checked={wish.isUpdate} />{/if}
+    {#if !wish.isUpdate}
+      {#if partitions.length > 1}
+        <Select label={shared.partition} bind:value={wish.partition}>
+          {#each partitions as name (name)}<option>{name}</option>{/each}
+        </Select>
+      {/if}
+      <Select label={shared.network} bind:value={wish.network}>
+        <option value="">{say.ownNetwork}</option>
+        {#each networks.value ?? [] as { name, range } (name)}<option value={name}>
+            {name} - {range}
+          </option>{/each}
+        <option value={null}>{say.noNetwork}</option>
+      </Select>
+      {#if wish.network !== null && networks.value?.length}<Field
+          name="address"
+          label={shared.address}
+          hint={say.addressHint}
+          {sending}
+          bind:value={wish.address}
+        />{/if}
+      {#if places.size > 1}
+        <Select label={say.place} bind:value={wish.place}>
+          <option value="">{say.anyPlace}</option>
+          {#each places.keys() as place (place)}<option>{place}</option>{/each}
+        </Select>
+      {/if}
+      {#if wish.network !== null}<Check label={shared.withTrunks} bind:checked={wish.withTrunks} />{/if}
+      {#if isProvider()}<Check label={shared.keepSettings} bind:checked={wish.keepSettings} />{/if}
+    {/if}
+    <Check label={say.start} bind:checked={wish.start} />
+    <p role="status" class:unseen={!sending.busy}>
+      {sending.busy && file !== undefined ? say.keepOpen(size(file.size)) : ''}
+    </p>
+  </DialogForm>
 {/if}

@@ -32,7 +32,10 @@
     fetch: getAll,
     idleMs: 60_000,
   });
-  const images = new Polled<Image[]>(() => (hasServers ? '/images' : null), { fetch: getAll, idleMs: 60_000 });
+  const images = new Polled<Image[]>(() => (hasServers ? '/images' : null), {
+    fetch: getAll,
+    idleMs: 60_000,
+  });
   const cluster = new Polled<DefaultsEffect>(
     () => (hasServers && may('host.read') ? '/readiness/defaults' : null),
     { idleMs: 60_000 },
@@ -141,9 +144,28 @@
       <details open={image !== undefined}>
         <summary>{say.sizes}</summary>
         <div class="fields">
-          <Field name="server.memory" label={say.serverMemory} placeholder="512M" {sending} bind:value={sizes.memory} />
-          <Field name="server.cpus" inputmode="decimal" label={say.serverCpus} placeholder={say.default} {sending} bind:value={sizes.cpus} />
-          <Field name="server.disk_bytes" label={say.serverDisk} placeholder={say.default} {sending} bind:value={sizes.disk} />
+          <Field
+            name="server.memory"
+            label={say.serverMemory}
+            placeholder="512M"
+            {sending}
+            bind:value={sizes.memory}
+          />
+          <Field
+            name="server.cpus"
+            inputmode="decimal"
+            label={say.serverCpus}
+            placeholder={say.default}
+            {sending}
+            bind:value={sizes.cpus}
+          />
+          <Field
+            name="server.disk_bytes"
+            label={say.serverDisk}
+            placeholder={say.default}
+            {sending}
+            bind:value={sizes.disk}
+          />
         </div>
       </details>
       {#if shareable.length > 0}

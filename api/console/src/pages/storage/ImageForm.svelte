@@ -39,7 +39,9 @@
   const customers = untrack(() =>
     [...new Set([...(sessions.me?.partitions ?? []), ...wish.to])].filter((name) => name !== 'system'),
   );
-  const servers = new Polled<Page<Pick<Vps, 'name'>>>(() => (image === null && may('vps.enter') ? '/vps-names' : null));
+  const servers = new Polled<Page<Pick<Vps, 'name'>>>(() =>
+    image === null && may('vps.enter') ? '/vps-names' : null,
+  );
   $effect(() => servers.follow());
   // An ISO goes into a pool of virtual machines, and any other image into one of containers.
   const poolsOf = ({ pools }: HostStorage) =>
@@ -55,10 +57,13 @@
     }
     const body = {
       name: wish.name.trim(),
-      ...(wish.server !== '' ? { from_server: wish.server } : {
-      source: wish.source.trim(),
-      host: given(wish.host),
-      pool: pools.find(({ name }) => name === wish.pool)?.name }),
+      ...(wish.server !== ''
+        ? { from_server: wish.server }
+        : {
+            source: wish.source.trim(),
+            host: given(wish.host),
+            pool: pools.find(({ name }) => name === wish.pool)?.name,
+          }),
       ...offer,
     };
     began(body.name, 'add_image', await api.write<Started>('POST', '/images', body));

@@ -15,12 +15,14 @@ export const archives: Words['archives'] = {
   importServer: 'Server importieren',
   import: 'Importieren',
   file: 'Datei',
-  fileHint: 'Ein Export von Palisade oder das Wurzelverzeichnis einer Maschine als tar-Archiv oder von vzdump. Eine Maschine braucht einen Namen und bleibt gestoppt.',
+  fileHint:
+    'Ein Export von Palisade oder das Wurzelverzeichnis einer Maschine als tar-Archiv oder von vzdump. Eine Maschine braucht einen Namen und bleibt gestoppt.',
   noFile: 'Wählen Sie einen Export oder ein Archiv.',
   update: 'Zweiter Durchgang eines Umzugs',
   updateHint: 'Geben Sie den gestoppten Server an, dessen Dateien dieses neuere Archiv ersetzt.',
   arrived: (name) => `Die Dateien von ${name} sind angekommen`,
-  staysStopped: 'Eine Kopie startet jetzt ohne Netzwerk. Starten Sie den Server, sobald die alte Maschine aus ist.',
+  staysStopped:
+    'Eine Kopie startet jetzt ohne Netzwerk. Starten Sie den Server, sobald die alte Maschine aus ist.',
   changed: 'Für einen Container geändert; die Originale liegen dort in /var/lib/palisade/set-aside:',
   close: 'Schließen',
   nameHint: 'Leer: der Name in der Datei.',

@@ -194,7 +194,8 @@ export const storage: Words['storage'] = {
     'Der Pfad eines Ordners, Archivs oder OCI-Layouts, etwa /srv/pbx.tar.zst oder /srv/pbx:1.2; oder docker://registry/name:tag. Für virtuelle Maschinen ein Installationsmedium, das auf .iso endet.',
   madeFrom: 'Erstellt aus',
   fromFile: 'Datei oder Registry',
-  fromServerHint: 'Der Container läuft weiter. Server aus dem Image erhalten neue Hostschlüssel, und ihre Trunks sind aus.',
+  fromServerHint:
+    'Der Container läuft weiter. Server aus dem Image erhalten neue Hostschlüssel, und ihre Trunks sind aus.',
   sourceHost: 'Der gewählte Host liest die Quelle. Andere Hosts holen das Image, wenn sie es brauchen.',
   automatic: 'Automatisch',
   thisHost: 'Der Host dieser Konsole',

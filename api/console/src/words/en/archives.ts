@@ -14,7 +14,8 @@ export const archives = {
   importServer: 'Import a server',
   import: 'Import',
   file: 'File',
-  fileHint: 'An export of Palisade, or the root of a machine as a tar archive or from vzdump. A machine needs a name, and stays stopped.',
+  fileHint:
+    'An export of Palisade, or the root of a machine as a tar archive or from vzdump. A machine needs a name, and stays stopped.',
   noFile: 'Choose an export or an archive.',
   update: 'Second pass of a move',
   updateHint: 'Enter the stopped server whose files this newer archive replaces.',

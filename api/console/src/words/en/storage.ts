@@ -187,7 +187,8 @@ export const storage = {
     'The path of a folder, an archive or an OCI layout, such as /srv/pbx.tar.zst or /srv/pbx:1.2; or docker://registry/name:tag. For virtual machines, an installer that ends in .iso.',
   madeFrom: 'Made from',
   fromFile: 'A file or a registry',
-  fromServerHint: 'The container keeps running. Servers from the image get new host keys, and their trunks are off.',
+  fromServerHint:
+    'The container keeps running. Servers from the image get new host keys, and their trunks are off.',
   sourceHost: 'The chosen host reads the source. Other hosts fetch the image when they need it.',
   automatic: 'Automatic',
   thisHost: 'The host of this console',

@@ -1,5 +1,5 @@
-//! Tells an export from the root of a machine by its first bytes, and reads an export's manifest. The
-//! file may come from anyone.
+//! Tells an export from the root of a machine by its first bytes, and reads an export's manifest.
+//! The file may come from anyone.
 
 use std::io::Read;
 
