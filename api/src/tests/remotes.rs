@@ -199,6 +199,18 @@ async fn a_file_that_is_no_export_is_refused_with_the_reason_and_changes_nothing
 }
 
 #[tokio::test]
+async fn only_a_server_that_has_moved_in_takes_a_second_pass() {
+    let (host, root) = (host().await, archive("etc/hosts", &json!({})));
+    let (before, local) = (host.world.applied(), host.local());
+    assert!(import(&local, "", &root).await.body.contains("--as pbx1"));
+    for method in [Method::GET, Method::PUT] {
+        let refused = local.send(method, "/api/v1/vps/pbx1/import", &root).await;
+        assert!(refused.body.contains("has not moved in"), "{}", refused.body);
+    }
+    assert_eq!(host.world.applied(), before);
+}
+
+#[tokio::test]
 async fn an_import_belongs_to_its_caller_and_takes_no_address_that_is_in_use() {
     let host = host().await;
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
