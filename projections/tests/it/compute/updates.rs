@@ -147,7 +147,7 @@ fn a_failover_during_the_command_starts_a_copy_from_before_it() {
     cluster.start_due();
     assert_eq!(cluster.state().open_jobs().count(), 1, "no copy holds half an update");
     cluster.lose(ONE);
-    cluster.take_over(true);
+    cluster.complete(cluster.takeover(true));
     cluster.start_due();
     assert!(
         cluster.failure_of_turn().ends_with("pbx has been taken over, with a copy from before the update")
