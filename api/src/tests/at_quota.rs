@@ -117,6 +117,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         "GET /vps/{vps}/exec"
         | "GET /vps/{vps}/screen"
         | "GET /vps/{vps}/logs"
+        | "GET /vps-batches/{id}/outputs/{vps}"
         | "GET /vps/{vps}/files"
         | "PUT /vps/{vps}/files"
         | "GET /vps/{vps}/import"

@@ -189,6 +189,36 @@ async fn a_customer_orders_and_sees_only_what_is_his() {
 }
 
 #[tokio::test]
+async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewers() {
+    let site = Site::start().await;
+    let viewer = site.host.user("vi@bank.net", "viewer", &[]).await;
+    let operator = site.host.user("op@bank.net", "operator", &[]).await;
+    let form = json!({ "action": "update", "vps": ["bank2"], "command": ["upgrade", "--password=hunter22"] });
+    assert_eq!(operator.post(PATH, &form).await.status, StatusCode::FORBIDDEN);
+    for (field, value, words) in [
+        ("command", json!([]), "needs a command"),
+        ("command", json!(["x".repeat(20_000)]), "16 KiB"),
+        ("at_once", json!(17), "1 to 16"),
+        ("action", json!("stop"), "only for an update"),
+    ] {
+        let mut wrong = form.clone();
+        wrong[field] = value;
+        let refusal = site.host.local().post(PATH, &wrong).await.json().to_string();
+        assert!(refusal.contains(words), "{refusal}");
+    }
+    let batch = site.order(form).await;
+    assert_eq!(site.progress(&batch).await, "running: bank2 running");
+    let path = format!("{PATH}/{}", batch["id"].as_str().unwrap());
+    let shown = viewer.get(&path).await.ok();
+    assert_eq!([&shown["program"], &shown["rows"][0]["update"]["step"]], ["upgrade", "await_idle"]);
+    let output = format!("{path}/outputs/bank2");
+    assert_eq!([viewer.get(&output).await.status, site.host.local().get(&output).await.status], [403, 404]);
+    for list in ["log", "audit"] {
+        assert!(!site.get(list).await.to_string().contains("hunter22"), "{list}");
+    }
+}
+
+#[tokio::test]
 async fn a_turn_has_the_rights_of_its_own_time() {
     let site = Site::start().await;
     let customer = site.host.user("bo@bank.net", "partition-admin", &["bank"]).await;

@@ -31,7 +31,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "alerts" => (by_method(ALL, OPERATE), !is_read),
         "phones" | "vps-names" | "outages" | "log" | "events" => (VIEW, false),
         // The action in the body says which further privilege a batch needs: see `batches.rs`.
-        "vps-batches" => (VIEW, false),
+        "vps-batches" => (if enters_a_server(route) { "AP" } else { VIEW }, false),
         "calls" if route.path.ends_with("/settings") => (by_method(VIEW, "A"), true),
         "acme" => (by_method(VIEW, "A"), true),
         "certificates" => (by_method(VIEW, "AP"), false),
@@ -92,6 +92,7 @@ fn enters_a_server(route: &Route) -> bool {
         "/vps/{vps}/import",
     ]
     .contains(&route.path)
+        || route.path.contains("/outputs/")
         || route.path.ends_with("/export")
 }
 

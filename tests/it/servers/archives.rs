@@ -90,8 +90,7 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
           printf '#!/bin/sh\necho once >>/ran\n' >etc/palisade/first-boot; tar -czf ../first.tgz .
           rm gone; touch new; tar -cf ../last.tar .; head -c 1M ../last.tar >../cut.tar",
     );
-    let said =
-        lab.run(&format!("vps import {path}/first.tgz --as moved --memory 64M --isolated"));
+    let said = lab.run(&format!("vps import {path}/first.tgz --as moved --memory 64M --isolated"));
     assert!(said.contains("set aside the mount of /boot/efi") && said.contains("stays stopped"), "{said}");
     lab.refused(&format!("vps import {path}/cut.tar --as moved --update"), 2, "cut short");
     assert!(lab.file("moved", "gone").exists() && !lab.file("moved", "new").exists());

@@ -114,6 +114,7 @@ export function sampleSummary(change: Partial<Summary> = {}): Summary {
 export function sampleService(change: Partial<Service> = {}): Service {
   return {
     state: 'answering',
+    pbx: null,
     phones: 42,
     addresses: 3,
     calls: 5,

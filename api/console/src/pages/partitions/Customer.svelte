@@ -16,10 +16,10 @@
   import type { Quotas } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
+  import { Later } from '../dashboard/later.svelte';
   import { laterWithTexts } from '../guest/later';
   import Actions from './Actions.svelte';
   import Month from './Month.svelte';
-  import QuotaForm from './QuotaForm.svelte';
   import Summary from './Summary.svelte';
   import Usage from './Usage.svelte';
 
@@ -72,6 +72,8 @@
     visible(customer.value?.display_name ?? customer.value?.name ?? words.compute.partition),
   );
   let editing = $state(false);
+  const quotaForm = new Later(() => import('./QuotaForm.svelte'));
+  $effect(() => (mayEdit ? void quotaForm.load() : undefined));
 </script>
 
 <Head
@@ -120,7 +122,10 @@
       {/if}
     {/if}
   {/key}
-  {#if editing}<QuotaForm quotas={customer.value} onclose={() => (editing = false)} />{/if}
+  {#if editing && quotaForm.Component !== null}<quotaForm.Component
+      quotas={customer.value}
+      onclose={() => (editing = false)}
+    />{/if}
 {:else if customer.problem !== null}
   <p><a href="/partitions">{words.titles.customers}</a></p>
 {/if}

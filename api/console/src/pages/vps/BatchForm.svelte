@@ -51,7 +51,13 @@
     const vps = servers.map(({ id }) => id);
     const update = action === 'update' && { command: ['/bin/sh', '-c', line], at_once: Number(atOnce) };
     const batch = await sending.run(() =>
-      api.write<Batch>('POST', '/vps-batches', { action, vps, to: given(to), ...whenIdle(deadline), ...update }),
+      api.write<Batch>('POST', '/vps-batches', {
+        action,
+        vps,
+        to: given(to),
+        ...whenIdle(deadline),
+        ...update,
+      }),
     );
     if (batch === null) return;
     route.filter({ page: route.params.get('page'), batch: batch.id });
@@ -79,8 +85,25 @@
     </Select>
   {/if}
   {#if action === 'update'}
-    <Field name="command" autocapitalize="off" label={say.command} hint={say.commandHint} required first {sending} bind:value={line} />
-    <Field name="at_once" inputmode="numeric" label={say.atOnce} hint={say.atOnceHint} required {sending} bind:value={atOnce} />
+    <Field
+      name="command"
+      autocapitalize="off"
+      label={say.command}
+      hint={say.commandHint}
+      required
+      first
+      {sending}
+      bind:value={line}
+    />
+    <Field
+      name="at_once"
+      inputmode="numeric"
+      label={say.atOnce}
+      hint={say.atOnceHint}
+      required
+      {sending}
+      bind:value={atOnce}
+    />
   {/if}
   {#if ['move', 'stop', 'restart'].includes(action)}<WhenIdle {sending} bind:deadline />{/if}
 </DialogForm>

@@ -61,7 +61,9 @@
       aria-label={words.compute.progress}
     ></progress>
     <p role="status"><strong>{say.tally(batch.done, batch.total, batch.failed)}</strong></p>
-    <p class="dim small">{batch.program && batch.failed > 0 && batch.cancelled > 0 ? say.stopped : say.endings[batch.state]}</p>
+    <p class="dim small">
+      {batch.program && batch.failed > 0 && batch.cancelled > 0 ? say.stopped : say.endings[batch.state]}
+    </p>
     <ul>
       {#each batch.rows as { vps, state, refusal, problem, update } (vps.id)}
         <li>
@@ -71,7 +73,9 @@
             text={state === 'waiting' ? say.waiting : words.compute.states[LAMPS[state]]}
           />
           {#if update?.step}<p class="dim small">{stepOf(update)}</p>
-          {:else if problem}<p class="small"><Reason {...reasonOf(problem)} {...update && { text: say.notUpdated }} /></p>
+          {:else if problem}<p class="small">
+              <Reason {...reasonOf(problem)} {...update && { text: say.notUpdated }} />
+            </p>
           {:else if refusal}<p class="small"><Reason {...refusalOf(refusal)} /></p>{/if}
           {#if update?.has_output && may('vps.enter')}<UpdateOutput path="{path}/outputs/{vps.id}" />{/if}
         </li>

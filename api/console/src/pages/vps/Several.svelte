@@ -42,7 +42,9 @@
   /** The host decides about servers on other pages, whose states are not known here. */
   function serversFor(action: Action): readonly VpsName[] {
     const fitsAll = action === 'move' || action === 'replicate' || action === 'backup';
-    return isInSight && !fitsAll ? fitting(action === 'update' ? 'restart' : action, picked) : selection.servers;
+    return isInSight && !fitsAll
+      ? fitting(action === 'update' ? 'restart' : action, picked)
+      : selection.servers;
   }
 
   async function ask(action: Action): Promise<void> {

@@ -33,10 +33,12 @@ export const batches: Words['batches'] = {
     move: 'Die Server ziehen nach und nach um. Jeder stoppt kurz und behält seine Daten und Adressen.',
     replicate: 'Jeder wird nach seinen Einstellungen oder Aufträgen kopiert. Gespräche laufen weiter.',
     backup: 'Jeder wird nach seinen Einstellungen oder Aufträgen gesichert. Gespräche laufen weiter.',
-    update: 'Jeder Server wartet auf einen Moment ohne Gespräch, erhält einen Snapshot und führt den Befehl aus. Schlägt der fehl oder arbeitet der Server danach nicht mehr, wird er zurückgesetzt, und die übrigen bleiben unverändert. Der erste Server geht allein voran.',
+    update:
+      'Jeder Server wartet auf einen Moment ohne Gespräch, erhält einen Snapshot und führt den Befehl aus. Schlägt der fehl oder arbeitet der Server danach nicht mehr, wird er zurückgesetzt, und die übrigen bleiben unverändert. Der erste Server geht allein voran.',
   },
   command: 'Befehl',
-  commandHint: 'Eine Zeile für die Shell, die als root und ohne Eingabe läuft, etwa apt-get update && apt-get -y upgrade.',
+  commandHint:
+    'Eine Zeile für die Shell, die als root und ohne Eingabe läuft, etwa apt-get update && apt-get -y upgrade.',
   atOnce: 'Server zugleich',
   atOnceHint: 'Nach dem ersten: 1 bis 16.',
   notUpdated: 'Nicht aktualisiert.',

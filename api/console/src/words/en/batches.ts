@@ -32,10 +32,12 @@ export const batches = {
     move: 'They move a few at a time. Each stops briefly, and keeps its data and its addresses.',
     replicate: 'Each is copied as its settings or its jobs say. Calls go on.',
     backup: 'Each is backed up as its settings or its jobs say. Calls go on.',
-    update: 'Each server waits for a moment without a call, gets a snapshot, and runs the command. If that fails, or the server no longer serves, it is rolled back and the others are left as they are. The first server goes alone.',
+    update:
+      'Each server waits for a moment without a call, gets a snapshot, and runs the command. If that fails, or the server no longer serves, it is rolled back and the others are left as they are. The first server goes alone.',
   },
   command: 'Command',
-  commandHint: 'A line for the shell, which runs as root and without input, such as apt-get update && apt-get -y upgrade.',
+  commandHint:
+    'A line for the shell, which runs as root and without input, such as apt-get update && apt-get -y upgrade.',
   atOnce: 'Servers at once',
   atOnceHint: 'After the first one: 1 to 16.',
   notUpdated: 'Not updated.',
@@ -47,7 +49,8 @@ export const batches = {
     rollback: 'Rolling back',
   },
   output: 'Output',
-  stopped: 'The batch has stopped. Servers that failed come first, and those that still waited are left as they were.',
+  stopped:
+    'The batch has stopped. Servers that failed come first, and those that still waited are left as they were.',
   andMore: (n: number) => `and ${count.format(n)} more`,
   anyHost: 'The cluster chooses one for each',
   tally: (done: number, total: number, failed: number) =>
