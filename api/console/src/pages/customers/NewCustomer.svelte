@@ -25,6 +25,7 @@
 
   const say = words.partitions;
   const shared = words.compute;
+  const first = words.readiness.firstServer;
   const sending = new Sending();
   const hasServers = may('vps.read') && may('vps.edit');
   const templates = new Polled<Templates>(() => (hasServers ? '/templates' : null), { idleMs: 60_000 });
@@ -137,16 +138,16 @@
         {#each offered as { name, missing } (name)}<option value={name}>
             {missing === null ? name : words.readiness.notReady(name)}
           </option>{/each}
-        {#each ownImages as { id, name } (id)}<option value="image {name}">{say.image(name)}</option>{/each}
+        {#each ownImages as { id, name } (id)}<option value="image {name}">{first.image(name)}</option>{/each}
       </Select>
     {/if}
     {#if template ?? image}
       <details open={image !== undefined}>
-        <summary>{say.sizes}</summary>
+        <summary>{first.sizes}</summary>
         <div class="fields">
           <Field
             name="server.memory"
-            label={say.serverMemory}
+            label={first.serverMemory}
             placeholder="512M"
             {sending}
             bind:value={sizes.memory}
@@ -154,14 +155,14 @@
           <Field
             name="server.cpus"
             inputmode="decimal"
-            label={say.serverCpus}
+            label={first.serverCpus}
             placeholder={say.default}
             {sending}
             bind:value={sizes.cpus}
           />
           <Field
             name="server.disk_bytes"
-            label={say.serverDisk}
+            label={first.serverDisk}
             placeholder={say.default}
             {sending}
             bind:value={sizes.disk}

@@ -2,6 +2,13 @@
 import type { Words } from '../en';
 
 export const readiness: Words['readiness'] = {
+  firstServer: {
+    image: (name) => `Image ${name}`,
+    sizes: 'Größen des Servers',
+    serverMemory: 'Sein RAM',
+    serverCpus: 'Seine CPUs',
+    serverDisk: 'Sein Speicherplatz',
+  },
   lacks: {
     noService: 'Sein Engine-Dienst, der root braucht, läuft nicht.',
     serviceSilent: 'Sein Engine-Dienst antwortet nicht.',

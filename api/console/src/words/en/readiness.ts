@@ -1,6 +1,13 @@
 /** What a host can run and what it lacks, in English. */
 
 export const readiness = {
+  firstServer: {
+    image: (name: string) => `Image ${name}`,
+    sizes: 'Sizes of the server',
+    serverMemory: 'Its RAM',
+    serverCpus: 'Its CPUs',
+    serverDisk: 'Its storage',
+  },
   lacks: {
     noService: 'Its engine service, which needs root, does not run.',
     serviceSilent: 'Its engine service does not answer.',
