@@ -5,7 +5,8 @@ see: unless the server tells a right password from a wrong one there, the case s
 
 At most three guesses are under way at once: nothing can stop packets that were sent before the
 first answer. A guesser whose budget is used up waits until the kernel drops his address, for
-`--patience` seconds at most, and then goes on in either case. So a slow machine fails no case.
+`--patience` seconds at most, and then goes on in either case. Run it on an idle machine: if the
+first drop comes late, a guesser with an account adds a few guesses at his own phone's port.
 
 One kind cannot be dropped: guesses of a source with standing that a blind forger could send in its
 name. Those must be reported as an attack instead. A guesser over TCP sends such guesses too, once

@@ -76,6 +76,21 @@ const OF_PROVIDER: [&str; 14] = [
     "usage",
 ];
 
+/// The routes that enter a server, or read what came out of one.
+const ENTERING: [&str; 11] = [
+    "GET /vps/{vps}/exec",
+    "GET /vps/{vps}/screen",
+    "GET /vps/{vps}/logs",
+    "GET /vps-batches/{id}/outputs/{vps}",
+    "GET /vps/{vps}/files",
+    "PUT /vps/{vps}/files",
+    "GET /vps/{vps}/import",
+    "PUT /vps/{vps}/import",
+    "PUT /vps/{vps}/root-password",
+    "GET /vps/{vps}/export",
+    "GET /points/{point}/export",
+];
+
 /// What a customer at his quota gets for a request with this body; `None`: the route only reads, or
 /// is not about servers.
 fn expected(route: &Route) -> Option<(Outcome, Value)> {
@@ -114,17 +129,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "POST /partitions/{partition}/blocks/remove"
         | "POST /partitions/{partition}/lists/{list}"
         | "POST /partitions/{partition}/lists/{list}/remove" => (Free, none),
-        "GET /vps/{vps}/exec"
-        | "GET /vps/{vps}/screen"
-        | "GET /vps/{vps}/logs"
-        | "GET /vps-batches/{id}/outputs/{vps}"
-        | "GET /vps/{vps}/files"
-        | "PUT /vps/{vps}/files"
-        | "GET /vps/{vps}/import"
-        | "PUT /vps/{vps}/import"
-        | "PUT /vps/{vps}/root-password"
-        | "GET /vps/{vps}/export"
-        | "GET /points/{point}/export" => (Stream, none),
+        entering if ENTERING.contains(&entering) => (Stream, none),
         // A customer sees no site here. A site's drill has the rule of a check.
         "POST /sites/{site}/drill"
         | "POST /vps/{vps}/move"

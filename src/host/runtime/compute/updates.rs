@@ -137,7 +137,7 @@ impl EngineHost {
             let asked_at = self.host.clocks.now().wall;
             let reply = self.ask(update.vps, update.ask.clone()).await;
             let waited = self.host.clocks.now().monotonic.saturating_sub(began);
-            if let Some(verdict) = wait.see((reply, asked_at), &self.summary_of(&update), waited) {
+            if let Some(verdict) = wait.see(reply, asked_at, &self.summary_of(&update), waited) {
                 return verdict.map(|()| Output::Done).map_err(failed);
             }
             sleep(ASK_INTERVAL).await;

@@ -24,7 +24,6 @@ use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps, VpsState};
 use crate::decide::compute::values::check_range;
 use crate::decide::{Caller, Command, Refused, Rights};
-use crate::read::actor_name;
 
 /// How many servers are updated at once, unless a person sets another number.
 pub const DEFAULT_AT_ONCE: u16 = 4;
@@ -228,8 +227,10 @@ impl Rules<'_> {
     }
 
     pub(super) fn cancel_command(&self, job: &Job) -> Vec<Event> {
-        let detail = format!("{} has cancelled the command", actor_name(&self.actor()));
-        self.give_update_up(job, Problem::new(ProblemCode::EngineFailed, detail))
+        self.give_update_up(
+            job,
+            Problem::new(ProblemCode::EngineFailed, "a person has cancelled the command"),
+        )
     }
 
     /// Lets a failed update wait for the end of its server's calls. Its batch then rolls it back.

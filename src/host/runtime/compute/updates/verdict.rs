@@ -51,7 +51,8 @@ impl Wait {
     /// Takes a reply with the time of its question. Returns the verdict once there is one.
     pub(super) fn see(
         &mut self,
-        (reply, asked_at): (Reply, Timestamp),
+        reply: Reply,
+        asked_at: Timestamp,
         summary: &Summary,
         waited: Duration,
     ) -> Option<Result<(), String>> {
@@ -97,7 +98,7 @@ mod tests {
         let look = |second| {
             let (answers, summary) = seen(second);
             let reply = if answers { Reply::Answered } else { Reply::Silent };
-            Some((second, wait.see((reply, at(second)), &summary, Duration::from_secs(second))?.err()))
+            Some((second, wait.see(reply, at(second), &summary, Duration::from_secs(second))?.err()))
         };
         (0..1_000).find_map(look).unwrap()
     }
