@@ -39,7 +39,8 @@
   });
 
   function stepOf({ task_kind: kind, step }: NonNullable<Batch['rows'][number]['update']>): string {
-    if (kind === 'rollback' || step === 'await_rollback') return say.steps.rollback;
+    if (kind === 'rollback') return say.steps.rollback;
+    if (step === 'await_rollback') return say.steps.failed;
     if (step === 'run_command') return say.steps.command;
     if (step === 'await_service') return say.steps.service;
     return step === 'snapshot' ? say.steps.snapshot : say.steps.waiting;

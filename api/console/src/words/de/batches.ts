@@ -47,6 +47,7 @@ export const batches: Words['batches'] = {
     snapshot: 'Legt den Snapshot an',
     command: 'Führt den Befehl aus',
     service: 'Wartet auf Prüfung, Trunks und Telefone',
+    failed: 'Fehlgeschlagen. Das Zurücksetzen wartet auf einen Moment ohne Gespräch',
     rollback: 'Setzt zurück',
   },
   output: 'Ausgabe',

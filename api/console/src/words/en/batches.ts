@@ -46,6 +46,7 @@ export const batches = {
     snapshot: 'Taking the snapshot',
     command: 'Running the command',
     service: 'Waiting for check, trunks and phones',
+    failed: 'The update has failed. The rollback waits for a moment without a call',
     rollback: 'Rolling back',
   },
   output: 'Output',
