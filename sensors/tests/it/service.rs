@@ -135,7 +135,9 @@ fn a_trunk_is_refused_only_if_no_success_follows() {
     let refused = host.summary().trunks;
     assert_eq!(refused[0].registrar.visible(), "192.0.2.9");
     host.register_trunk(&[401, 403]);
-    assert_eq!(host.after(3_600).trunks, refused);
+    let again = host.after(3_600).trunks.remove(0);
+    assert_eq!((again.state, again.since), (refused[0].state, refused[0].since));
+    assert!(refused[0].tried_at < again.tried_at);
     host.ask_carrier(&[]);
     assert_eq!(
         [19, 1].map(|seconds| host.trunks_after(seconds)),
