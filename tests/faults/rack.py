@@ -195,7 +195,9 @@ class Host:
     def palisade(self, line: str, given: str = "", seconds: int = 5 * PATIENCE) -> str:
         if LEAVES_DEFAULTS.search(line):
             demand_reason(line)
-        command = self.enter("timeout", seconds, self.program, *line.partition(" # ")[0].split(), "--config", self.configuration)
+        own, dashes, in_guest = line.partition(" # ")[0].partition(" -- ")
+        words = [*own.split(), "--config", str(self.configuration), *dashes.split(), *in_guest.split()]
+        command = self.enter("timeout", seconds, self.program, *words)
         done = subprocess.run(command, input=given, capture_output=True, text=True, check=False)
         if done.returncode:
             said = f"{done.stdout}{done.stderr}".strip() or f"no end within {seconds} s"
