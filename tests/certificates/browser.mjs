@@ -27,7 +27,7 @@ if (step === 'refuse') {
   await expect(row('console.example.com')).toContainText('Issued');
 }
 if (step === 'manage') {
-  await click('Choose the authority');
+  await click('Choose the CA');
   await dialog.getByLabel('Contact address').fill('other@example.com');
   await click('Save', dialog);
   await expect(page.getByText('other@example.com')).toBeVisible();

@@ -58,7 +58,7 @@ test('the pictures show the demo before and after the death of a host', async ({
   await expect.poll(() => read(page, '/overview')).toMatchObject({ survives: true, backups: { fresh: 3 } });
   await expect.poll(() => read(page, '/vps-tasks?state=running')).toMatchObject({ total: 0 });
   for (const name of ['city-bank-pbx', 'star-taxi-pbx']) await page.getByRole('checkbox', { name }).check();
-  await take(page, 'servers', 'Copy now');
+  await take(page, 'servers', 'Replicate now');
   for (const [name, path, shown] of PAGES) {
     await page.goto(path);
     await take(page, name, shown);

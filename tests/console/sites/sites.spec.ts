@@ -53,7 +53,7 @@ test('a site is paired, drills, takes over and gives the server back', async ({ 
   await expect.poll(async () => (await read(site, '/sites/main/points')).items).toHaveLength(1);
 
   await site.goto('/sites/main');
-  await press(site, 'Drill pbx1');
+  await press(site, 'Restore test pbx1');
   await expect.poll(async () => (await read(site, '/sites/main')).servers[0].check?.state).toBe('passed');
   await press(site, 'Map LAN');
   await site.getByLabel('Network in this cluster').selectOption({ value: 'SPARE' });

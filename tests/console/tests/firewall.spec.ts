@@ -29,7 +29,7 @@ test('a change is told in words, saved and undone', async ({ watch }) => {
   await threshold(page).fill('29');
   await expect(bar(page)).toContainText(`Blocks before a permanent one: 29 instead of ${before}`);
   await save(page);
-  await expect(page.getByText('Saved. It holds on all hosts.')).toBeVisible();
+  await expect(page.getByText('Saved. It applies on all hosts.')).toBeVisible();
   await expect(bar(page)).toBeHidden();
   await undo(page, 'Saved.');
   await expect(threshold(page)).toHaveValue(before);
@@ -70,10 +70,10 @@ test('if someone else saves first, the own changes go on top', EXTRA, async ({ w
 test('the preview says which addresses changed rules would have blocked', async ({ watch }) => {
   const page = await watch.open(`${SETTINGS}?part=rules`);
   await page
-    .getByRole('group', { name: 'bad registrations', exact: true })
+    .getByRole('group', { name: 'failed authentications', exact: true })
     .getByRole('radio', { name: 'Off' })
     .check();
-  await expect(bar(page)).toContainText('Rule “bad registrations”: Off instead of Enforced');
+  await expect(bar(page)).toContainText('Rule “failed authentications”: Off instead of Enforced');
   await bar(page).getByRole('link', { name: 'Preview' }).click();
   await expect(page.getByText('Last 24 hours with these settings:')).toBeVisible();
   await page.getByLabel('Look back').selectOption('Last 7 days');

@@ -49,7 +49,7 @@ test('the fullest host is two clicks away, and says what its death would mean', 
   await page.getByRole('link', { name: 'Hosts', exact: true }).click();
   await expect(page.getByText('29 servers')).toHaveCount(HOSTS);
   await page.getByRole('link', { name: 'Booked' }).click();
-  await expect(page.getByRole('row').nth(1)).toContainText(/host2.*2 have no copy\s*27 fail over.*90\s%/s);
+  await expect(page.getByRole('row').nth(1)).toContainText(/host2.*2 have no replica\s*27 fail over.*90\s%/s);
 });
 
 test('a host can be excluded from protection, and taken back', async ({ watch }) => {

@@ -35,14 +35,14 @@ test('a partner is found, and removed after a question', async ({ watch }) => {
     return route.fulfill({ json: { log_index: 1 } });
   });
 
-  await openTab(page, 'Attacks', 'Partners');
+  await openTab(page, 'Attacks', 'Known sources');
   await expect(rowOf(page, '198.51.100.90')).toContainText(
     '8 or more accounts work from it, several from port 5060',
   );
   await checkLooks(page, 'partners');
   await page.getByPlaceholder('Address, telephone system or customer').fill('198.51.100.91');
   await expect(rowOf(page, '198.51.100.90')).toBeHidden();
-  await page.getByRole('button', { name: 'Remove the standing of 198.51.100.91' }).click();
+  await page.getByRole('button', { name: 'Remove 198.51.100.91 from the known sources' }).click();
   await page.getByRole('button', { name: 'Remove', exact: true }).click();
   await expect(rowOf(page, '198.51.100.91')).toContainText('Removed by ada');
 });

@@ -58,7 +58,7 @@ test('an upgraded cluster sees what safe defaults would change before it saves t
   await page.getByRole('button', { name: 'See what safe defaults would change' }).click();
   const dialog = page.getByRole('dialog', { name: 'Defaults for all servers' });
   await expect(dialog.getByRole('status')).toContainText(
-    /12 servers are copied from now on:.*pbx10.*and 6 more.*Administrators get mails/s,
+    /12 servers are replicated from now on:.*pbx10.*and 6 more.*Administrators get mails/s,
   );
   await expect(dialog).toContainText('even if phones still reach it');
   await checkLooks(page, 'defaults');
@@ -116,7 +116,7 @@ test(
     await expect(dialog).toBeHidden();
 
     await page.route('**/api/v1/vps-batches/b1*', () => {});
-    await gaps.getByRole('button', { name: 'Copy now' }).click();
+    await gaps.getByRole('button', { name: 'Replicate now' }).click();
     await expect(page).toHaveURL(/\/vps\?batch=b1$/);
     expect(sent).toEqual([
       '/vps/clinic {"failover":"automatic"}',

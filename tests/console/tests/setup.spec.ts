@@ -55,9 +55,11 @@ test('the first run asks in short steps, and applies the answers', async ({ watc
     page.getByText(/loses the other hosts for 15 seconds.*a bond over two switches/s),
   ).toBeVisible();
   await expect(page.getByRole('group', { name: 'Defaults' })).toContainText(
-    /done.*every 5 minutes, failover by itself/s,
+    /done.*every 5 minutes, automatic failover/s,
   );
-  await expect(page.getByRole('group', { name: 'A copy on another host' })).toContainText('not set up yet');
+  await expect(page.getByRole('group', { name: 'A replica on another host' })).toContainText(
+    'not set up yet',
+  );
   await checkLooks(page, 'setup-copies');
   await skip();
   await expect(page.getByRole('heading', { name: 'Not all set: 1 gap remains' })).toBeVisible();

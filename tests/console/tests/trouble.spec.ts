@@ -44,15 +44,15 @@ test('a dead host with 200 servers is a headline, a button and a table, also on 
   await page.route('**/api/v1/hosts/2/servers', (route) => route.fulfill({ json: { here: 199 } }));
   await page.goto('/');
   const alert = page.getByRole('list', { name: 'Alerts' }).getByRole('listitem');
-  await expect(alert).toContainText('h2 is down. 1 server is back, 2 wait for you, 197 have no copy.');
+  await expect(alert).toContainText('h2 is down. 1 server is back, 2 wait for you, 197 have no replica.');
   await expect(alert).not.toContainText('a long sentence');
   const rows = alert.getByRole('table', { name: 'Affected servers' }).locator('tbody tr');
   await expect(rows).toHaveText([
     /Waits for you.*10 min/s,
     /no host has room/,
-    /No copy/,
-    /No copy/,
-    /No copy/,
+    /No replica/,
+    /No replica/,
+    /No replica/,
   ]);
   await checkLooks(page, 'dead-host');
 
@@ -80,7 +80,7 @@ test('German words a dead host without English, and offers other details once', 
   await page.route('**/api/v1/hosts/2/servers', (route) => route.fulfill({ json: { here: 199 } }));
   await page.goto('/');
   await expect(
-    page.getByText('h2 ist ausgefallen. 1 Server läuft wieder, 2 warten auf Sie, 197 haben keine Kopie.'),
+    page.getByText('h2 ist ausgefallen. 1 Server läuft wieder, 2 warten auf Sie, 197 haben kein Replikat.'),
   ).toBeVisible();
   await checkLooks(page, 'dead-host-german');
   expect(await englishOn(page)).toEqual([]);
@@ -151,6 +151,6 @@ test('on other pages, the notice of a dead host speaks of its servers', EXTRA, a
   await page.route('**/api/v1/events?*', () => {});
   await page.goto('/blocks');
   await expect(page.getByRole('status').filter({ hasText: 'h2 does not answer.' })).toContainText(
-    '1 server is back, 2 wait for you, 197 have no copy.',
+    '1 server is back, 2 wait for you, 197 have no replica.',
   );
 });

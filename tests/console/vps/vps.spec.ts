@@ -173,7 +173,7 @@ test('two clicks lead to the servers without a copy, which the host sorts and se
     .getByRole('navigation', { name: 'Pages', exact: true })
     .getByRole('link', { name: 'Servers' })
     .click();
-  await page.getByRole('link', { name: 'No copy 2' }).click();
+  await page.getByRole('link', { name: 'No replica 2' }).click();
   await expect(page).toHaveURL(/\/vps\?only=no_copy$/);
   await expect(servers(page)).toHaveCount(2);
 
@@ -201,17 +201,17 @@ test(
   async ({ watch }) => {
     const page = await watch.open('/vps/office');
     await expect(page.getByRole('region', { name: 'Service' })).toContainText(
-      /Running\.\s+Phones and calls are unknown\..*has not spoken SIP/s,
+      /Running\.\s+Phones and calls are unknown\..*has not answered SIP/s,
     );
     await loaded(page);
     await checkLooks(page, 'overview');
     await openPart(page, 'Settings');
-    await press(page, 'Change the check');
-    await dialog(page).getByLabel('Check', { exact: true }).selectOption('A command inside');
+    await press(page, 'Change the health check');
+    await dialog(page).getByLabel('Health check', { exact: true }).selectOption('A command inside');
     await press(page, 'Save');
     await expect(dialog(page).getByRole('alert')).toHaveText('Enter a command.');
     await dialog(page).getByLabel('Command').fill('true');
-    await dialog(page).getByLabel('Restart it when it stays silent').check();
+    await dialog(page).getByLabel('Restart it when it stops answering').check();
     await submit(page, 'Save');
     await expect(page.getByRole('definition')).toContainText(['Command: true', 'Alert and restart']);
     expect(await read(page, '/vps/office')).toMatchObject({
@@ -229,10 +229,10 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   await press(page, 'Add a replication job');
   await dialog(page).getByLabel('Name').fill('offsite');
   await dialog(page).getByLabel('To host').selectOption('host2');
-  await dialog(page).getByRole('combobox', { name: 'Cycle' }).selectOption('Every hour');
+  await dialog(page).getByRole('combobox', { name: 'Interval' }).selectOption('Every hour');
   await expect(dialog(page).getByLabel('Initial replication')).toBeDisabled();
-  await expect(dialog(page)).toContainText('Needs a cycle of two hours or more.');
-  await dialog(page).getByRole('combobox', { name: 'Cycle' }).selectOption('Every 4 hours');
+  await expect(dialog(page)).toContainText('Needs an interval of two hours or more.');
+  await dialog(page).getByRole('combobox', { name: 'Interval' }).selectOption('Every 4 hours');
   // Two hours from now, so that the schedule starts no run during the test.
   const first = new Date(Date.now() + 7_200_000);
   const at = first.toISOString().slice(11, 16);
@@ -240,7 +240,7 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   await dialog(page).getByLabel('Time zone').fill('UTC');
   await press(page, 'Measure the link');
   await expect(dialog(page).getByRole('status')).toContainText(
-    /The link from host1 to host2 carries .*The first copy has/s,
+    /The link from host1 to host2 carries .*The first transfer has/s,
   );
   await submit(page, 'Add');
   await expect(page.getByRole('table', { name: 'Jobs' })).toContainText(
@@ -284,7 +284,7 @@ test('the list of backups follows the chosen dataset, even if an earlier answer 
   await expect.poll(async () => (await read(page, '/schedules/nightly')).last_run?.state).toBe('completed');
   await page.goto('/backups?dataset=full');
   const list = page.getByRole('region', { name: 'Kept backups' });
-  await expect(list.getByRole('row', { name: /pbx1.*Backup in full.*MiB.*Not checked/ })).toBeVisible();
+  await expect(list.getByRole('row', { name: /pbx1.*Backup in full.*MiB.*Not tested/ })).toBeVisible();
   await checkLooks(page, 'backups');
 
   // From here on, answers wait until the test releases them.
@@ -333,7 +333,7 @@ test('a server that has lost its jobs needs attention', async ({ watch }) => {
   const page = await watch.open('/vps');
   for (const job of ['offsite', 'nightly']) await write(page, 'DELETE', `/schedules/${job}`, {});
   await page.goto(`/vps/${(await read(page, '/vps/pbx1')).id}?part=recovery`);
-  await expect(page.getByText('No job copies pbx1 any more.')).toBeVisible();
+  await expect(page.getByText('No job replicates or backs up pbx1 any more.')).toBeVisible();
   await checkLooks(page, 'unprotected');
 });
 
@@ -426,7 +426,7 @@ test(
     await backups.getByRole('button', { name: /^More about/ }).click();
     await backups.getByRole('button', { name: /^Download a file/ }).click();
     expect(readFileSync(await (await download(page, '/etc/passwd')).path(), 'utf8')).toMatch(/^root:/);
-    await backups.getByRole('button', { name: /^Restore/ }).click();
+    await backups.getByRole('button', { name: /^Restore (?!test)/ }).click();
     await dialog(page).getByLabel('Restore as').selectOption('The state of pbx1 itself');
     await checkLooks(page, 'replace-form');
     await submit(page, 'Replace its state');
@@ -560,7 +560,7 @@ test('a forged address leads from the dashboard to the button that allows it', E
   // Other alerts may have pushed it into the folded part of the list.
   const need = page
     .locator('li')
-    .filter({ hasText: 'pbx1 sends packets that the address filter does not allow.' });
+    .filter({ hasText: 'pbx1 sends packets that the anti-spoofing filter does not allow.' });
   await page.goto((await need.locator('a', { hasText: 'See its filter' }).getAttribute('href')) ?? '');
   const row = page.getByRole('row', { name: /^Packets from the address 10\.77\.0\.250/ });
   await expect(row).toContainText('Dropped');

@@ -21,12 +21,12 @@ test(
 
     await page.goto('/replication');
     await press('Add a replication job');
-    const cycle = dialog.getByRole('combobox', { name: 'Cycle' });
+    const cycle = dialog.getByRole('combobox', { name: 'Interval' });
     const mode = (name: string) => dialog.getByRole('radio', { name: new RegExp(`^${name}`) });
     await expect(mode('Manual')).toBeChecked();
     await cycle.selectOption('Every 5 minutes');
     await expect(mode('Automatic')).toBeChecked();
-    await expect(dialog).toContainText('up to 5 minutes of writes, and the calls in progress');
+    await expect(dialog).toContainText('up to 5 minutes of writes (RPO), and the calls in progress');
     await mode('Forced').check();
     await cycle.selectOption('Every minute');
     await expect(mode('Forced')).toBeChecked();
@@ -35,10 +35,10 @@ test(
     await dialog.getByLabel('To host').selectOption('host1');
     await dialog.getByRole('combobox', { name: 'Servers' }).selectOption('Chosen servers');
     await dialog.getByLabel('depot').check();
-    await dialog.getByLabel('Maximal age').fill('soon');
+    await dialog.getByLabel('Maximum age').fill('soon');
     await press('Measure the link');
     await expect(dialog.getByRole('alert')).toContainText('“soon” is not a time');
-    await dialog.getByLabel('Maximal age').fill('20m');
+    await dialog.getByLabel('Maximum age').fill('20m');
     await press('Measure the link');
     await expect(dialog.getByRole('status')).toContainText('The link from host2 to host1');
     await checkLooks(page, 'failover-form');
@@ -47,7 +47,7 @@ test(
     await expect(job).toContainText(/Automatic\s+from a recovery point up to 20 min old/);
     await press('More about standby');
     await press('Edit standby');
-    await dialog.getByLabel('Maximal age').fill('');
+    await dialog.getByLabel('Maximum age').fill('');
     await submit('Save');
     await expect(job).toContainText('up to 1 h 2 min old');
 

@@ -128,7 +128,7 @@ test('a machine boots from an ISO, and its screen takes keys', EXTRA, async ({ w
   const menu = page.getByRole('button', { name: 'More about installed' });
   await menu.click();
   await page.getByRole('button', { name: /^Move/ }).click();
-  await expect(dialog.getByLabel(/Move it live/)).toBeChecked();
+  await expect(dialog.getByLabel(/Use live migration/)).toBeChecked();
   await checkLooks(page, 'machine-move');
   await page.keyboard.press('Escape');
   await menu.click();

@@ -17,11 +17,11 @@ test('the page Failover switches copies on, and a server then says what the deat
   };
   await loaded(page);
   const answer = page.getByRole('region', { name: 'Would we survive?' });
-  await expect(answer.getByRole('list', { name: 'Gaps' })).toContainText('not copied to another host');
+  await expect(answer.getByRole('list', { name: 'Gaps' })).toContainText('not replicated to another host');
   await checkLooks(page, 'failover-with-gaps');
   await page.getByRole('button', { name: 'Change the defaults' }).first().click();
-  await dialog.getByLabel('Copies to another host').selectOption('Every 15 minutes');
-  await expect(dialog.getByRole('status')).toContainText('copied from now on:');
+  await dialog.getByLabel('Replication to another host').selectOption('Every 15 minutes');
+  await expect(dialog.getByRole('status')).toContainText('replicated from now on:');
   await submit('Save');
   await expect
     .poll(async () => (await read(page, '/vps/pbx1')).survival.fate, { timeout: 120_000 })
@@ -33,14 +33,14 @@ test('the page Failover switches copies on, and a server then says what the deat
     /If host\d dies now, this server starts by itself on host\d.*Every 15 minutes/s,
   );
   await loaded(page);
-  await own.getByRole('button', { name: 'Copy now' }).click();
-  await expect(page.getByText('The copy of pbx1 has begun.')).toBeVisible();
+  await own.getByRole('button', { name: 'Replicate now' }).click();
+  await expect(page.getByText('The replication of pbx1 has begun.')).toBeVisible();
   await expect.poll(async () => (await read(page, '/vps/pbx1')).task).toBeNull();
   await own.getByRole('button', { name: 'Change these settings' }).click();
-  await dialog.getByLabel('Failover', { exact: true }).selectOption('By a person');
+  await dialog.getByLabel('Failover', { exact: true }).selectOption('Manual');
   await checkLooks(page, 'server-safety');
   await submit('Save');
-  await expect(own).toContainText(/is down until a person starts it.*By a person \(own setting\)/s);
+  await expect(own).toContainText(/is down until you start it.*Manual \(own setting\)/s);
   await own.getByRole('switch', { name: 'Automatic failover', checked: false }).click();
   await expect(own.getByRole('switch')).toBeChecked();
   await expect(own).toContainText('starts by itself');

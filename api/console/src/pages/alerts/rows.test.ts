@@ -75,13 +75,13 @@ test('a dead host counts the fates of its servers, and lists first those that wa
     ],
   });
   const [row] = rowsOf([dead]);
-  expect(row?.what).toBe('h2 is down. 1 server is back, 2 wait for you, 3 have no copy.');
+  expect(row?.what).toBe('h2 is down. 1 server is back, 2 wait for you, 3 have no replica.');
   expect(row?.affected.map(fateOf)).toEqual([
     'Waits for you: no host has room',
     'Waits for you',
-    'No copy',
-    'No copy',
-    'No copy',
+    'No replica',
+    'No replica',
+    'No replica',
     'Back on host1',
   ]);
   expect(detailOf(dead)).toBeNull();

@@ -27,7 +27,7 @@ test('a long lease counts until its end, also while the server still shows as ru
 });
 
 test('a host that answers or has shut down is not waited for', () => {
-  expect(wait({}, sampleServer())).toContain('waits for no lease');
+  expect(wait({}, sampleServer())).toContain('does not wait for a lease');
   expect(wait({ state: 'shut_down' })).toContain('does not wait');
 });
 
@@ -43,6 +43,6 @@ test('without a lease the takeover must be forced, and unknown terms give no fig
 
 test('a server that its gateway fences waits for no lease, and one that answers is a warning', () => {
   const stopped = { state: 'stopped', long_lease_until: '2026-01-02T03:58:00Z' } as const;
-  expect(wait(stopped, { ...lost, fence: 'gateway' })).toContain('until it is silent there');
+  expect(wait(stopped, { ...lost, fence: 'gateway' })).toContain('until it stops answering there');
   expect(wait({}, sampleServer({ fence: 'gateway', answers_standbys: true }))).toContain('ends its calls');
 });

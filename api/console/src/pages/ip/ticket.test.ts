@@ -20,10 +20,10 @@ test('a ticket has the verdict, the reason, the newest attacks and a link', () =
     'It is blocked.',
     '',
     'Latest attacks:',
-    '2026-01-02 02:59:59 UTC  REGISTER  192.0.2.1  bad registrations  a\\u202eb',
+    '2026-01-02 02:59:59 UTC  REGISTER  192.0.2.1  failed authentications  a\\u202eb',
     ...Array.from(
       { length: 4 },
-      () => '2026-01-02 02:59:59 UTC  REGISTER  192.0.2.1  bad registrations  friendly-scanner',
+      () => '2026-01-02 02:59:59 UTC  REGISTER  192.0.2.1  failed authentications  friendly-scanner',
     ),
     '',
     'https://host/ip/203.0.113.9',

@@ -27,7 +27,7 @@ test('a sum that lacks a server is never shown as exact', () => {
 test('a gap leads to the servers that have it', () => {
   expect(gapOf('acme', health())).toBeNull();
   expect(gapOf('acme', health({ safe: false, no_copy: 1, no_backup: 2 }))).toEqual({
-    text: '1 without a copy',
+    text: '1 without a replica',
     href: '/vps?customer=acme&only=no_copy',
   });
 });

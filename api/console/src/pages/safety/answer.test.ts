@@ -48,7 +48,7 @@ test('the command of the host decides between the defaults, the settings of serv
       gap('not_backed_up', 'backup job resume nightly'),
     ].map(remedyOf),
   ).toEqual([
-    { is: 'defaults', text: 'Switch copies on', change: { copy_every: '5m', failover: 'automatic' } },
+    { is: 'defaults', text: 'Switch replication on', change: { copy_every: '5m', failover: 'automatic' } },
     { is: 'settings', text: 'Switch failover on', change: { failover: 'automatic' } },
     { is: 'defaults', text: 'Back up in vault', change: { backup: 'vault' } },
     { is: 'link', text: 'Add a dataset', href: '/backups' },
@@ -78,7 +78,10 @@ test('backups that are fresh say how many are outside, also if none is', () => {
     [none, { ...none, fresh: ['a', 'b'], no_backup: ['c'], proofs: [{ name: 'a', proven_at: null }] }].map(
       backupsInWords,
     ),
-  ).toEqual(['No server needs one', '2 fresh, 1 server without one, 0 outside the cluster, 0 proven']);
+  ).toEqual([
+    'No server needs one',
+    '2 fresh, 1 server without one, 0 outside the cluster, 0 restore-tested',
+  ]);
 });
 
 test('alerts name only the places that they are known to reach', () => {
@@ -111,6 +114,6 @@ test('the fate of a server names both hosts and the loss', () => {
     'If host1 dies now, this server starts by itself on host2, and loses up to 1 min 30 s of writes.',
   );
   expect(fateInWords(fate('no_copy', { to: null, loss_seconds: null }), 'a\u202e')).toBe(
-    'If a\\u202e dies now, this server is down: no other host has a copy to start.',
+    'If a\\u202e dies now, this server is down: no other host has a replica to start.',
   );
 });

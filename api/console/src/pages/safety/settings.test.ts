@@ -42,8 +42,8 @@ test('defaults without copies promise no failover', () => {
       { ...NEW, copy_every: 'off' },
     ].map(summary),
   ).toEqual([
-    'copied at once and then every 24 hours, failover by itself, backed up daily in vault',
-    'not copied, no dataset for backups',
+    'replicated at once and then every 24 hours, automatic failover, backed up daily in vault',
+    'not replicated, no dataset for backups',
   ]);
 });
 
@@ -81,7 +81,7 @@ test('a server shows what it gets, and which of it is its own setting', () => {
   );
   expect(facts.map(([, value]) => value)).toEqual([
     'Every 5 minutes',
-    'By a person (own setting)',
+    'Manual (own setting)',
     'None (own setting)',
     '',
     'pbx2',

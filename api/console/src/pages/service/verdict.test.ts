@@ -34,7 +34,9 @@ test('what is unknown has its likely reason', () => {
   ];
   expect(servers.map(whyUnknown)).toEqual([
     '',
-    ...[/TLS/, /not spoken SIP/, /check is off/, /no network/].map((reason) => expect.stringMatching(reason)),
+    ...[/TLS/, /not answered SIP/, /check is off/, /no network/].map((reason) =>
+      expect.stringMatching(reason),
+    ),
   ]);
 });
 
@@ -43,9 +45,12 @@ test('a backup is called checked only after it has passed', () => {
   const said = (passed: boolean | null) =>
     copies(server({ backup: { taken_at: at, checked_at: passed === null ? null : at, passed } }), NOW);
   expect([true, false, null].map(said)).toEqual([
-    { text: expect.stringMatching(/^No recovery point on another host, backup checked at /), isBad: false },
-    { text: expect.stringContaining('failed its check'), isBad: true },
-    { text: expect.stringContaining('not checked'), isBad: false },
+    {
+      text: expect.stringMatching(/^No recovery point on another host, backup passed a restore test at /),
+      isBad: false,
+    },
+    { text: expect.stringContaining('failed its restore test'), isBad: true },
+    { text: expect.stringContaining('no restore test'), isBad: false },
   ]);
 });
 

@@ -24,6 +24,8 @@ test('a host that phones do not reach is named once, with the cause', () => {
 
 test('hosts that do not hear each other are a warning, and an untested one is only unknown', () => {
   const network = lan(path('1', { unheard: [host('2')] }), path('2'), path('3', { reached: null }));
-  expect(troublesOf(network).map(({ what }) => what)).toEqual(['host1 does not hear host2 on LAN.']);
+  expect(troublesOf(network).map(({ what }) => what)).toEqual([
+    'host1 receives no broadcasts from host2 on LAN.',
+  ]);
   expect([hostsWith(network, true), hostsWith(network, null)]).toEqual(['host1, host2', 'host3']);
 });

@@ -68,7 +68,7 @@ export const access: Words['access'] = {
     'vps.enter':
       'In virtuellen Servern Befehle ausführen, ihre Ausgabe lesen, Dateien hinein- und herauskopieren',
     'vps.edit': 'Virtuelle Server anlegen, klonen, ändern, wiederherstellen und löschen',
-    'vps.takeover': 'Virtuelle Server umziehen, übernehmen und Proben starten',
+    'vps.takeover': 'Virtuelle Server umziehen, übernehmen und Restore-Tests starten',
     'vps.takeover.force': 'Übernehmen, ohne auf einen stummen Host zu warten',
     'storage.edit': 'Pools, Netze und Images anlegen, Images eines Hosts nutzen',
     'replication.edit': 'Replikation, Sicherungsaufträge und Datasets ändern',

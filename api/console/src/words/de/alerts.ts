@@ -35,7 +35,7 @@ export const alerts: Words['alerts'] = {
     ],
     'host-stalled': [
       (hosts, n) => `${hosts} ${verb(n, 'hängt', 'hängen')}.`,
-      'Der Host antwortet, kann aber weder sein Log schreiben noch seine Leases erneuern. Replizierte Server ohne Fencing durch das Gateway sind daher vom Netz getrennt. Prüfen Sie seine Platte.',
+      'Der Host antwortet, kann aber weder sein Log schreiben noch seine Leases erneuern. Replizierte Server ohne Fencing durch das Gateway trennt er daher vom Netz (Self-Fencing). Prüfen Sie seine Platte.',
     ],
     'uplink-down': [
       (hosts) => `Ein Uplink von ${hosts} ist ausgefallen.`,
@@ -48,7 +48,7 @@ export const alerts: Words['alerts'] = {
     ],
     'fence-unchosen': [
       () => 'Ein Netz nutzt noch kein Fencing durch sein Gateway.',
-      'Damit bleiben seine kopierten Server im Netz, was auch immer mit Palisade geschieht.',
+      'Damit bleiben seine replizierten Server im Netz, auch wenn Palisade ausfällt.',
     ],
     'tunnel-down': [
       (hosts) => `Ein Tunnel von ${hosts} ist ausgefallen.`,
@@ -71,7 +71,7 @@ export const alerts: Words['alerts'] = {
       'Ein Server ist nicht umgezogen. Schaffen Sie Platz oder beheben Sie den Fehler, und räumen Sie erneut.',
     ],
     'firewall-failing': [
-      (hosts) => `Die Firewall von ${hosts} lehnt ab.`,
+      (hosts) => `Die Firewall von ${hosts} lehnt Änderungen ab.`,
       'Sperren erreichen den Kernel dort nicht.',
     ],
     'not-dropping': [
@@ -87,7 +87,7 @@ export const alerts: Words['alerts'] = {
       'Vielleicht umgehen ihre Pakete die Firewall. Prüfen Sie die Netzwerkgeräte in der Konfiguration des Hosts, und testen Sie neu.',
     ],
     untested: [
-      (hosts) => `Der Schutz durch ${hosts} ist nicht nachgewiesen.`,
+      (hosts) => `Der Schutz durch ${hosts} hat keinen Test bestanden.`,
       'Lassen Sie die anderen Hosts auf den SIP-Port der Anlagen, und testen Sie neu.',
     ],
     countries: [
@@ -101,21 +101,21 @@ export const alerts: Words['alerts'] = {
       'Nur ihr Eigentümer sollte sie lesen dürfen.',
     ],
     webhook: [(hosts, n) => `${hosts} ${verb(n, 'erreicht', 'erreichen')} den Webhook nicht.`, ''],
-    reports: [(hosts) => `Meldungen der Telefonanlagen sind auf ${hosts} aus.`, ''],
+    reports: [(hosts) => `Die HEP-Spiegelung ist auf ${hosts} aus.`, ''],
     tls: [
-      (hosts, n) => `${hosts} ${verb(n, 'sieht', 'sehen')} TLS ohne Meldungen.`,
-      'Angriffe und Telefone in TLS sind nur zu sehen, wenn die Telefonanlage sie meldet.',
+      (hosts, n) => `${hosts} ${verb(n, 'sieht', 'sehen')} TLS ohne HEP-Spiegelung.`,
+      'Angriffe und Telefone in TLS sind nur zu sehen, wenn die Telefonanlage SIP über HEP spiegelt.',
     ],
     ports: [
       (hosts, n) => `${hosts} ${verb(n, 'sieht', 'sehen')} SIP auf einem Port, der nicht überwacht wird.`,
       'Nehmen Sie den Port in die SIP-Ports auf.',
     ],
     'no-reports': [
-      (hosts) => `Keine Telefonanlage meldet an ${hosts}.`,
-      'Prüfen Sie, wohin die Telefonanlagen ihre Meldungen senden.',
+      (hosts) => `Keine Telefonanlage spiegelt SIP über HEP an ${hosts}.`,
+      'Prüfen Sie, wohin die Telefonanlagen ihre HEP-Pakete senden.',
     ],
     version: [(hosts, n) => `${hosts} ${verb(n, 'ist', 'sind')} noch nicht aktualisiert.`, ''],
-    twin: [(hosts) => `Eine zweite Maschine hat die Identität von ${hosts}.`, 'Stoppen Sie eine der beiden.'],
+    twin: [(hosts) => `Ein zweiter Host hat die Identität von ${hosts}.`, 'Stoppen Sie einen der beiden.'],
 
     'server-silent': [
       (names, n) => `${names} ${verb(n, 'antwortet', 'antworten')} nicht.`,
@@ -127,7 +127,7 @@ export const alerts: Words['alerts'] = {
     ],
     'server-paused': [
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} pausiert.`,
-      'Eine Maschine läuft von selbst weiter, sobald ihr Pool wieder Platz hat oder ihr Gastagent sie aufgetaut hat.',
+      'Eine VM läuft von selbst weiter, sobald ihr Pool wieder Platz hat oder ihr Gastagent sie aufgetaut hat.',
     ],
     'server-failed': [
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} ausgefallen.`,
@@ -143,7 +143,7 @@ export const alerts: Words['alerts'] = {
     ],
     'forwards-lost': [
       (names, n) => `${names} ${verb(n, 'hat', 'haben')} Weiterleitungen verloren.`,
-      'Telefone erreichen diese Ports nicht. Geben Sie sie auf der Seite des Servers zurück, oder verwerfen Sie den Alarm.',
+      'Telefone erreichen diese Ports nicht. Stellen Sie die Weiterleitungen auf der Seite des Servers wieder her, oder verwerfen Sie den Alarm.',
     ],
     'certificate-name-lost': [
       (names) => `Das Zertifikat von ${names} wird für einen früheren Namen nicht erneuert.`,
@@ -194,23 +194,24 @@ export const alerts: Words['alerts'] = {
       'Kein Prozess oder Thread kann starten; Anrufe können fehlschlagen. Beenden Sie einige, oder erhöhen Sie die Grenze.',
     ],
     'no-copy': [
-      (names) => `Von ${names} fehlt eine Kopie.`,
+      (names) => `Von ${names} fehlt ein Replikat oder eine Sicherung.`,
       'Ohne sie lässt sich ein Server weder übernehmen noch wiederherstellen. Prüfen Sie seine Aufträge.',
     ],
     'late-copy': [
-      (names) => `Die Kopie von ${names} ist überfällig.`,
-      'Bei einer Übernahme oder Wiederherstellung ginge mehr verloren, als der Zyklus des Auftrags erlaubt.',
+      (names) => `Die Replikation oder Sicherung von ${names} ist überfällig.`,
+      'Bei einer Übernahme oder Wiederherstellung ginge mehr verloren, als das Intervall des Auftrags erlaubt.',
     ],
     'check-failed': [
-      (names) => `Eine Kopie von ${names} bestand die Prüfung nicht.`,
-      'Sie startete nicht oder antwortete nicht auf SIP.',
+      (names) => `Ein Restore-Test von ${names} ist fehlgeschlagen.`,
+      'Der Wiederherstellungspunkt oder die Sicherung startete nicht oder antwortete nicht auf SIP.',
     ],
     'packets-filtered': [
-      (names, n) => `${names} ${verb(n, 'sendet', 'senden')} Pakete, die der Adressfilter nicht erlaubt.`,
+      (names, n) =>
+        `${names} ${verb(n, 'sendet', 'senden')} Pakete, die der Anti-Spoofing-Filter nicht erlaubt.`,
       'Erlauben Sie sie, wenn sie gewollt sind. Andernfalls wurde vielleicht in den Server eingebrochen.',
     ],
     'filter-observed': [
-      (names) => `Gefälschte Adressen werden nur beobachtet: ${names}.`,
+      (names) => `Der Anti-Spoofing-Filter beobachtet nur: ${names}.`,
       'Bis sein Filter an ist, kann ein Server mit den Adressen seiner Nachbarn senden.',
     ],
     'phones-gone': [
@@ -242,7 +243,7 @@ export const alerts: Words['alerts'] = {
       'Die Einträge würden zeigen, warum ein Anruf fehlschlug oder schlecht klang.',
     ],
     'phones-not-back': [
-      (names) => `Telefone von ${names} sind seit dem Start nicht zurück.`,
+      (names) => `Telefone von ${names} haben sich seit dem Start nicht registriert.`,
       'Bis zur nächsten Registrierung sind sie nicht erreichbar. Die Seite des Servers nennt ihre Büros; ein Neustart der Telefone hilft.',
     ],
     'phones-blocked': [
@@ -267,7 +268,7 @@ export const alerts: Words['alerts'] = {
     ],
     'system-silent': [
       (names, n) => `${names} ${verb(n, 'antwortet', 'antworten')} nicht.`,
-      'Die Telefone fragen vergeblich. Sehen Sie nach der Telefonanlage selbst.',
+      'Die Telefone bekommen keine Antwort. Sehen Sie nach der Telefonanlage selbst.',
     ],
 
     'pool-nearly-full': [
@@ -292,7 +293,7 @@ export const alerts: Words['alerts'] = {
     ],
     'pool-damaged': [
       (pools) => `Der Pool ${pools} hat Dateien, die nicht lesbar sind.`,
-      'Holen Sie sie aus einer Sicherung oder Kopie zurück, und prüfen Sie den Pool.',
+      'Holen Sie sie aus einer Sicherung oder einem Wiederherstellungspunkt zurück, und prüfen Sie den Pool.',
     ],
     'pool-read-only': [
       (pools) => `Der Pool ${pools} ist nur lesbar.`,
@@ -309,23 +310,23 @@ export const alerts: Words['alerts'] = {
 
     'run-failed': [
       (jobs) => `Der letzte Lauf von ${jobs} hatte Fehler.`,
-      'Mindestens ein Server hat keine neue Kopie, oder seine Kopie bestand die Prüfung nicht.',
+      'Mindestens ein Server hat keinen neuen Wiederherstellungspunkt oder keine neue Sicherung, oder sein Restore-Test schlug fehl.',
     ],
     'slow-link': [
       (jobs) => `Die Leitung von ${jobs} ist langsam.`,
-      'Sie schafft weniger als 25 Mbps; Kopien werden vielleicht nicht rechtzeitig fertig.',
+      'Sie schafft weniger als 25 Mbps; Läufe werden vielleicht nicht rechtzeitig fertig.',
     ],
     'job-empty': [
-      (jobs, n) => `${jobs} ${verb(n, 'hat', 'haben')} keinen Server zu kopieren.`,
+      (jobs, n) => `${jobs} ${verb(n, 'hat', 'haben')} keinen Server.`,
       'Nehmen Sie einen Server in den Auftrag auf, oder entfernen Sie den Auftrag.',
     ],
     'cycle-too-short': [
-      (jobs) => `Der Zyklus von ${jobs} ist zu kurz.`,
+      (jobs) => `Das Intervall von ${jobs} ist zu kurz.`,
       'Läufe fallen aus, weil der vorige noch arbeitet.',
     ],
     'site-unreachable': [
       (site) => `Der Standort ${site} antwortet nicht.`,
-      'Keine Kopie erreicht ihn. Prüfen Sie den Standort und die Leitung dorthin.',
+      'Die Replikation dorthin steht still. Prüfen Sie den Standort und die Leitung dorthin.',
     ],
     'server-stranded': [
       (names, n) =>
@@ -339,7 +340,7 @@ export const alerts: Words['alerts'] = {
     ],
     'pool-awaited': [
       (pools) => `Einem neu installierten Host fehlt sein Pool ${pools}.`,
-      'Seine Server und Kopien liegen in diesem Pool. Nehmen Sie ihn unter Speicher auf, oder führen Sie auf dem Host palisade setup aus.',
+      'Seine Server, Replikate und Sicherungen liegen in diesem Pool. Nehmen Sie ihn unter Speicher auf, oder führen Sie auf dem Host palisade setup aus.',
     ],
     'deleted-erased': [
       () => 'Einige gelöschte Server lassen sich nicht mehr zurückholen.',
@@ -362,16 +363,16 @@ export const alerts: Words['alerts'] = {
       'Hier starten sie erst wieder, wenn Sie sie zurückschalten.',
     ],
     'site-late': [
-      (source) => `Die Quelle ${source} sendet keine Kopien.`,
+      (source) => `Die Quelle ${source} sendet keine Wiederherstellungspunkte.`,
       'Eine Übernahme verlöre mehr als zwei Tage. Prüfen Sie dort die Replikationsaufträge.',
     ],
     'site-nearly-full': [
       (source) => `Das Kontingent der Quelle ${source} ist fast aufgebraucht.`,
-      'Erhöhen Sie es, oder lassen Sie die Quelle hier weniger Replikate behalten.',
+      'Erhöhen Sie es, oder lassen Sie die Quelle hier weniger Wiederherstellungspunkte behalten.',
     ],
     'site-full': [
       (source) => `Das Kontingent der Quelle ${source} ist aufgebraucht.`,
-      'Neue Kopien werden abgelehnt. Erhöhen Sie es, oder lassen Sie die Quelle hier weniger Replikate behalten.',
+      'Neue Wiederherstellungspunkte werden abgelehnt. Erhöhen Sie das Kontingent, oder lassen Sie die Quelle hier weniger Wiederherstellungspunkte behalten.',
     ],
     'repository-failing': [
       (datasets) => `Das Repository von ${datasets} ist gestört.`,
@@ -383,7 +384,7 @@ export const alerts: Words['alerts'] = {
     ],
     'feed-failing': [
       (feeds, n) =>
-        `${verb(n, 'Der Feed', 'Die Feeds')} ${feeds} ${verb(n, 'bringt', 'bringen')} nichts Neues.`,
+        `${verb(n, 'Der Feed', 'Die Feeds')} ${feeds} ${verb(n, 'wird', 'werden')} nicht aktualisiert.`,
       'Ist seine letzte Datei abgelaufen, werden seine Adressen nicht mehr gesperrt.',
     ],
 
@@ -411,18 +412,18 @@ export const alerts: Words['alerts'] = {
       () => 'Alarme erreichen niemanden.',
       'Richten Sie Mailserver und Empfänger ein, oder einen Webhook.',
     ],
-    'no-defaults': [() => 'Der Cluster hat keine Vorgaben für Kopien, Failover und Sicherungen.', ''],
+    'no-defaults': [() => 'Der Cluster hat keine Vorgaben für Replikation, Failover und Sicherungen.', ''],
     'safety-off': [() => 'Einige Server haben keinen Failover.', ''],
     'backups-lacking': [
-      () => 'Einige Server haben keine frische, erprobte Sicherung außerhalb des Clusters.',
+      () => 'Einige Server haben keine frische Sicherung mit Restore-Test außerhalb des Clusters.',
       '',
     ],
-    'proof-late': [() => 'Einige Sicherungen wurden nicht rechtzeitig erprobt.', ''],
+    'proof-late': [() => 'Die Restore-Tests einiger Sicherungen sind überfällig.', ''],
     'snapshot-unclean': [
       (names) => `Ein Snapshot von ${names} war nicht sauber.`,
       'Der Snapshot-Hook schlägt danach fehl, oder der Gastagent fror die Dateisysteme nicht ein.',
     ],
-    misplaced: [() => 'Einige Server sind nicht wie verlangt getrennt oder zusammen.', ''],
+    misplaced: [() => 'Einige Server verletzen ihre Affinitätsregeln.', ''],
     license: [
       () => 'Die Lizenz muss erneuert werden.',
       'Ohne eine gültige kann kein Host beitreten. Der Schutz läuft weiter.',
@@ -430,11 +431,11 @@ export const alerts: Words['alerts'] = {
   },
   serverUnheard: [
     (names) => `Telefone von ${names} bekommen keine Antwort.`,
-    'Der Server besteht seine Prüfung. Sehen Sie nach der Firewall in ihm und nach seiner Route.',
+    'Der Server besteht seinen Health-Check. Sehen Sie nach der Firewall in ihm und nach seiner Route.',
   ],
   see: {
     server: 'Zum Server',
-    recovery: 'Zu seinen Kopien',
+    recovery: 'Zu Replikaten und Sicherungen',
     filter: 'Zu seinem Filter',
     limits: 'Zu seinen Grenzen',
     storage: 'Zu seinem Speicher',
@@ -470,30 +471,30 @@ export const alerts: Words['alerts'] = {
     being_taken_over: ['wird übernommen', 'werden übernommen'],
     failing_over: ['ist im Failover', 'sind im Failover'],
     needs_person: ['wartet auf Sie', 'warten auf Sie'],
-    no_point: ['hat keine Kopie', 'haben keine Kopie'],
+    no_point: ['hat kein Replikat', 'haben kein Replikat'],
     unknown: ['läuft vielleicht weiter', 'laufen vielleicht weiter'],
     stays_plugged_in: ['läuft weiter', 'laufen weiter'],
   },
   affected: 'Betroffene Server',
-  columns: { server: 'Server', customer: 'Kunde', fate: 'Zustand', point: 'Replikat' },
+  columns: { server: 'Server', customer: 'Kunde', fate: 'Zustand', point: 'Wiederherstellungspunkt' },
   fates: {
     moved: (to) => (to === null ? 'Läuft wieder' : `Läuft wieder auf ${to}`),
     being_taken_over: (to) => (to === null ? 'Wird übernommen' : `Wird von ${to} übernommen`),
     failing_over: (to) => (to === null ? 'Im Failover' : `Im Failover auf ${to}`),
     needs_person: () => 'Wartet auf Sie',
-    no_point: () => 'Keine Kopie',
+    no_point: () => 'Kein Replikat',
     unknown: () => 'Noch unbekannt, ob er antwortet',
     stays_plugged_in: () => 'Läuft weiter',
   },
   holds: {
     no_lease: 'er hat keine Lease',
-    many_hosts: 'viele Hosts schweigen',
+    many_hosts: 'viele Hosts antworten nicht',
     repeated: 'zu viele Failover',
     no_target: 'kein Host kann ihn betreiben',
     address_stays: 'seine Adresse würde nicht folgen',
-    too_old: 'seine Kopie ist zu alt',
+    too_old: 'sein Wiederherstellungspunkt ist zu alt',
     no_room: 'kein Host hat Platz',
-    outdated: 'seine Kopien sind überholt',
+    outdated: 'seine Wiederherstellungspunkte sind überholt',
   },
   old: (age) => `${age} alt`,
   unfold: (n) =>
@@ -503,7 +504,7 @@ export const alerts: Words['alerts'] = {
   fraud: {
     stop: 'Auslandsanrufe stoppen',
     title: 'Anrufe ins Ausland und zu Mehrwertnummern stoppen?',
-    text: 'Laufende enden. Eingehende Anrufe, Inlandsgespräche und Notrufe gehen weiter.',
+    text: 'Laufende Anrufe dieser Art enden. Eingehende Anrufe, Inlandsgespräche und Notrufe gehen weiter.',
   },
   dismiss: 'Verwerfen',
   dismissTitle: (n) => (n === 1 ? 'Diesen Alarm verwerfen?' : `${count.format(n)} Alarme verwerfen?`),

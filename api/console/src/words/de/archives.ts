@@ -16,13 +16,13 @@ export const archives: Words['archives'] = {
   import: 'Importieren',
   file: 'Datei',
   fileHint:
-    'Ein Export von Palisade oder das Wurzelverzeichnis einer Maschine als tar-Archiv oder von vzdump. Eine Maschine braucht einen Namen und bleibt gestoppt.',
+    'Ein Export von Palisade oder ein Root-Dateisystem als tar-Archiv oder von vzdump. Ein Server aus einem Root-Dateisystem braucht einen Namen und bleibt gestoppt.',
   noFile: 'Wählen Sie einen Export oder ein Archiv.',
   update: 'Zweiter Durchgang eines Umzugs',
   updateHint: 'Geben Sie den gestoppten Server an, dessen Dateien dieses neuere Archiv ersetzt.',
   arrived: (name) => `Die Dateien von ${name} sind angekommen`,
   staysStopped:
-    'Eine Kopie startet jetzt ohne Netzwerk. Starten Sie den Server, sobald die alte Maschine aus ist.',
+    'Ein Restore-Test startet ihn jetzt ohne Netzwerk. Starten Sie den Server, sobald das alte System aus ist.',
   changed: 'Für einen Container geändert; die Originale liegen dort in /var/lib/palisade/set-aside:',
   close: 'Schließen',
   nameHint: 'Leer: der Name in der Datei.',

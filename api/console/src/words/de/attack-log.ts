@@ -77,7 +77,7 @@ export const attackLog: Words['attackLog'] = {
   thenTitle: 'Auf diesem Host, zur Zeit des Angriffs',
   unknown: 'unbekannt',
   rule: 'Regel',
-  done: 'Verlangt',
+  done: 'Verlangte Maßnahme',
   doneTitle: 'Was der Host, der ihn gesehen hat, vom Cluster verlangt hat',
   sanctions: {
     observe: 'nur aufzeichnen',

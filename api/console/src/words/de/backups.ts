@@ -19,8 +19,8 @@ export const backups: Words['backups'] = {
     weekly: (n) => `${n} wöchentliche`,
     monthly: (n) => `${n} monatliche`,
   },
-  checks: 'Prüfung',
-  check: 'Jede neue Sicherung prüfen: isoliert starten',
+  checks: 'Restore-Tests',
+  check: 'Restore-Test für jede neue Sicherung ausführen',
   removeRepository:
     'Das Repository und seine Sicherungen bleiben. Um es wieder zu öffnen, brauchen Sie sein Passwort.',
   keptIn: 'Ablage',

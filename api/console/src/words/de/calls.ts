@@ -41,7 +41,7 @@ export const calls: Words['calls'] = {
     off: () => 'Anrufe werden nicht aufbewahrt.',
     messages_off: () => 'SIP-Nachrichten werden nicht aufbewahrt.',
     host_away: (host) => `${host} antwortet nicht, daher fehlen seine Einträge.`,
-    calls_dropped: (host) => `${host} hat Anrufe verworfen, weil sein Speicher voll war.`,
+    calls_dropped: (host) => `${host} hat Anrufdaten verworfen, weil sein Speicher voll war.`,
     messages_dropped: (host) => `${host} hat Nachrichten verworfen, weil sein Speicher voll war.`,
     damaged: (host) => `${host} kann einige seiner Einträge nicht lesen.`,
     not_copied: (host) => `${host} hatte Einträge, die nicht kopiert waren, als der Server ihn verließ.`,
@@ -122,7 +122,7 @@ export const calls: Words['calls'] = {
     peer_silent: (peer) => `Von ${peer} kommt kein Ton an. Prüfen Sie NAT und Firewalls.`,
     server_silent: (peer) => `Der Server sendet keinen Ton zu ${peer}.`,
     none_leaves: (peer) => `Zu ${peer} geht kein Ton, und seine Quelle war nicht zu sehen.`,
-    no_audio: () => 'Von keiner Seite kommt Ton an. Prüfen Sie Firewalls und die Ports für RTP.',
+    no_audio: () => 'Von keiner Seite kommt Ton an. Prüfen Sie Firewalls und die RTP-Ports.',
     unheard: (peer) => `Ton wird gesendet, doch laut ${peer} kommt keiner an. Prüfen Sie NAT und Firewalls.`,
   },
   misdirected: (peer, to, from) =>
@@ -200,7 +200,7 @@ export const calls: Words['calls'] = {
   transports: {
     udp: 'UDP',
     tcp: 'TCP',
-    reported: 'von der Anlage gemeldet',
+    reported: 'von der Anlage über HEP gespiegelt',
   },
 
   quality: 'Qualität im Verlauf',

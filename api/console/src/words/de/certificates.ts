@@ -1,4 +1,4 @@
-/** Certificates and their authority, in German. */
+/** Certificates and their CA, in German. */
 import type { Words } from '../en';
 
 export const certificates: Words['certificates'] = {
@@ -8,7 +8,7 @@ export const certificates: Words['certificates'] = {
   searchHint: 'Name, Server oder Kunde',
   name: 'DNS-Name',
   nameHint:
-    'Etwa pbx.example.com. Er muss schon dorthin führen, mit offenem Port 80, sofern ihn kein Hook im DNS nachweist.',
+    'Etwa pbx.example.com. Er muss schon dorthin führen, mit offenem Port 80 für HTTP-01, sofern kein Hook DNS-01 beantwortet.',
   owner: 'Für',
   console: 'Konsole',
   server: 'Einen Server',
@@ -18,9 +18,9 @@ export const certificates: Words['certificates'] = {
   renew: 'Erneuern',
   removeMore:
     'Der Name wird nicht mehr erneuert. Die Konsole antwortet nicht mehr darauf. Ein Server behält sein Zertifikat, und kein Alarm meldet dessen Ablauf.',
-  authority: 'Zertifizierungsstelle',
-  chooseAuthority: 'Stelle wählen',
-  noAuthority: 'Wählen Sie zuerst eine Zertifizierungsstelle.',
+  authority: 'Zertifizierungsstelle (CA)',
+  chooseAuthority: 'CA wählen',
+  noAuthority: 'Wählen Sie zuerst eine CA.',
   directory: 'ACME-Verzeichnis',
   email: 'Kontaktadresse',
   eabId: 'EAB-Schlüssel-ID',
@@ -31,9 +31,9 @@ export const certificates: Words['certificates'] = {
   hookHint:
     'Optional. Ein Programm, das root auf jedem Host in /var/lib/palisade-engines/hooks abgelegt hat.',
   root: 'Stammzertifikat',
-  rootHint: 'Nur für eine private Stelle, als PEM.',
+  rootHint: 'Nur für eine private CA, als PEM.',
   terms:
-    'Mit dem Speichern stimmen Sie den Bedingungen der Stelle zu. Ein anderes Verzeichnis ersetzt alle Zertifikate.',
+    'Mit dem Speichern stimmen Sie den Bedingungen der CA zu. Ein anderes Verzeichnis ersetzt alle Zertifikate.',
   given: 'Namen für Zertifikate',
   give: 'Namen vergeben',
   noneGiven: 'Keine. Nur der Anbieter kann Zertifikate hinzufügen.',

@@ -99,7 +99,7 @@ export const common: typeof english = {
     watchOnly: 'beobachtet nur',
     failing: 'Firewall gestört',
     unknownFirewall: 'Firewall unbekannt',
-    failingNow: (name) => `Die Firewall von ${name} lehnt ab:`,
+    failingNow: (name) => `Die Firewall von ${name} lehnt Änderungen ab:`,
     failingMore: 'Sperren erreichen den Kernel dort nicht.',
     failingNoReason: 'ohne Begründung.',
     thisHost: 'dieser Host',
@@ -192,7 +192,7 @@ export const common: typeof english = {
   },
 
   rules: {
-    'bad-registrations': 'abgelehnte Registrierungen',
+    'bad-registrations': 'Authentifizierungsfehler',
     'blocked-user-agent': 'gesperrter User-Agent',
     'slow-guessing': 'langsames Raten',
     'very-slow-guessing': 'sehr langsames Raten',
@@ -210,7 +210,7 @@ export const common: typeof english = {
     volume: 'unbeantwortete Registrierungen',
     'tls-sessions': 'kurze TLS-Sitzungen',
     'digest-leak': 'Digest-Leck',
-    'uri-injection': 'Einschleusung in eine Adresse',
+    'uri-injection': 'Injection in einer URI',
     'toll-fraud': 'Gebührenbetrug',
     'distributed-guessing': 'verteiltes Raten',
     flood: 'Flut',

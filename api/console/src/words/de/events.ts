@@ -27,7 +27,7 @@ const BATCH_WORKS: Record<string, string> = {
   stop: 'stoppen',
   restart: 'neu starten',
   move: 'verschieben',
-  replicate: 'kopieren',
+  replicate: 'replizieren',
   backup: 'sichern',
   update: 'aktualisieren',
 };
@@ -45,11 +45,11 @@ const AT_SOURCE: Record<string, string> = {
 };
 
 function pairing(of: Told['of']): string {
-  if (of('address') !== '') return 'hat Kopien dieses Clusters';
-  if (of('paired') === 'true') return 'darf seine Kopien hierher senden';
+  if (of('address') !== '') return 'hat Replikate dieses Clusters';
+  if (of('paired') === 'true') return 'darf seine Replikate hierher senden';
   return of('invited_until') === ''
-    ? 'darf keine Kopien mehr senden'
-    : 'ist eingeladen, seine Kopien hierher zu senden';
+    ? 'darf keine Replikate mehr senden'
+    : 'ist eingeladen, seine Replikate hierher zu senden';
 }
 
 function fault({ of, host }: Told): string {
@@ -111,7 +111,7 @@ const WORKS: Record<string, string> = {
   backup: 'Sichern',
   move: 'Umziehen',
   takeover: 'Übernehmen',
-  drill: 'Prüfen',
+  drill: 'Restore-Test',
   add_image: 'Image hinzufügen',
   snapshot: 'Snapshot anlegen',
   rollback: 'Zurücksetzen',
@@ -161,7 +161,7 @@ const OUTCOMES: Record<string, string> = {
 
 const NOTES: Record<string, (event: Told) => string> = {
   'stale-credential': ({ of }) =>
-    `Ein Telefon unter ${of('source')} versucht es auf ${of('victim')} weiter mit einem alten Passwort.`,
+    `Ein Gerät mit veralteten Zugangsdaten unter ${of('source')} versucht es auf ${of('victim')} weiter mit einem alten Passwort.`,
   'spoof-suspected': ({ of }) =>
     `Pakete an ${of('victim')} tragen vermutlich die gefälschte Adresse ${of('source')}.`,
   'rule-observed': ({ of, rule }) =>
@@ -202,7 +202,7 @@ export const events: Words['events'] = {
     settings: 'Einstellungen',
     hosts: 'Hosts',
     servers: 'Virtuelle Server',
-    copies: 'Regelmäßige Kopien',
+    copies: 'Regelmäßige Replikation',
     alerts: 'Alarme',
     access: 'Anmeldungen',
     mail: 'E-Mail und Webhook',
@@ -242,18 +242,18 @@ export const events: Words['events'] = {
       ] ?? 'Sitzungen sind abgelaufen.',
     ChangeRequested: ({ of }) =>
       of('credential') === 'local-token'
-        ? 'Verlangt an der Kommandozeile des Hosts.'
+        ? 'Verlangt mit der CLI auf dem Host.'
         : `Verlangt ${of('credential') === 'api-token' ? 'mit einem API-Token' : 'in einer Sitzung'} von ${of('address')} aus.`,
     AttackObserved: ({ of, rule }) =>
       `${of('source')} griff ${of('victim')} an: ${rule(of('rule'))}, ${times(of('count'))}.`,
     NoteObserved: (event) =>
       NOTES[event.of('note')]?.(event) ??
       `Ein Sensor bemerkte etwas zwischen ${event.of('source')} und ${event.of('victim')}: ${event.of('note')}.`,
-    StandingSeen: () => 'Ein Sensor meldete den Vertrauensstatus von Quellen.',
+    StandingSeen: () => 'Ein Sensor meldete bekannte Quellen.',
     PhonesSpared: ({ of }) =>
       `Eine Sperre von ${of('source')} bei ${of('system')} lässt die funktionierenden Telefone durch.`,
     StandingRemoved: (event) =>
-      `${who(event)} entfernte den Vertrauensstatus von ${event.of('source')} bei allen Telefonanlagen.`,
+      `${who(event)} entfernte ${event.of('source')} bei allen Telefonanlagen aus den bekannten Quellen.`,
     AddressBlocked: (event) => {
       const { of, rule } = event;
       const why = of('rule') === '' ? `durch ${of('by')}${note(event)}` : `wegen: ${rule(of('rule'))}`;
@@ -300,8 +300,8 @@ export const events: Words['events'] = {
     JoinTokenIssued: (event) =>
       `${who(event)} gab ein Beitritts-Token aus, gültig bis ${moment.format(Date.parse(event.of('expires')))}.`,
     JoinTokenRevoked: (event) => `${who(event)} widerrief ein Beitritts-Token.`,
-    AuthorityAdded: (event) => `${who(event)} fügte eine Zertifizierungsstelle hinzu.`,
-    AuthorityRetired: (event) => `${who(event)} löste eine Zertifizierungsstelle ab.`,
+    AuthorityAdded: (event) => `${who(event)} fügte eine CA hinzu.`,
+    AuthorityRetired: (event) => `${who(event)} löste eine CA ab.`,
     LicenseApplied: (event) =>
       `${who(event)} spielte die Lizenz ${event.of('license')} von „${event.of('customer')}“ ein: ${many(Number(event.of('host_limit')), 'Host', 'Hosts')} bis ${moment.format(Date.parse(event.of('expires_at')))}${event.of('forced') === 'true' ? ', anstelle einer neueren' : ''}.`,
     LicenseRemoved: (event) => `${who(event)} entfernte die Lizenz ${event.of('license')}.`,
@@ -365,8 +365,8 @@ export const events: Words['events'] = {
     SiteRemoved: ({ of }) => `Der Standort „${of('site')}“ wurde entfernt.`,
     SiteJudged: ({ of }) =>
       `Der Standort „${of('site')}“ antwortet ${of('answers') === 'true' ? 'wieder' : 'nicht'}.`,
-    SitePointExpected: ({ of }) => `„${of('site')}“ sendet ein Replikat.`,
-    SitePointReceived: ({ of }) => `Das Replikat ${of('point').slice(0, 8)} ist angekommen.`,
+    SitePointExpected: ({ of }) => `„${of('site')}“ sendet einen Wiederherstellungspunkt.`,
+    SitePointReceived: ({ of }) => `Der Wiederherstellungspunkt ${of('point').slice(0, 8)} ist angekommen.`,
     SiteAllowlistSet: ({ of }) =>
       `Die Erlaubnisliste von „${of('site')}“ hat ${many(Number(of('networks')), 'Eintrag', 'Einträge')}.`,
     WhereaboutsSet: ({ of }) =>
@@ -548,7 +548,7 @@ export const events: Words['events'] = {
       `${host(of('host'))} wurde neu installiert und ersetzt Nummer ${of('former')}.`,
     VpsEntered: ({ of }) => `${ACCESSES[of('access')] ?? of('access')}, im Server ${of('vps')}.`,
     PacketsFiltered: ({ of }) =>
-      `Der Adressfilter des Servers ${of('vps')} meldete: ${of('packets') || 'nichts mehr'}.`,
+      `Der Anti-Spoofing-Filter des Servers ${of('vps')} meldete: ${of('packets') || 'nichts mehr'}.`,
     GuestSetupSealed: (event) => `${task(event)} hat die versiegelten Zugangsdaten eines neuen Servers.`,
     JobStarted: (event) => `${task(event)} begann: ${WORKS[event.of('work')] ?? event.of('work')}.`,
     JobPlanned: (event) => `${task(event)} hat die Schritte ${event.of('steps')}.`,
@@ -563,7 +563,7 @@ export const events: Words['events'] = {
     PointLost: (event) => `${point(event)} fehlt im Pool ${pool(event)}.`,
     PointMeasured: ({ of }) => `Der Snapshot ${of('point').slice(0, 8)} hat ${gibibytes(of('bytes'))}.`,
     PointChecked: (event) =>
-      `${point(event)} bestand die Prüfung${event.of('passed') === 'true' ? '' : ' nicht'}${problem(event)}.`,
+      `${point(event)} bestand den Restore-Test${event.of('passed') === 'true' ? '' : ' nicht'}${problem(event)}.`,
     SnapshotRemoved: ({ of }) => `Der Snapshot „${of('label')}“ von ${of('vps')} wurde entfernt.`,
     DatasetDefined: (event) => `Das Dataset „${event.of('name')}“ liegt im Pool ${pool(event)}.`,
     DatasetRemoved: ({ of }) => `Das Dataset „${of('name')}“ wurde entfernt.`,
@@ -575,15 +575,15 @@ export const events: Words['events'] = {
     RunClaimed: ({ of }) =>
       `Ein Lauf des Auftrags „${of('schedule')}“ ${of('skipped') === '' ? `begann, mit ${many(Number(of('servers')), 'Server', 'Servern')}` : 'fiel aus'}.`,
     DefaultsSet: ({ of }) =>
-      `Die Vorgaben sind: Kopien ${of('copy_every') === 'off' ? 'aus' : `alle ${of('copy_every')}`}, Failover ${FAILOVERS[of('failover')] ?? of('failover')}, Sicherungen ${['off', 'default'].includes(of('backup')) ? 'aus' : `in „${of('backup')}“`}, Proben ${of('prove_every') === 'off' ? 'aus' : `alle ${of('prove_every')}`}.`,
+      `Die Vorgaben sind: Replikation ${of('copy_every') === 'off' ? 'aus' : `alle ${of('copy_every')}`}, Failover ${FAILOVERS[of('failover')] ?? of('failover')}, Sicherungen ${['off', 'default'].includes(of('backup')) ? 'aus' : `in „${of('backup')}“`}, Restore-Tests ${of('prove_every') === 'off' ? 'aus' : `alle ${of('prove_every')}`}.`,
     DefaultsFollowed: ({ of }) =>
       `Der Auftrag „${of('schedule')}“ folgt ${of('follows') === 'true' ? '' : 'nicht mehr '}den Vorgaben.`,
     RoundClaimed: ({ of }) =>
-      `Eine Runde von Kopien begann, mit ${many(Number(of('servers')), 'Server', 'Servern')}.`,
+      `Eine Runde der Replikation begann, mit ${many(Number(of('servers')), 'Server', 'Servern')}.`,
     RoutinesBegun: ({ of }) =>
-      `Die regelmäßigen Kopien von ${many(Number(of('servers')), 'Server', 'Servern')} begannen.`,
+      `Die regelmäßige Replikation von ${many(Number(of('servers')), 'Server', 'Servern')} begann.`,
     RoutinesAdvanced: ({ of }) =>
-      `Regelmäßige Kopien: ${of('unchanged')} unverändert, ${of('changed')} verändert, ${of('copied')} kopiert, ${of('dropped')} aufgegeben.`,
+      `Regelmäßige Replikation: ${of('unchanged')} unverändert, ${of('changed')} verändert, ${of('copied')} repliziert, ${of('dropped')} aufgegeben.`,
     SpentPointsRemoved: ({ of, host }) =>
       `${host(of('host'))} entfernte ${many(Number(of('servers')), 'alten Snapshot', 'alte Snapshots')}.`,
     LinkJudged: ({ of }) =>

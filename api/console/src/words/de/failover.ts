@@ -19,12 +19,12 @@ export const failover: Words['failover'] = {
   },
   andMore: (names, n) => `${names} und ${n} ${n === 1 ? 'weiterer' : 'weitere'}`,
   takeOverSeveralMore:
-    'Jeder Server verlässt seinen Host und macht mit seinem neuesten Replikat weiter. Spätere Änderungen kommen nicht mit.',
+    'Jeder Server verlässt seinen Host und macht mit seinem neuesten Wiederherstellungspunkt weiter. Spätere Änderungen kommen nicht mit.',
   goesOn: (host, time) => `auf ${host}, mit dem Stand von ${time}`,
-  noPoint: 'bleibt: Kein anderer Host hat ein Replikat',
+  noPoint: 'bleibt: Kein anderer Host hat einen Wiederherstellungspunkt',
   switchedOff: 'bleibt: Er ist ausgeschaltet',
   noPoints:
-    'Kein anderer Host hat ein Replikat eines Servers, der dort laufen soll. Bringen Sie den Host zurück, oder stellen Sie eine Sicherung wieder her.',
+    'Kein anderer Host hat einen Wiederherstellungspunkt eines Servers, der dort laufen soll. Bringen Sie den Host zurück, oder stellen Sie eine Sicherung wieder her.',
   macKept: 'Eine Übernahme behält die MAC-Adresse, außer ein anderer Server nutzt sie.',
   reason: 'Grund',
   reasonHint: 'Für das Audit-Protokoll. Darf leer bleiben.',
@@ -36,7 +36,8 @@ export const failover: Words['failover'] = {
       `${host} antwortet und erledigt den Stopp selbst; die Übernahme wartet auf keine Lease.`,
     runsOn: (host) =>
       `Ein Server auf ${host} antwortet noch im Netz der Telefone. Eine Übernahme beendet seine Gespräche und lässt seine neuesten Daten zurück.`,
-    claims: 'Die Übernahme beansprucht den Server im Netz der Telefone und wartet, bis er dort schweigt.',
+    claims:
+      'Die Übernahme beansprucht den Server im Netz der Telefone und wartet, bis er dort nicht mehr antwortet.',
     shutDown: (host) =>
       `${host} hat seine Server vor dem Herunterfahren gestoppt; die Übernahme wartet nicht.`,
     long: (host, time, left) =>
@@ -44,9 +45,9 @@ export const failover: Words['failover'] = {
     none: (host) =>
       `Keine Lease nimmt den Server auf ${host} vom Netz. Bringen Sie jenen Host zurück, oder schalten Sie ihn aus und erzwingen Sie die Übernahme.`,
     unplugs: (host, time) =>
-      `Die Übernahme wartet höchstens etwa ${time}. Dann ist die Lease abgelaufen, und ${host} hat seine Server vom Netz getrennt, falls er noch läuft.`,
+      `Die Übernahme wartet höchstens etwa ${time}. Dann ist die Lease abgelaufen, und ${host} hat seine Server per Self-Fencing vom Netz getrennt, falls er noch läuft.`,
     stops: (host, time) =>
-      `Die Übernahme wartet etwa ${time}: ${host} kann einen Server am Ende der Lease nicht vom Netz trennen und braucht die Zeit, um ihn zu stoppen.`,
+      `Die Übernahme wartet etwa ${time}: ${host} kann einen Server am Ende der Lease nicht per Self-Fencing vom Netz trennen und braucht die Zeit, um ihn zu stoppen.`,
     unknown: (host) => `Antwortet ${host} nicht, wartet die Übernahme, bis seine Lease abgelaufen ist.`,
   },
 
@@ -56,7 +57,7 @@ export const failover: Words['failover'] = {
   seeThem: 'Zur Liste',
   stopped: (time) =>
     `Palisade wurde geordnet beendet. Server mit Fencing durch das Gateway laufen weiter. Andere dürfen das bis ${time}; so lange wartet ihre Übernahme.`,
-  shutDown: 'Die Maschine hat ihre Server gestoppt und ist heruntergefahren. Eine Übernahme wartet nicht.',
+  shutDown: 'Der Host hat seine Server gestoppt und ist heruntergefahren. Eine Übernahme wartet nicht.',
   draining: 'Er wird geräumt und nimmt keine neuen Server an.',
   drained: 'Er ist zur Wartung geräumt und nimmt keine neuen Server an.',
   depends: {

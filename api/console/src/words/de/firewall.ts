@@ -17,7 +17,7 @@ export const firewall: Words['firewall'] = {
     mode: 'Betriebsart',
     preset: 'Vorlage',
     sipPorts: 'SIP-Ports',
-    badRegistrations: 'Abgelehnte Registrierungen pro Minute',
+    badRegistrations: 'Authentifizierungsfehler pro Minute',
     blockTime: 'Sperrzeit',
     threshold: 'Sperren vor einer dauerhaften',
     scope: 'Was eine Sperre schließt',
@@ -33,7 +33,7 @@ export const firewall: Words['firewall'] = {
       'Stellt Ports, Grenzen, Sperrzeiten, User-Agents und Regeln zusammen ein. Bis Sie speichern, ändert sich nichts.',
     sipPorts: 'Wo Ihre Telefonanlagen SIP erwarten, über UDP und TCP.',
     badRegistrations:
-      'So viele abgelehnte Passwörter einer Adresse innerhalb einer Minute gelten als Angriff.',
+      'So viele Authentifizierungsfehler einer Adresse innerhalb einer Minute gelten als Angriff.',
     blockTime: 'Wie lange ein Angreifer gesperrt wird: beim ersten Mal, beim zweiten und so weiter.',
     threshold: 'Wer innerhalb von 30 Tagen öfter gesperrt wird, kommt auf die Sperrliste. 0: nie.',
     scope: 'Für Adressen, deren Angriff bewiesen ist. Andere verlieren nur für einige Minuten die SIP-Ports.',
@@ -112,9 +112,9 @@ export const firewall: Words['firewall'] = {
   },
   finds: {
     'bad-registrations':
-      'Viele abgelehnte Passwörter innerhalb einer Minute. Wie viele, bestimmen Sie unter „Sperren“.',
-    'slow-guessing': '30 abgelehnte Passwörter innerhalb einer Stunde.',
-    'very-slow-guessing': '60 abgelehnte Passwörter innerhalb eines Tages.',
+      'Viele Authentifizierungsfehler innerhalb einer Minute. Wie viele, bestimmen Sie unter „Sperren“.',
+    'slow-guessing': '30 Authentifizierungsfehler innerhalb einer Stunde.',
+    'very-slow-guessing': '60 Authentifizierungsfehler innerhalb eines Tages.',
     'account-under-attack': 'Viele Adressen, die ein Konto versuchen.',
     'distributed-guessing': 'Viele Adressen, die an einer Telefonanlage je einige Male scheitern.',
     volume: 'Viele Registrierungen, die keine Antwort bekommen.',
@@ -130,9 +130,9 @@ export const firewall: Words['firewall'] = {
     'not-sip': 'Andere Protokolle auf Verbindungen zu einem SIP-Port.',
     'tls-sessions': 'Viele leere TLS-Sitzungen. So prüfen auch Load Balancer ihre Server.',
     'prefix-walk': 'Eine Nummer, mit mehreren Vorwahlen angerufen.',
-    'toll-fraud': 'Anrufe von Fremden zu fernen Zielen.',
+    'toll-fraud': 'Anrufe unbekannter Quellen zu fernen Zielen.',
     'account-fraud':
-      'Ungewöhnlich viele Anrufe einer Anlage ins Ausland oder zu Mehrwertnummern. Durchgesetzt darf ein Server dann nur im Inland anrufen.',
+      'Ungewöhnlich viele Anrufe einer Anlage ins Ausland oder zu Mehrwertnummern. Wird die Regel durchgesetzt, darf der Server dann nur im Inland anrufen.',
     'request-rate': 'Mehr als fünf Anfragen pro Sekunde ohne Passwort.',
     flood: 'Mehr neue Adressen an einer Telefonanlage, als sie Anrufer haben kann.',
     reflection: 'DNS-Antworten, nach denen niemand gefragt hat.',

@@ -34,18 +34,19 @@ export const guest: Words['guest'] = {
     done: (name: string) => `root auf ${name} hat das neue Passwort.`,
   },
   needsAgent: 'Eine virtuelle Maschine braucht dafür das Paket qemu-guest-agent.',
-  live: 'Im Betrieb umziehen, sodass die Gespräche weiterlaufen',
+  live: 'Live-Migration nutzen, sodass die Gespräche weiterlaufen',
   nowhereToMove:
     'Kein anderer Host kann diesen Server jetzt aufnehmen. Nötig ist einer, der antwortet, nicht geräumt wird, den Server betreiben kann und einen Pool derselben Art hat.',
   liveMore:
-    'Platte und Arbeitsspeicher werden kopiert, während die Maschine läuft. Sie steht einen Augenblick still und macht auf dem anderen Host weiter.',
+    'Platte und Arbeitsspeicher werden kopiert, während die VM läuft. Sie steht einen Augenblick still und macht auf dem anderen Host weiter.',
   machine: {
     ownDisk: 'Eine virtuelle Maschine von einer Platte',
     disk: 'Platte',
     diskHint: 'Ein Pfad auf dem Host: qcow2, raw, VMDK, VHDX oder OVA.',
     firmware: 'Firmware',
     cpuModel: 'Prozessormodell',
-    cpuModelHint: 'Nur ein benanntes Modell zieht live zwischen Hosts mit ungleichen Prozessoren um.',
+    cpuModelHint:
+      'Eine Live-Migration zwischen Hosts mit verschiedenen Prozessoren braucht ein benanntes Modell.',
     hostModel: 'Das seines Hosts',
     needsCloudInit: 'Passwort, Schlüssel und Adresse brauchen cloud-init auf der Platte.',
     userData: 'Benutzerdaten',
@@ -62,7 +63,7 @@ export const guest: Words['guest'] = {
 
   files: 'Dateien',
   filesMore:
-    'Kopieren Sie Dateien aus dem Server oder hinein. Eine frühere Fassung einer Datei liefert die Schaltfläche neben einem Snapshot, einem Replikat oder einer Sicherung.',
+    'Kopieren Sie Dateien aus dem Server oder hinein. Eine frühere Fassung einer Datei liefert die Schaltfläche neben einem Snapshot, einem Wiederherstellungspunkt oder einer Sicherung.',
   path: 'Pfad im Server',
   pathHint: 'Etwa /etc/asterisk/pjsip.conf.',
   notPath: (text) => `„${text}“ ist kein vollständiger Pfad wie /etc/hosts.`,

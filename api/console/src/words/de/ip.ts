@@ -118,7 +118,7 @@ export const ip: Words['ip'] = {
   chain: 'Wie es zu dem Urteil kam',
   chainLead: 'Der erste Schritt, der zutrifft, entscheidet.',
   decides: 'entscheidet',
-  notReached: 'Nicht mehr gefragt:',
+  notReached: 'Nicht ausgewertet:',
   steps: {
     'never-block': 'Adressen, die nie gesperrt werden',
     lists: 'Erlaubnis- und Sperrliste',
@@ -137,7 +137,7 @@ export const ip: Words['ip'] = {
     notYet: 'noch nicht',
     watches: 'beobachtet nur',
     silent: 'keine Antwort',
-    failing: 'seine Firewall lehnt ab',
+    failing: 'seine Firewall lehnt Änderungen ab',
     unknown: 'unbekannt',
   },
 
@@ -147,10 +147,10 @@ export const ip: Words['ip'] = {
   victims: 'Was sie angegriffen hat',
   notes: 'Vermerkt',
   noteKinds: {
-    'stale-credential': 'Ein Telefon versucht ein altes Passwort',
+    'stale-credential': 'Ein Gerät mit veralteten Zugangsdaten versucht ein altes Passwort',
     'spoof-suspected': 'Andere Absender scheinen Pakete mit dieser Adresse zu fälschen',
     'rule-observed':
-      'Eine Regel wurde ohne Sperre ausgelöst: Sie beobachtet nur, oder dies ist eine geschützte Telefonanlage oder ein Partner',
+      'Eine Regel wurde ohne Sperre ausgelöst: Sie beobachtet nur, oder dies ist eine geschützte Telefonanlage oder ein Geschäftspartner',
     'victim-silent': 'Die Telefonanlage antwortet ihr nicht',
     'account-under-attack': 'Viele Quellen versuchen das Passwort eines Kontos',
     'call-from-unknown': 'Ein Anruf einer unbekannten Quelle wurde angenommen',
@@ -173,9 +173,9 @@ export const ip: Words['ip'] = {
   events: {
     AttackObserved: 'Angriff',
     StrikesCounted: 'Über alle Hosts gezählt',
-    StandingSeen: 'Vertrauensstatus gemeldet',
+    StandingSeen: 'Als bekannte Quelle gemeldet',
     PhonesSpared: 'Funktionierende Telefone ausgenommen',
-    StandingRemoved: 'Vertrauensstatus entfernt',
+    StandingRemoved: 'Aus den bekannten Quellen entfernt',
     NoteObserved: 'Vermerkt',
     AddressBlocked: 'Gesperrt',
     AddressReleased: 'Freigegeben',

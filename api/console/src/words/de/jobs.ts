@@ -9,11 +9,11 @@ export const jobs: Words['jobs'] = {
   none: 'Es gibt noch keinen Auftrag.',
   noneMore: {
     replication:
-      'Ein Auftrag kopiert Server zu festen Zeiten auf einen anderen Host oder zu einem Standort, der bei einem Ausfall übernehmen kann.',
-    backup: 'Ein Auftrag kopiert Server zu festen Zeiten in ein Dataset.',
+      'Ein Auftrag repliziert Server zu festen Zeiten auf einen anderen Host oder zu einem Standort, der bei einem Ausfall übernehmen kann.',
+    backup: 'Ein Auftrag sichert Server zu festen Zeiten in ein Dataset.',
   },
   searchHint: 'Auftrag, Server oder Ziel',
-  cycle: 'Zyklus',
+  cycle: 'Intervall',
   every: (minutes) =>
     minutes === 1
       ? 'Jede Minute'
@@ -23,19 +23,20 @@ export const jobs: Words['jobs'] = {
           ? `Alle ${minutes} Minuten`
           : `Alle ${minutes / 60} Stunden`,
   from: (time) => `ab ${time}`,
-  keeps: (n) => `behält ${many(n, 'Replikat', 'Replikate')}`,
+  keeps: (n) => `behält ${many(n, 'Wiederherstellungspunkt', 'Wiederherstellungspunkte')}`,
   next: 'Nächster Lauf',
   last: 'Letzter Lauf',
   noRun: 'noch keiner',
   slowLink: 'Leitung unter 25 Mbps',
-  empty: 'Kein Server zu kopieren',
-  tooShort: 'Läufe dauern länger als der Zyklus',
+  empty: 'Kein Server im Auftrag',
+  tooShort: 'Läufe dauern länger als das Intervall',
   runNow: 'Jetzt starten',
   pause: 'Pausieren',
   resume: 'Fortsetzen',
-  removeToSite: 'Der Standort behält die Replikate, die er hat.',
+  removeToSite: 'Der Standort behält die Wiederherstellungspunkte, die er hat.',
   removeMore: {
-    replication: 'Seine Replikate werden mit entfernt. Um sie zu behalten, pausieren Sie den Auftrag.',
+    replication:
+      'Seine Wiederherstellungspunkte werden mit entfernt. Um sie zu behalten, pausieren Sie den Auftrag.',
     backup: 'Seine Sicherungen bleiben in ihrem Dataset.',
   },
 
@@ -48,27 +49,27 @@ export const jobs: Words['jobs'] = {
     'Er folgt den Vorgaben und den Einstellungen der Server, und lässt sich nur starten und pausieren.',
   leavesDefaults: {
     replication:
-      'Dieser Auftrag folgt den Vorgaben. Das endet, wenn Sie Ziel, Server, Zyklus, Beginn, Grenze oder Failover ändern.',
-    backup: 'Dieser Auftrag folgt den Vorgaben. Das endet, wenn Sie Dataset, Server oder Zyklus ändern.',
+      'Dieser Auftrag folgt den Vorgaben. Das endet, wenn Sie Ziel, Server, Intervall, Beginn, Grenze oder Failover ändern.',
+    backup: 'Dieser Auftrag folgt den Vorgaben. Das endet, wenn Sie Dataset, Server oder Intervall ändern.',
   },
-  routine: 'Regelmäßige Kopien werden gezählt, haben aber keine eigene Aufgabe.',
+  routine: 'Die regelmäßige Replikation wird gezählt, hat aber keine eigene Aufgabe.',
 
   noneToSite: (site) =>
-    `Ein Auftrag kopiert Server zu festen Zeiten nach ${site}, damit der Standort übernehmen kann, wenn dieser Cluster verloren ist.`,
+    `Ein Auftrag repliziert Server zu festen Zeiten nach ${site}, damit der Standort übernehmen kann, wenn dieser Cluster verloren ist.`,
   toHostOrSite: 'Ziel-Host oder Standort',
   site: (name) => `Standort ${name}`,
   atSite: 'Am Standort',
-  atSiteMore: 'Ein Standort übernimmt nur, wenn ein Mensch es in seiner eigenen Konsole verlangt.',
+  atSiteMore: 'Ein Standort übernimmt nur, wenn Sie die Übernahme in seiner eigenen Konsole starten.',
   withoutPool: (host) => `${host} (hat keinen Pool)`,
   choose: 'Auswählen…',
   allServers: 'Alle, auch künftige',
   listed: 'Ausgewählte Server',
   allOf: (partition) => `Alle von ${partition}`,
   initial: { replication: 'Erste Replikation', backup: 'Erste Sicherung' },
-  initialHint: 'Der erste Lauf beginnt zu dieser Uhrzeit, und der Zyklus zählt ab ihr. Darf leer bleiben.',
-  initialRefused: 'Braucht einen Zyklus von mindestens zwei Stunden.',
+  initialHint: 'Der erste Lauf beginnt zu dieser Uhrzeit, und das Intervall zählt ab ihr. Darf leer bleiben.',
+  initialRefused: 'Braucht ein Intervall von mindestens zwei Stunden.',
   zone: 'Zeitzone',
-  keep: 'Aufbewahrte Replikate',
+  keep: 'Aufbewahrte Wiederherstellungspunkte',
   limit: 'Grenze in Mbps',
   noLimit: 'keine',
   enabled: 'Aktiv',
@@ -81,15 +82,15 @@ export const jobs: Words['jobs'] = {
       'Keine Lease: Ein abgeschnittener Host lässt seine Server im Netz. Sie schalten ihn aus und erzwingen die Übernahme.',
   },
   canLose: (minutes) =>
-    `Ein Failover kann die Änderungen von bis zu ${minutes < 60 ? many(minutes, 'Minute', 'Minuten') : many(minutes / 60, 'Stunde', 'Stunden')} verlieren, und die laufenden Gespräche.`,
+    `Ein Failover kann die Änderungen von bis zu ${minutes < 60 ? many(minutes, 'Minute', 'Minuten') : many(minutes / 60, 'Stunde', 'Stunden')} verlieren (RPO), und die laufenden Gespräche.`,
   canLoseMore: 'Sind Läufe langsam oder schlagen sie fehl, ist es mehr.',
-  maxAge: 'Höchstalter des Replikats',
+  maxAge: 'Höchstalter des Wiederherstellungspunkts',
   maxAgeHint:
-    'Bei einem älteren wartet der Failover auf Sie. Etwa 30m oder 2h. Leer: zwei Zyklen und eine Stunde.',
-  upToAge: (time) => `Replikat höchstens ${time} alt`,
+    'Bei einem älteren wartet der Failover auf Sie. Etwa 30m oder 2h. Leer: zwei Intervalle und eine Stunde.',
+  upToAge: (time) => `Wiederherstellungspunkt höchstens ${time} alt`,
   nameMissing: 'Geben Sie zuerst einen Namen ein.',
   targetMissing: {
-    replication: 'Wählen Sie den Host oder Standort, der die Kopien bekommt.',
+    replication: 'Wählen Sie den Host oder Standort, der die Replikate bekommt.',
     backup: 'Wählen Sie das Dataset, das die Sicherungen bekommt.',
   },
   serversMissing: 'Wählen Sie mindestens einen Server.',
@@ -100,8 +101,8 @@ export const jobs: Words['jobs'] = {
   carries: (from, to, rate) => `Die Leitung von ${from} zu ${to} schafft ${rate}.`,
   underLow: 'Das ist unter 25 Mbps: Läufe werden vor einer niedrigen Rate warnen.',
   firstCopy: (data, time) =>
-    `Die erste Kopie hat ${data} und dauert etwa ${time}. Spätere übertragen nur Änderungen.`,
-  longerThanCycle: 'Das ist länger als der Zyklus; bis sie fertig ist, fallen Läufe aus.',
+    `Die erste Übertragung hat ${data} und dauert etwa ${time}. Spätere übertragen nur Änderungen.`,
+  longerThanCycle: 'Das ist länger als das Intervall; bis sie fertig ist, fallen Läufe aus.',
 
   nextDay: 'Die nächsten 24 Stunden',
   overlaps: (job, others, n, first) =>
@@ -136,14 +137,14 @@ export const jobs: Words['jobs'] = {
   startTime: 'Beginn',
   data: 'Übertragene Daten',
   rate: 'Übertragungsrate',
-  cycleId: 'Zyklus-ID',
+  cycleId: 'Lauf-ID',
   missed: 'Zuvor verpasste Läufe',
   low: {
     replication: 'Übertragungsrate der Replikation niedrig.',
     backup: 'Übertragungsrate der Sicherung niedrig.',
   },
   lowTask: 'Niedrige Übertragungsrate.',
-  syncs: { full: 'Eine volle Kopie', incremental: 'Nur die Änderungen' },
+  syncs: { full: 'Alle Daten', incremental: 'Nur die Änderungen' },
   resumed: 'Fortgesetzt nach',
   error: 'Fehler',
 };

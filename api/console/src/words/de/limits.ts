@@ -1,4 +1,4 @@
-/** The limits and the address filter of a server, in German. */
+/** The limits and the anti-spoofing filter of a server, in German. */
 import type { Words } from '../en';
 
 export const limits: Words['limits'] = {
@@ -30,8 +30,8 @@ export const limits: Words['limits'] = {
     'Den Plattenplatz wählen Sie selbst. Die übrigen Grenzen können Sie senken; anheben kann sie nur der Anbieter.',
   onlyLower: (name, most) => `${name}: Mehr als ${most} kann nur der Anbieter erlauben.`,
 
-  filter: 'Adressfilter',
-  filterOf: (name) => `Adressfilter von ${name}`,
+  filter: 'Anti-Spoofing-Filter',
+  filterOf: (name) => `Anti-Spoofing-Filter von ${name}`,
   changeFilter: 'Filter ändern',
   modes: { on: 'An', observe: 'Beobachtet nur', off: 'Aus' },
   modesMore: {

@@ -42,12 +42,12 @@ export const overview: Words['overview'] = {
   seeServers: 'Zu den Servern',
   seeSystems: 'Zu den externen Anlagen',
 
-  noCopy: (n) => `${have(n)} keine Kopie`,
+  noCopy: (n) => `${have(n)} kein Replikat`,
   needPerson: (n) => `${would(n)} auf Sie warten`,
   failOver: (n) => `${many(n, 'Server käme', 'Server kämen')} von selbst zurück`,
-  noMajority: 'Ein Host weniger, und der Rest hat keine Mehrheit',
+  noMajority: 'Fällt noch ein Host aus, hat der Rest keine Mehrheit',
   loss: (time) => `Daten von bis zu ${time} gingen verloren`,
-  noDefaults: 'Der Cluster hat keine Vorgaben für Kopien und Sicherungen',
+  noDefaults: 'Der Cluster hat keine Vorgaben für Replikation und Sicherungen',
   seeGaps: 'Lücken schließen',
   seeFailover: 'Jeden Host ansehen',
 
@@ -56,7 +56,7 @@ export const overview: Words['overview'] = {
   proofFailed: (n) => `${have(n)} Sicherungen, die unbrauchbar sein können`,
   fresh: (n) => `${have(n)} eine frische Sicherung`,
   outside: (n) => `${count.format(n)} außerhalb des Clusters`,
-  proven: (n) => `${count.format(n)} erprobt`,
+  proven: (n) => `${count.format(n)} mit Restore-Test`,
   noneNeeded: 'Keine nötig',
   seeBackups: 'Zu den Sicherungen',
 

@@ -4,7 +4,7 @@ import { many } from './counts';
 
 export const ownProtection: Words['ownProtection'] = {
   about: 'Was Sie hier ändern, gilt nur für Ihre eigenen Telefonanlagen.',
-  noPartition: 'Sie erreichen keinen Kunden, dessen Schutz Sie sehen dürfen.',
+  noPartition: 'Sie dürfen den Schutz keines Kunden sehen.',
 
   youAreBlocked: (address) => `Ihre Adresse ${address} ist gesperrt.`,
   phonesHere: 'Telefone an dieser Adresse erreichen Ihre Telefonanlagen nicht.',
@@ -26,9 +26,9 @@ export const ownProtection: Words['ownProtection'] = {
   },
 
   lines: {
-    title: 'Vergessene Leitungen',
+    title: 'Geräte mit veralteten Zugangsdaten',
     advice:
-      'Geräte versuchen diese Konten weiter mit einem Passwort, das abgelehnt wird. Tragen Sie das aktuelle Passwort ein, oder entfernen Sie die Leitung.',
+      'Ein Telefon oder ein anderes Gerät versucht diese Konten weiter mit einem Passwort, das abgelehnt wird. Tragen Sie im Gerät das aktuelle Passwort ein, oder entfernen Sie dort das Konto.',
     account: 'Konto',
     system: 'Telefonanlage',
     seen: 'Zuletzt vermerkt',

@@ -1,11 +1,11 @@
-/** Standing at telephone systems, in German. */
+/** Known sources of telephone systems, in German. */
 import type { Words } from '../en';
 import { many } from './counts';
 
 export const partners: Words['partners'] = {
-  standing: 'Vertrauensstatus',
+  standing: 'Bekannte Quelle',
   about:
-    'Eine Quelle hat bei einer Telefonanlage einen Vertrauensstatus, wenn von ihr aus Konten funktionieren oder wenn sie ein Trunk oder Geschäftspartner dieser Telefonanlage ist. Sie darf dort mehr falsche Passwörter senden, aber nie beliebig viele.',
+    'Eine Quelle ist bei einer Telefonanlage bekannt, wenn von ihr aus Konten funktionieren oder wenn sie ein Trunk oder Geschäftspartner dieser Telefonanlage ist. Eine bekannte Quelle hat dort ein höheres Rate-Limit für Authentifizierungsfehler, ist aber nie davon ausgenommen.',
   results: (n) => many(n, 'Eintrag', 'Einträge'),
   searchHint: 'Adresse, Telefonanlage oder Kunde',
   allKinds: 'Jeder Grund',
@@ -15,7 +15,7 @@ export const partners: Words['partners'] = {
     partner: 'Geschäftspartner',
     removed: 'Entfernt',
   },
-  caption: 'Quellen mit Vertrauensstatus, nach Adresse',
+  caption: 'Bekannte Quellen, nach Adresse',
   source: 'Quelle',
   system: 'Telefonanlage',
   allSystems: 'Alle',
@@ -29,13 +29,13 @@ export const partners: Words['partners'] = {
   partner: 'Geschäftspartner: Die Telefonanlage registriert sich dort, ruft dort an oder sendet OPTIONS',
   removedBy: (by) => `Entfernt von ${by}; kann kein Geschäftspartner werden`,
   remove: 'Entfernen',
-  removeNamed: (address) => `Vertrauensstatus von ${address} entfernen`,
-  question: (address) => `Vertrauensstatus von ${address} entfernen?`,
+  removeNamed: (address) => `${address} aus den bekannten Quellen entfernen`,
+  question: (address) => `${address} aus den bekannten Quellen entfernen?`,
   questionMore:
-    'Die Adresse verliert ihn bei allen Telefonanlagen und kann 30 Tage lang kein Geschäftspartner werden. Das lässt sich nicht rückgängig machen. Funktionierende Konten oder ein Trunk geben ihr den Status wieder.',
-  removed: (address) => `${address} hat keinen Vertrauensstatus mehr.`,
-  showList: 'In der Liste der Partner zeigen',
-  none: 'Noch hat keine Quelle einen Vertrauensstatus.',
+    'Die Adresse wird bei allen Telefonanlagen zur unbekannten Quelle und kann 30 Tage lang kein Geschäftspartner werden. Das lässt sich nicht rückgängig machen. Funktionierende Konten oder ein Trunk machen sie wieder bekannt.',
+  removed: (address) => `${address} ist keine bekannte Quelle mehr.`,
+  showList: 'In der Liste der bekannten Quellen zeigen',
+  none: 'Es gibt noch keine bekannte Quelle.',
   noneMore:
     'Eine Quelle erscheint hier, sobald von ihr aus ein Telefon funktioniert oder eine Telefonanlage mit ihr zusammenarbeitet.',
 };

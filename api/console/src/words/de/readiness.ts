@@ -27,7 +27,7 @@ export const readiness: Words['readiness'] = {
     kvm_device_missing: 'Der Kernel hat kein /dev/kvm.',
     kvm_permission_denied: 'Der Engine-Dienst darf /dev/kvm nicht öffnen.',
     software_kvm: 'Der Kernel bietet KVM nur in Software.',
-    kvm_run_failed: 'Eine Testmaschine startete nicht.',
+    kvm_run_failed: 'Eine Test-VM startete nicht.',
   },
   templates: {
     busybox: 'Eine Shell und kleine Werkzeuge; startet die Programme in /etc/services.d.',
@@ -46,6 +46,6 @@ export const readiness: Words['readiness'] = {
     qemu: 'Kein Host hat sowohl QEMU als auch einen Pool der Art qcow2, die eine virtuelle Maschine braucht.',
   },
   needsEmulation:
-    'Die Hardware-Virtualisierung ist dort nicht aktiv; die Maschine läuft nur, wenn Sie die Emulation erlauben.',
+    'Die Hardware-Virtualisierung ist dort nicht aktiv; die VM läuft nur, wenn Sie die Emulation erlauben.',
   hostNotReady: (name) => `${name} (nicht bereit)`,
 };

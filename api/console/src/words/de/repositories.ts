@@ -25,7 +25,7 @@ export const repositories: Words['repositories'] = {
     RESTIC_REST_PASSWORD: 'Passwort dieses Benutzers',
     SFTP_PRIVATE_KEY: 'Privater SSH-Schlüssel',
     SFTP_HOST_KEY: 'Öffentlicher Schlüssel des Servers',
-    CA_CERTIFICATE: 'Zertifikat einer eigenen Zertifizierungsstelle',
+    CA_CERTIFICATE: 'Zertifikat einer eigenen CA',
   },
   hints: {
     SFTP_PRIVATE_KEY: 'Die ganze Datei, ohne Passphrase.',
@@ -39,8 +39,8 @@ export const repositories: Words['repositories'] = {
   passwordHint: 'Leer bei einem neuen Repository: Der Cluster erzeugt eines und zeigt es einmal.',
   passwordKept: 'Leer: Es bleibt. Das Passwort des Repositorys selbst ändert sich hierdurch nicht.',
   poolHint:
-    'Wiederherstellungen und Prüfungen nutzen diesen Pool, und sein Host entfernt abgelaufene Sicherungen.',
-  poolMissing: 'Wählen Sie den Pool für Wiederherstellungen und Prüfungen.',
+    'Wiederherstellungen und Restore-Tests nutzen diesen Pool, und sein Host entfernt abgelaufene Sicherungen.',
+  poolMissing: 'Wählen Sie den Pool für Wiederherstellungen und Restore-Tests.',
   withState: 'Auch Benutzer, Einstellungen, Listen und Aufträge sichern',
   stateLacks: 'Darin fehlen Hosts, Images, Kopplungen mit Standorten, Verbrauch, Angriffe und das Audit-Log.',
   neverDelete: 'Dort nie löschen; ein anderer Rechner räumt auf',

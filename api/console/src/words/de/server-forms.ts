@@ -38,7 +38,8 @@ export const serverForms: Words['serverForms'] = {
   stopIdleMore:
     'Er stoppt, sobald er kein Gespräch hat. Seine Telefone können sich dann bis zum nächsten Start nicht registrieren.',
   graceHint: 'Läuft der Server danach noch, wird er hart beendet. 0 bis 600.',
-  newOwner: 'Die Benutzer dieses Kunden erreichen dann den Server, seine Daten und seine Kopien.',
+  newOwner:
+    'Die Benutzer dieses Kunden erreichen dann den Server, seine Daten, seine Replikate und seine Sicherungen.',
   priorityHint: 'Bei einem Failover oder einer Räumung kommen Server mit höherer Zahl zuerst. 0 bis 1000.',
   priorityOfProvider: 'Erhöhen kann sie nur der Anbieter.',
   atNextStart: 'Eine Änderung gilt ab dem nächsten Start.',
@@ -50,7 +51,7 @@ export const serverForms: Words['serverForms'] = {
     shared:
       'Sein Pool ist geteilt, daher wird nichts kopiert. Der Server stoppt und startet auf dem anderen Host, mit allen Daten und seinen Adressen.',
     sharedLive:
-      'Ihr Pool ist geteilt, daher wird nur der Arbeitsspeicher übertragen. Die Maschine läuft weiter und hält am Ende kurz an.',
+      'Ihr Pool ist geteilt, daher wird nur der Arbeitsspeicher übertragen. Die VM läuft weiter und hält am Ende kurz an.',
     pool: 'Der Server bleibt auf seinem Host. Seine Daten werden im Betrieb in den anderen Pool kopiert; für die letzten Änderungen stoppt er. Nichts geht verloren.',
   },
 

@@ -130,12 +130,12 @@ export const setup: Words['setup'] = {
   },
   copies: {
     about:
-      'Der Cluster kopiert jeden Server auf einen anderen Host. Ab drei Hosts startet er diese Kopie von selbst, wenn der Host des Servers ausfällt.',
-    first: 'Eine Kopie auf einem anderen Host',
+      'Der Cluster repliziert jeden Server auf einen anderen Host. Ab drei Hosts startet er dieses Replikat von selbst, wenn der Host des Servers ausfällt.',
+    first: 'Ein Replikat auf einem anderen Host',
     noServer:
-      'Es gibt noch keinen Server zu kopieren. Soll Palisade nur schützen, überspringen Sie diesen Schritt.',
+      'Es gibt noch keinen Server zu replizieren. Soll Palisade nur schützen, überspringen Sie diesen Schritt.',
     copied: (n, lacking) =>
-      `${n} von ${many(n + lacking, 'Server', 'Servern')} ${n === 1 ? 'hat' : 'haben'} eine.`,
+      `${n} von ${many(n + lacking, 'Server', 'Servern')} ${n === 1 ? 'hat' : 'haben'} eines.`,
   },
 
   done: {

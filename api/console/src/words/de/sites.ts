@@ -5,16 +5,16 @@ import { many } from './counts';
 export const sites: Words['sites'] = {
   site: 'Standort',
   source: 'Quelle',
-  targets: 'Standorte mit Kopien dieses Clusters',
-  noTarget: 'Kein Standort hat Kopien dieses Clusters.',
+  targets: 'Standorte mit Replikaten dieses Clusters',
+  noTarget: 'Kein Standort hat Replikate dieses Clusters.',
   noTargetMore:
     'Ein Standort ist ein anderer Palisade-Cluster, der Ihre Server übernehmen kann, wenn dieser verloren ist. Erstellen Sie dort eine Einladung, und fügen Sie den Standort dann hier hinzu.',
-  sources: 'Quellen, die ihre Kopien hierher senden',
-  noSource: 'Kein anderer Cluster sendet seine Kopien hierher.',
+  sources: 'Quellen, die ihre Replikate hierher senden',
+  noSource: 'Kein anderer Cluster sendet seine Replikate hierher.',
   noSourceMore: 'Laden Sie einen ein, damit dieser Cluster sein Standort wird.',
   onlyAllPartitions: 'Die Standorte sehen nur Benutzer mit Zugang zu allen Kunden.',
   trail: 'Pfad dieser Seite',
-  roles: { target: 'Hat Kopien dieses Clusters', source: 'Sendet ihre Kopien hierher' },
+  roles: { target: 'Hat Replikate dieses Clusters', source: 'Sendet ihre Replikate hierher' },
   states: {
     connected: 'Verbunden',
     unreachable: 'Antwortet nicht',
@@ -22,17 +22,17 @@ export const sites: Words['sites'] = {
     paired: 'Gekoppelt',
     unpaired: 'Nicht gekoppelt',
   },
-  parts: { overview: 'Übersicht', replication: 'Replikationsaufträge', points: 'Replikate' },
+  parts: { overview: 'Übersicht', replication: 'Replikationsaufträge', points: 'Wiederherstellungspunkte' },
   address: 'Adresse',
-  newest: 'Neuestes Replikat',
-  noneYet: 'noch keines',
+  newest: 'Neuester Wiederherstellungspunkt',
+  noneYet: 'noch keiner',
   space: 'Platz',
   noQuota: (used) => `${used}, ohne Kontingent`,
   takenOver: (n) => `${many(n, 'Server', 'Server')} übernommen`,
   silentSince: (site, time) => `${site} antwortet seit ${time} nicht.`,
   waitsUntil: (time) =>
     `Die Einladung gilt bis ${time}. Fügen Sie mit ihr im anderen Cluster diesen Standort hinzu.`,
-  unpaired: 'Diese Quelle kann keine Kopien senden. Laden Sie sie dafür erneut ein.',
+  unpaired: 'Diese Quelle kann keine Replikate senden. Laden Sie sie dafür erneut ein.',
 
   add: 'Standort hinzufügen',
   addMore: 'Erstellen Sie zuerst am Standort eine Einladung, in seiner Konsole unter Standorte.',
@@ -43,23 +43,23 @@ export const sites: Words['sites'] = {
   pairing: 'Koppelt…',
   pairAgain: 'Erneut koppeln',
   paired: (name) =>
-    `${name} ist gekoppelt. Legen Sie einen Replikationsauftrag an, um Kopien dorthin zu senden.`,
+    `${name} ist gekoppelt. Legen Sie einen Replikationsauftrag an, um Replikate dorthin zu senden.`,
 
   invite: 'Quelle einladen',
   inviteAgain: 'Erneut einladen',
   inviteMore:
-    'Mit der Einladung kann ein anderer Cluster Kopien seiner Server hierher senden. Mehr kann er in diesem Cluster nicht tun.',
+    'Mit der Einladung kann ein anderer Cluster Replikate seiner Server hierher senden. Mehr kann er in diesem Cluster nicht tun.',
   inviteAgainMore: (name) =>
-    `Der jetzige Schlüssel von ${name} gilt nicht mehr, bis die Quelle erneut gekoppelt ist. Ihre Replikate bleiben.`,
+    `Der jetzige Schlüssel von ${name} gilt nicht mehr, bis die Quelle erneut gekoppelt ist. Ihre Wiederherstellungspunkte bleiben.`,
   known: (name) =>
     `${name} gibt es schon. Wählen Sie einen anderen Namen, oder koppeln Sie auf der Seite von ${name} erneut.`,
   makeInvitation: 'Einladung erstellen',
   sourceName: 'Der Name des anderen Clusters in diesem. Kleinbuchstaben, Ziffern und Bindestriche.',
   quota: 'Kontingent',
-  quotaHint: 'Der größte Platz für seine Kopien, etwa 500G. Leer: kein Kontingent.',
+  quotaHint: 'Der größte Platz für seine Replikate, etwa 500G. Leer: kein Kontingent.',
   keepDays: 'Aufbewahrung in Tagen',
   keepDaysHint:
-    'So lange bleibt das erste Replikat jedes Tages, auch wenn ein Eindringling in der Quelle es entfernen will.',
+    'So lange bleibt der erste Wiederherstellungspunkt jedes Tages, auch wenn ein Eindringling in der Quelle ihn entfernen will.',
   receiver: 'Empfangender Host',
   usualHost: 'Dieser Host',
   reachedAt: 'Adresse für die Quelle',
@@ -70,19 +70,20 @@ export const sites: Words['sites'] = {
     `Öffnen Sie im anderen Cluster Standorte, wählen Sie Standort hinzufügen, und fügen Sie diesen Text ein. Er gilt einmal, bis ${time}. Behandeln Sie ihn wie ein Passwort.`,
 
   removeTarget:
-    'Die Kopplung endet, und dieser Cluster sendet keine Kopien mehr. Der Standort behält die Replikate, die er hat.',
+    'Die Kopplung endet, und dieser Cluster sendet keine Replikate mehr. Der Standort behält die Wiederherstellungspunkte, die er hat.',
   removeSource:
-    'Die Kopplung endet, und die Quelle kann keine Kopien mehr senden. Übernommene Server bleiben hier.',
-  withPoints: (n) => `Auch ${many(n, 'Replikat', 'Replikate')} endgültig entfernen`,
+    'Die Kopplung endet, und die Quelle kann keine Replikate mehr senden. Übernommene Server bleiben hier.',
+  withPoints: (n) =>
+    `Auch ${many(n, 'Wiederherstellungspunkt', 'Wiederherstellungspunkte')} endgültig entfernen`,
   pointsKept: (name, n) =>
-    `${name} ist nicht mehr gekoppelt und bleibt mit ${many(n, 'Replikat', 'Replikaten')} in der Liste.`,
+    `${name} ist nicht mehr gekoppelt und bleibt mit ${many(n, 'Wiederherstellungspunkt', 'Wiederherstellungspunkten')} in der Liste.`,
 
   noServers: {
-    target: 'Kein Auftrag kopiert einen Server zu diesem Standort.',
-    source: 'Noch ist kein Replikat angekommen.',
+    target: 'Kein Auftrag repliziert einen Server zu diesem Standort.',
+    source: 'Noch ist kein Wiederherstellungspunkt angekommen.',
   },
   noServersMore: {
-    target: 'Legen Sie einen Replikationsauftrag an, um Kopien dorthin zu senden.',
+    target: 'Legen Sie einen Replikationsauftrag an, um Replikate dorthin zu senden.',
     source: 'Ihre Server erscheinen hier nach dem ersten Lauf eines Replikationsauftrags der Quelle.',
   },
   runs: 'Läuft',
@@ -98,14 +99,14 @@ export const sites: Words['sites'] = {
   },
   failBackTo: 'Auf den Host',
   ownHost: 'Sein eigener, oder ein anderer, wenn der ausgefallen ist',
-  points: (n) => many(n, 'Replikat', 'Replikate'),
-  lastDrill: 'Letzte Probe',
-  drill: 'Probe',
-  drillAll: 'Probe für alle',
+  points: (n) => many(n, 'Wiederherstellungspunkt', 'Wiederherstellungspunkte'),
+  lastDrill: 'Letzter Restore-Test',
+  drill: 'Restore-Test',
+  drillAll: 'Alle testen',
   drillMore:
-    'Eine Probe startet das neueste Replikat ohne Netz, sieht nach, ob es antwortet, und entfernt es wieder. Die Quelle bleibt unberührt.',
+    'Ein Restore-Test startet den neuesten Wiederherstellungspunkt ohne Netz, sieht nach, ob er antwortet, und entfernt ihn wieder. Die Quelle bleibt unberührt.',
   takeOverThere:
-    'Proben und Übernahmen starten Sie am Standort, in seiner eigenen Konsole. So gelingen sie auch, wenn dieser Cluster verloren ist.',
+    'Restore-Tests und Übernahmen starten Sie am Standort, in seiner eigenen Konsole. So gelingen sie auch, wenn dieser Cluster verloren ist.',
   failBackThere: 'Um Server zurückzugeben, öffnen Sie in der Quelle Standorte und wählen Zurückschalten.',
 
   takeOver: 'Übernehmen',
@@ -158,8 +159,8 @@ export const sites: Words['sites'] = {
   mapped: (theirs, own) => `${theirs} ist ${own} zugeordnet.`,
   unmappedNow: (theirs) => `${theirs} ist nicht mehr zugeordnet.`,
 
-  noPoints: 'Es gibt noch kein Replikat.',
+  noPoints: 'Es gibt noch keinen Wiederherstellungspunkt.',
   heldUntil: 'Geschützt bis',
   heldMore:
-    'Bis dahin kann die Quelle ein Replikat weder entfernen noch verdrängen. Die neuesten bleiben länger, so viele, wie der Auftrag behält.',
+    'Bis dahin kann die Quelle einen Wiederherstellungspunkt weder entfernen noch verdrängen. Die neuesten bleiben länger, so viele, wie der Auftrag behält.',
 };

@@ -112,9 +112,9 @@ export const storage: Words['storage'] = {
   fenceOn: 'Fencing durch das Gateway',
   fenceMore: {
     gateway:
-      'Ein kopierter Server bleibt im Netz, solange sein Host das Gateway hört, was auch immer mit Palisade geschieht.',
+      'Ein replizierter Server bleibt im Netz, solange sein Host das Gateway erreicht, auch wenn Palisade ausfällt.',
     majority:
-      'Ein kopierter Server geht vom Netz, wenn sein Host die Mehrheit und seine Ersatzhosts verliert.',
+      'Ein replizierter Server geht per Self-Fencing vom Netz, wenn sein Host die Mehrheit und seine Ersatzhosts verliert.',
   },
   unreached: (name, host) => `Telefone erreichen ${name} auf ${host} nicht.`,
   causes: {
@@ -129,7 +129,7 @@ export const storage: Words['storage'] = {
       `Seine Firewall verwirft, was ${bridge} weiterleitet. Erlauben Sie das in der Kette FORWARD.`,
   },
   noCarrier: 'Prüfen Sie das Kabel und den Port am Switch.',
-  unheard: (name, host, peers) => `${host} hört ${peers} in ${name} nicht.`,
+  unheard: (name, host, peers) => `${host} empfängt in ${name} keine Broadcasts von ${peers}.`,
   unheardMore: 'Lassen Sie am Switch Broadcasts zwischen den Hosts zu.',
   missingOn: (hosts) => `fehlt auf ${hosts}`,
   bridgeHint: 'Eine, die die Hosts haben, etwa br0. Leer: Sie legen eine an.',

@@ -5,7 +5,7 @@ import { many } from './counts';
 export const tokens: Words['tokens'] = {
   yours: 'Ihre Tokens',
   all: 'Tokens aller Benutzer',
-  about: 'Für Skripte und die Kommandozeile',
+  about: 'Für Skripte und die CLI',
   used: (n, limit) => `${n} von ${limit}`,
   full: (limit) => `${limit} von ${limit} sind vergeben: Widerrufen Sie zuerst eines.`,
   suspended: 'Ein gesperrter Benutzer hat keine Tokens.',

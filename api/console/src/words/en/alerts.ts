@@ -22,19 +22,19 @@ const kinds = {
   ],
   'host-stalled': [
     (hosts, n) => `${hosts} ${verb(n, 'is', 'are')} stalled.`,
-    'It answers, but cannot write its log or renew its leases, so replicated servers that no gateway fences are unplugged. Check its disk.',
+    'It answers, but cannot write its log or renew its leases, so it self-fences the replicated servers that no gateway fences. Check its disk.',
   ],
   'uplink-down': [
     (hosts) => `An uplink of ${hosts} is down.`,
-    'Phones cannot reach its servers on that network. The page Networks names the cause. Mend that, or move them.',
+    'Phones cannot reach its servers on that network. The page Networks names the cause. Fix it, or move the servers.',
   ],
   'fence-unheard': [
-    (hosts, n) => `${hosts} ${verb(n, 'is', 'are')} out of touch with a standby on the phones’ network.`,
+    (hosts) => `${hosts} cannot reach a standby on the phones’ network.`,
     'So the gateway does not fence its servers. Let the switch pass broadcasts between the hosts.',
   ],
   'fence-unchosen': [
     () => 'A network is not fenced by its gateway yet.',
-    'With that fence, its copied servers stay on the network whatever happens to Palisade.',
+    'With that fence, its replicated servers stay on the network even if Palisade fails.',
   ],
   'tunnel-down': [
     (hosts) => `A tunnel of ${hosts} is down.`,
@@ -56,7 +56,10 @@ const kinds = {
     (hosts) => `The drain of ${hosts} is stuck.`,
     'A server has not moved. Make room for it or fix its move, then drain again.',
   ],
-  'firewall-failing': [(hosts) => `The firewall of ${hosts} refuses.`, 'Blocks do not reach its kernel.'],
+  'firewall-failing': [
+    (hosts) => `The firewall of ${hosts} refuses changes.`,
+    'Blocks do not reach its kernel.',
+  ],
   'not-dropping': [
     (hosts, n) => `${hosts} only ${verb(n, 'watches', 'watch')}.`,
     'Attacks are recorded there, but not blocked.',
@@ -70,7 +73,7 @@ const kinds = {
     'Its packets may bypass the firewall. Check the network devices in the host’s configuration, then test again.',
   ],
   untested: [
-    (hosts) => `The protection by ${hosts} is not proven.`,
+    (hosts) => `The protection by ${hosts} has not passed a test.`,
     'Let the other hosts reach its telephone systems on their SIP port, then test again.',
   ],
   countries: [
@@ -84,21 +87,21 @@ const kinds = {
     'Let only their owner read them.',
   ],
   webhook: [(hosts) => `${hosts} cannot reach the webhook.`, ''],
-  reports: [(hosts) => `Reports of telephone systems are off on ${hosts}.`, ''],
+  reports: [(hosts) => `HEP mirroring is off on ${hosts}.`, ''],
   tls: [
-    (hosts, n) => `${hosts} ${verb(n, 'sees', 'see')} TLS without reports.`,
-    'Attacks and phones inside TLS are seen only if the telephone system reports them.',
+    (hosts, n) => `${hosts} ${verb(n, 'sees', 'see')} TLS without HEP mirroring.`,
+    'Attacks and phones inside TLS are seen only if the telephone system mirrors SIP over HEP.',
   ],
   ports: [
     (hosts, n) => `${hosts} ${verb(n, 'sees', 'see')} SIP on a port that is not watched.`,
     'Add the port to the SIP ports.',
   ],
   'no-reports': [
-    (hosts) => `No report of a telephone system comes to ${hosts}.`,
-    'Check where the telephone systems send their reports.',
+    (hosts) => `No telephone system mirrors SIP over HEP to ${hosts}.`,
+    'Check where the telephone systems send their HEP packets.',
   ],
   version: [(hosts, n) => `${hosts} ${verb(n, 'is', 'are')} not upgraded yet.`, ''],
-  twin: [(hosts) => `A second machine has the identity of ${hosts}.`, 'Stop one of the two.'],
+  twin: [(hosts) => `A second host has the identity of ${hosts}.`, 'Stop one of the two.'],
 
   'server-silent': [
     (names, n) => `${names} ${verb(n, 'does', 'do')} not answer.`,
@@ -110,7 +113,7 @@ const kinds = {
   ],
   'server-paused': [
     (names, n) => `${names} ${verb(n, 'is', 'are')} paused.`,
-    'A machine goes on by itself once its pool has room again, or its guest agent has thawed it.',
+    'A VM resumes by itself once its pool has room again, or its guest agent has thawed it.',
   ],
   'server-failed': [(names) => `${names} failed to run.`, 'The server’s page says why.'],
   'server-off-network': [
@@ -122,12 +125,12 @@ const kinds = {
     'An address does not lead to its server. The server’s page says why.',
   ],
   'forwards-lost': [
-    (names, n) => `${names} ${verb(n, 'has', 'have')} come without forwards.`,
-    'Phones do not reach these ports. Give them back on the server’s page, or dismiss this alert.',
+    (names, n) => `${names} ${verb(n, 'has', 'have')} lost port forwards.`,
+    'Phones do not reach these ports. Restore the forwards on the server’s page, or dismiss this alert.',
   ],
   'certificate-name-lost': [
     (names) => `The certificate of ${names} is not renewed for a name that it had.`,
-    'Add the name again if it is to lead there, or dismiss this alert.',
+    'Add the name again if it should still point to the server, or dismiss this alert.',
   ],
   'certificate-expired': [
     (names) => `The certificate of ${names} has expired.`,
@@ -138,7 +141,7 @@ const kinds = {
     'The list of certificates has the cause, and the time that is left.',
   ],
   'ca-ending': [
-    () => 'The CA of the cluster ends within a year.',
+    () => 'The CA of the cluster expires within a year.',
     'Replace it with palisade cluster authority rotate.',
   ],
   'network-split': [
@@ -159,7 +162,7 @@ const kinds = {
   ],
   'out-of-memory': [
     (names) => `A program in ${names} was killed for lack of memory.`,
-    'See that it runs again, and give the server more memory.',
+    'Make sure that it runs again, and give the server more memory.',
   ],
   'update-failed': [
     (names) => `The update of ${names} has failed.`,
@@ -174,23 +177,24 @@ const kinds = {
     'No process or thread can start, so calls may fail. End some, or raise the limit.',
   ],
   'no-copy': [
-    (names, n) => `${names} ${verb(n, 'lacks', 'lack')} a copy.`,
+    (names, n) => `${names} ${verb(n, 'lacks', 'lack')} a replica or a backup.`,
     'Without one, a server cannot be taken over or restored. Check its jobs.',
   ],
   'late-copy': [
-    (names) => `The copy of ${names} is late.`,
-    'A takeover or a restore would lose more than the job’s cycle allows.',
+    (names) => `The replication or backup of ${names} is late.`,
+    'A takeover or a restore would lose more than the job’s interval allows.',
   ],
   'check-failed': [
-    (names) => `A copy of ${names} failed its check.`,
-    'It did not start, or did not answer SIP.',
+    (names) => `A restore test of ${names} has failed.`,
+    'The recovery point or backup did not start, or did not answer SIP.',
   ],
   'packets-filtered': [
-    (names, n) => `${names} ${verb(n, 'sends', 'send')} packets that the address filter does not allow.`,
-    'Allow them if they are meant. If not, the server may have been broken into.',
+    (names, n) =>
+      `${names} ${verb(n, 'sends', 'send')} packets that the anti-spoofing filter does not allow.`,
+    'Allow them if they are intended. If not, the server may have been broken into.',
   ],
   'filter-observed': [
-    (names) => `Forged addresses are only observed: ${names}.`,
+    (names) => `The anti-spoofing filter only observes: ${names}.`,
     'Until its filter is on, a server can send with the addresses of its neighbours.',
   ],
   'phones-gone': [
@@ -215,11 +219,11 @@ const kinds = {
   ],
   'toll-fraud': [
     (names) => `Calls at ${names} look like toll fraud.`,
-    'If they are not meant, stop them, and then change the password or close the hole.',
+    'If they are not intended, stop them, and then change the password or close the hole.',
   ],
   'calls-off': [() => 'Calls are not kept.', 'Keep them to see why a call failed or sounded bad.'],
   'phones-not-back': [
-    (names) => `Phones of ${names} are not back since its start.`,
+    (names) => `Phones of ${names} have not registered since its start.`,
     'They cannot be called until they register again. The server’s page names their offices; a restart of the phones helps.',
   ],
   'phones-blocked': [
@@ -244,7 +248,7 @@ const kinds = {
   ],
   'system-silent': [
     (names, n) => `${names} ${verb(n, 'does', 'do')} not answer.`,
-    'Its phones ask in vain. Look at the telephone system itself.',
+    'Its phones get no response. Check the telephone system itself.',
   ],
 
   'pool-nearly-full': [
@@ -266,7 +270,7 @@ const kinds = {
   'pool-unscrubbed': [(pools) => `The scrub of the pool ${pools} has failed.`, 'Scrub it by hand.'],
   'pool-damaged': [
     (pools) => `The pool ${pools} has files that cannot be read.`,
-    'Get them back from a backup or a copy, and scrub the pool.',
+    'Restore them from a backup or a recovery point, and scrub the pool.',
   ],
   'pool-read-only': [
     (pools) => `The pool ${pools} is read-only.`,
@@ -274,7 +278,7 @@ const kinds = {
   ],
   'ceph-down': [
     (pools) => `Ceph takes no writes for the pool ${pools}.`,
-    'It has stalled, is full, or cannot be reached. The servers wait where they are, and go on with Ceph.',
+    'It has stalled, is full, or cannot be reached. The servers stay on their hosts, and resume when Ceph does.',
   ],
   'pool-gone': [
     (pools) => `The pool ${pools} is gone.`,
@@ -283,23 +287,23 @@ const kinds = {
 
   'run-failed': [
     (jobs) => `The last run of ${jobs} had errors.`,
-    'At least one server has no new copy, or its copy failed the check.',
+    'At least one server has no new recovery point or backup, or failed its restore test.',
   ],
   'slow-link': [
     (jobs) => `The link of ${jobs} is slow.`,
-    'It carries less than 25 Mbps, so copies may not finish in time.',
+    'It carries less than 25 Mbps, so runs may not finish in time.',
   ],
   'job-empty': [
-    (jobs, n) => `${jobs} ${verb(n, 'has', 'have')} no server to copy.`,
+    (jobs, n) => `${jobs} ${verb(n, 'has', 'have')} no server.`,
     'Add a server to the job, or remove the job.',
   ],
   'cycle-too-short': [
-    (jobs) => `The cycle of ${jobs} is too short.`,
+    (jobs) => `The interval of ${jobs} is too short.`,
     'Runs are skipped because the previous one is still in progress.',
   ],
   'site-unreachable': [
     (site) => `The site ${site} does not answer.`,
-    'No copy reaches it. Check the site, and the link to it.',
+    'Replication to it has stopped. Check the site, and the link to it.',
   ],
   'server-stranded': [
     (names, n) =>
@@ -313,7 +317,7 @@ const kinds = {
   ],
   'pool-awaited': [
     (pools) => `A reinstalled host lacks its pool ${pools}.`,
-    'Its servers and copies are in that pool. Adopt it under Storage, or run palisade setup on the host.',
+    'Its servers, replicas and backups are in that pool. Adopt it under Storage, or run palisade setup on the host.',
   ],
   'deleted-erased': [
     () => 'Some deleted servers cannot be brought back any more.',
@@ -321,7 +325,7 @@ const kinds = {
   ],
   'deleted-kept': [
     () => 'The data of a removed server or customer now stays for seven days.',
-    'So long a removal can be undone. You can erase it at once under Servers or Customers.',
+    'During that time a removal can be undone. You can erase the data at once under Servers or Customers.',
   ],
   'ceph-orphans': [
     () => 'Ceph keeps earlier data of servers, but no host has its pool.',
@@ -336,7 +340,7 @@ const kinds = {
     'They cannot start here until you fail them back.',
   ],
   'site-late': [
-    (source) => `The source ${source} sends no copies.`,
+    (source) => `The source ${source} sends no recovery points.`,
     'A takeover would lose more than two days. Check the replication jobs there.',
   ],
   'site-nearly-full': [
@@ -345,7 +349,7 @@ const kinds = {
   ],
   'site-full': [
     (source) => `The quota of the source ${source} is used up.`,
-    'New copies are refused. Raise its quota, or let it keep fewer recovery points here.',
+    'New recovery points are refused. Raise its quota, or let it keep fewer recovery points here.',
   ],
   'repository-failing': [
     (datasets) => `The repository of ${datasets} fails.`,
@@ -356,7 +360,7 @@ const kinds = {
     'Further mails about them wait until the hour is over. This list has all their alerts.',
   ],
   'feed-failing': [
-    (feeds, n) => `${verb(n, 'The feed', 'The feeds')} ${feeds} ${verb(n, 'brings', 'bring')} nothing new.`,
+    (feeds, n) => `${verb(n, 'The feed', 'The feeds')} ${feeds} ${verb(n, 'is', 'are')} not being updated.`,
     'Once its last file has expired, its addresses are not blocked.',
   ],
 
@@ -365,19 +369,19 @@ const kinds = {
     'Nothing can be changed until a majority of the hosts answers again.',
   ],
   'watch-only': [() => 'The cluster only watches.', 'Attacks are recorded, but not blocked.'],
-  'countries-on-trial': [() => 'A rule for countries is on trial.', 'Keep it, or it is taken back.'],
+  'countries-on-trial': [() => 'A rule for countries is on trial.', 'Unless you keep it, it is reverted.'],
   'messages-failed': [() => 'Messages could not be delivered.', 'The outbox shows why, and can try again.'],
   'would-not-survive': [() => 'Some servers would not fail over.', 'If their host dies now, they stay down.'],
   'alerts-reach-nobody': [() => 'Alerts reach nobody.', 'Set a mail server and a recipient, or a webhook.'],
-  'no-defaults': [() => 'The cluster has no defaults for copies, failover and backups.', ''],
+  'no-defaults': [() => 'The cluster has no defaults for replication, failover and backups.', ''],
   'safety-off': [() => 'Some servers have no failover.', ''],
-  'backups-lacking': [() => 'Some servers have no fresh, proven backup outside the cluster.', ''],
-  'proof-late': [() => 'Some backups have not been proven in time.', ''],
+  'backups-lacking': [() => 'Some servers have no fresh, restore-tested backup outside the cluster.', ''],
+  'proof-late': [() => 'The restore tests of some backups are overdue.', ''],
   'snapshot-unclean': [
     (names) => `A snapshot of ${names} was not clean.`,
-    'The snapshot hook fails afterwards, or the guest agent did not freeze the file systems.',
+    'The snapshot hook fails after the snapshot, or the guest agent did not freeze the file systems.',
   ],
-  misplaced: [() => 'Some servers are not apart or together as asked.', ''],
+  misplaced: [() => 'Some servers break their affinity settings.', ''],
   license: [
     () => 'The licence needs renewing.',
     'Without a valid one, no host can join. Protection goes on.',
@@ -404,11 +408,11 @@ export const alerts = {
   /** `system-silent` about a server. */
   serverUnheard: [
     (names) => `Phones of ${names} get no response.`,
-    'The server passes its check. Look at the firewall inside it, and at its route.',
+    'The server passes its health check. Look at the firewall inside it, and at its route.',
   ] as Worded,
   see: {
     server: 'See the server',
-    recovery: 'See its copies',
+    recovery: 'See its replicas and backups',
     filter: 'See its filter',
     limits: 'See its limits',
     storage: 'See its storage',
@@ -446,9 +450,9 @@ export const alerts = {
     being_taken_over: ['is being taken over', 'are being taken over'],
     failing_over: ['is failing over', 'are failing over'],
     needs_person: ['waits for you', 'wait for you'],
-    no_point: ['has no copy', 'have no copy'],
-    unknown: ['may run on', 'may run on'],
-    stays_plugged_in: ['runs on', 'run on'],
+    no_point: ['has no replica', 'have no replica'],
+    unknown: ['may still be running', 'may still be running'],
+    stays_plugged_in: ['keeps running', 'keep running'],
   },
   affected: 'Affected servers',
   columns: { server: 'Server', customer: 'Customer', fate: 'State', point: 'Recovery point' },
@@ -457,19 +461,19 @@ export const alerts = {
     being_taken_over: (to) => (to === null ? 'Being taken over' : `Being taken over by ${to}`),
     failing_over: (to) => (to === null ? 'Failing over' : `Failing over to ${to}`),
     needs_person: () => 'Waits for you',
-    no_point: () => 'No copy',
+    no_point: () => 'No replica',
     unknown: () => 'Not known yet whether it answers',
-    stays_plugged_in: () => 'Runs on',
+    stays_plugged_in: () => 'Keeps running',
   } as Record<Fate, (to: string | null) => string>,
   holds: {
     no_lease: 'it has no lease',
-    many_hosts: 'many hosts are silent',
+    many_hosts: 'many hosts do not answer',
     repeated: 'too many failovers',
     no_target: 'no host can run it',
     address_stays: 'its address would not follow',
-    too_old: 'its copy is too old',
+    too_old: 'its recovery point is too old',
     no_room: 'no host has room',
-    outdated: 'its copies are outdated',
+    outdated: 'its recovery points are outdated',
   },
   old: (age: string) => `${age} old`,
   unfold: (n: number) =>
@@ -479,7 +483,7 @@ export const alerts = {
   fraud: {
     stop: 'Stop foreign calls',
     title: 'Stop foreign and premium calls?',
-    text: 'Those in progress end. Incoming calls, calls at home and emergency calls go on.',
+    text: 'Such calls in progress end. Incoming, domestic and emergency calls go on.',
   },
   dismiss: 'Dismiss',
   dismissTitle: (n: number) => (n === 1 ? 'Dismiss this alert?' : `Dismiss ${count.format(n)} alerts?`),
@@ -488,7 +492,7 @@ export const alerts = {
 
   silence: 'Silence',
   silenceNamed: (what: string) => `Silence: ${what}`,
-  silenceMore: 'It stays on this list, and brings no message.',
+  silenceMore: 'It stays on this list, but sends no notification.',
   spans: { 3600: 'For an hour', 28_800: 'For 8 hours', 86_400: 'For a day', 604_800: 'For a week' },
   silenced: (time: string) => `Silenced until ${time}`,
   endSilence: 'End the silence',

@@ -78,7 +78,7 @@ export const attackLog = {
   thenTitle: 'At that host, at the time of the attack',
   unknown: 'unknown',
   rule: 'Rule',
-  done: 'Asked for',
+  done: 'Requested action',
   doneTitle: 'What the host that saw it asked the cluster to do',
   sanctions: {
     observe: 'only record it',
@@ -89,7 +89,7 @@ export const attackLog = {
   } satisfies Record<Attack['sanction'], string>,
   spared: 'The address has working phones that a block would cut off, or is exempt.',
   sparedForged: 'The packets may be forged, and the address has working phones or is exempt.',
-  verdict: 'What holds now',
+  verdict: 'Current status',
   counted: 'Counted',
   times: (n: number) => many(n, 'time', 'times'),
   countedTitle: 'How often it matched the rule within the time that the rule looks at',

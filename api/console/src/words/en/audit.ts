@@ -22,7 +22,7 @@ export const audit = {
   kinds: {
     user: 'user',
     token: 'API token',
-    local: 'command line of a host',
+    local: 'CLI on a host',
     'one-time-password': 'one-time password',
     named: 'known by name only',
     system: 'automatic',
@@ -58,8 +58,8 @@ export const audit = {
   daysHint: 'At least 90. Empty: for ever. Lists and exports leave out older records.',
   daysWrong: (text: string) => `“${text}” is not a number of days from 90 on, such as 365.`,
   expireOld: {
-    title: 'Let old routine expire',
-    text: 'Routine copies and automatic blocks that version 0.2.0 or an earlier one recorded are then erased after 90 days, like newer ones. What people did stays. The state of the erased time can no longer be shown. This cannot be undone.',
+    title: 'Let old routine events expire',
+    text: 'Routine replication and automatic blocks that version 0.2.0 or an earlier one recorded are then erased after 90 days, like newer ones. What people did stays. The state of the erased time can no longer be shown. This cannot be undone.',
     yes: 'Let it expire',
   },
   format: 'Format',

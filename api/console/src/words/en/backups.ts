@@ -18,15 +18,15 @@ export const backups = {
     weekly: (n: number) => `${n} weekly`,
     monthly: (n: number) => `${n} monthly`,
   },
-  checks: 'Checks',
-  check: 'Check each new backup: start it in isolation',
+  checks: 'Restore tests',
+  check: 'Run a restore test of each new backup',
   removeRepository: 'The repository and its backups stay. To open it again, you need its password.',
   keptIn: 'Kept in',
   notOpen: 'Not opened yet',
   verifiedAt: (time: string | null) =>
     time === null ? 'Its data is not verified yet' : `Last verified ${time}`,
   verify: 'Verify',
-  keepsAll: 'All: another machine prunes',
+  keepsAll: 'All: pruned from outside the cluster',
   refusesRemoval: 'All: its server deletes nothing',
   stateAt: (time: string | null) =>
     `With the cluster’s state: ${time === null ? 'not backed up yet' : `last backed up ${time}`}`,

@@ -40,7 +40,7 @@ export const calls = {
     off: () => 'Calls are not kept.',
     messages_off: () => 'SIP messages are not kept.',
     host_away: (host: string) => `${host} does not answer, so its records are missing.`,
-    calls_dropped: (host: string) => `${host} has dropped calls, since its store was full.`,
+    calls_dropped: (host: string) => `${host} has dropped call records, since its store was full.`,
     messages_dropped: (host: string) => `${host} has dropped messages, since its store was full.`,
     damaged: (host: string) => `${host} cannot read some of its records.`,
     not_copied: (host: string) => `${host} had records that were not copied before the server left it.`,
@@ -123,7 +123,7 @@ export const calls = {
     peer_silent: (peer: string) => `No audio arrives from ${peer}. Look at NAT and firewalls.`,
     server_silent: (peer: string) => `The server sends no audio to ${peer}.`,
     none_leaves: (peer: string) => `No audio leaves for ${peer}, and its source was not seen.`,
-    no_audio: () => 'No audio arrives from any end. Look at firewalls and the ports for RTP.',
+    no_audio: () => 'No audio arrives from any end. Look at firewalls and the RTP ports.',
     unheard: (peer: string) =>
       `Audio leaves, but ${peer} reports that none arrives. Look at NAT and firewalls.`,
   },
@@ -203,7 +203,7 @@ export const calls = {
   transports: {
     udp: 'UDP',
     tcp: 'TCP',
-    reported: 'reported by the telephone system',
+    reported: 'mirrored over HEP by the telephone system',
   },
 
   quality: 'Quality over time',
@@ -223,10 +223,10 @@ export const calls = {
     modes: {
       cluster: { name: 'As in the cluster', about: 'The rule account-fraud decides.' },
       observe: { name: 'Alert', about: 'The calls go on until a person stops them.' },
-      enforce: { name: 'Alert and stop', about: 'The server may then call only at home.' },
+      enforce: { name: 'Alert and stop', about: 'The server may then make only domestic calls.' },
       off: { name: 'Nothing', about: 'Palisade does not look for it.' },
     },
-    always: 'Countries that count as home',
+    always: 'Countries that count as domestic',
     alwaysHint: 'Such as FR, AT.',
     change: 'Change the response',
     saved: 'The choice is saved.',

@@ -1,4 +1,4 @@
-/** Certificates and their authority, in English. */
+/** Certificates and their CA, in English. */
 
 export const certificates = {
   add: 'Add a certificate',
@@ -7,7 +7,7 @@ export const certificates = {
   searchHint: 'Name, server or customer',
   name: 'DNS name',
   nameHint:
-    'Such as pbx.example.com. It must lead there already, with port 80 open, unless a hook proves it in DNS.',
+    'Such as pbx.example.com. It must already point there, with port 80 open for HTTP-01, unless a hook answers DNS-01.',
   owner: 'For',
   console: 'Console',
   server: 'A server',
@@ -16,10 +16,10 @@ export const certificates = {
   nextOrder: 'Next order',
   renew: 'Renew',
   removeMore:
-    'The name is renewed no more. The console stops answering to it. A server keeps its certificate, and no alert tells when that expires.',
-  authority: 'Certificate authority',
-  chooseAuthority: 'Choose the authority',
-  noAuthority: 'Choose a certificate authority first.',
+    'The certificate is no longer renewed for this name. The console stops answering to it. A server keeps its certificate, and no alert is raised when that expires.',
+  authority: 'Certificate authority (CA)',
+  chooseAuthority: 'Choose the CA',
+  noAuthority: 'Choose a CA first.',
   directory: 'ACME directory',
   email: 'Contact address',
   eabId: 'EAB key ID',
@@ -28,14 +28,13 @@ export const certificates = {
   hook: 'Hook for DNS',
   hookHint: 'Optional. A program that root has put into /var/lib/palisade-engines/hooks on each host.',
   root: 'Root certificate',
-  rootHint: 'Only for a private authority, as PEM.',
-  terms: 'By saving you agree to the authority’s terms. Another directory replaces all certificates.',
+  rootHint: 'Only for a private CA, as PEM.',
+  terms: 'By saving you agree to the CA’s terms. Another directory replaces all certificates.',
   given: 'Names for certificates',
   give: 'Give names',
   noneGiven: 'None. Only the provider can add certificates.',
   names: 'Names, one a line',
-  namesHint:
-    '*.bank.example.com stands for all names below it. A name that you take away is renewed no more.',
+  namesHint: '*.bank.example.com stands for all names below it. A name that you remove is no longer renewed.',
   save: 'Save',
   saved: 'Saved.',
   ordered: (name: string) => `A certificate for ${name} is ordered.`,

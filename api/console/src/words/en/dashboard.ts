@@ -70,8 +70,8 @@ export const dashboard = {
   noAttacks: 'No attacks seen yet.',
   quietTitle: (hosts: number) => `Watching on ${many(hosts, 'host', 'hosts')}. Nothing yet.`,
   quiet:
-    'The first attack will show here within a second, and its sender will be blocked on every host that does more than watch. To see it happen, play the attacker yourself, from another machine (bash):',
+    'The first attack will show here within a second, and its sender will be blocked on every host that does more than watch. To see it happen, play the attacker yourself, from another computer (bash):',
   quietAfter:
-    'It looks like a well-known scanner. One packet proves nothing about its sender, so that machine is kept from the SIP ports for a few minutes only.',
+    'It looks like a well-known scanner. One packet proves nothing about its sender, so that computer is blocked on the SIP ports for a few minutes only.',
   failed: 'The dashboard could not be loaded.',
 };

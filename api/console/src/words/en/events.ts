@@ -30,7 +30,7 @@ export const events = {
     settings: 'Settings',
     hosts: 'Hosts',
     servers: 'Virtual servers',
-    copies: 'Routine copies',
+    copies: 'Routine replication',
     alerts: 'Alerts',
     access: 'Sign-ins',
     mail: 'Mail and webhook',
@@ -56,7 +56,7 @@ export const events = {
   copy: 'Copy as text',
   copied: (index: number) => `Entry ${count.format(index)} is copied.`,
   observed: 'observed',
-  erased: 'Its details were erased when their time was over.',
+  erased: 'Its details were erased when their retention ended.',
   command: 'Command',
 
   /** Sentences by kind of event. The hosts write English; what another language lacks stays English. */

@@ -7,7 +7,7 @@ export const failover = {
   takeOver: 'Take over',
   takeOverOn: (name: string, host: string) => `Take over ${name} on ${host}`,
   takeOverMore: (host: string, time: string) =>
-    `The server leaves ${host} and goes on with the state of ${time}. Later changes do not come along; Move keeps them, if that host still answers.`,
+    `The server leaves ${host} and goes on with the state of ${time}. Later changes are left behind; Move keeps them, if that host still answers.`,
   warnings: {
     parts_servers: (network: string) =>
       `The network ${network} ends at each host. A server that leaves is cut off from those that stay.`,
@@ -20,7 +20,7 @@ export const failover = {
   },
   andMore: (names: string, n: number) => `${names} and ${n} more`,
   takeOverSeveralMore:
-    'Each server leaves its host and goes on from its newest recovery point. Later changes do not come along.',
+    'Each server leaves its host and goes on from its newest recovery point. Later changes are left behind.',
   goesOn: (host: string, time: string) => `on ${host}, with the state of ${time}`,
   noPoint: 'stays: no other host has a recovery point',
   switchedOff: 'stays: it is switched off',
@@ -33,20 +33,21 @@ export const failover = {
   sourceIsOffMore: 'If that host still runs a server, it is on the network twice with the same addresses.',
   waits: {
     answers: (host: string) =>
-      `${host} answers and does the stop itself, so the takeover waits for no lease.`,
+      `${host} answers and stops the server itself, so the takeover does not wait for a lease.`,
     runsOn: (host: string) =>
       `A server on ${host} still answers on the phones’ network. A takeover ends its calls, and leaves its newest data behind.`,
-    claims: 'The takeover claims the server on the phones’ network, and waits until it is silent there.',
+    claims:
+      'The takeover claims the server on the phones’ network, and waits until it stops answering there.',
     shutDown: (host: string) =>
       `${host} stopped its servers before it shut down, so the takeover does not wait.`,
     long: (host: string, time: string, left: string) =>
-      `Palisade was stopped in order on ${host}, so its servers may still run and carry calls. The takeover waits until their long lease ends at ${time}, in ${left}, or until the host is back.`,
+      `Palisade was stopped cleanly on ${host}, so its servers may still run and carry calls. The takeover waits until their long lease ends at ${time}, in ${left}, or until the host is back.`,
     none: (host: string) =>
       `No lease takes the server off the network at ${host}. Bring that host back, or switch it off and force the takeover.`,
     unplugs: (host: string, time: string) =>
-      `The takeover waits at most about ${time}. By then the lease has ended, and ${host} has unplugged its servers if it still runs.`,
+      `The takeover waits at most about ${time}. By then the lease has ended, and ${host} has self-fenced its servers if it still runs.`,
     stops: (host: string, time: string) =>
-      `The takeover waits about ${time}: ${host} cannot unplug a server when its lease ends, and needs the time to stop it.`,
+      `The takeover waits about ${time}: ${host} cannot self-fence a server when its lease ends, and needs the time to stop it.`,
     unknown: (host: string) => `If ${host} does not answer, the takeover waits until its lease has ended.`,
   },
 
@@ -55,8 +56,8 @@ export const failover = {
   movedAway: (n: number) => `${servers(n)} moved from here to ${n === 1 ? 'another host' : 'other hosts'}.`,
   seeThem: 'See them',
   stopped: (time: string) =>
-    `Palisade was stopped in order. Servers that their gateway fences run on. Others may until ${time}, and their takeover waits for that.`,
-  shutDown: 'The machine stopped its servers and shut down. A takeover does not wait.',
+    `Palisade was stopped cleanly. Servers that their gateway fences keep running. Others may run until ${time}, and their takeover waits for that.`,
+  shutDown: 'The host stopped its servers and shut down. A takeover does not wait.',
   draining: 'It is being drained, and takes no new servers.',
   drained: 'It is drained, and takes no new servers.',
   depends: {

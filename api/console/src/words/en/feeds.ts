@@ -10,8 +10,8 @@ export const feeds = {
   modeOf: (name: string) => `Mode of ${name}`,
   modes: { enforce: 'Block', observe: 'Only observe', off: 'Off' },
   modeTitles: {
-    enforce: 'Every host drops what the feed names',
-    observe: 'Nothing is dropped; the page of an address says which feeds name it',
+    enforce: 'Every host drops the addresses that the feed lists',
+    observe: 'Nothing is dropped; the page of an address says which feeds list it',
     off: 'The feed is not used',
   },
   file: 'File',
@@ -32,7 +32,8 @@ export const feeds = {
   changed: (name: string) => `${name} is changed.`,
   unsubscribe: 'Unsubscribe',
   unsubscribeNamed: (name: string) => `Unsubscribe from ${name}`,
-  unsubscribed: (name: string) => `${name} is not followed any more; what only it named is unblocked.`,
+  unsubscribed: (name: string) =>
+    `${name} is not followed any more; addresses that only this feed listed are unblocked.`,
   subscribed: (name: string) => `${name} is followed, and being fetched.`,
 
   none: 'No blocklist of others is followed.',
@@ -60,7 +61,7 @@ export const feeds = {
 
   own: {
     title: 'What this cluster offers to others',
-    text: 'The addresses that it blocks after a proven attack, one a line, always up to date: for your other firewalls, or for partners. What could be forged, and what people denied or allowed, is not on it.',
+    text: 'The addresses that it blocks after a proven attack, one a line, always up to date: for your other firewalls, or for partners. It leaves out addresses that could be forged, and those that were denied or allowed by hand.',
     now: (n: number) => `${count.format(n)} now`,
     open: 'Open the list',
     copy: 'Copy its address',

@@ -33,18 +33,18 @@ export const guest = {
     done: (name: string) => `Root of ${name} has the new password.`,
   },
   needsAgent: 'A virtual machine needs the package qemu-guest-agent for this.',
-  live: 'Move it live, so that its calls go on',
+  live: 'Use live migration, so that its calls go on',
   nowhereToMove:
     'No other host can take this server now. It needs one that answers, is not drained, can run the server and has a pool of the same kind.',
   liveMore:
-    'Disk and memory are copied while the machine runs. It stands still for a moment, and goes on at the other host.',
+    'Disk and memory are copied while the VM runs. It pauses for a moment, and resumes on the other host.',
   machine: {
     ownDisk: 'A virtual machine from a disk',
     disk: 'Disk',
     diskHint: 'A path on the host: qcow2, raw, VMDK, VHDX or OVA.',
     firmware: 'Firmware',
     cpuModel: 'Processor model',
-    cpuModelHint: 'Only a named model moves live between hosts with unlike processors.',
+    cpuModelHint: 'Live migration between hosts with different processors needs a named model.',
     hostModel: 'That of its host',
     needsCloudInit: 'Password, keys and address need cloud-init on the disk.',
     userData: 'User data',

@@ -21,7 +21,7 @@ export const hosts = {
   excluded: 'excluded',
   excludedBy: (by: string) => `Excluded from protection by ${by}`,
   draining: 'draining',
-  stoppedInOrder: 'stopped in order',
+  stoppedInOrder: 'stopped cleanly',
   leaseUntil: (time: string) => `lease until ${time}`,
 
   menu: (name: string) => `More about ${name}`,
@@ -37,7 +37,7 @@ export const hosts = {
   phones: (n: number) => many(n, 'phone', 'phones'),
   down: (n: number) => `${count.format(n)} down`,
   ifItDies: 'If it dies',
-  noCopy: (n: number) => `${many(n, 'has', 'have')} no copy`,
+  noCopy: (n: number) => `${many(n, 'has', 'have')} no replica`,
   wait: (n: number) => `${many(n, 'waits', 'wait')} for you`,
   failOver: (n: number) => `${many(n, 'fails', 'fail')} over`,
   off: (n: number) => `${many(n, 'stays', 'stay')} off`,
@@ -47,7 +47,7 @@ export const hosts = {
   noDelay: 'none yet',
   noDelayTitle: 'It has not blocked an attacker by itself since its start',
   delayTitle:
-    'From the packet that gave an attacker away to the block in the kernel: half of all blocks are as quick as the first number, 99 of 100 as quick as the second',
+    'The time from the packet that revealed an attacker to the block in the kernel: the median, and the 99th percentile',
   milliseconds: (us: number) =>
     `${new Intl.NumberFormat('en', { maximumSignificantDigits: 2 }).format(us / 1000)} ms`,
   atMost: (time: string) => `99%: ${time}`,
@@ -61,7 +61,7 @@ export const hosts = {
   messages: 'SIP messages',
   malformed: 'Malformed ones',
   lostPackets: 'Lost packets',
-  reports: 'HEP reports',
+  reports: 'HEP packets',
   noReport: (listen: string) => `none has come on ${listen}`,
   reportsCame: (n: number, listen: string, last: string) =>
     `${count.format(n)} on ${listen}, the last at ${last}`,
@@ -85,7 +85,7 @@ export const hosts = {
   removeRefused: 'It answers. Stop it first',
   removeTitle: (name: string) => `Remove ${name} from the cluster?`,
   removeText:
-    'The other hosts will refuse its connections, and its number is never used again. To use the machine again, let it join as a new host.',
+    'The other hosts will refuse its connections, and its number is never used again. To use this computer again, let it join as a new host.',
   removeLoses: 'With it the cluster loses:',
   ties: {
     left_behind: (name: string) => `data that ${name} has left behind`,
@@ -102,7 +102,7 @@ export const hosts = {
 
   tests: 'Are its telephone systems protected?',
   testsMore:
-    'Another host asks each of them with SIP OPTIONS, while this one blocks the question. Then they must be silent.',
+    'Another host sends SIP OPTIONS to each of them, while this host blocks the request. A protected system does not answer.',
   testNow: 'Test now',
   testing: 'Testing…',
   testingBy: (host: string) => `${host} is asking.`,
@@ -117,7 +117,7 @@ export const hosts = {
 
   add: 'Add a host',
   balance: 'Balance the hosts',
-  addText: 'The new machine needs Palisade installed, and must reach port 7100 of the other hosts.',
+  addText: 'The new host needs Palisade installed, and must reach port 7100 of the other hosts.',
   name: 'Name',
   nameHint: 'Lower-case letters, digits and hyphens, such as proc4',
   nameTaken: 'A host has this name already',
@@ -135,7 +135,7 @@ export const hosts = {
   copy: 'Copy',
   asks: 'It asks for this token:',
   copyToken: 'Copy the token',
-  secret: (left: string) => `Keep it secret: any machine can join with it, once, for another ${left}.`,
+  secret: (left: string) => `Keep it secret: any host can join with it, once, for another ${left}.`,
   expired: 'The command is no longer valid. Make a new one.',
   waiting: (name: string) => `Waiting for ${name}…`,
   joined: (name: string) => `${name} has joined the cluster.`,

@@ -53,7 +53,7 @@ export const ip = {
   chain: 'How the verdict was reached',
   chainLead: 'The first step that applies decides.',
   decides: 'decides',
-  notReached: 'Not asked any more:',
+  notReached: 'Not evaluated:',
   steps: {
     'never-block': 'Addresses that are never blocked',
     lists: 'Allowlist and denylist',
@@ -72,7 +72,7 @@ export const ip = {
     notYet: 'not yet',
     watches: 'only watches',
     silent: 'no answer',
-    failing: 'its firewall refuses',
+    failing: 'its firewall refuses changes',
     unknown: 'unknown',
   },
 
@@ -82,10 +82,10 @@ export const ip = {
   victims: 'What it attacked',
   notes: 'Noted',
   noteKinds: {
-    'stale-credential': 'A phone keeps trying an old password',
+    'stale-credential': 'A device with stale credentials keeps trying an old password',
     'spoof-suspected': 'Other senders seem to forge packets with this address',
     'rule-observed':
-      'A rule was triggered without a block: it only observes, or this is a protected telephone system or a partner',
+      'A rule was triggered without a block: it only observes, or this is a protected telephone system or a business partner',
     'victim-silent': 'The telephone system does not answer it',
     'account-under-attack': 'Many sources try the password of one account',
     'call-from-unknown': 'A call from an unknown source was answered',
@@ -109,9 +109,9 @@ export const ip = {
     AttackObserved: 'Attack',
     StrikesCounted: 'Counted over all hosts',
     NoteObserved: 'Noted',
-    StandingSeen: 'Standing reported',
+    StandingSeen: 'Reported as a known source',
     PhonesSpared: 'Working phones spared',
-    StandingRemoved: 'Standing removed',
+    StandingRemoved: 'Removed from the known sources',
     AddressBlocked: 'Blocked',
     AddressReleased: 'Unblocked',
     AddressDenied: 'Denied for good',

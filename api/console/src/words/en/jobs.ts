@@ -10,11 +10,11 @@ export const jobs = {
   none: 'There is no job yet.',
   noneMore: {
     replication:
-      'A job copies servers to another host or to a site at fixed times, so that they can be taken over there.',
-    backup: 'A job copies servers into a dataset at fixed times.',
+      'A job replicates servers to another host or to a site at fixed times, so that they can be taken over there.',
+    backup: 'A job backs servers up into a dataset at fixed times.',
   },
   searchHint: 'Job, server or target',
-  cycle: 'Cycle',
+  cycle: 'Interval',
   every: (minutes: number) =>
     minutes === 1
       ? 'Every minute'
@@ -29,8 +29,8 @@ export const jobs = {
   last: 'Last run',
   noRun: 'none yet',
   slowLink: 'Link under 25 Mbps',
-  empty: 'No server to copy',
-  tooShort: 'Runs take longer than the cycle',
+  empty: 'No server in the job',
+  tooShort: 'Runs take longer than the interval',
   runNow: 'Run now',
   pause: 'Pause',
   resume: 'Resume',
@@ -48,25 +48,25 @@ export const jobs = {
   ofClusterMore: 'It follows the defaults and the servers’ own settings, and can only be run and paused.',
   leavesDefaults: {
     replication:
-      'This job follows the defaults. That ends if you change its target, servers, cycle, start, limit or failover.',
-    backup: 'This job follows the defaults. That ends if you change its dataset, servers or cycle.',
+      'This job follows the defaults. That ends if you change its target, servers, interval, start, limit or failover.',
+    backup: 'This job follows the defaults. That ends if you change its dataset, servers or interval.',
   },
-  routine: 'Routine copies are counted, but have no task of their own.',
+  routine: 'Routine replication is counted, but has no task of its own.',
 
   noneToSite: (site: string) =>
-    `A job copies servers to ${site} at fixed times, so that it can take over when this cluster is lost.`,
+    `A job replicates servers to ${site} at fixed times, so that it can take over when this cluster is lost.`,
   toHostOrSite: 'To host or site',
   site: (name: string) => `site ${name}`,
   atSite: 'At the site',
-  atSiteMore: 'A site takes over only when a person tells it to, in its own console.',
+  atSiteMore: 'A site takes over only when you start the takeover in its own console.',
   withoutPool: (host: string) => `${host} (has no pool)`,
   choose: 'Choose…',
   allServers: 'All, also future ones',
   listed: 'Chosen servers',
   allOf: (partition: string) => `All of ${partition}`,
   initial: { replication: 'Initial replication', backup: 'Initial backup' },
-  initialHint: 'The first run starts at this time, and the cycle counts from it. May be empty.',
-  initialRefused: 'Needs a cycle of two hours or more.',
+  initialHint: 'The first run starts at this time, and the interval counts from it. May be empty.',
+  initialRefused: 'Needs an interval of two hours or more.',
   zone: 'Time zone',
   keep: 'Recovery points to keep',
   limit: 'Limit in Mbps',
@@ -81,15 +81,15 @@ export const jobs = {
       'No lease: a host that is cut off keeps its servers online. You switch it off and force the takeover.',
   },
   canLose: (minutes: number) =>
-    `A failover can lose up to ${minutes < 60 ? many(minutes, 'minute', 'minutes') : many(minutes / 60, 'hour', 'hours')} of writes, and the calls in progress.`,
+    `A failover can lose up to ${minutes < 60 ? many(minutes, 'minute', 'minutes') : many(minutes / 60, 'hour', 'hours')} of writes (RPO), and the calls in progress.`,
   canLoseMore: 'It loses more if runs are slow or fail.',
-  maxAge: 'Maximal age of the recovery point',
+  maxAge: 'Maximum age of the recovery point',
   maxAgeHint:
-    'With an older one, the failover waits for you. Such as 30m or 2h. Empty: two cycles and an hour.',
+    'With an older one, the failover waits for you. Such as 30m or 2h. Empty: two intervals and an hour.',
   upToAge: (time: string) => `from a recovery point up to ${time} old`,
   nameMissing: 'Enter a name first.',
   targetMissing: {
-    replication: 'Choose the host or the site that gets the copies.',
+    replication: 'Choose the host or the site that gets the replicas.',
     backup: 'Choose the dataset that gets the backups.',
   },
   serversMissing: 'Choose at least one server.',
@@ -100,8 +100,8 @@ export const jobs = {
   carries: (from: string, to: string, rate: string) => `The link from ${from} to ${to} carries ${rate}.`,
   underLow: 'That is under 25 Mbps: runs will warn of a low transfer rate.',
   firstCopy: (data: string, time: string) =>
-    `The first copy has ${data} and will take about ${time}. Later ones send only changes.`,
-  longerThanCycle: 'That is longer than the cycle, so runs are skipped until it is done.',
+    `The first transfer has ${data} and will take about ${time}. Later ones send only changes.`,
+  longerThanCycle: 'That is longer than the interval, so runs are skipped until it is done.',
 
   nextDay: 'The next 24 hours',
   overlaps: (job: string, others: string, n: number, first: string) =>
@@ -136,11 +136,11 @@ export const jobs = {
   startTime: 'Start time',
   data: 'Data transferred',
   rate: 'Transfer rate',
-  cycleId: 'Cycle ID',
+  cycleId: 'Run ID',
   missed: 'Missed runs before it',
   low: { replication: 'Replication transfer rate low.', backup: 'Backup transfer rate low.' },
   lowTask: 'Low transfer rate.',
-  syncs: { full: 'A full copy', incremental: 'Only the changes' },
+  syncs: { full: 'All data', incremental: 'Only the changes' },
   resumed: 'Resumed after',
   error: 'Error',
 };

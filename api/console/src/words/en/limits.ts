@@ -1,4 +1,4 @@
-/** The limits and the address filter of a server, in English. */
+/** The limits and the anti-spoofing filter of a server, in English. */
 
 type OfValue = (value: string) => string;
 type Remedy = { button: string; effect: (subject: string, partition: string) => string };
@@ -32,8 +32,8 @@ export const limits = {
     'You choose the disk yourself. You can lower the other limits, but only the provider can raise them.',
   onlyLower: (name: string, most: string) => `${name}: only the provider can allow more than ${most}.`,
 
-  filter: 'Address filter',
-  filterOf: (name: string) => `Address filter of ${name}`,
+  filter: 'Anti-spoofing filter',
+  filterOf: (name: string) => `Anti-spoofing filter of ${name}`,
   changeFilter: 'Change the filter',
   modes: { on: 'On', observe: 'Only observes', off: 'Off' },
   modesMore: {
@@ -42,7 +42,7 @@ export const limits = {
     off: 'The server can send with any address, even with that of a neighbour.',
   },
   staysOn: 'Once it is on, only the provider can change it.',
-  willDrop: 'The filter has met packets that it will then drop. Allow those that are meant first.',
+  willDrop: 'The filter has seen packets that it will then drop. Allow the intended ones first.',
   allowed: 'Allowed addresses',
   allowedHint:
     'Further addresses, ranges or MAC addresses with which it may send, such as a floating address. One on each line.',
@@ -80,7 +80,7 @@ export const limits = {
     allow: {
       button: 'Allow',
       effect: (address) =>
-        `The server can then send as ${address}, and receive the packets for it. Allow it only if no other machine depends on this address.`,
+        `The server can then send as ${address}, and receive the packets for it. Allow it only if no other device depends on this address.`,
     },
     filter_off: {
       button: 'Turn the filter off',

@@ -47,7 +47,7 @@ export const lists = {
     deny: 'Every host drops all packets from the networks on this list, for good or until a time that you choose.',
     allow: 'No host blocks the networks on this list, whatever they do: your trunks, offices and monitoring.',
   },
-  order: 'What decides about an address, the first that fits:',
+  order: 'The first of these that matches an address decides:',
   orders: [
     'Never blocked: the hosts of the cluster and special addresses',
     'The allowlist and the denylist: the smallest network decides, and of equal ones the allowlist',
@@ -77,7 +77,7 @@ export const lists = {
       number,
       string
     >,
-    own: 'At a time of your own',
+    own: 'At a time that you choose',
     time: 'Time',
   },
   addressCount: (text: string, n: number) => `${text} ${n === 1 ? 'address' : 'addresses'}`,

@@ -40,12 +40,12 @@ export const overview = {
   seeServers: 'See the servers',
   seeSystems: 'See the external systems',
 
-  noCopy: (n: number) => `${have(n)} no copy`,
+  noCopy: (n: number) => `${have(n)} no replica`,
   needPerson: (n: number) => `${many(n, 'server', 'servers')} would wait for you`,
   failOver: (n: number) => `${many(n, 'server', 'servers')} would fail over`,
-  noMajority: 'One host less, and the rest has no majority',
+  noMajority: 'If one more host fails, the rest has no majority',
   loss: (time: string) => `Up to ${time} of writes would be lost`,
-  noDefaults: 'The cluster has no defaults for copies and backups',
+  noDefaults: 'The cluster has no defaults for replication and backups',
   seeGaps: 'Close the gaps',
   seeFailover: 'See each host',
 
@@ -54,7 +54,7 @@ export const overview = {
   proofFailed: (n: number) => `${have(n)} backups that may not restore`,
   fresh: (n: number) => `${have(n)} a fresh backup`,
   outside: (n: number) => `${count.format(n)} outside the cluster`,
-  proven: (n: number) => `${count.format(n)} proven by a restore`,
+  proven: (n: number) => `${count.format(n)} passed a restore test`,
   noneNeeded: 'None needed',
   seeBackups: 'See the backups',
 
@@ -64,7 +64,7 @@ export const overview = {
   noMailServer: 'There is no mail server and no webhook',
   noRecipient: 'Mails are switched off, or have no recipient',
   unproven: 'The mail server has accepted no mail yet, or none since one failed',
-  webhookUnproven: 'The webhook has taken no message yet, or none since one failed',
+  webhookUnproven: 'The webhook has accepted no message yet, or none since one failed',
   testWebhook: 'Test the webhook',
   setMail: 'Set a mail server',
   setRecipients: 'Choose recipients',

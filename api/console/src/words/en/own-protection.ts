@@ -2,8 +2,8 @@
 import { many } from './counts';
 
 export const ownProtection = {
-  about: 'What you change here holds for your own telephone systems only.',
-  noPartition: 'You reach no customer whose protection you may see.',
+  about: 'What you change here applies to your own telephone systems only.',
+  noPartition: 'You may not see the protection of any customer.',
 
   youAreBlocked: (address: string) => `Your address ${address} is blocked.`,
   phonesHere: 'Phones at this address cannot reach your telephone systems.',
@@ -25,9 +25,9 @@ export const ownProtection = {
   } as Record<string, string>,
 
   lines: {
-    title: 'Forgotten lines',
+    title: 'Devices with stale credentials',
     advice:
-      'Equipment keeps trying these accounts with a password that is refused. Give it the present password, or remove the line.',
+      'A phone or another device keeps trying these accounts with a password that is refused. Enter the current password in the device, or remove the account from it.',
     account: 'Account',
     system: 'Telephone system',
     seen: 'Last noted',
@@ -95,7 +95,7 @@ export const ownProtection = {
     allow: 'Only these countries',
     deny: 'All countries but these',
   } as Record<string, string>,
-  countriesMore: 'This holds for SIP. Put a carrier from another country on your allowlist.',
+  countriesMore: 'This applies to SIP. Put a carrier from another country on your allowlist.',
   findCountry: 'Find a country',
   noDatabase: 'Your provider has no database of countries, so no address is shut out yet.',
   countriesSaved: 'The countries are saved.',

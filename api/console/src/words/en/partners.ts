@@ -1,15 +1,15 @@
-/** Standing at telephone systems, in English. */
+/** Known sources of telephone systems, in English. */
 import { many } from './counts';
 
 export const partners = {
-  standing: 'Standing',
+  standing: 'Known source',
   about:
-    'A source has standing at a telephone system if accounts work from it, or if it is a trunk or a business partner of that system. Standing raises its budget of wrong passwords there, and never removes it.',
+    'A source is known at a telephone system if accounts work from it, or if it is a trunk or a business partner of that system. A known source has a higher rate limit for failed authentications there, but is never exempt from it.',
   results: (n: number) => many(n, 'entry', 'entries'),
   searchHint: 'Address, telephone system or customer',
   allKinds: 'Every reason',
   kinds: { accounts: 'Working accounts', trunk: 'Trunks', partner: 'Business partners', removed: 'Removed' },
-  caption: 'Sources with standing, by address',
+  caption: 'Known sources, by address',
   source: 'Source',
   system: 'Telephone system',
   allSystems: 'All',
@@ -24,12 +24,12 @@ export const partners = {
   partner: 'Business partner: the system registers there, calls it or sends it OPTIONS',
   removedBy: (by: string) => `Removed by ${by}; cannot become a business partner`,
   remove: 'Remove',
-  removeNamed: (address: string) => `Remove the standing of ${address}`,
-  question: (address: string) => `Remove the standing of ${address}?`,
+  removeNamed: (address: string) => `Remove ${address} from the known sources`,
+  question: (address: string) => `Remove ${address} from the known sources?`,
   questionMore:
-    'It loses its standing at all telephone systems, and cannot become a business partner for 30 days. This cannot be undone. Accounts that work from it, and a trunk, give it standing again.',
-  removed: (address: string) => `${address} has no standing any more.`,
-  showList: 'Show in the list of partners',
-  none: 'No source has standing yet.',
+    'It becomes an unknown source at all telephone systems, and cannot become a business partner for 30 days. This cannot be undone. Accounts that work from it, or a trunk, make it known again.',
+  removed: (address: string) => `${address} is no longer a known source.`,
+  showList: 'Show in the list of known sources',
+  none: 'There is no known source yet.',
   noneMore: 'A source appears here once a phone works from it, or a telephone system works with it.',
 };

@@ -26,5 +26,5 @@ export const profile = {
   codesMore: 'Each signs you in once without the app. Keep them apart from your phone.',
   rights: 'What you may do',
   noRights: 'You may manage your own account and API tokens.',
-  outside: 'All of this holds only for your own telephone systems.',
+  outside: 'All of this applies only to your own telephone systems.',
 };

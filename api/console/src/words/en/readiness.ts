@@ -26,7 +26,7 @@ export const readiness = {
     kvm_device_missing: 'The kernel has no /dev/kvm.',
     kvm_permission_denied: 'The engine service may not open /dev/kvm.',
     software_kvm: 'The kernel provides KVM in software only.',
-    kvm_run_failed: 'A test machine did not start.',
+    kvm_run_failed: 'A test VM did not start.',
   } as Record<string, string | undefined>,
   /** By name. The host's own description is English. */
   templates: {} as Record<string, string | undefined>,
@@ -35,7 +35,6 @@ export const readiness = {
     lxc: 'No host can run a container now.',
     qemu: 'No host has both QEMU and a pool of qcow2, which a virtual machine needs.',
   },
-  needsEmulation:
-    'Hardware virtualization is not active there, so the machine runs only if you allow emulation.',
+  needsEmulation: 'Hardware virtualization is not active there, so the VM runs only if you allow emulation.',
   hostNotReady: (name: string) => `${name} (not ready)`,
 };

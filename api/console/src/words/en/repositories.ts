@@ -22,7 +22,7 @@ export const repositories = {
     RESTIC_REST_PASSWORD: 'Password of that user',
     SFTP_PRIVATE_KEY: 'Private SSH key',
     SFTP_HOST_KEY: 'Public key of the server',
-    CA_CERTIFICATE: 'Certificate of a private authority',
+    CA_CERTIFICATE: 'Certificate of a private CA',
   },
   hints: {
     SFTP_PRIVATE_KEY: 'The whole file, without a passphrase.',
@@ -35,11 +35,11 @@ export const repositories = {
   password: 'Password of the repository',
   passwordHint: 'Empty for a new repository: the cluster makes one, and shows it once.',
   passwordKept: 'Empty: it stays. This does not change the repository’s own password.',
-  poolHint: 'Restores and checks use this pool, and its host removes expired backups.',
-  poolMissing: 'Choose the pool for restores and checks.',
+  poolHint: 'Restores and restore tests use this pool, and its host removes expired backups.',
+  poolMissing: 'Choose the pool for restores and restore tests.',
   withState: 'Also back up users, settings, lists and jobs',
   stateLacks: 'That leaves out hosts, images, pairings with sites, usage, attacks and the audit log.',
-  neverDelete: 'Never delete there; another machine prunes',
+  neverDelete: 'Never delete there; it is pruned from outside the cluster',
   opening: 'Opening the repository…',
   opened: (name: string, n: number) =>
     `The repository of ${name} is open, with ${many(n, 'backup', 'backups')}.`,

@@ -35,19 +35,19 @@ export const serverForms = {
   stopMore: 'Its calls end, and its phones cannot register until it starts again.',
   stopIdleMore: 'It stops once it has no call. Its phones then cannot register until it starts again.',
   graceHint: 'A server that still runs after this time is forced off. 0 to 600.',
-  newOwner: 'The users of this customer then reach the server, its data and its copies.',
+  newOwner: 'The users of this customer then reach the server, its data, its replicas and its backups.',
   priorityHint: 'In a failover or a drain, servers with a higher number go first. 0 to 1000.',
   priorityOfProvider: 'Only the provider can raise it.',
   atNextStart: 'A change applies at the next start.',
   atOnce: 'A change applies at once.',
-  memoryAtOnce: 'A change applies at once; less than it uses now waits for the next start.',
+  memoryAtOnce: 'A change applies at once; a limit below its present use applies at the next start.',
   moves: {
     copied:
       'The server is copied while it runs, stops for the last changes, and goes on at the other host. Nothing is lost, and its addresses stay.',
     shared:
       'Its pool is shared, so nothing is copied. The server stops and starts on the other host, with all its data and its addresses.',
     sharedLive:
-      'Its pool is shared, so only its memory is sent. The machine keeps running, and pauses briefly at the end.',
+      'Its pool is shared, so only its memory is sent. The VM keeps running, and pauses briefly at the end.',
     pool: 'The server stays on its host. Its data is copied to the other pool while it runs, and it stops for the last changes. Nothing is lost.',
   },
 

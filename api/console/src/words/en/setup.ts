@@ -92,7 +92,7 @@ export const setup = {
 
   storage: {
     about:
-      'A host that runs servers needs a pool for their data, and the servers need a network. If Palisade is only to protect, skip this step.',
+      'A host that runs servers needs a pool for their data, and the servers need a network. If you use Palisade only for protection, skip this step.',
   },
   mail: {
     about:
@@ -118,9 +118,9 @@ export const setup = {
   },
   copies: {
     about:
-      'The cluster copies each server to another host. With three hosts or more, it starts that copy by itself when the server’s host dies.',
-    first: 'A copy on another host',
-    noServer: 'There is no server to copy yet. If Palisade is only to protect, skip this step.',
+      'The cluster replicates each server to another host. With three hosts or more, it starts that replica by itself when the server’s host dies.',
+    first: 'A replica on another host',
+    noServer: 'There is no server to replicate yet. If you use Palisade only for protection, skip this step.',
     copied: (n: number, lacking: number) => `${n} of ${many(n + lacking, 'server has', 'servers have')} one.`,
   },
 

@@ -4,16 +4,16 @@ import { many } from './counts';
 export const sites = {
   site: 'Site',
   source: 'Source',
-  targets: 'Sites that keep copies of this cluster',
-  noTarget: 'No site keeps copies of this cluster.',
+  targets: 'Sites that keep replicas of this cluster',
+  noTarget: 'No site keeps replicas of this cluster.',
   noTargetMore:
     'A site is another Palisade cluster, which can take your servers over when this one is lost. Make an invitation there, then add the site here.',
-  sources: 'Sources that send their copies here',
-  noSource: 'No other cluster sends its copies here.',
+  sources: 'Sources that send their replicas here',
+  noSource: 'No other cluster sends its replicas here.',
   noSourceMore: 'Invite one to make this cluster its site.',
   onlyAllPartitions: 'Only a user who reaches all customers sees the sites.',
   trail: 'Path of this page',
-  roles: { target: 'Keeps copies of this cluster', source: 'Sends its copies here' },
+  roles: { target: 'Keeps replicas of this cluster', source: 'Sends its replicas here' },
   states: {
     connected: 'Connected',
     unreachable: 'Does not answer',
@@ -31,7 +31,7 @@ export const sites = {
   silentSince: (site: string, time: string) => `${site} has not answered since ${time}.`,
   waitsUntil: (time: string) =>
     `The invitation works until ${time}. Add this site with it at the other cluster.`,
-  unpaired: 'This source cannot send copies. Invite it again to let it.',
+  unpaired: 'This source cannot send replicas. Invite it again to allow that.',
 
   add: 'Add a site',
   addMore: 'First make an invitation at the site, in its console under Sites.',
@@ -41,19 +41,19 @@ export const sites = {
   invitationMissing: 'Paste the invitation that the site has made.',
   pairing: 'Pairing…',
   pairAgain: 'Pair again',
-  paired: (name: string) => `${name} is paired. Add a replication job to send it copies.`,
+  paired: (name: string) => `${name} is paired. Add a replication job to send it replicas.`,
 
   invite: 'Invite a source',
   inviteAgain: 'Invite again',
   inviteMore:
-    'With the invitation, one other cluster can send copies of its servers here. It can do nothing else in this cluster.',
+    'With the invitation, one other cluster can send replicas of its servers here. It can do nothing else in this cluster.',
   inviteAgainMore: (name: string) =>
     `The present key of ${name} stops working until it is paired again. Its recovery points stay.`,
   known: (name: string) => `${name} exists already. Choose another name, or pair it again on its page.`,
   makeInvitation: 'Make the invitation',
   sourceName: 'The other cluster’s name in this one. Lower-case letters, digits and hyphens.',
   quota: 'Quota',
-  quotaHint: 'The most space for its copies, such as 500G. Empty: no quota.',
+  quotaHint: 'The most space for its replicas, such as 500G. Empty: no quota.',
   keepDays: 'Days to keep',
   keepDaysHint:
     'The first recovery point of each day stays this long, even if an intruder at the source wants it removed.',
@@ -67,16 +67,19 @@ export const sites = {
     `At the other cluster, open Sites, choose Add a site and paste this text. It works once, until ${time}. Treat it like a password.`,
 
   removeTarget:
-    'The pairing ends, and this cluster sends no more copies. The site keeps the recovery points that it has.',
+    'The pairing ends, and this cluster sends no more replicas. The site keeps the recovery points that it has.',
   removeSource:
-    'The pairing ends, and the source can send no more copies. Servers that were taken over stay here.',
+    'The pairing ends, and the source can send no more replicas. Servers that were taken over stay here.',
   withPoints: (n: number) => `Also remove its ${many(n, 'recovery point', 'recovery points')} for good`,
   pointsKept: (name: string, n: number) =>
     `${name} is no longer paired. It stays listed with ${many(n, 'recovery point', 'recovery points')}.`,
 
-  noServers: { target: 'No job copies a server to this site.', source: 'No recovery point has arrived yet.' },
+  noServers: {
+    target: 'No job replicates a server to this site.',
+    source: 'No recovery point has arrived yet.',
+  },
   noServersMore: {
-    target: 'Add a replication job to send it copies.',
+    target: 'Add a replication job to send it replicas.',
     source: 'Its servers appear here after the first run of a replication job at the source.',
   },
   runs: 'Runs',
@@ -84,7 +87,7 @@ export const sites = {
   runsAt: (cluster: string) => `At ${cluster}`,
   runsHereAs: (name: string) => `Here, as ${name}`,
   standsBy: 'Not here',
-  wouldLose: (what: string) => `would come without ${what}`,
+  wouldLose: (what: string) => `would lose ${what}`,
   sourceStates: {
     stopped: 'Stopped at its source',
     suspended: 'Suspended at its source',
@@ -92,14 +95,14 @@ export const sites = {
   },
   failBackTo: 'To the host',
   ownHost: 'Its own, or another one if that is down',
-  points: (n: number) => many(n, 'point', 'points'),
-  lastDrill: 'Last drill',
-  drill: 'Drill',
-  drillAll: 'Drill all',
+  points: (n: number) => many(n, 'recovery point', 'recovery points'),
+  lastDrill: 'Last restore test',
+  drill: 'Restore test',
+  drillAll: 'Test all',
   drillMore:
-    'A drill starts the newest recovery point without a network, sees whether it answers, and removes it again. The source is not touched.',
+    'A restore test starts the newest recovery point without a network, sees whether it answers, and removes it again. The source is not touched.',
   takeOverThere:
-    'Drills and takeovers are started at the site, in its own console. So they work when this cluster is lost.',
+    'Restore tests and takeovers are started at the site, in its own console. So they work when this cluster is lost.',
   failBackThere: 'To give servers back, open Sites at the source and choose Fail back.',
 
   takeOver: 'Take over',
@@ -120,7 +123,7 @@ export const sites = {
   failBackAll: 'Fail back all',
   failBackFrom: (site: string) => `Fail back from ${site}`,
   failBackMore: (site: string) =>
-    `Each server runs on at ${site} while its changes are fetched. Then it stops there, which ends its calls, and starts here with all that was written at the site.`,
+    `Each server keeps running at ${site} while its changes are fetched. Then it stops there, which ends its calls, and starts here with all that was written at the site.`,
   leftBehind: 'The data that it had here is kept as a snapshot “left-behind-…”.',
   runsServers: (site: string, n: number) =>
     `${site} has taken over ${many(n, 'server', 'servers')} of this cluster.`,
@@ -155,5 +158,5 @@ export const sites = {
   noPoints: 'There is no recovery point yet.',
   heldUntil: 'Protected until',
   heldMore:
-    'Until that time the source cannot remove or displace a point. The newest points stay longer, as many as the job keeps.',
+    'Until that time the source cannot remove or displace a recovery point. The newest ones stay longer, as many as the job keeps.',
 };

@@ -75,7 +75,7 @@ export const storage = {
   scrubChoice: 'Read everything, and repair it from good copies',
   replaceChoice: 'Replace a disk with an empty one',
   disksMore: 'The servers go on running. The list of tasks shows the progress.',
-  oldDisk: 'Disk that goes',
+  oldDisk: 'Disk to replace',
   oldDiskHint: 'As the alert names it, such as /dev/sdb, or “missing”.',
   newDisk: 'New disk',
   newDiskHint: 'An empty one that is at least as large, such as /dev/sdc.',
@@ -108,8 +108,8 @@ export const storage = {
   fenceOn: 'Fence by the gateway',
   fenceMore: {
     gateway:
-      'A copied server stays on the network while its host hears the gateway, whatever happens to Palisade.',
-    majority: 'A copied server leaves the network when its host loses the majority and its standbys.',
+      'A replicated server stays on the network while its host reaches the gateway, even if Palisade fails.',
+    majority: 'A replicated server is self-fenced when its host loses the majority and its standbys.',
   },
   unreached: (name: string, host: string) => `Phones do not reach ${name} on ${host}.`,
   causes: {
@@ -123,7 +123,8 @@ export const storage = {
       `Its firewall drops what ${bridge} forwards. Accept that in the chain FORWARD.`,
   },
   noCarrier: 'Check the cable and the switch port.',
-  unheard: (name: string, host: string, peers: string) => `${host} does not hear ${peers} on ${name}.`,
+  unheard: (name: string, host: string, peers: string) =>
+    `${host} receives no broadcasts from ${peers} on ${name}.`,
   unheardMore: 'Let the switch pass broadcasts between the hosts.',
   missingOn: (hosts: string) => `missing on ${hosts}`,
   bridgeHint: 'One that the hosts have, such as br0. Empty: they make one.',
@@ -143,7 +144,7 @@ export const storage = {
     'The tunnels between the hosts (VXLAN) are not encrypted. On a link that others can read, put WireGuard below them.',
   switchOn: 'The hosts share a switch on this bridge',
   spanOffMore: 'Addresses then no longer follow their servers, so failovers may wait for you.',
-  tunnelsOffMore: 'Servers on different hosts lose each other.',
+  tunnelsOffMore: 'Servers on different hosts can then no longer reach each other.',
   addressFollows: 'Address follows',
   follows: { switch: 'by a shared switch', tunnel: 'by tunnels', bgp: 'by BGP', hook: 'by a hook', no: 'no' },
   notEncrypted: 'VXLAN, not encrypted',

@@ -10,7 +10,7 @@ export const titles = {
   attacks: 'Attack log',
   deny: 'Denylist',
   allow: 'Allowlist',
-  partners: 'Partners',
+  partners: 'Known sources',
   servers: 'Servers',
   sites: 'Sites',
   replication: 'Replication',

@@ -4,7 +4,7 @@ import { many } from './counts';
 export const tokens = {
   yours: 'Your tokens',
   all: 'Tokens of all users',
-  about: 'For scripts and the command line',
+  about: 'For scripts and the CLI',
   used: (n: number, limit: number) => `${n} of ${limit}`,
   full: (limit: number) => `${limit} of ${limit} are in use: revoke one first.`,
   suspended: 'A suspended user has no tokens.',
