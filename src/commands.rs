@@ -69,7 +69,7 @@ enum Command {
     Registrar,
     /// Show the hosts, what is dropped, and what needs attention
     Status(status::Arguments),
-    /// Show whether the servers would survive each host, and what is missing
+    /// Show whether the servers would survive a host failure, and what is missing
     Readiness(compute::readiness::Arguments),
     /// List and trace calls, and choose how long they are kept
     Calls(compute::calls::Arguments),
@@ -95,7 +95,7 @@ enum Command {
     /// Show who did what, export the audit log, or verify an export
     #[command(subcommand)]
     Audit(audit::Command),
-    /// Show the hosts' load and room and what their death would mean, or drain one
+    /// Show the hosts' load, capacity and failover outlook, or drain one
     #[command(subcommand)]
     Host(cluster::hosts::Command),
     /// Create a cluster, let hosts join it, or show whether they agree
@@ -120,7 +120,7 @@ enum Command {
     /// Subscribe to public blocklists (feeds), or manage them
     #[command(subcommand)]
     Feeds(feeds::Command),
-    /// List the phones, trunks and business partners that have standing, or remove one
+    /// List the known sources (phones, trunks and business partners), or remove one
     #[command(subcommand)]
     Partners(partners::Command),
     /// Explain why an address is blocked, or why not
@@ -131,7 +131,7 @@ enum Command {
     /// Prepare a host for virtual servers, and list, grow, adopt and remove pools
     #[command(subcommand)]
     Storage(compute::storage::Command),
-    /// Show the hosts' memory for virtual servers, and set how far it may be overbooked
+    /// Show the hosts' memory for servers, and set how far it may be overcommitted
     #[command(subcommand)]
     Capacity(compute::quotas::Capacity),
     /// Manage the networks of virtual servers
@@ -149,13 +149,13 @@ enum Command {
     /// Keep recovery points of virtual servers on other hosts, or at a site
     #[command(subcommand)]
     Replication(compute::replication::Command),
-    /// Pair with another cluster that keeps copies and can take over alone
+    /// Pair with another cluster that keeps replicas and can take over alone
     #[command(subcommand)]
     Site(compute::site::Command),
     /// Back virtual servers up, and restore them
     #[command(subcommand)]
     Backup(compute::backup::Command),
-    /// List the tasks that make, copy and move virtual servers, or cancel one
+    /// List the tasks that create, replicate and move virtual servers, or cancel one
     Tasks(compute::tasks::Arguments),
     /// Show or change the cluster's settings
     #[command(subcommand)]

@@ -51,9 +51,10 @@ pub enum Command {
     Sensors(Sensors),
     /// Write a generated capture, and a file that says which of its sources attack
     Traffic(Traffic),
-    /// Write the data directory of a host whose cluster has copied many servers for a day
+    /// Write the data directory of a host after a day of replicating many servers
     Day(Day),
-    /// Write the data directory of a host whose cluster has had copies, backups, attacks and people for days
+    /// Write the data directory of a host after days of replication, backups, attacks and user
+    /// activity
     Age(Age),
 }
 
@@ -78,7 +79,8 @@ pub struct Day {
     /// Number of customers who share the servers
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(..=3_000))]
     customers: u16,
-    /// Hours of copies to write; with 0, each server has only its first copy and backup
+    /// Hours of replication to write; with 0, each server has only its first recovery point and
+    /// backup
     #[arg(long, value_name = "N", default_value_t = 24, value_parser = clap::value_parser!(u32).range(..=24))]
     hours: u32,
     /// New folder to write to
@@ -97,11 +99,11 @@ pub struct Sensors {
     /// Instead, check that hostile messages of twice the length take at most about twice the time
     #[arg(long, conflicts_with_all = ["capture", "flood"])]
     linearity: bool,
-    /// Instead, measure the memory during a flood from forged addresses, and count the detected
+    /// Instead, measure the memory during a flood from spoofed addresses, and count the detected
     /// attackers
     #[arg(long, conflicts_with = "capture")]
     flood: bool,
-    /// With --flood: number of forged addresses
+    /// With --flood: number of spoofed addresses
     #[arg(long, value_name = "N", default_value_t = 12_000_000, requires = "flood", value_parser = clap::value_parser!(u32).range(1..=200_000_000))]
     sources: u32,
     /// Instead, measure the memory of the sensor with all tables full

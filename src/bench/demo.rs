@@ -52,7 +52,7 @@ pub struct Arguments {
     /// Even as root, run on loopback and drop nothing
     #[arg(long)]
     unprivileged: bool,
-    /// Make no customers and servers, and let no host die
+    /// Create no customers and servers, and simulate no host failure
     #[arg(long)]
     no_servers: bool,
     /// The template of the first customer's server. A real telephone system needs root, and is
@@ -63,7 +63,7 @@ pub struct Arguments {
     /// Keep what was built for --template in this folder, for the next demo
     #[arg(long, value_name = "FOLDER")]
     cache: Option<PathBuf>,
-    /// Wait this long for Enter before a host dies, and again before it returns
+    /// Wait this long for Enter before a host fails, and again before it returns
     #[arg(long, value_name = "SECONDS", default_value = "60", conflicts_with_all = ["no_servers", "unprivileged"])]
     #[arg(value_parser = |text: &str| text.parse().or_else(|_| seconds(text)))]
     outage_after: u64,

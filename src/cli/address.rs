@@ -38,8 +38,8 @@ pub struct Unblock {
     /// Addresses to unblock, up to 200
     #[arg(required = true, value_name = "ADDRESS", value_parser = address_to_unblock)]
     addresses: Vec<IpAddr>,
-    /// Also keep it from being blocked for this time: 90s, 15m, 1h, 7d; up to a year. Replaces an
-    /// earlier allowance; use 1s to end it
+    /// Also exempt it from blocks for this time: 90s, 15m, 1h, 7d; up to a year. Replaces an
+    /// earlier exemption; use 1s to end it
     #[arg(long, value_name = "TIME", value_parser = seconds)]
     allow_for: Option<u64>,
     #[command(flatten)]
@@ -50,7 +50,7 @@ pub struct Unblock {
 
 #[derive(Args)]
 pub struct List {
-    /// Show only so many, the newest first [default: all]
+    /// Show only the newest N [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
     /// Output format

@@ -28,7 +28,7 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Send no mail and no message to the webhook about an alert for a time
+    /// Suspend an alert's mails and webhook messages for a time
     Silence {
         /// The alert's id, or its first four characters
         #[arg(value_parser = named)]

@@ -24,7 +24,7 @@ const TEXT_FIELDS: [&str; 5] = ["agent", "ua", "account", "endpoint", "customer"
 pub struct Arguments {
     #[command(flatten)]
     search: Search,
-    /// Stop after so many attacks [default: 50 for text, all for jsonl]
+    /// Stop after N attacks [default: 50 for text, all for jsonl]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
     /// Output format
@@ -41,7 +41,7 @@ pub(crate) struct Search {
     /// to, agent, account, type, rule, country, host, endpoint, customer. A minus in front excludes
     #[arg(allow_hyphen_values = true, value_parser = term)]
     query: Option<String>,
-    /// More of the same; all must fit. Put -- before one with a minus
+    /// Further search terms; all must match. Put -- before one with a minus
     #[arg(value_parser = term)]
     more: Vec<String>,
     #[command(flatten)]

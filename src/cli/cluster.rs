@@ -46,7 +46,7 @@ pub enum Command {
     Join(membership::Join),
     /// Make another host the leader
     Transfer(membership::Transfer),
-    /// Show or replace the authority that signs the hosts' certificates
+    /// Show or replace the CA that signs the hosts' certificates
     #[command(subcommand)]
     Authority(authority::Authority),
     #[command(flatten)]

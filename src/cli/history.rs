@@ -29,10 +29,10 @@ pub struct Arguments {
     subject: String,
     #[command(flatten)]
     period: Period,
-    /// Go on, and show new entries as they come
+    /// Keep printing new entries
     #[arg(long, conflicts_with = "until")]
     follow: bool,
-    /// Also show routine copies, measurements and bookkeeping
+    /// Also show routine replication, measurements and bookkeeping
     #[arg(long)]
     routine: bool,
     /// Output format

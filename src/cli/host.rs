@@ -37,12 +37,12 @@ pub struct Host {
 /// A host on any machine, and the API token for it.
 #[derive(Args, Clone)]
 pub struct Remote {
-    /// Address of a host's console, such as https://10.0.0.1:8443. Of several, with commas between
-    /// them, the first that answers is asked [env: PALISADE_SERVER]
+    /// Address of a host's console, such as https://10.0.0.1:8443. Of several, separated by commas,
+    /// the first that answers is used [env: PALISADE_SERVER]
     #[arg(long, value_name = "URL", help_heading = REMOTE)]
     #[expect(rustdoc::bare_urls, reason = "this is a help text")]
     server: Option<String>,
-    /// The cluster's ca.pem; without it, the system's authorities [env: PALISADE_CA]
+    /// The cluster's ca.pem; without it, the system's CAs [env: PALISADE_CA]
     #[arg(long, value_name = "FILE", help_heading = REMOTE)]
     ca: Option<PathBuf>,
     /// File with an API token; - for standard input [env: PALISADE_TOKEN, the token itself]

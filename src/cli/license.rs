@@ -22,7 +22,7 @@ use super::{Failure, Format, Host, Received, ask, block_on, output};
 pub enum Command {
     /// Show the licence with its expiry date and host limit
     Show(Show),
-    /// Sign a licence file with an authority of your own
+    /// Sign a licence file with your own signing key
     ///
     /// It needs no cluster. Renew a licence by issuing it again with its key.
     Issue(issue::Arguments),

@@ -99,10 +99,11 @@ struct Import {
     /// Show what would change, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Also take host addresses with a prefix, and deny private networks, virtual servers and your own address
+    /// Also accept host addresses with a prefix, and deny private networks, virtual servers and
+    /// your own address
     #[arg(long)]
     confirm: bool,
-    /// Take only this set, jail or address list of the file
+    /// Import only this set, jail or address list of the file
     #[arg(long, value_name = "NAME")]
     set: Option<String>,
     /// Output format. csv counts as text; the file's form is recognised from its content

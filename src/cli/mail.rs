@@ -116,7 +116,7 @@ pub struct Set {
     /// Sender's e-mail address
     #[arg(long, value_name = "ADDRESS")]
     from: String,
-    /// Name with which hosts greet the server [default: a host's full name, or else its address]
+    /// Name that hosts send in EHLO [default: a host's full name, or else its address]
     #[arg(long, value_name = "NAME")]
     ehlo_name: Option<String>,
     /// Sign in with OAuth 2 at this provider; --user is then the mailbox's address

@@ -33,7 +33,7 @@ enum Switch {
 
 #[derive(Args)]
 pub struct Set {
-    /// E-mail addresses that replace the present ones, with commas between them; or none
+    /// E-mail addresses that replace the present ones, separated by commas; or none
     #[arg(long, value_name = "ADDRESSES", num_args = 1..)]
     recipients: Option<Vec<String>>,
     /// Send a mail for each attack, at most 10 at once and 100 a day
@@ -60,7 +60,7 @@ pub struct Choose {
     /// E-mail address of the user [default: the owner of the API token]
     #[arg(long, value_name = "EMAIL", value_parser = named)]
     user: Option<String>,
-    /// Get mails about alerts; a customer gets those of his own servers
+    /// Get mails about alerts; customers get those of their own servers
     #[arg(long, value_name = "SWITCH")]
     alerts: Option<Switch>,
     /// Get a mail for each attack

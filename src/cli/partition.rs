@@ -23,7 +23,7 @@ pub enum Command {
         #[arg(long, default_value = "text")]
         format: Format,
     },
-    /// Set a customer's display name, contact, note or quotas. The value `default` takes a quota back
+    /// Set a customer's display name, contact, note or quotas. The value `default` resets a quota
     #[command(mut_group("quotas", |group| group.required(true).args(["display_name", "contact", "note"])))]
     Set {
         #[command(flatten)]
@@ -40,7 +40,7 @@ pub enum Command {
         #[command(flatten)]
         countries: Countries,
     },
-    /// List the accounts that equipment keeps trying with an old password at a customer's systems
+    /// List the devices with stale credentials at a customer's systems
     ForgottenLines {
         #[command(flatten)]
         partition: Named,
@@ -48,11 +48,11 @@ pub enum Command {
         #[arg(long, default_value = "text")]
         format: Format,
     },
-    /// Shut out the users and tokens of a customer, and stop its servers
+    /// Lock out the users and tokens of a customer, and stop its servers
     Suspend {
         #[command(flatten)]
         partition: Named,
-        /// One line for your own people, such as "invoice 2027-01 unpaid"
+        /// A note for your own staff, such as "invoice 2027-01 unpaid"
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
     },
@@ -62,18 +62,18 @@ pub enum Command {
     Remove {
         #[command(flatten)]
         partition: Named,
-        /// Delete all that it has without a question
+        /// Delete all that it has without asking
         #[arg(long)]
         yes: bool,
         /// Erase its data and its backups at once, or those of a customer that is removed already
         #[arg(long)]
         purge: bool,
     },
-    /// Bring a removed customer back. `palisade customer list --deleted` shows those that can
+    /// Bring a removed customer back. `palisade customer list --deleted` lists them
     Undelete {
         #[command(flatten)]
         partition: Named,
-        /// The name that it gets [default: the one that it had]
+        /// The server's new name [default: its former name]
         #[arg(long = "as", value_name = "NEW", value_parser = named)]
         new: Option<String>,
     },

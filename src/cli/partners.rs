@@ -19,12 +19,12 @@ const TABLE: Table<Standing, 5> = Table {
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// List the sources that have standing at a telephone system, and why
+    /// List the known sources of telephone systems, and why each is known
     List(List),
-    /// Remove an address's standing at all telephone systems
+    /// Make an address an unknown source at all telephone systems
     ///
-    /// The address cannot become a business partner for 30 days. Accounts that work from it, and a
-    /// trunk, give it standing again.
+    /// The address cannot become a business partner for 30 days. Working accounts or a trunk make
+    /// it a known source again.
     Remove(Remove),
 }
 

@@ -37,8 +37,8 @@ pub enum Command {
     Scope(ToScope),
     /// Set which countries get through
     ///
-    /// A change that would cut off people or phones needs --confirm. It is then on trial for two
-    /// minutes: keep it with `palisade settings confirm`, or the countries of before return.
+    /// A change that would cut off users or phones needs --confirm. It is then on trial for two
+    /// minutes: keep it with `palisade settings confirm`, or it is reverted.
     Geo(ToGeo),
     /// Keep a change of countries that is on trial
     Confirm(Confirm),
@@ -128,7 +128,7 @@ pub struct ToGeo {
     policy: String,
     /// Country codes of two letters (ISO 3166-1), such as PL DE
     countries: Vec<String>,
-    /// Try the change even if it cuts off people who are signed in or phones that are registered
+    /// Try the change even if it cuts off signed-in users or registered phones
     #[arg(long)]
     confirm: bool,
     #[command(flatten)]

@@ -16,11 +16,11 @@ const FORMS: &str = "yesterday, 2h (ago), 2026-01-02 or \"2026-01-02 03:04:05 UT
 /// The time that a command is about.
 #[derive(Args)]
 pub struct Period {
-    /// From then on: today, yesterday, 2h or 7d ago, 2026-01-02, or a time as Palisade prints it.
-    /// Days are those of UTC
+    /// Start of the period: today, yesterday, 2h or 7d ago, 2026-01-02, or a time as Palisade
+    /// prints it. Days are in UTC
     #[arg(long, value_name = "TIME", value_parser = beginning)]
     pub since: Option<Timestamp>,
-    /// Up to then, in the same forms. A day counts to its end, but today means last midnight
+    /// End of the period, in the same forms. A day counts to its end, but today means last midnight
     #[arg(long, value_name = "TIME", value_parser = end)]
     pub until: Option<Timestamp>,
 }

@@ -26,17 +26,17 @@ pub(super) enum Command {
     /// Older records are hidden. Their events stay on the disks, because the cluster's state and
     /// its seals are made of them.
     Retention(Retention),
-    /// Let the routine and the automatic blocks of version 0.2.0 expire
+    /// Let the routine events and automatic blocks of version 0.2.0 expire
     ///
-    /// What later versions write of these is erased with the attacks, after 90 days. What 0.2.0 and
-    /// earlier versions wrote stays until you run this. What people did stays in any case. The state
-    /// of the erased time can then no longer be shown or replayed. This cannot be undone.
+    /// Later versions erase such events with the attacks, after 90 days. Those of 0.2.0 and earlier
+    /// stay until you run this. Users' actions always stay. The state of the erased time can then
+    /// no longer be shown or replayed. This cannot be undone.
     ExpireOld(ExpireOld),
 }
 
 #[derive(Args)]
 pub(super) struct ExpireOld {
-    /// Do it; without this, only say whether they expire
+    /// Let them expire; without this, only show whether they do
     #[arg(long)]
     for_good: bool,
     #[command(flatten)]
@@ -45,7 +45,7 @@ pub(super) struct ExpireOld {
 
 #[derive(Args)]
 pub(super) struct Retention {
-    /// The new time: 90d or more, or for-ever
+    /// The new retention: 90d or more, or for-ever
     #[arg(value_name = "DAYS", value_parser = days)]
     days: Option<Days>,
     #[command(flatten)]

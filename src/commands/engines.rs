@@ -20,10 +20,10 @@ pub(super) struct Arguments {
     /// The service's folder: `vps.engines` of the host's configuration
     #[arg(long, value_name = "DIR")]
     directory: PathBuf,
-    /// The user that runs the host; only this user and root may give orders
+    /// The user that runs the host; only this user and root may send requests
     #[arg(long, value_name = "NAME|UID", required_unless_present_any = ["stop_servers", "deadline_of", "fence_agent"])]
     user: Option<String>,
-    /// End once no order has come for 15 s and no server with a lease runs
+    /// Exit after 15 s without a request, if no server with a lease runs
     #[arg(long)]
     until_idle: bool,
     /// End the service and stop all its servers gracefully, as before a shutdown

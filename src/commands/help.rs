@@ -29,7 +29,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 10] = [
         "Virtual servers",
         &["server", "tasks", "template", "image", "network", "certificate", "storage", "capacity"],
     ),
-    ("Second copies", &["replication", "backup", "site"]),
+    ("Replication and backups", &["replication", "backup", "site"]),
     ("Customers and users", &["customer", "usage", "user", "role", "token", "access"]),
     ("Mail", &["mail", "notifications"]),
     ("Hosts and licence", &["host", "cluster", "license", "update-license", "recover", "support", "engines"]),

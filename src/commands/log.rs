@@ -92,11 +92,11 @@ struct Range {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum ClassName {
-    /// Changes of settings, users, tokens and authorities; sign-ins; erasures and recoveries
+    /// Changes of settings, users, tokens and CAs; sign-ins; erasures and recoveries
     Audit,
     /// Blocks, unblocks and allowances with their authors; tasks; hosts; chapters
     Control,
-    /// Attacks, automatic blocks and routine, until they are erased
+    /// Attacks, automatic blocks and routine events, until they are erased
     Attack,
 }
 

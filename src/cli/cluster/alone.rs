@@ -24,7 +24,7 @@ const RISK: &str = "If another host runs one of these servers, it is then on the
 
 #[derive(Args)]
 pub struct Arguments {
-    /// Also start the servers of other hosts of which this one has a recovery point
+    /// Also start other hosts' servers that have a recovery point here
     #[arg(long)]
     all: bool,
     /// Do not ask

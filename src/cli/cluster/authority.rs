@@ -10,11 +10,11 @@ use crate::{Failure, Host, ask, output};
 
 #[derive(Subcommand)]
 pub enum Authority {
-    /// List the trusted authorities, and the hosts that have a certificate from each
+    /// List the trusted CAs, and the hosts that have a certificate from each
     List(Asked),
-    /// Create a new authority. The hosts then renew their certificates automatically
+    /// Create a new CA. The hosts then renew their certificates automatically
     Rotate(Asked),
-    /// Stop trusting the older authorities. Refused while a host has a certificate from one
+    /// Stop trusting the older CAs. Refused while a host has a certificate from one
     Retire(Asked),
 }
 

@@ -8,9 +8,9 @@ use crate::compute::{List, balance, drain, figures, host_usage};
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// List the hosts: their load, their room for more servers, and what happens if one dies
+    /// List the hosts: their load, their free capacity, and what happens if one fails
     List(List),
-    /// Show a host: the health of its servers, its load, its pools, and what happens if it dies
+    /// Show a host: the health of its servers, its load, its pools, and what happens if it fails
     Show(figures::OfHost),
     /// Start this host's virtual servers without a majority, also while Palisade itself does not run
     RunAlone(alone::Arguments),
@@ -21,18 +21,18 @@ pub enum Command {
 /// The commands that `palisade cluster` takes too.
 #[derive(Subcommand)]
 pub enum Upkeep {
-    /// Show a host's processors, its memory and its five busiest processes
+    /// Show a host's CPUs, its memory and its five busiest processes
     Load(figures::OfHost),
     /// Exclude a host from protection: it records attacks and drops nothing
     Exclude(membership::SetMode),
     /// Protect an excluded host again
     Include(membership::SetMode),
-    /// Empty a host for maintenance: move each of its virtual servers away at a moment without a
-    /// call, and keep new ones off it
+    /// Empty a host for maintenance: move each of its servers away between calls, and place no new
+    /// ones there
     Drain(drain::Arguments),
     /// End the drain of a host, and move its virtual servers back between calls
     Undrain(drain::Arguments),
-    /// Propose moves that keep virtual servers apart or together and even out the hosts, or make them
+    /// Propose or make moves that balance the hosts and keep servers apart or together
     Balance(balance::Arguments),
     /// Remove a host from the cluster, even if it does not answer. This cannot be undone
     Remove(membership::Remove),

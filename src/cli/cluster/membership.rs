@@ -38,7 +38,7 @@ pub enum Token {
     /// Print a new token for one host. Keep it secret: any machine that has it can join
     #[command(alias = "issue")]
     Add(Issue),
-    /// List the open tokens
+    /// List the unused tokens
     List(List),
     /// Revoke a token
     #[command(alias = "revoke")]
@@ -53,7 +53,7 @@ pub struct Issue {
     /// Role of the new host
     #[arg(long, value_enum, default_value = "voter-capable")]
     role: Role,
-    /// Print a whole line of `palisade setup` instead, to paste on this many new hosts
+    /// Instead, print a `palisade setup` command to paste on this many new hosts
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=MAX_INVITED))]
     hosts: Option<u8>,
     #[command(flatten)]

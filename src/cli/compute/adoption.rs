@@ -27,7 +27,7 @@ pub struct Adopt {
     /// The pool's folder or loop file, for zfs its dataset, or for a shared pool its pool in Ceph
     #[arg(long, value_name = "PATH", value_parser = named)]
     path: String,
-    /// The name that the pool gets [default: adopted, or on a reinstalled host the one that it had]
+    /// The pool's new name [default: adopted, or on a reinstalled host its former name]
     #[arg(long)]
     name: Option<String>,
     /// The host that has the pool. Its engine service must run [default: the host that receives
@@ -37,7 +37,7 @@ pub struct Adopt {
     /// Adopt only these servers, each by its name or the first digits of its id
     #[arg(long = "servers", alias = "vps", value_name = "A,B", value_delimiter = ',', value_parser = named)]
     vps: Vec<String>,
-    /// With one server in --servers, the name that it gets [default: the name that it had]
+    /// With one server in --servers, its new name [default: its former name]
     #[arg(long = "as", value_name = "NAME", requires = "vps")]
     new_name: Option<String>,
     /// The memory of the servers that the pool does not describe, or of those in --servers [default:
@@ -50,8 +50,8 @@ pub struct Adopt {
     /// Adopt the servers without a network interface
     #[arg(long, conflicts_with = "network")]
     isolated: bool,
-    /// Also keep the servers' customers, and the settings that loosen a guard, such as an address filter that is off.
-    /// Use it only for a pool that no customer could change
+    /// Also keep the servers' customers, and settings that weaken security, such as a disabled
+    /// anti-spoofing filter. Use it only for a pool that no customer could change
     #[arg(long)]
     keep_settings: bool,
     /// Do not start the servers

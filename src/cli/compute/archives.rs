@@ -43,11 +43,11 @@ pub enum Command {
         #[arg(long, value_name = "SNAPSHOT")]
         from: Option<String>,
     },
-    /// Make a virtual server from an export, or move a machine in
+    /// Create a server from an export, or migrate an existing machine
     ///
-    /// `palisade server export pbx1 --out - | ssh other palisade server import -` copies a server to
-    /// another cluster, and starts it. A machine is copied while it serves; its server is test-booted
-    /// without a network, and stays stopped until a second pass with --update.
+    /// `palisade server export pbx1 --out - | ssh other palisade server import -` copies a server
+    /// to another cluster, and starts it. A machine is copied while it runs; its server gets a
+    /// restore test, and stays stopped until a second pass with --update.
     Import(Box<Import>),
 }
 
@@ -81,8 +81,8 @@ pub struct Import {
     /// Copy this running machine, as root or with sudo. It needs only tar and find
     #[arg(long, value_name = "USER@HOST", value_parser = OldMachine::parse, conflicts_with = "file", requires = "name")]
     from_ssh: Option<OldMachine>,
-    /// Bring what the machine has changed or deleted into its stopped server, and start that unless
-    /// the machine still serves or has its address
+    /// Apply the machine's changes and deletions to its stopped server, and start that unless the
+    /// machine still serves or has its address
     #[arg(long, requires = "name", conflicts_with_all = FIRST_PASS_ONLY)]
     update: bool,
     /// With --from-ssh and --update: stop the machine's services for the last changes, and then power
@@ -107,11 +107,11 @@ pub struct Import {
     /// Import the server without a network interface
     #[arg(long, conflicts_with_all = ["network", "address", "mac"])]
     isolated: bool,
-    /// Let the server use its trunks although the exported one exists
+    /// Enable the server's trunks even if the exported server still exists
     #[arg(long)]
     with_trunks: bool,
-    /// Also keep the settings that loosen a guard, such as an address filter that is off. Use it only
-    /// for data that no customer could change
+    /// Also keep settings that weaken security, such as a disabled anti-spoofing filter. Use it
+    /// only for data that no customer could change
     #[arg(long)]
     keep_settings: bool,
     /// The size of the server's disk, such as 20G [default: the one that it had]

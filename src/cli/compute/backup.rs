@@ -54,18 +54,18 @@ pub enum Command {
         /// Restore the server without a network interface
         #[arg(long, conflicts_with_all = ["network", "address"])]
         isolated: bool,
-        /// Let the server use its trunks although its original exists
+        /// Enable the server's trunks even if its original still exists
         #[arg(long, conflicts_with = "replace")]
         with_trunks: bool,
-        /// Of a backup that was found in a repository or a pool, also keep the settings that loosen a
-        /// guard, such as an address filter that is off
+        /// For a backup that was found in a repository or a pool, also keep settings that weaken
+        /// security, such as a disabled anti-spoofing filter
         #[arg(long, conflicts_with = "replace")]
         keep_settings: bool,
         /// The customer that owns the server [default: that of the backup]
         #[arg(long = "customer", alias = "partition", value_name = "NAME", conflicts_with = "replace")]
         partition: Option<String>,
-        /// Make no new server: stop the backup's own server and give it this data. Its present data
-        /// is kept as a snapshot
+        /// Instead of creating a server, stop the backup's own server and replace its data. Its
+        /// present data is kept as a snapshot
         #[arg(long, conflicts_with_all = ["name", "network", "address", "isolated"])]
         replace: bool,
         /// With --replace, do not ask for confirmation. The question is only asked on a terminal
@@ -74,8 +74,8 @@ pub enum Command {
         #[command(flatten)]
         wait: Wait,
     },
-    /// Test-boot a backup without a network, to check that it starts and answers SIP as its server
-    /// did
+    /// Run a restore test: boot a backup without a network, and check that it answers SIP as its
+    /// server did
     Check {
         #[command(flatten)]
         backup: Backup,

@@ -30,7 +30,7 @@ const MOVES: Table<BalanceMove, 4> = Table {
 
 #[derive(Args)]
 pub struct Arguments {
-    /// Make the moves, each at a moment without a call
+    /// Make the moves, each between its server's calls
     #[arg(long)]
     apply: bool,
     /// With --apply: move a server after this time even if it has calls [default: 24h]

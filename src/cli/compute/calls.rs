@@ -69,7 +69,7 @@ pub struct Arguments {
 enum Command {
     /// List the calls of all telephone systems, the newest first
     List {
-        /// Only those of the system with this address
+        /// Only the calls of the telephone system with this address
         #[arg(long, value_name = "ADDRESS")]
         system: Option<String>,
         #[command(flatten)]
@@ -79,7 +79,7 @@ enum Command {
     },
     /// Show the SIP messages of a call or an account of a named system
     Trace {
-        /// The system's address
+        /// The telephone system's address
         #[arg(long, value_name = "ADDRESS")]
         system: String,
         #[command(flatten)]
@@ -89,7 +89,7 @@ enum Command {
     },
     /// Show or change how long calls are kept; fewer days erase older ones
     Keep(Keep),
-    /// Show or choose what toll fraud leads to at a customer
+    /// Show or set the response to toll fraud at a customer
     Fraud(Fraud),
 }
 
@@ -98,10 +98,11 @@ struct Fraud {
     /// The customer's name
     #[arg(value_parser = named)]
     customer: String,
-    /// observe tells of it; enforce also stops the server's foreign and premium calls; cluster follows the rule account-fraud
+    /// observe only alerts; enforce also stops the server's international and premium-rate calls;
+    /// cluster follows the rule account-fraud
     #[arg(long, value_parser = ["off", "observe", "enforce", "cluster"], hide_possible_values = true)]
     mode: Option<String>,
-    /// The countries that all his servers may always call, such as FR,AT; an empty text names none
+    /// Countries that the customer's servers may always call, such as FR,AT; '' for none
     #[arg(long, value_name = "COUNTRIES")]
     always_call: Option<String>,
     /// Output format
@@ -113,16 +114,16 @@ struct Fraud {
 
 #[derive(Args)]
 struct Keep {
-    /// For this customer, who can choose less than the cluster
+    /// Apply to this customer, whose retention may be shorter than the cluster's
     #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
     partition: Option<String>,
-    /// The days for SIP messages; 0 keeps none
+    /// Days to keep SIP messages; 0 keeps none
     #[arg(long, value_name = "DAYS")]
     message_days: Option<u16>,
-    /// The days for the summaries of calls; 0 records nothing
+    /// Days to keep call records; 0 records nothing
     #[arg(long, value_name = "DAYS")]
     summary_days: Option<u16>,
-    /// What each host keeps at most, such as 2G
+    /// The most data that each host keeps, such as 2G
     #[arg(long, value_parser = parse_size, conflicts_with = "partition")]
     size: Option<u64>,
     /// Output format
@@ -144,7 +145,7 @@ pub struct ListOptions {
     /// Only calls that were refused, got no response or were dropped; with a number or an account, also if only its leg was
     #[arg(long)]
     failed: bool,
-    /// Only calls that sounded bad
+    /// Only calls with bad audio
     #[arg(long)]
     bad: bool,
     /// Only calls since this time, such as 2h, today or 2026-03-01

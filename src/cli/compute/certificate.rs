@@ -38,7 +38,7 @@ const TABLE: Table<Certificate, 6> = Table {
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Name the authority, and agree to its terms; without options, show it
+    /// Set the ACME CA, and agree to its terms; without options, show it
     Acme(Authority),
     /// Get a certificate for a name, and keep it renewed
     #[command(group = ArgGroup::new("owner").required(true).args(["console", "vps"]))]
@@ -56,15 +56,15 @@ pub enum Command {
     List(List),
     /// Renew a certificate now, with a new key
     Renew(Order),
-    /// Renew a name no more
+    /// Stop renewing a name
     Remove(Name),
     /// Show or replace the names for which a customer may get certificates
     Names {
         /// The customer
         #[arg(value_parser = named)]
         customer: String,
-        /// All of them, such as pbx.example.com,*.bank.example.com; '' for none. One that is left
-        /// out is renewed no more
+        /// The full list, such as pbx.example.com,*.bank.example.com; '' for none. Omitted names
+        /// are no longer renewed
         #[arg(long, value_name = "NAMES", value_delimiter = ',')]
         set: Option<Vec<String>>,
         #[command(flatten)]
@@ -74,23 +74,23 @@ pub enum Command {
 
 #[derive(Args)]
 pub struct Authority {
-    /// The authority's directory, such as https://acme-v02.api.letsencrypt.org/directory
+    /// The CA's ACME directory, such as https://acme-v02.api.letsencrypt.org/directory
     #[arg(long, value_name = "URL", requires = "email")]
     directory: Option<String>,
-    /// Where the authority reaches you
+    /// Your contact address for the CA
     #[arg(long, value_name = "ADDRESS", requires = "directory")]
     email: Option<String>,
-    /// The certificate that vouches for the directory of a private authority
+    /// The root certificate for the directory of a private CA
     #[arg(long, value_name = "FILE", requires = "directory")]
     directory_ca: Option<PathBuf>,
-    /// Prove names in DNS: the name of a program that root has put into
-    /// /var/lib/palisade-engines/hooks on each host [default: by HTTP, on port 80]
+    /// Validate by DNS-01 with this program, which root has put into
+    /// /var/lib/palisade-engines/hooks on each host [default: HTTP-01, on port 80]
     #[arg(long, value_name = "PROGRAM", requires = "directory")]
     dns_hook: Option<String>,
-    /// For a CA that asks for external account binding (EAB): the id of the key that it has given you
+    /// The key id, for a CA that requires external account binding (EAB)
     #[arg(long, value_name = "ID", requires_all = ["directory", "eab_key_stdin"])]
     eab_key_id: Option<String>,
-    /// Read that HMAC key from standard input
+    /// Read the EAB HMAC key from standard input
     #[arg(long, requires = "eab_key_id")]
     eab_key_stdin: bool,
     #[command(flatten)]
@@ -99,7 +99,7 @@ pub struct Authority {
 
 #[derive(Args)]
 pub struct Name {
-    /// A name in DNS, such as pbx.example.com
+    /// A DNS name, such as pbx.example.com
     #[arg(value_name = "DNS-NAME", value_parser = named)]
     name: String,
     #[command(flatten)]

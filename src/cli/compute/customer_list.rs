@@ -52,13 +52,13 @@ pub struct Arguments {
     /// Only the customers with a server that is in trouble, or that lacks failover or a backup
     #[arg(long, value_name = "WHICH", value_parser = ["trouble", "unsafe"])]
     only: Option<String>,
-    /// The order: the smallest, or the worst trouble first
+    /// The sort key; the smallest value or worst health comes first
     #[arg(long, value_name = "KEY", value_parser = SORT_KEYS)]
     sort: Option<String>,
-    /// Turn the order round
+    /// Reverse the order
     #[arg(long)]
     reverse: bool,
-    /// List the removed customers that can come back
+    /// List the removed customers that can be undeleted
     #[arg(long, alias = "removed", conflicts_with_all = ["search", "state", "only", "sort", "reverse"])]
     deleted: bool,
     #[command(flatten)]

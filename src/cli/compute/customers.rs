@@ -44,14 +44,14 @@ pub struct Add {
     /// The name of that server [default: the customer's, with -pbx]
     #[arg(long, value_name = "NAME", requires = "first_server")]
     server_name: Option<String>,
-    /// The network of that server, if there are several. One of the provider is then offered to the
-    /// customer
+    /// The network of that server, if there are several. A provider's network is then offered to
+    /// the customer
     #[arg(long, value_name = "NAME", requires = "first_server")]
     network: Option<String>,
     /// The memory of that server, such as 1G
     #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "first_server")]
     server_memory: Option<u64>,
-    /// The processors of that server, such as 2 or 0.5
+    /// The CPUs of that server, such as 2 or 0.5
     #[arg(long, value_name = "N", requires = "first_server")]
     server_cpus: Option<Cpus>,
     /// The disk of that server, such as 20G
@@ -60,7 +60,7 @@ pub struct Add {
     /// Let root sign in to that server with the public keys in this file. It can be repeated
     #[arg(long, value_name = "FILE", requires = "first_server")]
     ssh_key: Vec<PathBuf>,
-    /// Neither copy that server nor back it up
+    /// Neither replicate that server nor back it up
     #[arg(long, requires = "first_server")]
     no_jobs: bool,
     #[command(flatten)]

@@ -86,9 +86,9 @@ const REPOSITORY_TABLE: Table<Dataset, 9> = Table {
 pub enum Command {
     /// Add a dataset. Without --keep options it keeps the last 7 backups of each server
     ///
-    /// `palisade backup dataset add cloud --restic s3:https://s3.example.com/pbx --env-file keys.env`
-    /// keeps them in a restic repository, which is made if there is none. The backups that it has
-    /// already are listed, so a new cluster can restore them.
+    /// `palisade backup dataset add cloud --restic s3:https://s3.example.com/pbx --env-file
+    /// keys.env` keeps the backups in a restic repository, which is created if needed. Its existing
+    /// backups are listed, so a new cluster can restore them.
     Add {
         #[command(flatten)]
         dataset: NameArguments,
@@ -97,12 +97,12 @@ pub enum Command {
         #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
         on: Option<String>,
         /// The pool for the backups, of the same kind as the servers' pools. With --restic it only
-        /// restores and checks them [default: the host's first]
+        /// restores and tests them [default: the host's first]
         #[arg(long, value_name = "NAME")]
         pool: Option<String>,
         #[command(flatten)]
         keep: Keep,
-        /// Test-boot each new backup without a network, to check that it starts and answers SIP
+        /// Run a restore test on each new backup: it must boot without a network and answer SIP
         #[arg(long)]
         check: bool,
         /// Keep the backups in this restic repository: a full path, s3:URL/BUCKET,
@@ -111,10 +111,10 @@ pub enum Command {
         restic: Option<String>,
         #[command(flatten)]
         keys: Keys,
-        /// Back the cluster's users, settings, lists and jobs up in the repository too
+        /// Also back up the cluster's users, settings, lists and jobs in the repository
         #[arg(long, requires = "restic")]
         with_state: bool,
-        /// Remove nothing from the repository, and leave that to a machine with other keys
+        /// Never prune the repository; leave that to a machine with other keys
         #[arg(long, requires = "restic")]
         never_delete: bool,
     },
@@ -123,15 +123,15 @@ pub enum Command {
     Set {
         #[command(flatten)]
         dataset: NameArguments,
-        /// The host that tidies the repository, and restores and checks its backups
+        /// The host that prunes the repository, and restores and tests its backups
         #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
         on: Option<String>,
-        /// The pool that restores and checks the backups
+        /// The pool for restores and restore tests
         #[arg(long, value_name = "NAME")]
         pool: Option<String>,
         #[command(flatten)]
         keep: Keep,
-        /// Whether each new backup is test-booted without a network
+        /// Whether each new backup gets a restore test
         #[arg(long, value_parser = ["on", "off"], num_args = 0..=1, default_missing_value = "on", value_name = "STATE")]
         check: Option<String>,
         #[command(flatten)]
@@ -139,7 +139,7 @@ pub enum Command {
         /// Whether the cluster's users, settings, lists and jobs are backed up there too
         #[arg(long, value_parser = ["on", "off"], num_args = 0..=1, default_missing_value = "on", value_name = "STATE")]
         with_state: Option<String>,
-        /// Whether the removal of backups is left to a machine with other keys
+        /// Whether pruning is left to a machine with other keys
         #[arg(long, value_parser = ["on", "off"], num_args = 0..=1, default_missing_value = "on", value_name = "STATE")]
         never_delete: Option<String>,
     },

@@ -13,13 +13,13 @@ const MAX_AGE_SECONDS: std::ops::RangeInclusive<u64> = 60..=31 * 86_400;
 #[derive(Args)]
 #[group(skip)]
 pub struct Failover {
-    /// Who takes a replicated server over when its host is down: the cluster (automatic), a person
-    /// (manual, as for a new job), or a person with --force, since the server runs without a lease
-    /// (forced). A takeover loses what was written since the last copy
+    /// How a replicated server is taken over when its host is down: automatic, manual (as for a new
+    /// job), or forced (manually with --force, since the server has no lease). A takeover loses all
+    /// writes since the last recovery point
     #[arg(long, value_name = "MODE", value_parser = ["automatic", "manual", "forced"])]
     failover: Option<String>,
-    /// The age of a recovery point above which an automatic failover waits for a person, such as
-    /// 1h; `default` for two intervals and an hour
+    /// The largest RPO for an automatic failover, such as 1h; an older recovery point needs a
+    /// manual takeover. `default` is two intervals plus an hour
     #[arg(long, value_name = "TIME", value_parser = parse_max_age, allow_hyphen_values = true)]
     max_age: Option<Amount<u32>>,
 }

@@ -34,7 +34,7 @@ pub enum Command {
     Add {
         #[command(flatten)]
         forward: Ports,
-        /// Another port at the server, for a single port
+        /// A different port at the server; only for a single port
         #[arg(long, value_name = "N")]
         to_port: Option<u16>,
         /// An IPv4 address of a host or of a routed network [default: that of the server's other
@@ -50,8 +50,8 @@ pub enum Command {
         #[command(flatten)]
         list: List,
     },
-    /// Put all forwards of a virtual server at another address, which its phones then need. A server
-    /// that has lost its forwards in a restore gets them back
+    /// Move all forwards of a server to another address, which its phones must then use. This also
+    /// restores forwards that were lost in a restore
     Move {
         #[command(flatten)]
         vps: NameArguments,

@@ -18,8 +18,8 @@ pub(super) const OVERDUE: &str = "the deadline came first, so calls in progress 
 /// Whether a server stops only between calls.
 #[derive(Args, Clone, Copy)]
 pub struct WhenIdle {
-    /// Stop the server only at a moment without a call, or at the deadline. `palisade tasks cancel`
-    /// ends the wait
+    /// Stop the server only between calls, or at the deadline. `palisade tasks cancel` ends the
+    /// wait
     #[arg(long)]
     when_idle: bool,
     /// With --when-idle: stop the server after this time even if it has calls, up to 24h [default:

@@ -35,12 +35,12 @@ pub enum Command {
     Add {
         #[command(flatten)]
         image: NameArguments,
-        /// A root file system as a folder or a tar archive, an OCI layout or archive, or a Docker
-        /// archive, or an export, on the host that reads it, with :TAG if it holds several; or
-        /// docker://…; or for virtual machines an installer whose name ends in .iso
+        /// A root file system (folder or tar), an OCI layout or archive, a Docker archive or an
+        /// export, on the host that reads it, with :TAG if it holds several; or docker://…; or for
+        /// VMs an installer whose name ends in .iso
         #[arg(required_unless_present = "from_server")]
         source: Option<String>,
-        /// Make the image from the files that this container has now. It runs on
+        /// Make the image from this container's current files. The container keeps running
         #[arg(long, value_name = "SERVER", value_parser = named, conflicts_with_all = ["source", "on"])]
         from_server: Option<String>,
         /// The host that reads the image [default: the host that receives this command]

@@ -16,8 +16,8 @@ pub(super) const OPTIONS: [&str; 7] =
 #[derive(Args, Default, PartialEq)]
 #[group(skip)]
 pub(super) struct Limits {
-    /// The most that a container's files may take, such as 10G; 0 for as much as its pool can
-    /// spare. For a virtual machine, the size to which its disk grows at its next start
+    /// The disk limit of a container, such as 10G; 0 for as much as its pool can spare. For a VM,
+    /// the size to which its disk grows at its next start
     #[arg(long, value_name = "SIZE", value_parser = parse_size_or_zero)]
     disk: Option<u64>,
     /// The most processes and threads of a container; 0 for the default, 4096
@@ -26,17 +26,17 @@ pub(super) struct Limits {
     /// The swap that a container may use, such as 512M or 0; `default` for half of its memory
     #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
     swap: Option<Amount<u64>>,
-    /// The most megabytes a second that the server reads, and that it writes; 0 for no limit
+    /// The server's disk I/O limit in MB/s, for reads and writes each; 0 for no limit
     #[arg(long, value_name = "N")]
     io_mbps: Option<u32>,
-    /// The most megabits a second that each interface sends, and that it receives; 0 for no limit
+    /// Each interface's bandwidth limit in Mbps, in each direction; 0 for no limit
     #[arg(long, value_name = "N")]
     bandwidth_mbps: Option<u32>,
-    /// Whether packets with an address that is not the server's are dropped (on, as for a new
-    /// server), only reported (observe), or let through (off)
+    /// The anti-spoofing filter: packets with an address that is not the server's are dropped (on,
+    /// as for a new server), only reported (observe), or passed (off)
     #[arg(long, value_name = "MODE", value_parser = ["on", "observe", "off"])]
     address_filter: Option<String>,
-    /// Let the server also send with this address, range or MAC address, such as a floating
+    /// Let the server also send from this address, range or MAC address, such as a floating
     /// address. It can be repeated
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     allow_address: Vec<AllowedAddress>,

@@ -35,13 +35,14 @@ pub struct Arguments {
     /// Only these servers. One is in trouble if it is down, fails, or has an alert or bad calls
     #[arg(long, value_name = "WHICH", value_parser = ["trouble", "down", "no-copy", "no-backup", "stopped"])]
     only: Option<String>,
-    /// The order: the smallest, the newest copy or backup, or the worst trouble first
+    /// The sort key; the smallest value, newest recovery point or backup, or worst health comes
+    /// first
     #[arg(long, value_name = "KEY", value_parser = SORT_KEYS)]
     sort: Option<String>,
-    /// Turn the order round
+    /// Reverse the order
     #[arg(long)]
     reverse: bool,
-    /// List the deleted servers that can come back
+    /// List the deleted servers that can be undeleted
     #[arg(long, conflicts_with_all = ["partition", "on", "search", "pbx", "state", "only", "sort", "reverse"])]
     deleted: bool,
     #[command(flatten)]

@@ -54,7 +54,7 @@ const TABLE: Table<VpsNetwork, 16> = Table {
 pub enum Command {
     /// Add a network for virtual servers
     Add(Box<Add>),
-    /// Change a network's name servers, NAT, given addresses, neighbours, tunnels, hook or fence.
+    /// Change a network's name servers, NAT, assignable addresses, access, tunnels, hook or fence.
     /// It applies at once
     #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["give", "open_to", "offer_to", "reach_console", "on_move"]))]
     Set {
@@ -66,13 +66,13 @@ pub enum Command {
         /// Whether guests reach other networks under their host's address
         #[arg(long, value_parser = ["on", "off"], group = "changes")]
         nat: Option<String>,
-        /// Join the bridges that the hosts make by VXLAN, which is not encrypted. For your own
-        /// bridge: whether the hosts share a switch
+        /// Join the hosts' bridges over VXLAN, which is not encrypted. For your own bridge: whether
+        /// the hosts share a switch
         #[arg(long, value_parser = ["on", "off"], group = "changes")]
         span: Option<String>,
-        /// What keeps a copied server on the network. gateway: it stays while its host hears the
-        /// gateway, whatever happens to Palisade. majority: it leaves when its host loses the
-        /// majority and its standbys
+        /// What keeps a replicated server on the network. gateway: it stays while the gateway's
+        /// frames reach its host, whatever happens to Palisade. majority: its host self-fences on
+        /// losing the majority and its standbys
         #[arg(long, value_parser = ["gateway", "majority"], group = "changes")]
         fence: Option<String>,
         #[command(flatten)]
@@ -137,7 +137,8 @@ pub struct Add {
 #[derive(Args)]
 #[group(skip)]
 pub struct Policy {
-    /// Give servers only these addresses, such as 192.0.2.20-192.0.2.99; '' for all of the range
+    /// Assign only these addresses to servers, such as 192.0.2.20-192.0.2.99; '' for the whole
+    /// range
     #[arg(long, value_name = "FIRST-LAST")]
     give: Option<String>,
     /// Let the servers of these other customers reach the network; '' for none. All may reach a
@@ -148,7 +149,7 @@ pub struct Policy {
     /// for none
     #[arg(long, value_name = "A,B", value_delimiter = ',')]
     offer_to: Option<Vec<String>>,
-    /// Whether the network's servers may reach the hosts' console and API. At first they may not
+    /// Whether the network's servers may reach the hosts' console and API; initially off
     #[arg(long, value_parser = ["on", "off"])]
     reach_console: Option<String>,
     /// The hook that brings an address to its server's new host: the name of a program that root

@@ -37,10 +37,10 @@ const TABLE: Table<Outage, 8> = Table {
 
 #[derive(Args)]
 pub struct Arguments {
-    /// Only those of this server, which may have been removed
+    /// Only the outages of this server, which may have been removed
     #[arg(long, value_name = "SERVER", value_parser = named)]
     of: Option<String>,
-    /// Only those of this customer
+    /// Only the outages of this customer
     #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
     partition: Option<String>,
     #[command(flatten)]

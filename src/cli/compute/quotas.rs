@@ -43,7 +43,7 @@ pub struct Quotas {
     /// The memory of all servers together, such as 16G
     #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
     memory: Option<Amount<u64>>,
-    /// The processors of all servers together. A new server without --cpus then gets 1
+    /// The CPUs of all servers together. A new server without --cpus then gets 1
     #[arg(long, value_name = "N", value_parser = Amount::<f64>::number)]
     cpus: Option<Amount<f64>>,
     /// The disks and snapshots of all servers together, such as 200G. A new server without --disk then gets 10G
@@ -55,7 +55,7 @@ pub struct Quotas {
     /// The most users
     #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
     users: Option<Amount<u64>>,
-    /// The most roles of the customer's own
+    /// The most custom roles
     #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
     roles: Option<Amount<u64>>,
     /// The most processes and threads of each container
@@ -64,10 +64,10 @@ pub struct Quotas {
     /// The most swap of each container, such as 512M or 0
     #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
     swap: Option<Amount<u64>>,
-    /// The most megabytes a second that each server reads, and that it writes
+    /// Each server's disk I/O limit in MB/s, for reads and writes each
     #[arg(long, value_name = "N", value_parser = Amount::<u32>::number)]
     io_mbps: Option<Amount<u32>>,
-    /// The most megabits a second that each interface sends, and that it receives
+    /// Each interface's bandwidth limit in Mbps, in each direction
     #[arg(long, value_name = "N", value_parser = Amount::<u32>::number)]
     bandwidth_mbps: Option<Amount<u32>>,
 }
@@ -82,10 +82,10 @@ pub enum Capacity {
         #[command(flatten)]
         host: Host,
     },
-    /// Set how far the memory of a host may be overbooked
+    /// Set how far a host's memory may be overcommitted
     Set {
-        /// The memory that a host's servers may have together, in percent of its own: 100 for no
-        /// overbooking. At first it is 200
+        /// The total memory of a host's servers, in percent of its own: 100 for no overcommitment,
+        /// initially 200
         #[arg(long, value_name = "N")]
         memory_percent: u32,
         #[command(flatten)]

@@ -41,22 +41,23 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Show or change what servers get unless their own settings or a job say otherwise
+    /// Show or change the defaults for replication, failover and backups, which a server's settings
+    /// or jobs override
     Defaults(Defaults),
 }
 
 #[derive(Args)]
 struct Defaults {
-    /// How often each server is copied to another host: a time such as 5m, or off
+    /// The replication interval of each server: a time such as 5m, or off
     #[arg(long, value_name = "TIME")]
     copy_every: Option<String>,
-    /// Who takes a server over when its host is down: the cluster or a person
+    /// How a server is taken over when its host is down
     #[arg(long, value_name = "MODE", value_parser = ["automatic", "manual"])]
     failover: Option<String>,
     /// The dataset in which each server is backed up every day, or off
     #[arg(long, value_name = "DATASET")]
     backup: Option<String>,
-    /// How often a backup of each server is restored and booted: a time such as 30d; or off, which also
+    /// The interval between restore tests of each server's backups, such as 30d; or off, which also
     /// ends the checks of repositories
     #[arg(long, value_name = "TIME")]
     prove_every: Option<String>,

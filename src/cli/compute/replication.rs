@@ -12,7 +12,7 @@ use crate::{Failure, Host, output};
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Measure the link to a host or a site, and add a job that copies virtual servers there
+    /// Measure the link to a host or a site, and add a job that replicates servers there
     Add {
         #[command(flatten)]
         job: NameArguments,
@@ -32,7 +32,8 @@ pub enum Command {
         #[arg(long)]
         no_measure: bool,
     },
-    /// Measure the transfer rate to a host or a site, and estimate how long a full copy takes
+    /// Measure the transfer rate to a host or a site, and estimate how long a full replication
+    /// takes
     Measure {
         #[command(flatten)]
         to: Target,
@@ -47,10 +48,10 @@ pub enum Command {
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 pub struct Target {
-    /// The host that keeps the copies, or `auto`: the cluster chooses one for each server
+    /// The host that keeps the replicas, or `auto`: the cluster chooses one for each server
     #[arg(long, value_name = "HOST")]
     to: Option<String>,
-    /// The site of `palisade site list` that keeps the copies
+    /// The site of `palisade site list` that keeps the replicas
     #[arg(long, value_name = "SITE")]
     to_site: Option<String>,
 }

@@ -16,20 +16,20 @@ pub(super) const OPTIONS: [&str; 5] = ["copy_every", "failover", "backup", "apar
 #[derive(Args)]
 #[group(skip)]
 pub(super) struct Safety {
-    /// How often the server is copied to another host: a time such as 5m, `off`, or `default` for
-    /// that of `palisade readiness defaults`
+    /// The server's replication interval: a time such as 5m, `off`, or `default` for that of
+    /// `palisade readiness defaults`
     #[arg(long, value_name = "TIME")]
     copy_every: Option<String>,
-    /// Who takes the server over when its host is down: the cluster or a person
+    /// How the server is taken over when its host is down
     #[arg(long, value_name = "MODE", value_parser = ["automatic", "manual", "default"])]
     failover: Option<String>,
     /// The dataset in which the server is backed up every day, `off`, or `default`
     #[arg(long, value_name = "DATASET")]
     backup: Option<String>,
-    /// All servers with which it is to share no host, with commas between them; or none
+    /// Anti-affinity: all servers that should not share its host, separated by commas; or none
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     apart_from: Option<Vec<String>>,
-    /// All servers with which it is to share a host, with commas between them; or none
+    /// Affinity: all servers that should share its host, separated by commas; or none
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     together_with: Option<Vec<String>>,
 }

@@ -101,10 +101,10 @@ pub struct Options {
     /// The time zone of --at [default: the time zone of the notification settings]
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
-    /// The virtual servers to copy [default: all, including future ones]
+    /// The job's servers [default: all, including future ones]
     #[arg(long = "servers", alias = "vps", value_name = "NAME", num_args = 1.., value_delimiter = ',', conflicts_with = "partition")]
     vps: Option<Vec<String>>,
-    /// Copy all virtual servers of this customer
+    /// Include all servers of this customer
     #[arg(long = "customer", alias = "partition", value_name = "NAME")]
     partition: Option<String>,
     /// Limit the transfer rate, in Mbps; 0 means no limit

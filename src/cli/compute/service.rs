@@ -65,11 +65,11 @@ const FAILING_TABLE: Table<FailingAccount, 6> = Table {
 #[derive(Args)]
 #[group(skip)]
 pub(super) struct Checks {
-    /// How the host checks that the server serves: `sip[:PORT]` with OPTIONS, `command:LINE` inside
-    /// a container, `off`, or `auto` (with OPTIONS once it has spoken SIP, as for a new server)
+    /// The health check: `sip[:PORT]` with OPTIONS, `command:LINE` inside a container, `off`, or
+    /// `auto` (OPTIONS once the server has used SIP, as for a new server)
     #[arg(long, value_name = "CHECK")]
     check: Option<ServiceCheck>,
-    /// Whether the server is restarted when it stays silent, three times a day at most
+    /// Whether a server that keeps failing its health check is restarted, three times a day at most
     #[arg(long, value_name = "on|off", value_parser = ["on", "off"], hide_possible_values = true)]
     restart_when_silent: Option<String>,
 }

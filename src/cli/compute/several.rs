@@ -13,7 +13,7 @@ use crate::{Failure, Host, block_on, checked, output};
 
 #[derive(Args)]
 pub struct Servers {
-    /// The virtual servers. Several are done one after another, also if one of them fails
+    /// The servers. They are handled one after another, even if one fails
     #[arg(id = "name", value_name = "NAME", required = true, value_parser = named)]
     names: Vec<String>,
     #[command(flatten)]

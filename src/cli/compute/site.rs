@@ -16,17 +16,17 @@ use crate::{Failure, Format, Host, output, secret};
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// At the site: invite another cluster to send its copies here, and print the invitation
+    /// At the site: invite another cluster to replicate here, and print the invitation
     ///
     /// `palisade site invite main --quota 500G > invitation` writes it to a file for `palisade site
     /// add`. It works once. Inviting a source again voids its key, and keeps its recovery points.
     Invite(Invite),
     /// At the source: pair with a site. Its invitation is read from standard input
     ///
-    /// After `palisade site add offsite < invitation`, a job copies there: `palisade replication add
-    /// geo --to-site offsite --every 4h`.
+    /// After `palisade site add offsite < invitation`, a job replicates there: `palisade
+    /// replication add geo --to-site offsite --every 4h`.
     Add(SiteArguments),
-    /// List the sites that keep copies of this cluster, and the sources that send theirs here
+    /// List the sites that keep this cluster's replicas, and the sources that replicate here
     List(List),
     /// Show a site or a source, with its servers and networks
     Show {
@@ -44,7 +44,7 @@ pub enum Command {
         #[command(flatten)]
         terms: Terms,
     },
-    /// At the site: say which network stands for a network of the source after a takeover
+    /// At the site: map a network of the source to a local one, for takeovers
     ///
     /// After `palisade site map main LAN --to DR`, the server 10.1.0.7 of LAN, 10.1.0.0/24, becomes
     /// 10.9.0.7 in DR, 10.9.0.0/24, if that address is free.
@@ -100,10 +100,10 @@ impl SiteArguments {
 #[derive(Args)]
 #[group(skip)]
 pub struct Terms {
-    /// The most room that the source's copies may take, such as 500G; 0 means no limit, as at first
+    /// The most space for the source's replicas, such as 500G; 0, the initial value, means no limit
     #[arg(long, value_name = "SIZE", value_parser = parse_size_or_zero)]
     quota: Option<u64>,
-    /// Keep the first recovery point of each day for N days, whatever the source asks; 7 at first
+    /// Keep the first recovery point of each day for N days, whatever the source asks; initially 7
     #[arg(long, value_name = "N")]
     keep_days: Option<u16>,
 }
@@ -114,10 +114,10 @@ pub struct Invite {
     site: SiteArguments,
     #[command(flatten)]
     terms: Terms,
-    /// The customer that owns the copies [default: system]
+    /// The customer that owns the replicas [default: system]
     #[arg(long = "customer", alias = "partition", value_name = "NAME")]
     partition: Option<String>,
-    /// The host that receives the copies [default: the one that has so far, or else the host that
+    /// The host that receives the replicas [default: the present one, or else the host that
     /// receives this command]
     #[arg(long = "host", value_name = "HOST")]
     on: Option<String>,

@@ -23,7 +23,7 @@ pub enum Command {
         #[arg(long)]
         remove: bool,
     },
-    /// Give a virtual server the data of a snapshot. Its present data is kept as another snapshot
+    /// Roll a server back to a snapshot. Its present data is kept as another snapshot
     Rollback {
         #[command(flatten)]
         target: VpsWaitArguments,

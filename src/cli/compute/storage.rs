@@ -87,7 +87,7 @@ const TEMPLATE_TABLE: Table<Template, 3> = Table {
 pub enum Command {
     /// Start this host's engine service, which needs root, and make a pool for virtual servers
     Init(Init),
-    /// Take in a pool that another cluster has used, with its servers, snapshots and backups
+    /// Adopt a pool that another cluster has used, with its servers, snapshots and backups
     ///
     /// `palisade storage adopt --path /mnt/old/pool` starts the servers with the settings that lie
     /// beside their data. For a pool of an earlier version it asks for them. It can be repeated, and
@@ -119,7 +119,7 @@ pub enum Command {
     Replace {
         #[command(flatten)]
         pool: PoolArguments,
-        /// The disk that goes, such as /dev/sdb, or `missing`
+        /// The disk to replace, such as /dev/sdb, or `missing`
         #[arg(value_name = "OLD-DISK")]
         old: String,
         /// An empty disk that is at least as large, such as /dev/sdc
@@ -160,8 +160,8 @@ pub struct Init {
     /// Create the pool in this empty folder, for zfs below this dataset, or in this pool of Ceph
     #[arg(long, value_name = "FOLDER|DATASET", required_if_eq("kind", "rbd"))]
     path: Option<String>,
-    /// The kind of pool: btrfs or zfs for containers, qcow2 for virtual machines, rbd for both on
-    /// Ceph [default: btrfs]
+    /// The kind of pool: btrfs or zfs for containers, qcow2 for VMs, rbd for both on Ceph [default:
+    /// btrfs]
     #[arg(long, value_parser = ["btrfs", "zfs", "qcow2", "rbd"])]
     kind: Option<String>,
     /// The pool's name [default: its kind]

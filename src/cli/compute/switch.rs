@@ -44,14 +44,14 @@ pub enum Command {
         /// The pool to move the server to [default: one like its present pool]
         #[arg(long, conflicts_with = "live")]
         pool: Option<String>,
-        /// Move a virtual machine while it runs, so that its calls go on
+        /// Use live migration, so that a VM's calls continue
         #[arg(long, conflicts_with = "when_idle")]
         live: bool,
         #[command(flatten)]
         idle: WhenIdle,
     },
-    /// Start a virtual server on another host from a recovery point, even if its current host is
-    /// down. What it has written since that point is left behind. In a shared pool, nothing is
+    /// Start a server on another host from a recovery point, even if its current host is down.
+    /// Later writes are left behind, except in a shared pool
     Takeover {
         /// The name of the virtual server
         #[arg(value_parser = named, required_unless_present = "all_of")]
@@ -71,14 +71,15 @@ pub enum Command {
         /// A note for the audit log
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
-        /// Do not wait until the server's unreachable host is certain to have unplugged the server
+        /// Do not wait until the server's unreachable host is certain to have self-fenced
         #[arg(long, requires = "i_know_the_source_is_off")]
         force: bool,
         /// Confirm --force. If the server's current host is still on, the server runs on two hosts
         #[arg(long, requires = "force")]
         i_know_the_source_is_off: bool,
     },
-    /// Test-boot the newest recovery point without a network, to check that a takeover would work
+    /// Run a restore test: boot the newest recovery point without a network, to check that a
+    /// takeover would work
     Drill {
         #[command(flatten)]
         target: VpsWaitArguments,
@@ -91,7 +92,7 @@ pub enum Command {
         /// The name of the virtual server
         #[arg(value_parser = named, required_unless_present = "all_of")]
         name: Option<String>,
-        /// Move all servers back whose former host this is
+        /// Move back all servers that came from this host
         #[arg(long, value_name = "HOST", value_parser = named, conflicts_with = "name")]
         all_of: Option<String>,
         #[command(flatten)]

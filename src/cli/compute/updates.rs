@@ -47,7 +47,7 @@ const TABLE: Table<Batch, 7> = Table {
 #[derive(Args)]
 #[command(group(ArgGroup::new("servers").required(true).args(["name", "all", "partition"])))]
 pub struct Arguments {
-    /// The servers to update. The first one goes alone
+    /// The servers to update. The first one is updated alone
     #[arg(id = "name", value_name = "NAME", value_parser = named)]
     names: Vec<String>,
     /// Update all servers that are switched on
@@ -62,7 +62,7 @@ pub struct Arguments {
     /// How many servers are updated at once after the first, up to 16 [default: 4]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=i64::from(MAX_AT_ONCE)))]
     at_once: Option<u16>,
-    /// Leave a server out that still has calls after this time, up to 24h [default: 30m]
+    /// Skip a server that still has calls after this time, up to 24h [default: 30m]
     #[arg(long, value_name = "TIME", value_parser = parse_deadline, allow_hyphen_values = true)]
     deadline: Option<u32>,
     /// End the command after this time, up to 6h [default: 30m]
@@ -80,13 +80,13 @@ pub struct Arguments {
 
 #[derive(Args)]
 pub struct Show {
-    /// The batch to follow to its end: its id, or the first digits of that
+    /// The id of the batch to follow, or its first digits
     #[arg(value_name = "BATCH", value_parser = named)]
     id: Option<String>,
-    /// Print the end of what the command has printed in this server
+    /// Print the end of the command's output in this server
     #[arg(long, value_name = "NAME", requires = "id", value_parser = named)]
     output: Option<String>,
-    /// Leave the servers alone that still wait
+    /// Skip the servers that still wait
     #[arg(long, requires = "id", conflicts_with = "output")]
     cancel: bool,
     #[command(flatten)]

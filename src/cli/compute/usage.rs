@@ -57,7 +57,7 @@ pub struct Arguments {
     /// A month, such as 2027-01 [default: the present one]
     #[arg(long, value_name = "YYYY-MM")]
     month: Option<String>,
-    /// First let the days and months of usage follow this time zone from now on, such as Europe/Berlin
+    /// First set the time zone of usage days and months from now on, such as Europe/Berlin
     #[arg(long, value_name = "ZONE")]
     set_time_zone: Option<String>,
     /// Output format

@@ -63,8 +63,8 @@ pub enum Command {
         #[command(flatten)]
         servers: Servers,
     },
-    /// Run a command in a container, or in a virtual machine with a guest agent. Its input, output
-    /// and exit code pass through
+    /// Run a command in a container, or in a VM with a guest agent. Its input, output and exit code
+    /// pass through
     Exec {
         #[command(flatten)]
         target: exec::Arguments,
@@ -72,30 +72,28 @@ pub enum Command {
         #[arg(last = true, required = true, value_name = "COMMAND")]
         command: Vec<String>,
     },
-    /// Run a command in many servers, each between its calls. One that fails is rolled back, and
-    /// the batch stops
+    /// Run a command in many servers, each between its calls. A server in which it fails is rolled
+    /// back, and the batch stops
     Update(super::updates::Arguments),
     /// List the batches of updates, or follow one, cancel it, or show a server's output
     Updates(super::updates::Show),
     /// Open a shell in a container
     Shell(exec::Arguments),
-    /// Open the serial console of a virtual machine, or a shell in a container. Ctrl-] leaves the
-    /// console
+    /// Open the serial console of a VM, or a shell in a container. Ctrl-] leaves the console
     Console(NameArguments),
-    /// Give root of a running server a new password, from standard input. A virtual machine needs a
-    /// guest agent
+    /// Set a running server's root password from standard input. A VM needs a guest agent
     Password(NameArguments),
-    /// Take the ISO out of a virtual machine's drive
+    /// Take the ISO out of a VM's drive
     Eject(NameArguments),
     /// Show what a server has printed, also before its last restarts
     Logs {
         #[command(flatten)]
         vps: NameArguments,
-        /// Go on showing what the server prints
+        /// Keep printing the server's output
         #[arg(long, short)]
         follow: bool,
     },
-    /// List a server's calls, with why they failed or sounded bad
+    /// List a server's calls, with the causes of failures and bad audio
     Calls {
         #[command(flatten)]
         vps: NameArguments,
@@ -109,7 +107,7 @@ pub enum Command {
         #[command(flatten)]
         options: calls::TraceOptions,
     },
-    /// Show how a server's calls sound, for each office and trunk
+    /// Show a server's call quality for each office and trunk
     Quality {
         #[command(flatten)]
         vps: NameArguments,
@@ -127,13 +125,13 @@ pub enum Command {
         #[arg(long, default_value = "text")]
         format: Format,
     },
-    /// Show processor, memory, disk, traffic, phones and calls of a server over time
+    /// Show CPU, memory, disk, traffic, phones and calls of a server over time
     History(figures::History),
     /// Copy a file or a folder into a server, out of it, or out of a container's snapshot or backup
     Cp(copy::Arguments),
     #[command(flatten)]
     Snapshots(snapshots::Command),
-    /// Copy virtual servers to other hosts or sites now, with each of their replication jobs
+    /// Replicate servers to other hosts or sites now, with each of their replication jobs
     #[command(alias = "replicate")]
     Copy(Servers),
     /// Back virtual servers up now, with each of their backup jobs
@@ -145,7 +143,7 @@ pub enum Command {
         /// The new name
         new: String,
     },
-    /// Change a virtual server's limits, copies, failover, backups, address filter or protection
+    /// Change a server's limits, replication, failover, backups, anti-spoofing filter or protection
     Set(Box<Set>),
     /// Add, change or remove an address of a virtual server
     #[command(subcommand)]
@@ -164,9 +162,9 @@ pub enum Command {
         #[arg(long)]
         live: bool,
     },
-    /// Copy a virtual server on its host, and start the copy with new addresses
+    /// Clone a server on its host, and start the clone with new addresses
     Clone(CloneVps),
-    /// Stop a virtual server and delete it. Its backups stay, and for seven days its data
+    /// Stop a server and delete it. Its backups stay, and its data is kept for seven days
     Remove {
         /// Do not ask for confirmation. The question is only asked on a terminal
         #[arg(long)]
@@ -177,9 +175,9 @@ pub enum Command {
         #[command(flatten)]
         target: VpsWaitArguments,
     },
-    /// Bring a deleted server back. `palisade server list --deleted` shows those that can
+    /// Bring a deleted server back. `palisade server list --deleted` lists them
     Undelete {
-        /// The name that it gets [default: the one that it had]
+        /// The server's new name [default: its former name]
         #[arg(long = "as", value_name = "NEW", value_parser = named)]
         new: Option<String>,
         #[command(flatten)]
@@ -224,8 +222,8 @@ pub struct Create {
     /// several images; or docker://…. For qemu, the path of a disk: qcow2, raw, VMDK, VHDX or OVA
     #[arg(long, value_name = "NAME|PATH")]
     image: Option<String>,
-    /// Install a virtual machine on an empty disk of --disk: from an ISO of `palisade image list`,
-    /// or a path on the server's host
+    /// Install a VM on an empty disk of --disk: from an ISO of `palisade image list`, or a path on
+    /// the server's host
     #[arg(long, value_name = "NAME|PATH", conflicts_with_all = ["template", "image"])]
     iso: Option<String>,
     /// Read the root password from standard input. An image needs this or --ssh-key
@@ -234,13 +232,13 @@ pub struct Create {
     /// Let root sign in with the public keys in this file. It can be repeated
     #[arg(long, value_name = "FILE")]
     ssh_key: Vec<PathBuf>,
-    /// Give this file to cloud-init in a virtual machine
+    /// Give this file to cloud-init in a VM
     #[arg(long, value_name = "FILE")]
     user_data: Option<PathBuf>,
-    /// How a virtual machine boots [default: bios]
+    /// How a VM boots [default: bios]
     #[arg(long, value_parser = ["bios", "uefi"])]
     firmware: Option<String>,
-    /// The processor that a virtual machine sees. Only a named one moves live between unlike hosts
+    /// The CPU model that a VM sees. Live migration between unlike hosts needs a named one
     /// [default: host]
     #[arg(long, value_name = "MODEL", value_parser = CPU_MODELS)]
     cpu_model: Option<String>,
@@ -267,7 +265,7 @@ pub struct Create {
     /// Seconds that the server gets to shut down before it is killed [default: 60]
     #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
     grace: Option<u32>,
-    /// The server's place in a failover, a drain and a boot of its host, 0 to 1000; a higher one
+    /// The server's priority in a failover, a drain and a boot of its host, 0 to 1000; a higher one
     /// comes first [default: 0]
     #[arg(long, value_name = "N", value_parser = parse_priority, allow_negative_numbers = true)]
     priority: Option<u32>,
@@ -282,10 +280,10 @@ pub struct Create {
     /// The customer that owns the server [default: system]
     #[arg(long = "customer", alias = "partition", value_name = "NAME")]
     partition: Option<String>,
-    /// lxc for a container, qemu for a virtual machine [default: lxc]
+    /// lxc for a container, qemu for a VM [default: lxc]
     #[arg(long, value_parser = ["lxc", "qemu"])]
     engine: Option<String>,
-    /// Let qemu emulate the processor where virtualization is not active. That is many times slower
+    /// Let qemu emulate the CPU where virtualization is not active. That is many times slower
     #[arg(long)]
     allow_emulation: bool,
     /// Do not start the server after creating it
@@ -305,7 +303,7 @@ pub struct CloneVps {
     /// Include the clone in this replication job, to a host or to a site
     #[arg(long, value_name = "JOB")]
     replicate: Option<String>,
-    /// When backup jobs leave the clone out [default: never]
+    /// When backup jobs skip the clone [default: never]
     #[arg(long, value_name = "WHEN", value_parser = BACKUP_EXCLUSION_VALUES)]
     exclude_from_backup: Option<String>,
     /// Do not start the clone after making it
@@ -355,14 +353,14 @@ const CHANGES: [&str; 15] = [
 #[derive(Args)]
 #[group(skip)]
 struct Changes {
-    /// home stops its calls to foreign and premium numbers, and spares all others. off stops all SIP
-    /// with carriers, emergency calls too; a copy beside its original starts with that
+    /// home stops only international and premium-rate calls. off stops all SIP with carriers,
+    /// emergency calls too; a clone beside its original starts with off
     #[arg(long, value_name = "on|home|off", value_parser = ["on", "home", "off"], hide_possible_values = true)]
     trunks: Option<String>,
-    /// The country in which its calls are at home, such as DE; an empty text leaves that to be learned
+    /// The country in which its calls are domestic, such as DE; '' to learn it
     #[arg(long, value_name = "COUNTRY")]
     home_country: Option<String>,
-    /// The countries that count as home too, such as FR,AT; an empty text names none
+    /// Other countries that count as domestic, such as FR,AT; '' for none
     #[arg(long, value_name = "COUNTRIES")]
     always_call: Option<String>,
     /// Give the server, with its snapshots and backups, to this customer
@@ -377,14 +375,14 @@ struct Changes {
     /// Seconds that the server gets to shut down before it is killed, up to 600
     #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
     grace: Option<u32>,
-    /// The server's place in a failover, a drain and a boot of its host, 0 to 1000; a higher one
+    /// The server's priority in a failover, a drain and a boot of its host, 0 to 1000; a higher one
     /// comes first
     #[arg(long, value_name = "N", value_parser = parse_priority, allow_negative_numbers = true)]
     priority: Option<u32>,
-    /// How a virtual machine boots from its next start on
+    /// How a VM boots from its next start on
     #[arg(long, value_parser = ["bios", "uefi"])]
     firmware: Option<String>,
-    /// The processor that a virtual machine sees from its next start on
+    /// The CPU model that a VM sees from its next start
     #[arg(long, value_name = "MODEL", value_parser = CPU_MODELS)]
     cpu_model: Option<String>,
     /// A container's time zone, such as Europe/Berlin; '' leaves it to the guest
@@ -401,7 +399,7 @@ struct Changes {
     /// cluster's setting
     #[arg(long, value_name = "N")]
     bad_registrations_per_minute: Option<u32>,
-    /// Take back an address of --allow-address. It can be repeated
+    /// Remove an address of --allow-address. It can be repeated
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     disallow_address: Vec<AllowedAddress>,
 }

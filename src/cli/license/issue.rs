@@ -37,7 +37,7 @@ pub struct Arguments {
     /// Key of the licence: eight hexadecimal digits [default: a new one]
     #[arg(long, value_parser = read_key)]
     key: Option<String>,
-    /// The authority's private key (Ed25519, PEM); created if the file does not exist
+    /// The private signing key (Ed25519, PEM); created if the file does not exist
     #[arg(long, value_name = "FILE", default_value = "license-authority.key")]
     authority: PathBuf,
     /// Folder for the file KEY.license; a web server makes it a licence server

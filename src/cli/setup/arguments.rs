@@ -37,7 +37,7 @@ pub(super) struct Given {
     /// Start a new cluster
     #[arg(long, conflicts_with_all = ["join", "join_file"])]
     pub new: bool,
-    /// Join a cluster: the address of one of its hosts, and tokens, of which one is used up. Other
+    /// Join a cluster: the address of one of its hosts, and tokens, of which one is consumed. Other
     /// users of the machine can see them
     #[arg(long, value_name = "ADDRESS,TOKEN")]
     pub join: Option<String>,
@@ -103,7 +103,7 @@ pub(super) struct Given {
     /// made, and shown once
     #[arg(long, value_name = "FILE", requires = "backup", help_heading = FIRST)]
     pub backup_env_file: Option<PathBuf>,
-    /// Number of hosts that the printed line admits [default: 2]
+    /// Number of hosts that can join with the printed command [default: 2]
     #[arg(long, value_name = "N", help_heading = FIRST, value_parser = value_parser!(u8).range(..=MAX_INVITED))]
     pub invite: Option<u8>,
 }

@@ -25,7 +25,7 @@ const OBVIOUS: [&str; 3] = ["address", PATH, "user"];
 pub(crate) struct Arguments {
     #[command(flatten)]
     search: Search,
-    /// Stop after so many records [default: 100 for text without --since, otherwise all]
+    /// Stop after N records [default: 100 for text without --since, otherwise all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
     /// Output format

@@ -21,11 +21,11 @@ pub(super) struct Search {
     /// Only the records of this customer, who may have been removed
     #[arg(long, alias = "partition", value_name = "NAME", value_parser = cli::client::named)]
     customer: Option<String>,
-    /// From then on: yesterday, 2h or 7d ago, a day in UTC (2026-01-02), a time as Palisade prints
-    /// it, or a log index
+    /// Start of the period: yesterday, 2h or 7d ago, a day in UTC (2026-01-02), a time as Palisade
+    /// prints it, or a log index
     #[arg(long, value_name = "T", value_parser = log::since)]
     since: Option<Until>,
-    /// Up to then, in the same forms; a day counts to its end, but today means last midnight
+    /// End of the period, in the same forms; a day counts to its end, but today means last midnight
     #[arg(long, value_name = "T", value_parser = log::until)]
     pub(super) until: Option<Until>,
     /// Only records with this result

@@ -75,10 +75,10 @@ pub struct TraceOptions {
     /// The account whose registrations and calls are shown
     #[arg(long)]
     account: Option<String>,
-    /// Go on with new messages, until the call ends or Ctrl-C
+    /// Keep printing new messages until the call ends or Ctrl-C
     #[arg(long)]
     follow: bool,
-    /// Show each message whole
+    /// Show each message in full
     #[arg(long)]
     full: bool,
     /// Also write the messages to a capture file for Wireshark

@@ -18,15 +18,15 @@ use crate::print::{counted, plain};
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// At the site: test-boot the newest recovery points of a source without a network
+    /// At the site: run restore tests on a source's newest recovery points
     ///
     /// `palisade site drill main --all` checks that a takeover would work. The source notices
     /// nothing.
     Drill(Chosen),
     /// At the site: run the servers of a source from their recovery points, without the source
     ///
-    /// `palisade site takeover main --all --i-know-the-source-is-off` starts those that ran, with the
-    /// source's blocks and allowlist. What they have written since their last copy is left behind. A
+    /// `palisade site takeover main --all --i-know-the-source-is-off` starts those that ran, with
+    /// the source's blocks and allowlist. Writes since their last recovery point are left behind. A
     /// stopped, suspended or deleted server starts only when it is named.
     Takeover {
         #[command(flatten)]
