@@ -152,7 +152,7 @@ class Office:
             await until(f"the calls to {targets[0]} end", lambda: all(item.ended for item in stolen()), ENDED_WITHIN + 5)
             require(not any(item.ended for _, item in [*honest, (talking, at_home)]), "an honest call was ended")
             origin = {"from inside": "the system itself", "forwarding": "that the system has forwarded"}.get(thief, "the account 10")
-            await until(f"the alert names {origin}", lambda: all(own in self.alert()["text"] for own in (origin, "only at home")), 20)
+            await until(f"the alert names {origin}", lambda: all(own in self.alert()["text"] for own in (origin, "only domestic calls")), 20)
             for phone, _ in [*honest, (talking, at_home)]:
                 await phone.ask(phone.in_dialog("BYE"))
         return len(stolen()), max(item.ended - max(item.began, restricted_at) for item in stolen())

@@ -334,7 +334,8 @@ async fn one_mail_says_what_becomes_of_each_server_of_a_dead_host() {
     assert_eq!(site.look(0), 1);
     let alert = site.alert("host-inactive").await;
     let fates = "pbx-b does not answer: busy (recovery point 1 min 29 s old), bank2 (recovery point 1 min 29 s old) \
-                 fail over to pbx-a automatically; slow (recovery point 1 min 29 s old) waits for a person; bare has no";
+                 fail over to pbx-a automatically; slow (recovery point 1 min 29 s old) waits for a manual takeover; \
+                 bare has no";
     assert!(text(&alert["text"]).starts_with(fates), "{alert}");
     assert!(text(&alert["remedy"]).contains("`palisade server takeover --all-of pbx-b`"), "{alert}");
     let shown = site.get("vps/busy").await;
@@ -402,8 +403,8 @@ async fn the_alert_about_an_engine_service_outlasts_the_failover_of_its_servers(
     site.look(0);
     site.look(20);
     let alert = site.alert("engines-down").await;
-    assert!(text(&alert["text"]).contains("so its replicated servers are unplugged: busy"), "{alert}");
-    assert!(text(&alert["text"]).contains("bare is not unplugged"), "{alert}");
+    assert!(text(&alert["text"]).contains("so its replicated servers are self-fenced: busy"), "{alert}");
+    assert!(text(&alert["text"]).contains("bare is not self-fenced"), "{alert}");
     site.fail_over("busy");
     site.end_step("busy", Ok(Output::Done));
     let task = site.task(&site.get("vps/busy").await).await;

@@ -70,7 +70,7 @@ impl Fate {
             Self::TakenOver(_) => ("is being taken over", "are being taken over"),
             Self::HasLeft(_) => ("has moved", "have moved"),
             Self::NeedsPerson => ("waits for you", "wait for you"),
-            Self::NoPoint => ("has no copy", "have no copy"),
+            Self::NoPoint => ("has no replica", "have no replica"),
             Self::Unknown => ("may run on", "may run on"),
             Self::StaysPluggedIn => ("runs on", "run on"),
         };

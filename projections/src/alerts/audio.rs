@@ -31,7 +31,8 @@ fn find(
         Outcome::Works => {}
         Outcome::Unknown => drop(findings.undecided.insert(about.id(kind))),
         Outcome::Fails(calls) => {
-            let text = format!("{}: {calls} recent calls sounded bad because of {side}", about.subject.name);
+            let text =
+                format!("{}: {calls} recent calls had bad audio because of {side}", about.subject.name);
             findings.found.push(about.alert(kind, &text, remedy));
         }
     }

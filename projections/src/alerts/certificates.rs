@@ -22,7 +22,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         match (not_issued(shown, own, name, about), own.installed().map(|own| &own.problem)) {
             (Some(alert), _) => findings.found.push(alert),
             (None, Some(Some(problem))) => {
-                let text = format!("{} does not show its newest certificate", about().name());
+                let text = format!("{} does not present its newest certificate", about().name());
                 let remedy = "fix that in the server, or restart it when it has no call";
                 findings
                     .found
@@ -65,7 +65,7 @@ fn not_issued(
         ),
         true => {
             format!(
-                "check that its records in DNS lead here and that no router closes port 80, and run `palisade certificate renew {name}`"
+                "check that its DNS records point here and that no router closes port 80, and run `palisade certificate renew {name}`"
             )
         }
         false => "it is renewed once the server runs in this cluster again".to_owned(),

@@ -33,8 +33,8 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
     let watching = (settings.mode == EnforcementMode::Watch).then(|| {
         about.alert(
             AlertKind::WatchOnly,
-            "the cluster only watches",
-            "`palisade settings mode block` makes it drop",
+            "the cluster is in watch-only mode",
+            "`palisade settings mode block` makes it drop packets",
         )
     });
     let trial = settings.geo_trial.is_some().then(|| {
@@ -59,7 +59,7 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
 fn rationed(customer: &str) -> Alert {
     let text = format!(
         "the servers of {customer} have caused {ALERT_MAILS_PER_CUSTOMER} mails within an hour; further alerts about \
-         them are told when that hour is over"
+         them are sent when that hour is over"
     );
     let about = About::named(SubjectKind::Cluster, customer, customer);
     about.alert(AlertKind::AlertsRationed, &text, "`palisade alerts` lists all that are open")

@@ -41,13 +41,9 @@ pub(super) fn find(
             (
                 plan.is_cycle_too_short(),
                 AlertKind::CycleTooShort,
-                "its cycle is shorter than a run".to_owned(),
+                "its interval is shorter than a run".to_owned(),
             ),
-            (
-                shown.compute.is_without_servers(plan),
-                AlertKind::JobEmpty,
-                "it has no server to copy".to_owned(),
-            ),
+            (shown.compute.is_without_servers(plan), AlertKind::JobEmpty, "it has no servers".to_owned()),
         ];
         // A job of the defaults waits for servers, and its link says nothing meanwhile.
         let is_waiting = plan.follows_defaults && shown.compute.is_without_servers(plan);
@@ -101,7 +97,7 @@ fn orphans(shown: Hosting<'_>) -> Option<Alert> {
     let text = format!("Ceph keeps earlier data of {whose}, but no host has its pool: {}", pools.join(", "));
     let (about, kind) = (About::cluster(), AlertKind::CephOrphans);
     let remedy = format!(
-        "`palisade storage init --kind rbd --name {name}` with Ceph's files lets a host clear that up, and brings \
+        "`palisade storage init --kind rbd --name {name}` with Ceph's files lets a host clean it up, and brings \
          the snapshots back. `palisade alerts dismiss {}` gives the data up, and leaves it in Ceph",
         about.id(kind)
     );
@@ -199,7 +195,7 @@ fn was_away(shown: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
 
 fn of_server(shown: Hosting<'_>, vps: &Vps, findings: &mut Findings) {
     let (about, name) = (About::server(vps), &vps.profile.name);
-    let remedy = format!("`palisade server show {name}` names its jobs and copies");
+    let remedy = format!("`palisade server show {name}` lists its jobs, replicas and backups");
     let alert = |kind, trouble: &str| about.alert(kind, &format!("{name}: {trouble}"), &remedy);
     let is_hindered = |plan: &ScheduleState| {
         plan.failing.contains(&vps.id)
@@ -217,7 +213,7 @@ fn of_server(shown: Hosting<'_>, vps: &Vps, findings: &mut Findings) {
         Some(ProtectionGap::CheckFailed(..)) => {}
         Some(gap) => findings.add(alert(AlertKind::NoCopy, &shown.gap_in_words(&gap)), is_explained),
         None if has_never_been_copied(shown, vps) => {
-            let trouble = "it has no copy; add it to a job, or set --exclude-from-backup always";
+            let trouble = "it has no replica or backup; add it to a job, or set --exclude-from-backup always";
             findings.add(alert(AlertKind::NoCopy, trouble), is_explained);
         }
         None => {}

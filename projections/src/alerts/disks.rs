@@ -53,7 +53,9 @@ fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw
         ),
         PoolFlaw::LacksMetadata => alert(
             AlertKind::PoolMetadataFull,
-            format!("the pool {pool} runs out of room for metadata, and then takes no new files"),
+            format!(
+                "the pool {pool} is running out of space for metadata, and will then accept no new files"
+            ),
             format!("run {scrub}, which also packs its data more tightly"),
         ),
         PoolFlaw::Unscrubbed(error) => with_error(
@@ -68,13 +70,13 @@ fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw
             let named = |DamagedFile { vps, path, is_copy }: &DamagedFile| {
                 let owner =
                     shown.compute.vps(*vps).map_or("an image or a removed server", |own| &own.profile.name);
-                format!("{path:?} of {}{owner}", if *is_copy { "a copy of " } else { "" })
+                format!("{path:?} of {}{owner}", if *is_copy { "a snapshot of " } else { "" })
             };
             let list =
                 Some(Vec::from_iter(files.iter().map(named)).join(", ")).filter(|list| !list.is_empty());
             let list = list.unwrap_or_else(|| "a part of an older snapshot, or of its metadata".to_owned());
             let remedy = format!(
-                "get the files back from a backup or another host's copy, remove the snapshots that have them, and run {scrub}"
+                "restore the files from a backup or a replica, remove the snapshots that have them, and run {scrub}"
             );
             let found = alert(AlertKind::PoolDamaged, format!("the pool {pool} cannot read {list}"), remedy);
             with_servers(

@@ -97,17 +97,17 @@ fn fate_in_words(shown: Hosting<'_>, fate: Fate, answers: bool, servers: usize) 
         Fate::FailsOver(to) => format!("{} over to {} automatically", verb("fails", "fail"), name(to)),
         Fate::TakenOver(to) => format!("{} being taken over by {}", verb("is", "are"), name(to)),
         Fate::HasLeft(to) => format!("{} taken over by {}", verb("was", "were"), name(to)),
-        Fate::NeedsPerson => format!("{} for a person", verb("waits", "wait")),
-        Fate::Unknown => format!("may run on, and {} not been asked yet", verb("has", "have")),
+        Fate::NeedsPerson => format!("{} for a manual takeover", verb("waits", "wait")),
+        Fate::Unknown => format!("may still run, and {} not been probed yet", verb("has", "have")),
         Fate::StaysPluggedIn if answers => verb("answers and runs on", "answer and run on").to_owned(),
-        Fate::StaysPluggedIn => format!("{} not unplugged", verb("is", "are")),
+        Fate::StaysPluggedIn => format!("{} not self-fenced", verb("is", "are")),
         Fate::NoPoint => format!("{} no recovery point that another host could start", verb("has", "have")),
     }
 }
 
 fn takeover_remedy(host: &str, needs_force: bool) -> String {
     let force =
-        "; for those without a lease, switch the machine off and add `--force --i-know-the-source-is-off`";
+        "; for those without a lease, switch the host off and add `--force --i-know-the-source-is-off`";
     let force = if needs_force { force } else { "" };
     format!("`palisade server takeover --all-of {host}` takes over the servers that wait{force}")
 }
@@ -172,7 +172,7 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     let needs_force = holds.iter().any(|(_, hold)| *hold == FailoverHold::NoLease);
     let remedy =
         format!("find out whether {name} comes back soon; if not, {}", takeover_remedy(&name, needs_force));
-    let text = format!("the automatic failover of servers of {name} needs a person");
+    let text = format!("servers of {name} cannot fail over automatically");
     let reasons = Vec::from_iter(holds.iter().map(|(vps, hold)| (*vps, shown.hold_in_words(vps, *hold))));
     Some(with_reasons(About::host(host, &name).alert(AlertKind::FailoverHeld, &text, &remedy), &reasons))
 }

@@ -23,7 +23,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 fn stalled(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
     let since = shown.compute.fault_since(host, &HostFault::Stalled)?;
     let text =
-        format!("{} has stalled; it answers, and cannot write its log or renew its leases", about.name());
+        format!("{} has stalled; it answers, but cannot write its log or renew its leases", about.name());
     let remedy = "look at the disk of its data directory, with `dmesg` there";
     let alert = Alert { since, ..about.alert(AlertKind::HostStalled, &text, remedy) };
     Some(if shown.compute.has_leases(host) { with_fates(shown, alert, host, since) } else { alert })

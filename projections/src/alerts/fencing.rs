@@ -25,11 +25,11 @@ fn unchosen(shown: Hosting<'_>) -> Option<Alert> {
     let name = &networks.next()?.name;
     let more = networks.next().map_or("", |_| ", and others");
     let text = format!(
-        "the gateway does not fence the network {name}{more}; its copied servers leave the network when \
+        "the gateway does not fence the network {name}{more}; its replicated servers leave the network when \
          their host loses the majority and its standbys"
     );
     let remedy = format!(
-        "`palisade network set {name} --fence gateway` keeps them on it; `--fence majority` declines"
+        "`palisade network set {name} --fence gateway` keeps them on it; `--fence majority` leaves it as it is"
     );
     Some(About::cluster().alert(AlertKind::FenceUnchosen, &text, &remedy))
 }
@@ -45,7 +45,7 @@ fn unheard(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     let (standby, network) = compute.servers_by_priority(host).into_iter().find_map(failed_test)?;
     let (name, VpsNetwork { name: network, bridge, .. }) = (shown.host_name(host), network);
     let text = format!(
-        "{name} and {} do not hear each other on the network {network}; its gateway does not fence the \
+        "{name} and {} do not receive each other's broadcasts on the network {network}; its gateway does not fence the \
          servers that they share, so these leave the network when {name} loses the majority and its standbys",
         shown.host_name(standby)
     );

@@ -57,7 +57,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         let text = format!(
             "{name}: {}{}",
             fraud_calls(noted),
-            if is_restricted { "; it may now call only at home" } else { "" }
+            if is_restricted { "; it may now make only domestic calls" } else { "" }
         );
         let remedy = match vps {
             Some(_) if is_restricted => format!("{AFTERWARDS}; only then let it call abroad again"),
@@ -65,10 +65,10 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
                 let home =
                     if shown.compute.home_country(vps).is_some() { "" } else { " --home-country COUNTRY" };
                 format!(
-                    "run `palisade server set {name} --trunks home{home}`, which spares calls at home and emergency calls; then {AFTERWARDS}"
+                    "run `palisade server set {name} --trunks home{home}`, which still allows domestic and emergency calls; then {AFTERWARDS}"
                 )
             }
-            None => format!("if the calls are not meant, end them at the system, {AFTERWARDS}"),
+            None => format!("if the calls are not legitimate, end them at the system, {AFTERWARDS}"),
         };
         let alert = Alert { since: at, ..about.alert(AlertKind::TollFraud, &text, &remedy) };
         if !shown.views.mail.alerts.is_dismissed_since(&alert.id, at) {

@@ -82,7 +82,7 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
     );
     let alert = match (shown.compute.leases_of(host.id).terms.absence, long_lease) {
         (None, _) => alert("", look),
-        (Some(Absence::ShutDown), _) => alert(", since it was shut down", "start the machine"),
+        (Some(Absence::ShutDown), _) => alert(", since it was shut down", "start the host"),
         (Some(Absence::Stopped(_)), until) => {
             let text = ", since Palisade was stopped there";
             match until.filter(|until| shown.now < *until) {
@@ -107,7 +107,7 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
 fn runs_on_until(Hosting { compute, .. }: Hosting<'_>, servers: &[&Vps], end: Timestamp) -> String {
     let (kept, others): (Vec<&Vps>, Vec<&Vps>) =
         servers.iter().partition(|vps| compute.is_kept_by_gateway(vps));
-    let until = format!("until {}, when they are unplugged and automatic failovers begin", moment(end));
+    let until = format!("until {}, when they are self-fenced and automatic failovers begin", moment(end));
     if kept.is_empty() {
         format!("its servers run on, the replicated ones {until}")
     } else if others.iter().any(|vps| compute.is_leased(vps) && compute.has_lease(vps)) {
@@ -115,7 +115,7 @@ fn runs_on_until(Hosting { compute, .. }: Hosting<'_>, servers: &[&Vps], end: Ti
     } else if kept.iter().all(|vps| compute.is_answering(vps.id)) {
         "its servers answer and run on".to_owned()
     } else {
-        "its servers run on while it hears their gateway".to_owned()
+        "its servers run on while their gateway reaches it".to_owned()
     }
 }
 
@@ -134,7 +134,7 @@ fn engines(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
         with_servers(alert(&text), shown.compute.servers().filter(|vps| vps.is_on && vps.place.host == host))
     } else if !unplugged.is_empty() {
         let which = if kept.is_empty() { "its replicated" } else { "some of its" };
-        with_fates(shown, alert(&format!("{text}, so {which} servers are unplugged")), host, since)
+        with_fates(shown, alert(&format!("{text}, so {which} servers are self-fenced")), host, since)
     } else {
         with_fates(shown, alert(&text), host, since)
     };
@@ -145,7 +145,8 @@ fn disk(about: &About, status: &HostStatus, findings: &mut Findings) {
     let (name, remedy) =
         (about.name(), "make room on the disk of its data directory, or shorten the log's retention");
     if status.disk == DiskState::Low {
-        let text = format!("the disk of {name} is full; while it leads, the cluster refuses most changes");
+        let text =
+            format!("the disk of {name} is full; while it is the leader, the cluster refuses most changes");
         findings.found.push(about.alert(AlertKind::HostDiskFull, &text, remedy));
         findings.undecided.insert(about.id(AlertKind::HostDiskNearlyFull));
     } else if status.is_disk_filling {
@@ -180,7 +181,7 @@ fn countries(about: &About, geo: &GeoStatus, now: Timestamp) -> Option<Alert> {
         None => "no country database".to_owned(),
         Some(_) if !geo.problem.is_empty() => geo.problem.clone(),
         Some((_, built)) if now.since(built) <= COUNTRIES_ARE_OLD_DAYS * DAY => return None,
-        Some((_, built)) => format!("the country database is of {:.10}", built.to_string()),
+        Some((_, built)) => format!("the country database dates from {:.10}", built.to_string()),
     };
     let text = format!("{}: {trouble}", about.name());
     Some(about.alert(AlertKind::Countries, &text, "`palisade geo update` fetches one"))

@@ -164,7 +164,7 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
     }
     for SystemFacts { about, phones } in &facts.systems {
         let (listing, advice) =
-            ("the page Telephone systems lists the phones", "look at that system's machine");
+            ("the page Telephone systems lists the phones", "check that telephone system");
         phones::find(System { about, listing, advice, is_out: false }, phones, &mut findings);
     }
     for alert in shown.views.mail.alerts.open().map(|open| &open.alert) {
@@ -186,7 +186,7 @@ fn authority(shown: Hosting<'_>, cluster: &ClusterView, ends: Timestamp) -> Opti
         .find(|host| host.unknown_since.is_none())
         .filter(|host| host.id == cluster.this)?;
     let text = format!(
-        "the cluster's CA ends on {:.10}; its hosts then cannot talk to each other",
+        "the cluster's CA expires on {:.10}; its hosts then cannot talk to each other",
         ends.to_string()
     );
     let remedy = "`palisade cluster authority rotate` replaces it";
@@ -240,12 +240,12 @@ fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
         PoolFault::CephStalled => (
             AlertKind::CephDown,
             "waits for Ceph, which does not complete its writes",
-            "see `ceph health detail`, and this host's network to Ceph; the servers stay, and go on with Ceph",
+            "see `ceph health detail`, and this host's network to Ceph; the servers stay, and resume when Ceph does",
         ),
         PoolFault::CephFull => (
             AlertKind::CephDown,
             "takes no writes, since Ceph is full",
-            "see `ceph df`, and add disks or raise the pool's quota; the servers stay, and go on with Ceph",
+            "see `ceph df`, and add disks or raise the pool's quota; the servers stay, and resume when Ceph does",
         ),
         PoolFault::ReadOnly => (
             AlertKind::PoolReadOnly,
@@ -283,7 +283,7 @@ fn of_server(
     });
     // Other alerts stand for an ended lease, a lost uplink and a missing route.
     let trouble = match off {
-        Some(OffNetwork::PortUnplugged) => Some("its port is unplugged, or its interface is down"),
+        Some(OffNetwork::PortUnplugged) => Some("its port is detached, or its interface is down"),
         Some(OffNetwork::AddressMissing) => Some("its interface has lost its address"),
         Some(OffNetwork::LeaseEnded | OffNetwork::UplinkDown | OffNetwork::NotRouted) | None => None,
     };
@@ -319,13 +319,13 @@ fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&Serv
         ServerCondition::Silent => {
             let text = match check {
                 Some(ServiceCheck::Sip(port)) => format!("{name} does not answer SIP on port {port}"),
-                Some(_) | None => format!("{name} fails the command of its check"),
+                Some(_) | None => format!("{name} fails its health check command"),
             };
             about.alert(AlertKind::ServerSilent, &text, &format!("{output}, and {restart}"))
         }
         ServerCondition::Paused if facts.pause == Some(Pause::PoolFull) => {
             let text = format!("{name} is paused, since its pool {} is full", vps.place.pool);
-            let remedy = "it goes on once the pool has room: delete snapshots, or move another machine";
+            let remedy = "it resumes once the pool has space: delete snapshots, or move another VM";
             about.alert(AlertKind::ServerPaused, &text, remedy)
         }
         ServerCondition::Paused if facts.gauges.snapshot == Some(SnapshotTrouble::StillFrozen) => {
@@ -386,7 +386,7 @@ fn of_snapshot(about: &About, facts: &ServerFacts, findings: &mut Findings) {
             format!("its host keeps trying; `palisade server logs {name}` shows what the hook has printed"),
         ),
         Some(SnapshotTrouble::NotFrozen) => (
-            "its guest agent has not frozen it in time, so its last snapshot is as after a power cut",
+            "its guest agent has not frozen it in time, so its last snapshot is only crash-consistent",
             "look at the log of qemu-guest-agent inside, and at its limit --io-mbps".to_owned(),
         ),
         None if facts.condition.is_some() => return,

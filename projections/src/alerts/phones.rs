@@ -210,7 +210,7 @@ fn in_words(failures: &[CarrierFailure], refused: &str) -> String {
     let words = |CarrierFailure { carrier, how }: &CarrierFailure| match (carrier.visible(), how) {
         (carrier, CarrierFault::Refuses(status)) => format!("{carrier} refuses {refused} with {status}"),
         (carrier, CarrierFault::Silent) => format!("{carrier} does not answer"),
-        (carrier, CarrierFault::Expired) => format!("its registration at {carrier} has run out"),
+        (carrier, CarrierFault::Expired) => format!("its registration at {carrier} has expired"),
     };
     let mut all = Vec::from_iter(failures.iter().map(words));
     all.dedup();

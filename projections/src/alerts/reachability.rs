@@ -10,10 +10,10 @@ use crate::read::Hosting;
 pub fn forwards_lost_in_words(vps: &Vps) -> Option<(String, String)> {
     let (name, lost) = (&vps.profile.name, vps.lost.outside()?);
     let command = match vps.forwards() {
-        None => format!("`palisade server forward move {name} --at ADDRESS` gives them to it there"),
+        None => format!("`palisade server forward move {name} --at ADDRESS` restores them at that address"),
         Some(_) => format!("add others with `palisade server forward add {name}`"),
     };
-    Some((format!("{name} has come without its forwards {lost}"), command))
+    Some((format!("{name} has lost its forwards {lost}"), command))
 }
 
 /// These names that a server lacks, and the command that gives one back.
@@ -21,7 +21,7 @@ pub fn names_lost_in_words(vps: &Vps, names: &[String]) -> Option<(String, Strin
     let (server, first) = (&vps.profile.name, names.first()?);
     Some((
         format!("the certificate in {server} is not renewed for {}", names.join(", ")),
-        format!("if that name is to lead there, run `palisade certificate add {first} --for {server}`"),
+        format!("if that name should point there, run `palisade certificate add {first} --for {server}`"),
     ))
 }
 

@@ -70,7 +70,11 @@ fn quota(shown: Hosting<'_>, state: &SiteState, about: &About, findings: &mut Fi
     let fill = Fill { used: shown.compute.bytes_of_source(name), limit };
     let kinds = (AlertKind::SiteNearlyFull, AlertKind::SiteFull);
     let alert = |kind| {
-        let how = if kind == kinds.1 { "its quota, so its copies are refused" } else { "most of its quota" };
+        let how = if kind == kinds.1 {
+            "its quota, so new recovery points are refused"
+        } else {
+            "most of its quota"
+        };
         let remedy =
             format!("raise it with `palisade site set {name} --quota SIZE`, or keep fewer recovery points");
         about.alert(kind, &format!("the source {name} has used up {how}"), &remedy)

@@ -17,7 +17,7 @@ const TIME_FOR_HOOK: Duration = Duration::from_secs(90);
 pub fn unreachable_in_words(vps: &Vps, address: IpAddr, cause: Unreachable) -> String {
     let why = match cause {
         Unreachable::HookPending => "the hook of its network has not switched it yet",
-        Unreachable::HookFailed => "the hook of its network has failed, and is repeated",
+        Unreachable::HookFailed => "the hook of its network has failed, and is being retried",
         Unreachable::NotAnnounced => "its host has no BGP session",
         Unreachable::HostDown => "the host with that address is down",
         Unreachable::TunnelDown => "the tunnel from the host with that address carries nothing",

@@ -20,7 +20,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         );
         if vps.profile.address_filter() == AddressFilter::Observe && !vps.profile.nics.is_empty() {
             let name = about.name();
-            let text = format!("{name}: forged addresses are only observed");
+            let text = format!("{name}: spoofed addresses are only observed");
             let remedy = "`palisade server set NAME --address-filter on` drops them";
             findings.found.push(about.alert(AlertKind::FilterObserved, &text, remedy));
         }
@@ -90,7 +90,7 @@ fn filtered_packets(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Aler
         vps.profile.address_filter() != AddressFilter::Observe || matches!(first, Filtered::PeerPort(_));
     let (name, verb) = (about.name(), if drops { "drops" } else { "would drop" });
     let more = packets.next().map_or("", |_| ", and others");
-    let text = format!("{name}: its filter {verb} {}{more}", filtered_in_words(first));
+    let text = format!("{name}: its anti-spoofing filter {verb} {}{more}", filtered_in_words(first));
     Some(about.alert(
         AlertKind::PacketsFiltered,
         &text,
@@ -104,7 +104,7 @@ fn full_pool(shown: Hosting<'_>, place: &PoolRef) -> Alert {
     let remedy = if shown.compute.is_shared(place) {
         "Ceph has little room; see `ceph df`, and add disks or delete snapshots".to_owned()
     } else if shown.compute.pool(place).is_some_and(|pool| pool.kind == StoreKind::Qcow2) {
-        "delete snapshots, or move a machine to another pool".to_owned()
+        "delete snapshots, or move a VM to another pool".to_owned()
     } else {
         format!(
             "delete snapshots, move a server, or run `palisade storage grow {pool} --to SIZE` for a pool in a file"

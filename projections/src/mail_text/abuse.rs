@@ -45,12 +45,12 @@ impl Writer<'_> {
         let NoteObserved { source, victim, account, user_agent, .. } = noted;
         let lead = format!("The telephone system at {victim} has made {}.", fraud_calls(noted));
         let stop = match self.views.compute.sender_of(*victim).map(|vps| &vps.profile) {
-            Some(spec) if spec.is_home_only() => "The server may now call only at home.".to_owned(),
+            Some(spec) if spec.is_home_only() => "The server may now make only domestic calls.".to_owned(),
             Some(spec) => format!(
-                "This stops them, and spares calls at home and emergency calls: palisade server set {} --trunks home.",
+                "This command stops them, while domestic and emergency calls continue: palisade server set {} --trunks home.",
                 visible(&spec.name)
             ),
-            None => "If they are not meant, end them at the telephone system.".to_owned(),
+            None => "If they are not legitimate, end them at the telephone system.".to_owned(),
         };
         self.new_mail("Possible Toll Fraud", entry.accepted_at, lead)
             .with_subject_detail(&format!("calls at {victim}"))
@@ -59,7 +59,7 @@ impl Writer<'_> {
             .fact("Telephone system", self.system_label(*victim))
             .fact("Source", source.to_string())
             .fact("User Agent", user_agent.visible())
-            .fact("Action", "Nothing was blocked: the money leaves at the trunk")
+            .fact("Action", "Nothing was blocked: the charges arise on the trunk")
             .note(format!(
                 "{stop} Then change the account's password or close the hole, and tell your carrier."
             ))
@@ -72,10 +72,10 @@ impl Writer<'_> {
             .fact("Telephone system", self.system_label(system))
             .fact(
                 "Action",
-                "Until the list has room, wrong passwords of this system's offices are only reported",
+                "Until the list has room, failed authentications from this system's offices are only reported",
             )
             .note(
-                "Strangers are blocked as before. If the system should not have so many phones, look for an \
+                "Unknown sources are blocked as before. If the system should not have so many phones, look for an \
                  account that registers from many ports. Otherwise move some systems to another host.",
             )
     }
@@ -87,7 +87,7 @@ impl Writer<'_> {
                 format!(
                     "Wrong passwords reach {victim} in packets with the address {source}, from which phones work."
                 ),
-                "The packets may be forged in the name of a working phone, and a block would cut that phone off",
+                "The packets may be spoofed with the address of a working phone, and a block would cut that phone off",
                 "Make sure that these accounts have strong passwords, and check the phones at that address for a \
                  wrong one. Do not block the address for these packets alone.",
             ),

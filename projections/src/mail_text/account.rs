@@ -54,7 +54,7 @@ impl Writer<'_> {
         let until =
             created.narrowing.until.map_or_else(|| "never".to_owned(), |at| self.calendar.in_words(at));
         let rights = if created.narrowing.is_read_only { "read only" } else { "read and write" };
-        self.with_caller(mail.fact("Rights", rights).fact("Ends", until), entry).note(
+        self.with_caller(mail.fact("Rights", rights).fact("Expires", until), entry).note(
             "If this was not you, revoke the token now, change your password, and tell an administrator.",
         )
     }
@@ -66,7 +66,7 @@ impl Writer<'_> {
         at: Timestamp,
     ) -> RenderedMail {
         let lead = format!("One of your API tokens stops working on {}.", self.calendar.in_words(until));
-        self.token_mail("API Token Ends Soon", token, lead, at)
+        self.token_mail("API Token Expires Soon", token, lead, at)
             .note("If a script still uses it, create a new token and replace this one.")
     }
 
@@ -106,7 +106,7 @@ impl Writer<'_> {
             .fact("Console", self.console)
             .fact("E-mail", visible(&person.email))
             .fact("Role", user.map(|user| user.profile.role.clone()).unwrap_or_default())
-            .fact("Partitions", partitions(&person.partitions));
+            .fact("Customers", partitions(&person.partitions));
         let Some(secret) = link else {
             let note = "Your administrator gives you the password. It is never sent by mail.";
             return mail.note(note).link("Sign in", self.url("/"));
@@ -142,7 +142,7 @@ fn with_changes(mail: RenderedMail, UserChanged { before, after, .. }: &UserChan
     mail.fact("E-mail", changed(|profile| visible(&profile.email)))
         .fact("Status", changed(|profile| profile.status.name().to_owned()))
         .fact("Role", changed(|profile| profile.role.clone()))
-        .fact("Partitions", changed(|profile| partitions(&profile.partitions)))
+        .fact("Customers", changed(|profile| partitions(&profile.partitions)))
 }
 
 fn partitions(names: &[String]) -> String {

@@ -109,7 +109,7 @@ impl Writer<'_> {
                 row.point_age.map(|age| seconds_in_words(age.as_secs())).unwrap_or_default(),
             ]
         };
-        let head = ["Server", "Customer", "State", "To", "Age of copy"].map(str::to_owned);
+        let head = ["Server", "Customer", "State", "To", "Age of recovery point"].map(str::to_owned);
         let mut mail = mail.table([head].into_iter().chain(rows.iter().take(MAX_ROWS).map(cells)).collect());
         if let more @ 1.. = rows.len().saturating_sub(MAX_ROWS) {
             mail = mail.note(format!("`palisade alerts` shows {more} more servers."));

@@ -90,7 +90,7 @@ impl Writer<'_> {
                 self.url_of_day(self.calendar.day_of(entry.accepted_at)),
             );
         let is_watching = !self.is_dropping || self.views.settings.current().mode == EnforcementMode::Watch;
-        let warning = "The cluster only watches: the action is recorded, and no host drops packets.";
+        let warning = "The cluster is in watch-only mode: the action is recorded, and no host drops packets.";
         Some(if is_watching { mail.note(warning) } else { mail })
     }
 
@@ -154,7 +154,7 @@ impl Writer<'_> {
                 "It is blocked at other virtual servers only, not at its phones and trunks".to_owned()
             }
             _ if sanction == Sanction::SoftBlock => {
-                "The source address may be forged, so only SIP ports are closed".to_owned()
+                "The source address may be spoofed, so only SIP ports are closed".to_owned()
             }
             threshold if threshold == 0 || scope != Scope::Address => String::new(),
             threshold => format!(
@@ -183,7 +183,7 @@ fn action_texts_without_block(observed: &AttackObserved) -> [String; 2] {
             return [format!("IP address {source} is not blocked"), note.to_owned()];
         }
     };
-    [action, "The source address may be forged, so it is not blocked".to_owned()]
+    [action, "The source address may be spoofed, so it is not blocked".to_owned()]
 }
 
 fn server_in_words(vps: &Vps) -> String {

@@ -167,8 +167,7 @@ fn dead_host(now: Timestamp) -> Alert {
         name: name.to_owned(),
         partition: partition.to_owned(),
     };
-    let remedy =
-        "if it stays down, `palisade server takeover NAME --to HOST` starts a server from its newest copy";
+    let remedy = "if it stays down, `palisade server takeover NAME --to HOST` starts a server from its newest recovery point";
     let about = About::named(SubjectKind::Host, "2", "proc2");
     Alert {
         servers: [("pbx1", "acme"), ("pbx2", "city-bank")].map(server).to_vec(),

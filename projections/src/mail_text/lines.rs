@@ -1,4 +1,4 @@
-//! The mail about forgotten lines.
+//! The mail about devices with stale credentials.
 
 use log_format::time::Timestamp;
 
@@ -23,14 +23,13 @@ impl Writer<'_> {
         );
         let first = lines.first()?;
         let accounts = counted(lines.len() as u64, "account");
-        let lead =
-            format!("Phones or other equipment keep trying {accounts} with a password that is refused.");
+        let lead = format!("Phones or other devices keep trying {accounts} with a password that is refused.");
         let (customer, link) = match partition {
             SYSTEM => (String::new(), self.url(&format!("/ip/{}", first.source))),
             _ => (visible(partition), self.url("/protection")),
         };
         let mail = self
-            .new_mail("Forgotten Lines", at, lead)
+            .new_mail("Devices With Stale Credentials", at, lead)
             .with_subject_detail(&accounts)
             .fact("Customer", customer);
         let mail = lines
@@ -40,7 +39,7 @@ impl Writer<'_> {
         let left_out = lines.len().saturating_sub(MAX_NAMED);
         let mail =
             mail.fact("Not named here", if left_out == 0 { String::new() } else { left_out.to_string() });
-        let advice = "Give the equipment the account's present password, or remove the line from it. Phones that \
+        let advice = "Enter the account's current password in the device, or remove the account from it. Phones that \
             work from the same address are not blocked for this. An account is named once a day while it fails.";
         Some(mail.note(advice).link("Open the console", link))
     }

@@ -26,7 +26,7 @@ impl Writer<'_> {
     ) -> Option<RenderedMail> {
         let names = Vec::from_iter(servers.iter().take(MAX_ROWS).map(|server| visible(&server.name)));
         let lead = format!(
-            "The machine that runs {} has not answered since {}, so your phones may not work.",
+            "The host that runs {} has not answered since {}, so your phones may not work.",
             names.join(", "),
             self.calendar.in_words(since)
         );
@@ -116,7 +116,7 @@ impl Writer<'_> {
         }
         if records.iter().filter_map(|record| record.phones.as_ref()).any(|count| 0 < count.unheard) {
             mail = mail
-                .note("Some phones on UDP have sent nothing yet. They ring, since their servers know them.");
+                .note("Some phones on UDP have sent nothing yet. They still ring, since their servers have their registrations.");
         }
         if let more @ 1.. = records.len().saturating_sub(MAX_ROWS) {
             mail = mail.note(format!("`palisade outages` shows {more} more servers."));

@@ -22,7 +22,11 @@ impl Writer<'_> {
         let what = format!("The replication of {} to {}", server.visible(), target.visible());
         let mail = match reason {
             Some(reason) => self
-                .new_mail("Replication Failed", at, format!("{what} has failed, so its copy is getting old."))
+                .new_mail(
+                    "Replication Failed",
+                    at,
+                    format!("{what} has failed, so its replica is falling behind."),
+                )
                 .fact("Error", reason.visible()),
             None => self.new_mail("Replication Recovered", at, format!("{what} works again.")),
         };
@@ -87,18 +91,18 @@ impl Writer<'_> {
         let mail = match problem {
             Some(problem) => self
                 .new_mail(
-                    &format!("{title} Check Failed"),
+                    &format!("{title} Failed Its Restore Test"),
                     at,
-                    format!("{what} has failed its check, so do not rely on it."),
+                    format!("{what} has failed its restore test, so do not rely on it."),
                 )
                 .fact("Error", visible(&problem.detail)),
             None => self.new_mail(
-                &format!("{title} Check Passed"),
+                &format!("{title} Passed Its Restore Test"),
                 at,
-                format!("{what} has passed its check again."),
+                format!("{what} has passed its restore test again."),
             ),
         };
-        mail.fact("Point", format!("{:.8}", point.to_string())).link("Open the console", self.url(page))
+        mail.fact("ID", format!("{:.8}", point.to_string())).link("Open the console", self.url(page))
     }
 
     fn lost_snapshot_mail(&self, entry: &Envelope, lost: &PointLost, at: Timestamp) -> RenderedMail {
@@ -106,7 +110,7 @@ impl Writer<'_> {
         let (name, host) = (visible(&lost.subject.name), self.host_name(lost.place.host));
         let count = entry.events.iter().filter(|recorded| recorded.event.kind() == Kind::PointLost).count();
         let lead = format!(
-            "A {what} of {name} is gone from its pool on {host}. Palisade did not remove it, and has struck it from the list."
+            "A {what} of {name} is gone from its pool on {host}. Palisade did not remove it, and no longer lists it."
         );
         self.new_mail(&format!("{title} Lost"), at, lead)
             .fact("Taken", self.calendar.in_words(lost.taken_at))
@@ -127,7 +131,7 @@ impl Writer<'_> {
                 "Replication Transfer Rate Low",
                 at,
                 format!(
-                    "{link} carries less than {SLOW_LINK_MBPS} Mbps, so copies take long and may miss their cycle."
+                    "{link} carries less than {SLOW_LINK_MBPS} Mbps, so a run may take longer than the job's interval."
                 ),
             ),
             false => self.new_mail(

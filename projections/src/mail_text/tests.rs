@@ -26,7 +26,7 @@ fn an_attack_is_told_in_the_words_that_users_know() {
     ] {
         assert!(text.contains(line), "no {line:?} in {text}");
     }
-    assert!(!text.contains("only watches"));
+    assert!(!text.contains("watch-only"));
     let watching = Writer::new(&views(), "").only_watching().example("sip-attack", NOW).unwrap();
     assert!(watching.text().contains("no host drops packets"));
 }
@@ -39,7 +39,7 @@ fn abuse_is_mailed_with_its_accounts_and_what_to_do() {
     for (event, lines) in [
         (Event::from(fraud()), ["- Account: 1001@pbx.example.net\n", "change the account's password"]),
         (examples::guessing().into(), ["- Accounts: 1001, 1002, 1003\n", "a proxy or an office"]),
-        (forged.into(), ["- Accounts: 1001, 1002, 1003\n", "may be forged"]),
+        (forged.into(), ["- Accounts: 1001, 1002, 1003\n", "may be spoofed"]),
     ] {
         let mail = writer.abuse(&writer.entry(&[], NOW), &event, [192, 0, 2, 10].into()).unwrap();
         let text = mail.text();

@@ -62,7 +62,7 @@ fn attacks_and_their_days_are_mailed() {
     serve.env("LD_PRELOAD", FAKETIME).env("FAKETIME", "+3d");
     serve.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("DONT_FAKE_MONOTONIC", "1");
     cluster.restart_as(0, serve);
-    assert_has(&server.wait_for(ADA, "API Token Ends Soon"), &["Name: backup"]);
+    assert_has(&server.wait_for(ADA, "API Token Expires Soon"), &["Name: backup"]);
     wait_until("each day has its summary", || 3 <= server.mails_to(NOC, "Daily Attack Summary").len());
     assert_has(&server.wait_for(NOC, "Summary: no attacks"), &["No attacks occurred on"]);
     let summaries = server.mails_to(NOC, "Daily Attack Summary");

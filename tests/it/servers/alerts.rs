@@ -128,8 +128,9 @@ impl Site {
         let one_line = |text: &Value| Vec::from_iter(text.as_str().unwrap().split_whitespace()).join(" ");
         let (sentence, mails) = (one_line(&alert["text"]), self.mail.mails_to(RECIPIENT, ""));
         // An alert about a host's servers has its headline and a table in place of the sentence.
-        let has_table =
-            |text: &str| text.contains(&one_line(&alert["headline"])) && text.contains("Age of copy");
+        let has_table = |text: &str| {
+            text.contains(&one_line(&alert["headline"])) && text.contains("Age of recovery point")
+        };
         let tells = |text: &String| {
             (text.contains(&sentence) || has_table(text)) && text.contains("This is over") == has_ended
         };

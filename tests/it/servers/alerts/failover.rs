@@ -36,8 +36,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     };
     let mails =
         |site: &Site| site.mail.mails_to(RECIPIENT, "").iter().filter(|mail| !is_notice(mail)).count();
-    let is_noticed =
-        || site.lab.cluster.get(Host1, "/alerts").to_string().contains("the failover waits for a person");
+    let is_noticed = || site.lab.cluster.get(Host1, "/alerts").to_string().contains("the failover is manual");
     wait_until("the notice about the manual failover is open", is_noticed);
     let before = mails(&site);
 
@@ -45,9 +44,11 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     let dead = [("failover-held", "host2"), ("host-inactive", "host2")];
     let alert = site.tells_of(&dead);
     let text = alert["text"].as_str().unwrap();
-    for words in
-        ["old) fails over to host1 automatically", "old) waits for a person", "held has no recovery point"]
-    {
+    for words in [
+        "old) fails over to host1 automatically",
+        "old) waits for a manual takeover",
+        "held has no recovery point",
+    ] {
         assert!(text.contains(words), "{text}");
     }
     assert!(
@@ -62,7 +63,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
         "held is left out: no other host has a recovery point",
     );
     site.wait_until_it_runs_on("manual", "host1");
-    assert!(site.run("alerts").contains("2 servers have moved, 1 has no copy"));
+    assert!(site.run("alerts").contains("2 servers have moved, 1 has no replica"));
     assert_eq!(mails(&site), before + 1, "{:?}", site.mail.mails_to(RECIPIENT, ""));
 
     site.lab.revive(Host2);

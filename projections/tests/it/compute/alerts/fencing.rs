@@ -91,7 +91,7 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
         let alert = scene.listed(kind).unwrap();
         assert_eq!(fates(&scene, &alert), [Fate::StaysPluggedIn], "{kind:?}");
         assert_eq!(alert.error, "pbx answers and runs on");
-        assert!(!alert.text.contains("unplugged") && !alert.remedy.contains("takeover"), "{alert:?}");
+        assert!(!alert.text.contains("self-fenced") && !alert.remedy.contains("takeover"), "{alert:?}");
         assert_eq!(off_network(scene.cluster.state(), scene.cluster.vps("pbx"), None), None);
 
         ask(&mut scene, false);

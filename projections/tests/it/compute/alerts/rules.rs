@@ -150,7 +150,7 @@ fn the_headline_of_a_dead_host_counts_the_fates_of_its_servers() {
     );
     assert_eq!(
         headline(&alert, &servers),
-        "host1 does not answer. 1 server fails over, 1 waits for you, 1 has no copy"
+        "host1 does not answer. 1 server fails over, 1 waits for you, 1 has no replica"
     );
     assert_eq!(headline(&alert, &affected(scene.shown(), &alert, false)), "host1 does not answer");
 
