@@ -22,6 +22,8 @@ pub enum GapKind {
     NoOtherHost,
     /// Phones do not reach the hosts that could take a server over.
     StandbyUnreached,
+    /// The hosts with a machine's data have no KVM, or lack its processor model.
+    StandbyUnfit,
     /// No other host can use a server's shared pool.
     PoolNotShared,
     /// No job copies a server to another host.
@@ -78,6 +80,7 @@ impl GapKind {
         match self {
             Self::NoOtherHost => "no_other_host",
             Self::StandbyUnreached => "standby_unreached",
+            Self::StandbyUnfit => "standby_unfit",
             Self::PoolNotShared => "pool_not_shared",
             Self::NotCopied => "not_copied",
             Self::NoCopy => "no_copy",
@@ -276,6 +279,11 @@ pub fn gap_of_fate(
             GapKind::StandbyUnreached
         }
         Survival::NoCopy | Survival::NeedsPerson(_, Need::Held(FailoverHold::NoTarget))
+            if unfit_standby(compute, vps).is_some() =>
+        {
+            GapKind::StandbyUnfit
+        }
+        Survival::NoCopy | Survival::NeedsPerson(_, Need::Held(FailoverHold::NoTarget))
             if compute.is_shared(&vps.place) =>
         {
             GapKind::PoolNotShared
@@ -310,6 +318,11 @@ fn unreached_standby<'a>(compute: &'a Compute, vps: &Vps) -> Option<(HostId, &'a
         let (network, _) = compute.lost_uplink(at.host, &vps.profile.nics)?;
         Some((at.host, compute.network(network)?))
     })
+}
+
+/// A host with a machine's data whose processor could not run it.
+fn unfit_standby(compute: &Compute, vps: &Vps) -> Option<HostId> {
+    compute.recoveries(vps).map(|at| at.host).find(|host| compute.lacks_processor_for(*host, &vps.profile))
 }
 
 /// The running servers that leave the network when their host loses the majority and its standbys,

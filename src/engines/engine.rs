@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use engine_protocol::{Contents, GuestSetup, NicConfig, Password, RunConfig};
 use log_format::event::{EngineKind, Mac, MissingPrerequisite, Problem, Stop};
 use log_format::ids::{PointId, VpsId};
-use rustix::process::Pid;
 
 use crate::context::CallContext;
 use crate::network::netlink::Link;
@@ -180,17 +179,10 @@ pub(crate) trait Guest: Send + Sync {
     fn memory_bytes(&self) -> Option<u64>;
 
     /// What has held the server up so far.
-    fn strain(&self) -> Option<engine_protocol::audio::Strain> {
-        Some(crate::strain::of_host())
-    }
+    fn strain(&self) -> Option<engine_protocol::audio::Strain>;
 
     /// Lets the other servers go first, for the rest of this run.
-    fn lower_priority(&self) {
-        let process = self.main_process().map(|main| format!("/proc/{}/task", main.identity.0));
-        let threads = process.into_iter().flat_map(std::fs::read_dir).flatten().flatten();
-        let ids = threads.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
-        ids.for_each(crate::background::lower_thread);
-    }
+    fn lower_priority(&self);
 
     /// Samples the server's memory use and processes. On a busy host that can take long.
     fn load(&self) -> Load;

@@ -202,7 +202,7 @@ fn why_not_running(place: &InstanceDir, problem: Option<Problem>) -> Problem {
 
 impl Container {
     fn find(place: &InstanceDir) -> Option<Self> {
-        let monitor = Process::of_file(&place.folder.join("pid"), &place.name, &[0])?;
+        let monitor = Process::of_file(&place.folder.join("pid"), &place.name, |user| user == 0)?;
         Some(Self { place: place.clone(), monitor })
     }
 

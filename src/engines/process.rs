@@ -47,12 +47,12 @@ impl Process {
         Some(Self { id, folder: File::open(format!("/proc/{id}")).ok()? })
     }
 
-    /// The running process that a PID file names, if it belongs to one of `owners` and has `name`
+    /// The running process that a PID file names, if `is_owner` accepts its user and it has `name`
     /// in its command line. These checks are needed since the file may predate the last boot.
-    pub(crate) fn of_file(path: &Path, name: &str, owners: &[u32]) -> Option<Self> {
+    pub(crate) fn of_file(path: &Path, name: &str, is_owner: impl FnOnce(u32) -> bool) -> Option<Self> {
         let process = Self::open(fs::read_to_string(path).ok()?.trim().parse().ok()?)?;
         let owner = process.status("Uid")?.split_whitespace().next()?.parse().ok()?;
-        (owners.contains(&owner) && process.read("cmdline")?.contains(name)).then_some(process)
+        (is_owner(owner) && process.read("cmdline")?.contains(name)).then_some(process)
     }
 
     pub(crate) const fn id(&self) -> u32 {

@@ -17,7 +17,7 @@ use rustix::process::{Pid, PidfdFlags};
 
 use crate::context::CallContext;
 use crate::files::{failed, poll_briefly, retry_while_blocked};
-use crate::{background, supervisor};
+use crate::{background, cgroups, supervisor};
 
 /// Maximum bytes that are read of a program's output or errors.
 const MAX_OUTPUT: u64 = 16 << 20;
@@ -211,8 +211,11 @@ struct RunningProgram {
 
 impl RunningProgram {
     fn start(command: &mut Command) -> Result<Self, Problem> {
-        let before = SETPRIV_ARGUMENTS.len() + without_oom_protection().len() + background::prefix_length();
-        let words: Vec<_> = command.get_args().skip(before).take(2).map(OsStr::to_string_lossy).collect();
+        let all = Vec::from_iter(command.get_args());
+        // The script that joins a cgroup has one argument before the program.
+        let joins = all.iter().rposition(|word| *word == cgroups::JOIN_SCRIPT);
+        let before = joins.map_or(SETPRIV_ARGUMENTS.len() + without_oom_protection().len(), |at| at + 2);
+        let words: Vec<_> = all.iter().skip(before).take(2).map(|word| word.to_string_lossy()).collect();
         let name = words.join(" ");
         let started =
             memory_file().and_then(|(errors, theirs)| Ok((command.stderr(theirs).spawn()?, errors)));

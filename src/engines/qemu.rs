@@ -8,7 +8,6 @@
 //! volume/uefi-variables       from the first start with UEFI
 //! volume/installer.iso        optional: what is in the drive
 //! ```
-//! QEMU opens its files as root, and gives up root before the guest runs.
 
 pub(crate) mod agent;
 mod bitmaps;
@@ -21,6 +20,7 @@ pub(crate) mod hardware;
 pub(crate) mod identity;
 pub(crate) mod image;
 pub(crate) mod iso;
+mod jail;
 mod jobs;
 mod length;
 pub(crate) mod migration;
@@ -39,18 +39,21 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use engine_protocol::audio::Strain;
 use engine_protocol::{Hardware, NicConfig, RunConfig};
 use ipnet::IpNet;
 use log_format::event::{EngineKind, Mac, MissingPrerequisite, Nic, Problem, VpsOption, VpsSpec};
 use log_format::ids::PointId;
+use rustix::process::Pid;
 use serde_json::{Value, json};
 
 use self::hardware::Build;
 use self::identity::Identity;
+use self::processor::Accelerator;
 use self::qmp::Qmp;
 use crate::context::CallContext;
 use crate::engine::{
-    FIRST_ID, Guest, IDS, InstanceDir, KILL_TIMEOUT, Load, MainProcess, Pause, State, VolumeSource, VpsEngine,
+    Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, Pause, State, VolumeSource, VpsEngine,
 };
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
@@ -60,10 +63,9 @@ use crate::process::{Process, TICK_MILLIS, wait_for};
 use crate::program::{self, first_missing_program};
 use crate::stores::{CephDisk, DISK, DiskOrder, VolumeStore};
 use crate::volume::{INITRD, KERNEL};
+use crate::{background, strain};
 
 pub(crate) const PROGRAM: &str = "qemu-system-x86_64";
-/// The user and group of QEMU: the first id after those of the containers.
-const USER: u32 = FIRST_ID + IDS;
 const PID_FILE: &str = "qemu.pid";
 /// The size of the ring buffer that holds what the guest writes to its console.
 const CONSOLE_BYTES: usize = 65_536;
@@ -87,7 +89,10 @@ impl VpsEngine for Qemu {
     }
 
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem> {
-        processor::accelerator(definition).and_then(|_| uefi::admit(definition))?;
+        let accelerator = Accelerator::of(definition)?;
+        VpsOption::cpu_model(&definition.options)
+            .map_or(Ok(()), |model| hardware::admit_model(*model, accelerator))?;
+        uefi::admit(definition)?;
         // An installer has no other way to learn its address.
         if iso::is_inserted(definition) { dhcp::check(definition) } else { Ok(()) }
     }
@@ -133,6 +138,7 @@ impl VpsEngine for Qemu {
             let links = netlink::links().unwrap_or_default();
             ports_among(place, &links).into_iter().for_each(|port| drop(ports::remove(port)));
         }
+        jail::cgroup(place).remove();
     }
 
     fn boot_limit(&self) -> Duration {
@@ -148,9 +154,25 @@ pub(crate) fn launch(
     arriving: Option<&Hardware>,
 ) -> Result<Box<dyn Guest>, Problem> {
     let _no_reader = reader::end(place)?;
-    let build = arriving.map_or_else(|| Build::for_start(place, definition, volume), Build::for_arrival)?;
-    let (mut command, identity) = (command(place, definition, volume, &build)?, Identity::of(place, volume)?);
-    let memory = if arriving.is_some() { definition.memory_bytes } else { memory_bytes(definition)? };
+    let accelerator = Accelerator::of(definition)?;
+    let (build, memory) = match arriving {
+        Some(hardware) => (Build::for_arrival(hardware, accelerator)?, definition.memory_bytes),
+        None => (
+            Build::for_start(place, definition, volume, accelerator)?,
+            memory_bytes(definition, accelerator)?,
+        ),
+    };
+    let has_kernel = image::check(volume)?;
+    // This also removes the cgroup, whose weights a restore test may have lowered.
+    Qemu.clean_up(place);
+    let mut command = jailed_command(place, definition)?;
+    command.args(["-accel", accelerator.name(), "-cpu", &build.cpu_argument(accelerator)]);
+    add_devices(&mut command, place, definition, volume, &build)?;
+    if has_kernel {
+        command.arg("-kernel").arg(volume.join(KERNEL)).arg("-initrd").arg(volume.join(INITRD));
+        command.args(["-append", &kernel_command_line(definition)]);
+    }
+    let identity = Identity::of(place, volume)?;
     command.args([
         "-m",
         &format!("{}k", memory >> 10),
@@ -169,7 +191,6 @@ pub(crate) fn launch(
         .args(cloud_init::arguments(place, volume, definition, &identity)?);
     command.args(iso::arguments(volume, definition)?).args(screen::arguments()).args(agent::arguments());
     command.args(screen::TABLET.iter().filter(|_| build.devices.has_tablet));
-    Qemu.clean_up(place);
     agent::forget(place);
     hardware::record(place, definition, &build)?;
     crate::console::mark_start(&place.folder);
@@ -219,21 +240,25 @@ fn with_port(tap: &str, work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>
     work(&links, port)
 }
 
-fn command(
+/// QEMU in the machine's cgroup. A machine that is on no bridge gets a network of its own.
+fn jailed_command(place: &InstanceDir, definition: &RunConfig) -> Result<Command, Problem> {
+    let [shell, join @ ..] = jail::provide_cgroup(place).prefix();
+    let mut command = program::command(shell);
+    command.args(join).current_dir(&place.folder);
+    if definition.card.as_ref().is_some_and(|card| card.bridge.is_none()) {
+        command.args(["unshare", "--net"]);
+    }
+    command.arg(PROGRAM).args(basic_arguments(place)).args(jail::arguments(place, &help()?)?);
+    Ok(command)
+}
+
+fn add_devices(
+    command: &mut Command,
     place: &InstanceDir,
     definition: &RunConfig,
     volume: &Path,
     build: &Build,
-) -> Result<Command, Problem> {
-    let has_kernel = image::check(volume)?;
-    let is_isolated = definition.card.as_ref().is_some_and(|card| card.bridge.is_none());
-    let mut command = program::command(if is_isolated { "unshare" } else { PROGRAM });
-    if is_isolated {
-        command.args(["--net", PROGRAM]);
-    }
-    command.current_dir(&place.folder).args(basic_arguments(place)?);
-    let model = processor::argument(build.devices.cpu_model, &build.hidden_features, build.address_bits);
-    command.args(["-accel", processor::accelerator(definition)?, "-cpu", &model]);
+) -> Result<(), Problem> {
     command.args([events::SOCKET, migration::SOCKET].map(qmp_arguments).concat());
     // The console goes to a ring buffer, since a guest could fill the host's disk through a file.
     command.args([
@@ -264,22 +289,17 @@ fn command(
             &format!("virtio-net-pci,id=card{number},netdev=net{number},romfile=,mac={mac}"),
         ]);
     }
-    if has_kernel {
-        command.arg("-kernel").arg(volume.join(KERNEL)).arg("-initrd").arg(volume.join(INITRD));
-        command.args(["-append", &kernel_command_line(definition)]);
-    }
-    Ok(command)
+    Ok(())
 }
 
-/// The arguments of a QEMU that [`Machine::find`] finds, and that runs without root.
-fn basic_arguments(place: &InstanceDir) -> Result<Vec<OsString>, Problem> {
+/// The arguments of a QEMU that [`Machine::find`] finds.
+fn basic_arguments(place: &InstanceDir) -> Vec<OsString> {
     let plain =
         ["-name", &place.name, "-nodefaults", "-no-user-config", "-display", "none", "-sandbox", "on"];
     let mut arguments = Vec::from_iter(plain.map(OsString::from));
     arguments.extend(["-daemonize".into(), "-pidfile".into(), place.folder.join(PID_FILE).into()]);
+    arguments.extend(qmp_arguments(qmp::SOCKET).map(OsString::from));
     arguments
-        .extend(drop_root_arguments()?.into_iter().chain(qmp_arguments(qmp::SOCKET)).map(OsString::from));
-    Ok(arguments)
 }
 
 fn qmp_arguments(socket: &str) -> [String; 2] {
@@ -316,18 +336,10 @@ fn help() -> Result<String, Problem> {
 
 /// The memory of a new machine. Before version 9, QEMU loses writes of an emulated processor during
 /// a migration, unless the size is no multiple of 256 KiB.
-fn memory_bytes(definition: &RunConfig) -> Result<u64, Problem> {
+fn memory_bytes(definition: &RunConfig, accelerator: Accelerator) -> Result<u64, Problem> {
     let major = |help: String| help.split_once("version ")?.1.split('.').next()?.parse::<u32>().ok();
-    let loses_writes = processor::is_emulated() && major(help()?) < Some(9);
+    let loses_writes = accelerator.is_emulated() && major(help()?) < Some(9);
     Ok((definition.memory_bytes >> 20 << 20) + if loses_writes { 8 << 10 } else { 0 })
-}
-
-/// The arguments that make QEMU drop root. QEMU 9.1 replaced `-runas` with `-run-with`.
-fn drop_root_arguments() -> Result<[String; 2], Problem> {
-    if help()?.contains("\n-runas ") {
-        return Ok(["-runas".to_owned(), format!("{USER}:{USER}")]);
-    }
-    Ok(["-run-with".to_owned(), format!("user={USER}:{USER}")])
 }
 
 /// The kernel command line for a direct boot. `ip=` has the kernel's format, which initramfs-tools
@@ -343,7 +355,7 @@ fn kernel_command_line(definition: &RunConfig) -> String {
 
 impl Machine {
     fn find(place: &InstanceDir) -> Option<Self> {
-        let process = Process::of_file(&place.folder.join(PID_FILE), &place.name, &[0, USER])?;
+        let process = Process::of_file(&place.folder.join(PID_FILE), &place.name, jail::is_owner)?;
         Some(Self { place: place.clone(), process })
     }
 
@@ -484,6 +496,18 @@ impl Guest for Machine {
 
     fn memory_bytes(&self) -> Option<u64> {
         self.process.resident_bytes()
+    }
+
+    fn strain(&self) -> Option<Strain> {
+        Some(strain::of_machine(&jail::cgroup(&self.place)))
+    }
+
+    fn lower_priority(&self) {
+        background::lower_weights(&jail::cgroup(&self.place));
+        // The nice value counts where there is no cgroup.
+        let threads = std::fs::read_dir(self.process.path("task")).into_iter().flatten().flatten();
+        let ids = threads.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
+        ids.for_each(background::lower_thread);
     }
 
     fn load(&self) -> Load {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use engine_protocol::audio::Strain;
 
+use crate::cgroups::Cgroup;
 use crate::process::TICK_MILLIS;
 
 /// `folder` finds a container's cgroup of a controller, and `snmp` is its file `net/snmp`.
@@ -21,9 +22,12 @@ pub(crate) fn of_container(folder: impl Fn(&str) -> Option<PathBuf>, snmp: &Path
     }
 }
 
-/// A virtual machine has no cgroup of its own, so it gets the figures of the whole host.
-pub(crate) fn of_host() -> Strain {
-    let pressure = |file| number_after(&Path::new("/proc/pressure").join(file), "total=").unwrap_or(0);
+/// A machine without a cgroup of version 2 gets the figures of the whole host.
+pub(crate) fn of_machine(cgroup: &Cgroup) -> Strain {
+    let pressure = |name| {
+        let own = cgroup.file(&format!("{name}.pressure"));
+        number_after(&own.unwrap_or_else(|| Path::new("/proc/pressure").join(name)), "total=").unwrap_or(0)
+    };
     Strain {
         cpu_pressure: pressure("cpu"),
         memory_pressure: pressure("memory"),

@@ -284,6 +284,7 @@ words! {
     GapKind {
         NoOtherHost = "no_other_host",
         StandbyUnreached = "standby_unreached",
+        StandbyUnfit = "standby_unfit",
         PoolNotShared = "pool_not_shared",
         NotCopied = "not_copied",
         NoCopy = "no_copy",

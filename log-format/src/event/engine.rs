@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, Sealed};
+use super::{CpuModel, Fields, Sealed};
 
 named! {
     /// The technology that runs a virtual server.
@@ -83,12 +83,26 @@ pub enum Virtualization {
     SoftwareKvm(String),
     /// A test guest that runs a single instruction failed with this `errno`.
     KvmRunFailed(i32),
+    /// The processor runs virtual machines, and lacks the named models that are newer than this.
+    ActiveUpTo(CpuModel),
+}
+
+impl Virtualization {
+    /// Whether machines run with KVM.
+    pub const fn is_active(&self) -> bool {
+        matches!(self, Self::Active | Self::ActiveUpTo(_))
+    }
+
+    /// The newest named model that the processor has, if it lacks this one.
+    pub fn below(&self, model: CpuModel) -> Option<CpuModel> {
+        if let Self::ActiveUpTo(newest) = self { (*newest < model).then_some(*newest) } else { None }
+    }
 }
 
 impl fmt::Display for Virtualization {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Active => out.write_str("active"),
+            Self::Active | Self::ActiveUpTo(_) => out.write_str("active"),
             Self::CpuFlagMissing => out.write_str("cpu_flag_missing"),
             Self::KvmDeviceMissing => out.write_str("kvm_device_missing"),
             Self::KvmPermissionDenied => out.write_str("kvm_permission_denied"),

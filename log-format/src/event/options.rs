@@ -203,7 +203,7 @@ impl VpsSpec {
 }
 
 named! {
-    /// The processor that a virtual machine sees.
+    /// The processor that a virtual machine sees. The named models are in the order of their age.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
     pub enum CpuModel {
         /// The one that its volume names.

@@ -6,7 +6,7 @@ use super::{
     Abuse, AttackEvent, BatchAction, BlockScope, ComputeEvent, DenylistEvent, Destination, Event,
     GuestAccess, HostEvent, HostRole, JobKind, Kind, LeftoverKind, MailEvent, MembershipEvent, NoteKind,
     Output, PoolChange, PoolSite, SettingChange, SettingsEvent, SnapshotPurpose, Source, Step, StoreKind,
-    Topic, VpsSpec,
+    Topic, Virtualization, VpsSpec,
 };
 use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
@@ -80,6 +80,8 @@ pub enum Feature {
     Tolls,
     /// Batches update servers, and an upload names the files that it replaces.
     Updates,
+    /// A host's survey says which processor models it lacks.
+    CpuModels,
 }
 
 impl Feature {
@@ -108,7 +110,8 @@ impl Feature {
             | Self::NightWork
             | Self::Reachability
             | Self::Tolls
-            | Self::Updates => 17,
+            | Self::Updates
+            | Self::CpuModels => 17,
         };
         Level::new(first) <= level
     }
@@ -178,7 +181,10 @@ impl Event {
                 ComputeEvent::VpsEntered(entered) => entered.access.level(),
                 ComputeEvent::HostSurveyed(surveyed) => {
                     let mut pools = surveyed.survey.iter().flat_map(|survey| &survey.pools);
-                    pools.any(|pool| pool.kind == StoreKind::Rbd).then_some(Level::new(16))
+                    let mut results = surveyed.survey.iter().map(|survey| &survey.virtualization);
+                    let has_models = results.any(|result| matches!(result, Virtualization::ActiveUpTo(_)));
+                    let has_ceph = pools.any(|pool| pool.kind == StoreKind::Rbd);
+                    has_models.then_some(Level::new(17)).or(has_ceph.then_some(Level::new(16)))
                 }
                 ComputeEvent::LeftoversNoted(noted) => {
                     noted.leftovers.iter().filter_map(|own| own.remains.level()).max()

@@ -27,6 +27,7 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
         | GapKind::NoLease => AlertKind::SafetyOff,
         GapKind::NoCopy
         | GapKind::StandbyUnreached
+        | GapKind::StandbyUnfit
         | GapKind::NoMajority
         | GapKind::OldCopy
         | GapKind::NoRoom
@@ -51,15 +52,15 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
     findings.found.extend(is_upgraded.then(|| {
         about.alert(
             AlertKind::NoDefaults,
-            "the cluster has no defaults for copies, failover, backups and their proofs",
+            "the cluster has no defaults for replication, failover, backups and restore tests",
             "`palisade readiness defaults` shows what the safe ones would change",
         )
     }));
     findings.found.extend(compute.awaits_call_retention().then(|| {
         about.alert(
             AlertKind::CallsOff,
-            "the cluster can record calls and their quality, and does not until you choose",
-            "`palisade calls keep --message-days 7 --summary-days 30` begins; `--summary-days 0` declines",
+            "the cluster can record calls and their quality, but does not until you choose a retention",
+            "`palisade calls keep --message-days 7 --summary-days 30` starts recording; `--summary-days 0` leaves it off",
         )
     }));
     let has_servers = compute.servers().next().is_some();
@@ -128,7 +129,7 @@ fn alert(shown: Hosting<'_>, kind: AlertKind, gaps: &[&Gap<'_>]) -> Option<Alert
         (reasons, format!("run `{}`", first.command(shown.compute)))
     } else if matches!(kind, AlertKind::WouldNotSurvive | AlertKind::SafetyOff) {
         (
-            format!("not every server would be back by itself after its host's death; {reasons}"),
+            format!("not every server would fail over automatically if its host failed; {reasons}"),
             SEE_READINESS.to_owned(),
         )
     } else {

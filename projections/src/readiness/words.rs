@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use log_format::event::{BackupTo, CopyEvery, FailoverMode, OwnFailover};
+use log_format::event::{BackupTo, CopyEvery, CpuModel, FailoverMode, OwnFailover};
 
-use super::{Gap, GapKind, unreached_standby};
+use super::{Gap, GapKind, unfit_standby, unreached_standby};
 use crate::decide::{Compute, Follows, Vps};
 use crate::read::Hosting;
 
@@ -12,20 +12,21 @@ impl GapKind {
     /// What is wrong, as the end of a sentence that names no server.
     pub const fn reason(self) -> &'static str {
         match self {
-            Self::NoOtherHost => "no copy, since no other host has a pool of the same kind",
+            Self::NoOtherHost => "no replica, since no other host has a pool of the same kind",
             Self::StandbyUnreached => "phones do not reach the hosts that could take over",
+            Self::StandbyUnfit => "the standby has no KVM, or lacks the VM's processor model",
             Self::PoolNotShared => "no other host can use the shared pool now",
-            Self::NotCopied => "not copied to another host",
-            Self::NoCopy => "no copy yet that another host could start",
+            Self::NotCopied => "not replicated to another host",
+            Self::NoCopy => "no recovery point yet that another host could start",
             Self::TooFewHosts => "no failover with fewer than three hosts",
             Self::NoMajority => {
-                "no failover while another host is out, since the rest would have no majority"
+                "no failover while another host is down, since the rest would have no majority"
             }
-            Self::Manual => "the failover waits for a person",
+            Self::Manual => "the failover is manual",
             Self::NoLease => "no failover without a lease; set vps.lease_seconds in the host's configuration",
-            Self::OldCopy => "the newest copy is too old for a failover",
+            Self::OldCopy => "the newest recovery point is too old for a failover",
             Self::NoRoom => {
-                "the hosts with the copies lack the memory or the room; move servers, or add a host"
+                "the hosts with the replicas lack memory or disk space; move servers, or add a host"
             }
             Self::Held => "no further failover for up to an hour, after the recent failures",
             Self::AddressStays => "the address would not follow to another host",
@@ -33,17 +34,17 @@ impl GapKind {
             Self::HookLimit => {
                 "the host has more addresses than the provider switches in an hour; spread them, or have the limit raised"
             }
-            Self::Misplaced => "not apart from another server, or together with it, as asked",
+            Self::Misplaced => "its host does not satisfy --apart-from or --together-with",
             Self::NotBackedUp => "not backed up",
             Self::NoFreshBackup => "no fresh backup",
             Self::BackupInside => "all backups are inside the cluster",
-            Self::NotProven => "the backups are never proven by a restore",
-            Self::ProofLate => "the proof of the backups is late",
-            Self::ProofFailed => "a backup has failed its check, or its repository is damaged",
+            Self::NotProven => "the backups get no restore test",
+            Self::ProofLate => "the restore test or the repository check is late",
+            Self::ProofFailed => "a backup has failed its restore test, or its repository is damaged",
             Self::NoMailServer => "alerts reach nobody: there is no mail server and no webhook",
             Self::NoRecipient => "alerts reach nobody: mails are off or have no recipient",
-            Self::MailUnproven => "no mail has got through the mail server yet, or since one failed",
-            Self::WebhookUnproven => "the webhook has taken no message yet, or none since one failed",
+            Self::MailUnproven => "the mail server has accepted no mail yet, or none since one failed",
+            Self::WebhookUnproven => "the webhook has accepted no message yet, or none since one failed",
         }
     }
 }
@@ -64,10 +65,8 @@ impl Gap<'_> {
     /// capitals for what a person has to choose.
     pub fn command(&self, compute: &Compute) -> String {
         let name = if let [only] = self.servers.as_slice() { &only.profile.name } else { "NAME" };
-        let (defaults, all) =
-            (compute.defaults().cloned().unwrap_or_default(), |is_so: &dyn Fn(&Vps) -> bool| {
-                self.servers.iter().all(|vps| is_so(vps))
-            });
+        let defaults = compute.defaults().cloned().unwrap_or_default();
+        let all = |is_so: &dyn Fn(&Vps) -> bool| self.servers.iter().all(|vps| is_so(vps));
         let outside = compute
             .repositories()
             .find(|(_, state)| state.is_open && all(&|vps| state.is_outside_of(vps.place.host)))
@@ -114,6 +113,7 @@ impl Gap<'_> {
             GapKind::Manual => format!("server set {name} --failover automatic"),
             GapKind::NoLease => "doctor".to_owned(),
             GapKind::StandbyUnreached => "network list".to_owned(),
+            GapKind::StandbyUnfit => self.fit_standbys(compute, name),
             GapKind::PoolNotShared => "storage list".to_owned(),
             GapKind::HookLimit => format!("server move {name} --to HOST"),
             GapKind::NoRoom | GapKind::Misplaced => "host balance --apply".to_owned(),
@@ -131,6 +131,16 @@ impl Gap<'_> {
             GapKind::WebhookUnproven => "settings webhook --test".to_owned(),
         };
         format!("palisade {line}")
+    }
+
+    /// Names the newest processor model that all unfit standbys have, unless one has no KVM.
+    fn fit_standbys(&self, compute: &Compute, name: &str) -> String {
+        let newest = |host| compute.survey_of(host).ok()?.virtualization.below(CpuModel::V3);
+        let model = self.servers.iter().map(|vps| newest(unfit_standby(compute, vps)?)).min().flatten();
+        model.map_or_else(
+            || "storage list".to_owned(),
+            |model| format!("server set {name} --cpu-model {model}"),
+        )
     }
 
     fn make_follow(&self, compute: &Compute) -> String {

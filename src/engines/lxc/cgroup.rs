@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 
 use log_format::event::{Cpus, Problem};
 
-use crate::background::{self, find_controller};
+use crate::background;
+use crate::cgroups::{find_controller, set_if_present};
 use crate::engine::Load;
 use crate::problem::{IoContext, failed};
 use crate::process::{Process, Stat, TICK_MILLIS, millis, wait_for};
@@ -153,7 +154,7 @@ impl<'a> Cgroups<'a> {
     pub(super) fn lower_weights(&self) {
         for (controller, file, value) in background::WEIGHTS {
             let folder = self.folder(controller).or_else(|| self.folder(""));
-            folder.inspect(|folder| background::set_if_present(&folder.join(file), value));
+            folder.inspect(|folder| set_if_present(&folder.join(file), value));
         }
     }
 

@@ -12,7 +12,7 @@ use log_format::event::{Cpus, VpsOption};
 use serde::{Deserialize, Serialize};
 
 use super::cgroup;
-use crate::background::find_controller;
+use crate::cgroups::find_controller;
 use crate::engine::{FIRST_ID, IDS};
 use crate::program;
 use crate::volume::launch::Launch;

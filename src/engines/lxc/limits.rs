@@ -14,7 +14,7 @@ use log_format::event::{DEFAULT_PROCESSES, Problem, VpsOption};
 
 use super::Container;
 use super::cgroup::Cgroups;
-use crate::background::find_controller;
+use crate::cgroups::find_controller;
 use crate::engine::InstanceDir;
 use crate::limits::Limits;
 use crate::problem::{IoContext, failed};

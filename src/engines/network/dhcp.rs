@@ -110,7 +110,9 @@ fn link_settings(bridge: &str, own: &NicConfig) -> String {
 /// Starts, replaces or ends the dnsmasq of one bridge.
 fn serve(folder: &Path, bridge: &str, hosts: &str) -> Result<(), Problem> {
     let (file, text) = (folder.join(SETTINGS), format!("{COMMON_SETTINGS}interface={bridge}\n{hosts}"));
-    if let Some(server) = Process::of_file(&folder.join(PID_FILE), &file.to_string_lossy(), &OWNERS) {
+    if let Some(server) =
+        Process::of_file(&folder.join(PID_FILE), &file.to_string_lossy(), |user| OWNERS.contains(&user))
+    {
         if fs::read_to_string(&file).is_ok_and(|found| found == text) {
             return Ok(());
         }

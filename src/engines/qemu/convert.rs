@@ -20,7 +20,7 @@ use crate::stores::{Capacity, DISK, copy_with_holes};
 use crate::{program, records};
 
 /// The user and group of `qemu-img`: the id after that of the running machines.
-const USER: u32 = super::USER + 1;
+const USER: u32 = super::jail::SHARED_USER + 1;
 const FOLDER: &str = "import";
 const SOURCE: &str = "source";
 /// The limits for reading a header: a small file can claim huge tables.

@@ -1,19 +1,23 @@
 //! Describes a running machine, and finds out whether this host's QEMU could continue it.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 
 use engine_protocol::{Devices, Hardware, RunConfig};
 use log_format::event::{CpuModel, Problem, VpsOption};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::processor::{self, Processor};
+use super::identity::{self, Settled};
+use super::processor::{self, Accelerator, NESTING_FEATURES, Processor};
 use super::qmp::{Qmp, items};
-use super::{Machine, PROGRAM, identity, image};
+use super::{Machine, PROGRAM, image};
 use crate::context::CallContext;
 use crate::engine::InstanceDir;
-use crate::problem::{IoContext, failed, invalid, quoted};
+use crate::problem::{IoContext, failed, invalid, missing, quoted};
+use crate::records::held;
 use crate::stores::{DISK, ISO, data_bytes};
 use crate::volume::{CLOUD_INIT_RECORD, IDENTITY, INITRD, KERNEL, UEFI_VARIABLES};
 use crate::{program, records};
@@ -32,7 +36,7 @@ const NAMED_FEATURES: usize = 5;
 pub(super) struct Build {
     pub(super) machine_type: String,
     pub(super) devices: Devices,
-    /// The features of this host that the machine did not have where it was started.
+    /// The features of this host that the machine does not see.
     pub(super) hidden_features: Vec<String>,
     pub(super) address_bits: Option<u8>,
 }
@@ -42,37 +46,89 @@ impl Build {
         place: &InstanceDir,
         definition: &RunConfig,
         volume: &Path,
+        accelerator: Accelerator,
     ) -> Result<Self, Problem> {
-        let (machine_type, cpu_model) =
-            identity::settle(place, volume, VpsOption::cpu_model(&definition.options).copied())?;
+        let chosen = VpsOption::cpu_model(&definition.options).copied();
+        let Settled { machine_type, cpu_model, hides_nesting } =
+            identity::settle(place, volume, chosen, accelerator)?;
+        admit_model(cpu_model, accelerator)?;
+        // Under KVM only the host's own model has these features.
+        let hidden = NESTING_FEATURES.iter().filter(|_| hides_nesting && cpu_model == CpuModel::Host);
         Ok(Self {
             machine_type,
-            devices: Devices { cpu_model, has_tablet: true, has_vhost: has_vhost() },
-            hidden_features: Vec::new(),
-            address_bits: processor::first_address_bits(cpu_model, definition.memory_bytes),
+            devices: Devices { cpu_model, has_tablet: true, has_vhost: has_vhost(accelerator) },
+            hidden_features: hidden.map(ToString::to_string).collect(),
+            address_bits: processor::first_address_bits(cpu_model, definition.memory_bytes, accelerator),
         })
     }
 
     /// Exactly what a running machine has, so that it can also move back.
-    pub(super) fn for_arrival(hardware: &Hardware) -> Result<Self, Problem> {
+    pub(super) fn for_arrival(hardware: &Hardware, accelerator: Accelerator) -> Result<Self, Problem> {
         let mut hidden_features = Vec::new();
         if processor::resolved(hardware.devices.cpu_model, hardware.is_emulated) == CpuModel::Host {
-            hidden_features = offer(&hardware.definition, &CallContext::default())?.processor.features;
+            hidden_features = offer(accelerator, &CallContext::default())?.processor.features;
             hidden_features.retain(|feature| !hardware.features.contains(feature));
         }
         Ok(Self {
             machine_type: hardware.machine_type.clone(),
-            devices: Devices { has_vhost: hardware.devices.has_vhost && has_vhost(), ..hardware.devices },
+            devices: Devices {
+                has_vhost: hardware.devices.has_vhost && has_vhost(accelerator),
+                ..hardware.devices
+            },
             hidden_features,
             address_bits: hardware.address_bits,
         })
     }
+
+    /// The value of `-cpu`.
+    pub(super) fn cpu_argument(&self, accelerator: Accelerator) -> String {
+        processor::argument(
+            self.devices.cpu_model,
+            &self.hidden_features,
+            self.address_bits,
+            accelerator.is_emulated(),
+        )
+    }
 }
 
 /// Under emulation the packets pass QEMU in any case.
-fn has_vhost() -> bool {
-    !processor::is_emulated()
+fn has_vhost(accelerator: Accelerator) -> bool {
+    !accelerator.is_emulated()
         && std::fs::File::options().read(true).write(true).open("/dev/vhost-net").is_ok()
+}
+
+/// This host's processor as QEMU offers it. That changes only with a reboot or another QEMU.
+fn own_processor(accelerator: Accelerator) -> Result<Arc<Processor>, Problem> {
+    static KNOWN: Mutex<BTreeMap<Accelerator, Arc<Processor>>> = Mutex::new(BTreeMap::new());
+    if let Some(known) = held(&KNOWN).get(&accelerator) {
+        return Ok(Arc::clone(known));
+    }
+    let found = Arc::new(offer(accelerator, &CallContext::default())?.processor);
+    held(&KNOWN).insert(accelerator, Arc::clone(&found));
+    Ok(found)
+}
+
+/// The newest named model that this host can give a machine with KVM.
+pub(super) fn newest_model() -> Result<CpuModel, Problem> {
+    let own = own_processor(Accelerator::Kvm)?;
+    let offered = [CpuModel::V3, CpuModel::V2].into_iter().find(|model| own.lacking_for(*model).is_empty());
+    Ok(offered.unwrap_or(CpuModel::Qemu64))
+}
+
+/// Refuses a named model that this host cannot give in whole.
+pub(super) fn admit_model(model: CpuModel, accelerator: Accelerator) -> Result<(), Problem> {
+    if !matches!(model, CpuModel::V2 | CpuModel::V3) {
+        return Ok(());
+    }
+    let lacking = own_processor(accelerator)?.lacking_for(model);
+    if lacking.is_empty() {
+        return Ok(());
+    }
+    Err(missing(format!(
+        "this host's processor lacks {}, which the model {model} has; \
+         choose another host, or give the server a lower --cpu-model",
+        lacking.join(", ")
+    )))
 }
 
 pub(super) fn record(place: &InstanceDir, definition: &RunConfig, build: &Build) -> Result<(), Problem> {
@@ -100,7 +156,7 @@ pub(crate) fn describe(place: &InstanceDir, volume: &Path) -> Result<Hardware, P
         records::read(&place.folder.join(BUILD_FILE))?.unwrap_or_default();
     let (machine_type, address_bits) = (machine_type(&mut qmp)?, address_bits(&mut qmp)?);
     let is_emulated = qmp.ask("query-kvm", json!({}))?.get("enabled") != Some(&json!(true));
-    let question = processor::question(devices.cpu_model, is_emulated);
+    let question = processor::question(devices.cpu_model, &hidden_features, is_emulated);
     let mut processor = Processor::of(&qmp.ask("query-cpu-model-expansion", question)?);
     processor.features.retain(|feature| !hidden_features.contains(feature));
     let version = version_of(&qmp.ask("query-version", json!({}))?);
@@ -150,18 +206,18 @@ struct Offer {
 
 /// Refuses a machine that could not go on here.
 pub(crate) fn admit(hardware: &Hardware, context: &CallContext) -> Result<(), Problem> {
-    misfit(hardware, &offer(&hardware.definition, context)?).map_or(Ok(()), |why| Err(invalid(why)))
+    misfit(hardware, &offer(Accelerator::of(&hardware.definition)?, context)?)
+        .map_or(Ok(()), |why| Err(invalid(why)))
 }
 
-fn offer(definition: &RunConfig, context: &CallContext) -> Result<Offer, Problem> {
-    let accelerator = processor::accelerator(definition)?;
-    let is_emulated = accelerator == "tcg";
+fn offer(accelerator: Accelerator, context: &CallContext) -> Result<Offer, Problem> {
+    let is_emulated = accelerator.is_emulated();
     let (input, mut commands) = std::io::pipe().doing("make a pipe")?;
     for (name, arguments) in [
         ("qmp_capabilities", json!({})),
         ("query-version", json!({})),
         ("query-machines", json!({})),
-        ("query-cpu-model-expansion", processor::question(CpuModel::Host, is_emulated)),
+        ("query-cpu-model-expansion", processor::question(CpuModel::Host, &[], is_emulated)),
         ("quit", json!({})),
     ] {
         writeln!(commands, "{}", json!({"execute": name, "id": name, "arguments": arguments}))
@@ -169,7 +225,7 @@ fn offer(definition: &RunConfig, context: &CallContext) -> Result<Offer, Problem
     }
     let mut command = program::command(PROGRAM);
     command.args(["-nodefaults", "-no-user-config", "-display", "none", "-machine", "none", "-qmp", "stdio"]);
-    let said = program::run(command.args(["-accel", accelerator]).stdin(input), context)?;
+    let said = program::run(command.args(["-accel", accelerator.name()]).stdin(input), context)?;
     let answers = Vec::from_iter(said.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()));
     let answer = |name: &str| {
         let own = answers.iter().find(|answer| answer.get("id") == Some(&json!(name)));
@@ -181,7 +237,7 @@ fn offer(definition: &RunConfig, context: &CallContext) -> Result<Offer, Problem
         machine_types: items(answer("query-machines")?).filter_map(name).collect(),
         is_emulated,
         processor: Processor::of(answer("query-cpu-model-expansion")?),
-        address_bits: processor::address_bits(),
+        address_bits: processor::address_bits(accelerator),
     })
 }
 

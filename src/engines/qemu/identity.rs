@@ -10,7 +10,8 @@ use log_format::event::{CpuModel, Problem};
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
-use super::{Machine, hardware, processor};
+use super::processor::{self, Accelerator};
+use super::{Machine, hardware, virtualization};
 use crate::context::CallContext;
 use crate::engine::InstanceDir;
 use crate::problem::{invalid, quoted};
@@ -28,6 +29,15 @@ struct Record {
     machine_type: Option<String>,
     cpu_model: Option<String>,
     is_clone: bool,
+    /// Machines from before version 0.3.0 keep nested virtualization, since they may use it.
+    hides_nesting: bool,
+}
+
+/// The hardware that a volume asks for at a start.
+pub(super) struct Settled {
+    pub(super) machine_type: String,
+    pub(super) cpu_model: CpuModel,
+    pub(super) hides_nesting: bool,
 }
 
 /// The identity of a machine that starts.
@@ -74,10 +84,11 @@ impl Identity {
 
 /// Gives the draft of a new machine its hardware.
 pub(super) fn begin(draft: &Path) -> Result<(), Problem> {
-    let model = if processor::is_emulated() { CpuModel::V2 } else { CpuModel::Host };
+    let model = if virtualization::current().is_active() { CpuModel::Host } else { CpuModel::V2 };
     Record::edit(draft, |record| {
         (record.machine_type, record.cpu_model) =
             (Some(FIRST_MACHINE_TYPE.to_owned()), Some(model.to_string()));
+        record.hides_nesting = true;
     })
 }
 
@@ -113,7 +124,8 @@ pub(super) fn settle(
     place: &InstanceDir,
     volume: &Path,
     chosen: Option<CpuModel>,
-) -> Result<(String, CpuModel), Problem> {
+    accelerator: Accelerator,
+) -> Result<Settled, Problem> {
     let listed =
         program::run(program::command(super::PROGRAM).args(["-machine", "help"]), &CallContext::default())?;
     let types =
@@ -124,7 +136,7 @@ pub(super) fn settle(
     let (record, newest) = (Record::read(volume)?, alias.unwrap_or("q35"));
     let wanted = record.machine_type.as_deref().unwrap_or(newest);
     let model = chosen.or_else(|| CpuModel::from_name(record.cpu_model.as_deref()?)).unwrap_or_default();
-    let model = processor::resolved(model, processor::is_emulated());
+    let model = processor::resolved(model, accelerator.is_emulated());
     let written = Record::edit(volume, |record| {
         record.id.get_or_insert_with(|| place.vps.to_string());
         (record.machine_type, record.cpu_model) = (Some(wanted.to_owned()), Some(model.to_string()));
@@ -136,5 +148,5 @@ pub(super) fn settle(
         tracing::warn!(vps = %place.vps, ?wanted, "this QEMU lacks a machine's type, and gives it {newest}");
         newest
     });
-    Ok((own.to_owned(), model))
+    Ok(Settled { machine_type: own.to_owned(), cpu_model: model, hides_nesting: record.hides_nesting })
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use engine_protocol::RunConfig;
-use log_format::event::{CpuModel, Problem, Virtualization};
+use log_format::event::{CpuModel, Problem};
 use serde_json::{Value, json};
 
 use super::virtualization;
@@ -14,6 +14,8 @@ use crate::problem::missing;
 /// `pclmulqdq` with it, unchecked, and would crash without.
 const V2_FEATURES: [&str; 6] = ["aes", "pclmulqdq", "popcnt", "sse4.1", "sse4.2", "ssse3"];
 const V3_FEATURES: [&str; 9] = ["abm", "avx", "avx2", "bmi1", "bmi2", "f16c", "fma", "movbe", "xsave"];
+/// The features with which a guest runs machines of its own. They expose more of the host's kernel.
+pub(super) const NESTING_FEATURES: [&str; 2] = ["svm", "vmx"];
 const EMULATED_ADDRESS_BITS: u8 = 40;
 /// The width of the narrowest processors in servers, and the most memory that fits into it.
 const COMMON_ADDRESS_BITS: (u8, u64) = (39, 256 << 30);
@@ -42,23 +44,46 @@ impl Processor {
         let vendor = properties.get("vendor").and_then(Value::as_str).unwrap_or_default().to_owned();
         Self { vendor, features: named(true), lacks: named(false) }
     }
+
+    /// The features of a named model that this processor lacks. QEMU would only warn of them.
+    pub(super) fn lacking_for(&self, model: CpuModel) -> Vec<&'static str> {
+        let (_, mut added) = parts(model, false);
+        added.retain(|feature| self.lacks.iter().any(|name| name == feature));
+        added
+    }
 }
 
-pub(super) fn is_emulated() -> bool {
-    virtualization::current() != Virtualization::Active
+/// What runs a guest's code. A start asks once, since the answer can change at any moment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Accelerator {
+    Kvm,
+    Emulation,
 }
 
-pub(super) fn accelerator(definition: &RunConfig) -> Result<&'static str, Problem> {
-    let result = virtualization::current();
-    if result == Virtualization::Active {
-        Ok("kvm")
-    } else if definition.may_emulate {
-        Ok("tcg")
-    } else {
-        Err(missing(format!(
-            "hardware-assisted virtualization is not active on this host: {result}; \
-             turn it on in the firmware, or allow emulation for this server"
-        )))
+impl Accelerator {
+    pub(super) fn of(definition: &RunConfig) -> Result<Self, Problem> {
+        let result = virtualization::current();
+        if result.is_active() {
+            Ok(Self::Kvm)
+        } else if definition.may_emulate {
+            Ok(Self::Emulation)
+        } else {
+            Err(missing(format!(
+                "hardware-assisted virtualization is not active on this host: {result}; \
+                 turn it on in the firmware, or allow emulation for this server"
+            )))
+        }
+    }
+
+    pub(super) fn is_emulated(self) -> bool {
+        self == Self::Emulation
+    }
+
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Kvm => "kvm",
+            Self::Emulation => "tcg",
+        }
     }
 }
 
@@ -81,16 +106,22 @@ fn parts(model: CpuModel, is_emulated: bool) -> (&'static str, Vec<&'static str>
     }
 }
 
-/// The arguments of `query-cpu-model-expansion`.
-pub(super) fn question(model: CpuModel, is_emulated: bool) -> Value {
+/// The arguments of `query-cpu-model-expansion` for a model without the features in `hidden`.
+pub(super) fn question(model: CpuModel, hidden: &[String], is_emulated: bool) -> Value {
     let (name, added) = parts(model, is_emulated);
-    let properties = BTreeMap::from_iter(added.into_iter().map(|feature| (feature, true)));
+    let mut properties = BTreeMap::from_iter(added.into_iter().map(|feature| (feature, true)));
+    properties.extend(hidden.iter().map(|feature| (feature.as_str(), false)));
     json!({"type": "static", "model": {"name": name, "props": properties}})
 }
 
 /// The value of `-cpu` for a model without the features in `hidden`.
-pub(super) fn argument(model: CpuModel, hidden: &[String], address_bits: Option<u8>) -> String {
-    let (name, added) = parts(model, is_emulated());
+pub(super) fn argument(
+    model: CpuModel,
+    hidden: &[String],
+    address_bits: Option<u8>,
+    is_emulated: bool,
+) -> String {
+    let (name, added) = parts(model, is_emulated);
     let mut words = vec![name.to_owned()];
     words.extend(added.iter().map(|feature| format!("{feature}=on")));
     words.extend(hidden.iter().map(|feature| format!("{feature}=off")));
@@ -99,8 +130,8 @@ pub(super) fn argument(model: CpuModel, hidden: &[String], address_bits: Option<
 }
 
 /// The widest physical addresses that a guest can have here; `None`: the kernel does not tell.
-pub(super) fn address_bits() -> Option<u8> {
-    if is_emulated() {
+pub(super) fn address_bits(accelerator: Accelerator) -> Option<u8> {
+    if accelerator.is_emulated() {
         return Some(EMULATED_ADDRESS_BITS);
     }
     let text = fs::read_to_string("/proc/cpuinfo").ok()?;
@@ -108,8 +139,22 @@ pub(super) fn address_bits() -> Option<u8> {
 }
 
 /// The width for a start; `None`: QEMU's choice. A named model is meant to fit every host.
-pub(super) fn first_address_bits(model: CpuModel, memory_bytes: u64) -> Option<u8> {
+pub(super) fn first_address_bits(model: CpuModel, memory_bytes: u64, accelerator: Accelerator) -> Option<u8> {
     let (common, max_memory) = COMMON_ADDRESS_BITS;
-    let own = address_bits().filter(|_| model != CpuModel::Host && !is_emulated())?;
+    let own = address_bits(accelerator).filter(|_| model != CpuModel::Host && !accelerator.is_emulated())?;
     Some(if memory_bytes <= max_memory { own.min(common) } else { own })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_named_model_needs_each_of_its_features() {
+        let westmere =
+            json!({"model": {"props": {"aes": true, "sse4.2": true, "avx": false, "avx2": false}}});
+        let lacking = |model| Processor::of(&westmere).lacking_for(model);
+        assert_eq!(lacking(CpuModel::V3), ["avx", "avx2"]);
+        assert!([CpuModel::V2, CpuModel::Qemu64, CpuModel::Host].map(lacking).iter().all(Vec::is_empty));
+    }
 }

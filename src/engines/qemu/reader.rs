@@ -6,7 +6,7 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
-use super::{Machine, PROGRAM, basic_arguments, disk_arguments, image};
+use super::{Machine, PROGRAM, basic_arguments, disk_arguments, help, image, jail};
 use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT};
 use crate::problem::{IoContext, failed};
@@ -38,7 +38,8 @@ pub(super) fn find_or_start(place: &InstanceDir, disk: &Path) -> Result<Machine,
     image::disk_bytes(disk)?;
     fs::create_dir_all(&own.folder).doing("make a folder for QEMU")?;
     let mut command = program::command(PROGRAM);
-    command.current_dir(&own.folder).args(basic_arguments(&own)?).args(["-machine", "none"]);
+    command.current_dir(&own.folder).args(basic_arguments(&own)).args(["-machine", "none"]);
+    command.args(jail::arguments(place, &help()?)?);
     program::run(command.args(disk_arguments(disk)?), &CallContext::default())?;
     Machine::find(&own).ok_or_else(|| failed("QEMU ended at once"))
 }

@@ -4,24 +4,25 @@
 //! guest but boots no kernel.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::{self, BufRead, BufReader, Write};
 use std::os::fd::AsRawFd;
 use std::process::Stdio;
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
-use log_format::event::Virtualization;
+use log_format::event::{CpuModel, Virtualization};
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::io::Errno;
 
-use super::PROGRAM;
+use super::{PROGRAM, hardware};
 use crate::process::wait_for;
 use crate::program;
 use crate::records::{self, held};
 
 const HARDWARE_MODULES: [&str; 2] = ["kvm_intel", "kvm_amd"];
-/// How long the result of the check is cached.
-const CACHE_LIFETIME: Duration = Duration::from_secs(600);
+/// The last result of the test guest. It runs again unless it has succeeded.
+static LAST_GUEST: Mutex<Option<Result<(), i32>>> = Mutex::new(None);
 /// The timeout for the test guest. QEMU needs 0.1 s, but a busy host must not fail the check.
 const TEST_GUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// The test guest's machine code, at the reset vector: `mov al, 0x2a; out 0xf4, al; hlt`.
@@ -63,35 +64,56 @@ impl Facts {
         }
     }
 
-    fn probe() -> Self {
-        let processors = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    fn probe(guest: impl FnOnce() -> Result<(), i32>) -> Self {
+        // The kernel may ask each processor whose lines are read.
+        let lines = File::open("/proc/cpuinfo").map(|file| BufReader::new(file).lines());
+        let mut lines = lines.into_iter().flatten().map_while(Result::ok);
         let names = fs::read_dir("/sys/module").into_iter().flatten().flatten();
         let names = names.filter_map(|entry| entry.file_name().into_string().ok());
         let mut modules: Vec<_> = names.filter(|name| name.starts_with("kvm")).collect();
         modules.sort();
         let mut facts = Self {
-            cpu_flags: processors
-                .lines()
-                .find(|line| line.starts_with("flags"))
-                .unwrap_or_default()
-                .to_owned(),
+            cpu_flags: lines.find(|line| line.starts_with("flags")).unwrap_or_default(),
             modules,
             device: File::options().read(true).write(true).open("/dev/kvm").map(drop).map_err(number),
             guest: None,
         };
         if facts.judge() == Virtualization::Active && program::is_installed(PROGRAM) {
-            facts.guest = Some(run_guest("kvm"));
+            facts.guest = Some(guest());
         }
         facts
     }
 }
 
-/// The result of the virtualization check for this machine, cached for ten minutes.
+/// The result of the check now, so that a module that was just loaded counts at once.
 pub(crate) fn current() -> Virtualization {
-    static LAST: Mutex<Option<(Instant, Virtualization)>> = Mutex::new(None);
-    let mut last = held(&LAST);
-    last.take_if(|(at, _)| at.elapsed() > CACHE_LIFETIME);
-    last.get_or_insert_with(|| (Instant::now(), Facts::probe().judge())).1.clone()
+    Facts::probe(|| {
+        if *held(&LAST_GUEST) == Some(Ok(())) {
+            return Ok(());
+        }
+        let result = run_guest("kvm");
+        *held(&LAST_GUEST) = Some(result);
+        result
+    })
+    .judge()
+}
+
+/// The same for the host's survey, with the processor models that it lacks. A test guest that has
+/// failed runs again in a thread: one that hangs must not make the service seem silent.
+pub(crate) fn for_survey() -> Virtualization {
+    static RETRY: Mutex<Option<JoinHandle<Virtualization>>> = Mutex::new(None);
+    let failure = held(&LAST_GUEST).filter(Result::is_err);
+    let result = failure.map_or_else(current, |failure| {
+        let mut retry = held(&RETRY);
+        if retry.as_ref().is_none_or(JoinHandle::is_finished) {
+            *retry = thread::Builder::new().spawn(current).ok();
+        }
+        Facts::probe(|| failure).judge()
+    });
+    match (result.is_active() && program::is_installed(PROGRAM)).then(hardware::newest_model) {
+        Some(Ok(model)) if model < CpuModel::V3 => Virtualization::ActiveUpTo(model),
+        Some(_) | None => result,
+    }
 }
 
 /// Runs a guest of three instructions with this QEMU accelerator; the error is an errno. QEMU is

@@ -118,7 +118,7 @@ impl Service {
         HostCapabilities {
             engines: ENGINES.iter().map(|(kind, engine)| (*kind, engine.lack())).collect(),
             stores: Pools::stores(),
-            virtualization: virtualization::current(),
+            virtualization: virtualization::for_survey(),
             templates: catalogue::templates(engine(EngineKind::Lxc).lack().as_ref()),
             pools: self.pools.survey(),
         }

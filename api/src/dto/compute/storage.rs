@@ -49,7 +49,7 @@ impl ComputeView<'_> {
     }
 
     fn virtualization_warning(self, host: HostId, survey: &HostCapabilities) -> Option<String> {
-        (survey.virtualization != Virtualization::Active).then(|| {
+        (!survey.virtualization.is_active()).then(|| {
             let (name, reason) = (self.host_name(host), escape_for_display(&survey.virtualization.to_string()));
             format!(
                 "Hardware-assisted virtualization is not active on host {name}: {reason}. The KVM engine is disabled \
@@ -94,7 +94,7 @@ fn shown_lack(lack: &MissingPrerequisite) -> Lack {
 
 const fn virtualization_code(state: &Virtualization) -> VirtualizationCode {
     match state {
-        Virtualization::Active => VirtualizationCode::Active,
+        Virtualization::Active | Virtualization::ActiveUpTo(_) => VirtualizationCode::Active,
         Virtualization::CpuFlagMissing => VirtualizationCode::CpuFlagMissing,
         Virtualization::KvmDeviceMissing => VirtualizationCode::KvmDeviceMissing,
         Virtualization::KvmPermissionDenied => VirtualizationCode::KvmPermissionDenied,

@@ -45,6 +45,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         fencing(),
         pool_care(),
         super::returns::events(),
+        surveys_of([Virtualization::ActiveUpTo(CpuModel::V2)]),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -120,6 +121,17 @@ fn later_steps() -> Vec<Event> {
 }
 
 fn surveys() -> Vec<Event> {
+    surveys_of([
+        Virtualization::Active,
+        Virtualization::CpuFlagMissing,
+        Virtualization::KvmDeviceMissing,
+        Virtualization::KvmPermissionDenied,
+        Virtualization::SoftwareKvm("kvm_pvm".to_owned()),
+        Virtualization::KvmRunFailed(22),
+    ])
+}
+
+fn surveys_of<const N: usize>(results: [Virtualization; N]) -> Vec<Event> {
     let lack = || {
         Some(MissingPrerequisite {
             what: "QEMU is missing".to_owned(),
@@ -134,14 +146,6 @@ fn surveys() -> Vec<Event> {
         templates: vec![Template { name, engine: EngineKind::Lxc, about, lack: None }],
         pools: vec![Pool { name: "btrfs".to_owned(), kind: StoreKind::Btrfs, location, lack: None }],
     };
-    let results = [
-        Virtualization::Active,
-        Virtualization::CpuFlagMissing,
-        Virtualization::KvmDeviceMissing,
-        Virtualization::KvmPermissionDenied,
-        Virtualization::SoftwareKvm("kvm_pvm".to_owned()),
-        Virtualization::KvmRunFailed(22),
-    ];
     let surveys = results.map(|virtualization| Some(HostCapabilities { virtualization, ..survey.clone() }));
     surveys.map(|survey| HostSurveyed { host: HostId::new(1), survey, lease_seconds: 20 }.into()).into()
 }

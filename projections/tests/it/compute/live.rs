@@ -1,19 +1,24 @@
 //! Virtual machines from an ISO, and their live moves.
 
+use log_format::event::CpuModel;
+use projections::readiness::GapKind;
+
 use super::*;
 
 /// A cluster whose hosts also have a pool of qcow2, and its running machine `vm` on the first.
 fn with_machine() -> (Cluster, VpsId) {
     let mut cluster = Cluster::new();
-    let mut survey = survey();
-    survey.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..survey.pools[0].clone() });
-    for host in [ONE, TWO, THREE] {
-        cluster.report(host, Report::Survey(Some(survey.clone()), 20));
-    }
+    [ONE, TWO, THREE].into_iter().for_each(|host| report_kvm(&mut cluster, host, survey().virtualization));
     let vps = cluster.create(machine("vm", "/srv/disk.qcow2"));
     let turn = cluster.vps("vm").generation;
     cluster.report(ONE, Report::Condition { vps, turn, condition: Condition::Running(None) });
     (cluster, vps)
+}
+
+fn report_kvm(cluster: &mut Cluster, host: HostId, virtualization: Virtualization) {
+    let mut survey = HostCapabilities { virtualization, ..survey() };
+    survey.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..survey.pools[0].clone() });
+    cluster.report(host, Report::Survey(Some(survey), 20));
 }
 
 fn machine(name: &str, path: &str) -> NewVps {
@@ -41,6 +46,25 @@ fn an_iso_needs_a_machine_and_a_disk() {
     cluster.refuse(container, "invalid_value", "--engine qemu");
     cluster.grant(ComputeCommand::Create(new, disk, None));
     assert_eq!(VpsOption::iso(&cluster.vps("new").profile.options).unwrap(), "/srv/pbx.ISO");
+}
+
+#[test]
+fn a_host_that_lacks_a_machine_s_processor_model_does_not_get_it_and_is_a_gap() {
+    let (mut cluster, vps) = with_machine();
+    let [v2, v3] = [CpuModel::V2, CpuModel::V3].map(|model| set_option(vps, VpsOption::CpuModel(model)));
+    report_kvm(&mut cluster, ONE, Virtualization::ActiveUpTo(CpuModel::V2));
+    cluster.refuse(v3.clone(), "host_not_ready", "use --cpu-model x86-64-v2");
+    report_kvm(&mut cluster, ONE, Virtualization::Active);
+    cluster.grant(v3);
+    cluster.choose_safe_defaults();
+    assert_eq!(cluster.gaps(), []);
+    for host in [TWO, THREE] {
+        report_kvm(&mut cluster, host, Virtualization::ActiveUpTo(CpuModel::V2));
+    }
+    cluster.refuse(ComputeCommand::MoveLive(vps, TWO), "host_not_ready", "lacks features of x86-64-v3");
+    cluster.expect_gap(GapKind::StandbyUnfit, "server set vm --cpu-model x86-64-v2");
+    cluster.grant(v2);
+    assert_eq!(cluster.gaps(), []);
 }
 
 #[test]

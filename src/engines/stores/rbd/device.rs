@@ -87,7 +87,7 @@ impl Device<'_> {
     }
 
     fn daemon(&self) -> Option<Process> {
-        Process::of_file(&self.folder.join("daemon.pid"), &self.image, &[0])
+        Process::of_file(&self.folder.join("daemon.pid"), &self.image, |user| user == 0)
     }
 
     /// It does not touch the file system, which may hang.

@@ -84,8 +84,6 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     empty_disk(&host.scratch.0, "disk.qcow2", &[]);
     host.ok(make(fence(1), image(&host.scratch.0), None));
     assert_eq!(host.start(1), running(1));
-    let status = fs::read_to_string(format!("/proc/{}/status", host.process(1, "qemu.pid"))).unwrap();
-    assert!(status.contains("Uid:\t1879113728\t1879113728\t1879113728"), "{status}");
     let in_guest = |script: &str| in_machine(&host, script);
     wait_until("the guest has the address", || {
         in_guest("cat /sys/class/net/eth0/address").trim() == mac(1).to_string()

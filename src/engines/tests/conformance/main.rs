@@ -24,6 +24,7 @@ mod image_pools;
 mod images;
 mod init;
 mod isolation;
+mod jail;
 mod layout;
 mod leases;
 mod limits;

@@ -18,7 +18,9 @@ use engine_protocol::{
 use engines::{Client, since_boot, streams};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use log_format::event::{HostCapabilities, HostRole, PoolRef, Problem, ProblemCode, Rate, Transfer};
+use log_format::event::{
+    Feature, HostCapabilities, HostRole, PoolRef, Problem, ProblemCode, Rate, Transfer, Virtualization,
+};
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Rejection, Report};
 use projections::plan::reconciler::{Effect, Reconciler};
@@ -161,9 +163,12 @@ impl EngineHost {
     /// the service answered.
     pub(super) async fn refresh_capabilities(&self) -> Result<bool, String> {
         let _turn = self.surveying.lock().await;
-        let Ok(EngineResponse::Survey(survey)) = self.query(EngineRequest::Survey).await else {
+        let Ok(EngineResponse::Survey(mut survey)) = self.query(EngineRequest::Survey).await else {
             return Ok(false);
         };
+        if survey.virtualization.is_active() && !Feature::CpuModels.is_in(self.host.views().level()) {
+            survey.virtualization = Virtualization::Active;
+        }
         self.report_capabilities(Some(survey)).await?;
         self.refresh_capacity().await.map(|()| true)
     }

@@ -109,6 +109,7 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
     case 'address_stays':
       return link('networks', '/networks');
     case 'hook_limit':
+    case 'standby_unfit':
       return link('servers', '/vps');
     case 'forward_at_host':
       return only !== undefined && second === undefined

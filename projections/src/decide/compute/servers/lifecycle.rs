@@ -291,6 +291,9 @@ impl<'a> Rules<'a> {
         let imposed = self.limits_imposed_event((id, &before.partition), &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
         self.settle_tolls(vps, &mut after)?;
+        if Needs::of(&after).cpu_model != Needs::of(&before).cpu_model {
+            self.need_cpu_model(vps.place.host, Needs::of(&after).cpu_model)?;
+        }
         if after.apart_from().contains(&id) || after.together_with().contains(&id) {
             return Err(Refused::invalid("vps", &before.name, "cannot name itself; choose another server"));
         }

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 
 use engine_protocol::LackSentence;
 use log_format::event::{
-    EngineKind, HostCapabilities, MissingPrerequisite, Nic, Pool, PoolRef, Source, StoreKind, Virtualization,
-    VpsNetwork, VpsSpec,
+    CpuModel, EngineKind, HostCapabilities, MissingPrerequisite, Nic, Pool, PoolRef, Source, StoreKind,
+    VpsNetwork, VpsOption, VpsSpec,
 };
 use log_format::ids::HostId;
 
@@ -18,6 +18,7 @@ use crate::decide::compute::state::Compute;
 pub(in crate::decide::compute) struct Needs<'a> {
     pub(in crate::decide::compute) engine: EngineKind,
     pub(in crate::decide::compute) may_emulate: bool,
+    pub(in crate::decide::compute) cpu_model: CpuModel,
     pub(in crate::decide::compute) pool: Option<&'a str>,
     /// The kind of store that holds the server's snapshots; the pool must be of the same kind.
     pub(in crate::decide::compute) store: Option<StoreKind>,
@@ -36,6 +37,7 @@ impl<'a> Needs<'a> {
     pub(super) const CONTAINER: Self = Self {
         engine: EngineKind::Lxc,
         may_emulate: false,
+        cpu_model: CpuModel::Kept,
         pool: None,
         store: None,
         location: None,
@@ -48,6 +50,7 @@ impl<'a> Needs<'a> {
         Self {
             engine: profile.engine,
             may_emulate: profile.may_emulate,
+            cpu_model: VpsOption::cpu_model(&profile.options).copied().unwrap_or_default(),
             pool: None,
             store: None,
             location: None,
@@ -58,9 +61,11 @@ impl<'a> Needs<'a> {
     }
 
     fn lacks_virtualization(&self, survey: &HostCapabilities) -> bool {
-        self.engine == EngineKind::Qemu
-            && !self.may_emulate
-            && survey.virtualization != Virtualization::Active
+        self.engine == EngineKind::Qemu && !self.may_emulate && !survey.virtualization.is_active()
+    }
+
+    fn suits_processor(&self, survey: &HostCapabilities) -> bool {
+        !self.lacks_virtualization(survey) && survey.virtualization.below(self.cpu_model).is_none()
     }
 
     /// What a server needs that is new on a host: that, and memory and room.
@@ -98,6 +103,11 @@ impl Compute {
         }
     }
 
+    /// Whether a host answers, and has no KVM for this machine or lacks its processor model.
+    pub(crate) fn lacks_processor_for(&self, host: HostId, vps: &VpsSpec) -> bool {
+        self.survey_of(host).is_ok_and(|survey| !Needs::of(vps).suits_processor(survey))
+    }
+
     /// What a host lacks to run a container.
     pub fn missing_for_containers(&self, host: HostId) -> Option<MissingPrerequisite> {
         self.pool_for(host, Needs::CONTAINER).err()
@@ -116,7 +126,7 @@ impl Compute {
 
     /// The pool in which a host that answers could run a server now.
     pub(in crate::decide::compute) fn usable_pool(&self, host: HostId, needs: Needs<'_>) -> Option<PoolRef> {
-        let can_run = !needs.lacks_virtualization(self.survey_of(host).ok()?);
+        let can_run = needs.suits_processor(self.survey_of(host).ok()?);
         let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
         let mut networks = addresses.filter_map(|own| self.network(&own.network));
         let has_bridges = networks.all(|network| self.bridge_trouble(network, host).is_none());
@@ -243,6 +253,7 @@ impl Rules<'_> {
                 ),
             ));
         }
+        self.need_cpu_model(host, needs.cpu_model)?;
         let pool =
             self.compute.pool_for(host, needs).map_err(|lack| self.host_not_ready_error(host, &lack))?;
         let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
@@ -256,6 +267,17 @@ impl Rules<'_> {
             ));
         }
         needs.must_fit.map_or(Ok(()), |spec| self.need_capacity(&place, spec)).map(|()| place)
+    }
+
+    pub(super) fn need_cpu_model(&self, host: HostId, model: CpuModel) -> Result<(), Refused> {
+        let newest = self.compute.host(host).and_then(|known| known.survey.virtualization.below(model));
+        newest.map_or(Ok(()), |newest| {
+            let detail = format!(
+                "the processor of host {} lacks features of {model}; choose another host, or use --cpu-model {newest}",
+                self.host_name(host)
+            );
+            Err(Refused::Conflict("host_not_ready", detail))
+        })
     }
 
     pub(in crate::decide::compute) fn need_bridge(

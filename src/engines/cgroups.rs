@@ -1,0 +1,83 @@
+//! The cgroups that the service makes itself, with version 1 or 2. Those of containers are LXC's.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+const MOUNT: &str = "/sys/fs/cgroup";
+/// Joins the cgroups whose folders are the lines of `$0`, and runs a program.
+pub(crate) const JOIN_SCRIPT: &str =
+    "set -f; IFS='\n'; for own in $0; do echo 0 >\"$own/cgroup.procs\"; done 2>/dev/null; exec \"$@\"";
+/// The controllers, by their names in versions 1 and 2.
+const CONTROLLERS: [(&str, &str); 4] =
+    [("cpu", "+cpu"), ("blkio", "+io"), ("memory", "+memory"), ("pids", "+pids")];
+
+/// A cgroup: one folder in version 2, and one for each controller in version 1.
+pub(crate) struct Cgroup(Vec<PathBuf>);
+
+impl Cgroup {
+    /// The cgroup with this name, which need not exist.
+    pub(crate) fn named(name: &str) -> Self {
+        let mount = Path::new(MOUNT);
+        // In version 2 a cgroup with processes has no children, so it stands beside the containers.
+        if is_unified() {
+            return Self(vec![mount.join(name)]);
+        }
+        let membership = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+        let own =
+            CONTROLLERS.into_iter().filter_map(|(controller, _)| find_controller(&membership, controller));
+        Self(
+            own.map(|(hierarchy, path)| mount.join(hierarchy).join(path.trim_start_matches('/')).join(name))
+                .collect(),
+        )
+    }
+
+    /// Makes the cgroup as far as the service sees cgroups. Under `ip netns exec` it sees none.
+    pub(crate) fn provide(name: &str) -> Self {
+        for (_, controller) in CONTROLLERS.into_iter().filter(|_| is_unified()) {
+            let _not_in_this_kernel = fs::write(Path::new(MOUNT).join("cgroup.subtree_control"), controller);
+        }
+        let Self(mut folders) = Self::named(name);
+        folders.retain(|folder| fs::create_dir(folder).is_ok() || folder.exists());
+        Self(folders)
+    }
+
+    /// Writes a file in each folder that has it.
+    pub(crate) fn set(&self, file: &str, value: &str) {
+        self.0.iter().for_each(|folder| set_if_present(&folder.join(file), value));
+    }
+
+    /// The path of a file that one of the folders has.
+    pub(crate) fn file(&self, name: &str) -> Option<PathBuf> {
+        self.0.iter().map(|folder| folder.join(name)).find(|file| file.exists())
+    }
+
+    /// The words to put before a program, so that it runs in the cgroup.
+    pub(crate) fn prefix(&self) -> [String; 4] {
+        let lines = Vec::from_iter(self.0.iter().filter_map(|folder| folder.to_str())).join("\n");
+        ["sh", "-c", JOIN_SCRIPT, &lines].map(str::to_owned)
+    }
+
+    /// Removes the cgroup, unless it has a process.
+    pub(crate) fn remove(&self) {
+        self.0.iter().for_each(|folder| drop(fs::remove_dir(folder)));
+    }
+}
+
+fn is_unified() -> bool {
+    Path::new(MOUNT).join("cgroup.procs").exists()
+}
+
+/// Finds a cgroup v1 controller's hierarchy and path in the text of `/proc/PID/cgroup`. The
+/// controller `""` selects cgroup v2.
+pub(crate) fn find_controller<'a>(membership: &'a str, controller: &str) -> Option<(&'a str, &'a str)> {
+    let mut lines = membership.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
+    lines.find(|(hierarchy, _)| hierarchy.split(',').any(|name| name == controller))
+}
+
+pub(crate) fn set_if_present(file: &Path, value: &str) {
+    if file.exists()
+        && let Err(error) = fs::write(file, value)
+    {
+        tracing::debug!(file = %file.display(), "cannot write a file of a cgroup: {error}");
+    }
+}

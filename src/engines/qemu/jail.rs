@@ -1,0 +1,109 @@
+//! Confines each QEMU by itself, so that a guest that takes it over reaches no neighbour.
+//!
+//! QEMU opens its files as root. Before the guest runs, it changes its root to an empty folder and
+//! takes a user that no other machine has. It gets later files as descriptors.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::sync::Mutex;
+
+use log_format::event::Problem;
+
+use crate::cgroups::Cgroup;
+use crate::engine::{FIRST_ID, IDS, InstanceDir};
+use crate::problem::{IoContext, failed, invalid};
+use crate::records::{self, held};
+
+/// The user that all machines shared until version 0.2.0. Those keep it until their next start.
+pub(super) const SHARED_USER: u32 = FIRST_ID + IDS;
+/// The first of the machines' own users, and their number. A group has the id of its user.
+const FIRST_USER: u32 = FIRST_ID + 2 * IDS;
+const USERS: u32 = 1 << 20;
+/// The file in a machine's folder with its user, which it has for as long as the folder exists.
+const USER_FILE: &str = "user.json";
+const ROOT_FOLDER: &str = "root";
+/// The most threads and processes in a machine's cgroup. A QEMU with 255 processors has about 350.
+const MAX_TASKS: &str = "2048";
+
+/// Whether a QEMU of ours may run as this user. It is root while it starts.
+pub(super) fn is_owner(user: u32) -> bool {
+    [0, SHARED_USER].contains(&user) || (FIRST_USER..FIRST_USER + USERS).contains(&user)
+}
+
+/// QEMU's arguments for a machine's root folder and user. `help` is the output of `-help`:
+/// `-run-with` has replaced `-chroot` in version 9.0, and `-runas` in 10.0.
+pub(super) fn arguments(place: &InstanceDir, help: &str) -> Result<Vec<String>, Problem> {
+    let (root, user) = (place.folder.join(ROOT_FOLDER), user_of(&place.folder, &place.name)?);
+    // A library expects a missing file, and not always one that it may not look for.
+    let made = fs::create_dir_all(&root)
+        .and_then(|()| fs::set_permissions(&root, fs::Permissions::from_mode(0o555)));
+    made.doing("make the root folder of QEMU")?;
+    let root = root.to_str().ok_or_else(|| invalid("the path of the service's folder is not UTF-8"))?;
+    let (mut arguments, mut run_with) = (Vec::new(), Vec::new());
+    for (flag, key, value) in [("-chroot", "chroot", root), ("-runas", "user", &format!("{user}:{user}"))] {
+        if help.contains(&format!("\n{flag} ")) && !help.contains(&format!("[,{key}=")) {
+            arguments.extend([flag, value].map(str::to_owned));
+        } else {
+            run_with.push(format!("{key}={}", value.replace(',', ",,")));
+        }
+    }
+    if !run_with.is_empty() {
+        arguments.extend(["-run-with".to_owned(), run_with.join(",")]);
+    }
+    Ok(arguments)
+}
+
+/// The user of the machine with this folder. The search for a free one begins at a hash of the
+/// name, so that several services on one computer are unlikely to meet.
+fn user_of(folder: &Path, name: &str) -> Result<u32, Problem> {
+    static CHOOSING: Mutex<()> = Mutex::new(());
+    let read = |folder: &Path| {
+        let user = records::read::<u32>(&folder.join(USER_FILE)).ok()??;
+        (FIRST_USER..FIRST_USER + USERS).contains(&user).then_some(user)
+    };
+    if let Some(user) = read(folder) {
+        return Ok(user);
+    }
+    let _turn = held(&CHOOSING);
+    let neighbours = fs::read_dir(folder.parent().unwrap_or(folder)).doing("look for a free user")?;
+    let taken = BTreeSet::from_iter(neighbours.flatten().filter_map(|entry| read(&entry.path())));
+    let first = crc32c::crc32c(name.as_bytes()) % USERS;
+    let mut users = (first..first + USERS).map(|number| FIRST_USER + number % USERS);
+    let user = users.find(|user| !taken.contains(user)).ok_or_else(|| failed("no user is free for QEMU"))?;
+    records::replace_without_sync(&folder.join(USER_FILE), &user).map(|()| user)
+}
+
+/// A machine's cgroup. One that version 0.2.0 has started has none.
+pub(super) fn cgroup(place: &InstanceDir) -> Cgroup {
+    Cgroup::named(&cgroup_name(place))
+}
+
+/// Makes the cgroup for a start. It has no limit for memory: the guest's size is that limit, and a
+/// lower guess at QEMU's own needs would end the machine.
+pub(super) fn provide_cgroup(place: &InstanceDir) -> Cgroup {
+    let cgroup = Cgroup::provide(&cgroup_name(place));
+    cgroup.set("pids.max", MAX_TASKS);
+    cgroup
+}
+
+fn cgroup_name(place: &InstanceDir) -> String {
+    format!("qemu.{}", place.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn machines_whose_names_have_one_hash_get_different_users_and_keep_them() {
+        let servers = std::env::temp_dir().join(format!("jail-users-{}", std::process::id()));
+        let folders = ["a", "b"].map(|name| servers.join(name));
+        folders.iter().for_each(|folder| fs::create_dir_all(folder).unwrap());
+        let users = |name| folders.each_ref().map(|folder| user_of(folder, name).unwrap());
+        let (first, again) = (users("same"), users("renamed"));
+        fs::remove_dir_all(servers).unwrap();
+        assert!(first[0] != first[1] && first == again && first.into_iter().all(is_owner), "{first:?}");
+    }
+}

@@ -1,0 +1,131 @@
+//! What the QEMU of one machine can reach of its host and of its neighbours.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+
+use engine_protocol::{EngineRequest, RunConfig};
+use log_format::event::{CpuModel, StoreKind, VpsOption};
+
+use crate::host::{Host, fence, image, make, need_root, output_of, point, running};
+use crate::machines::{disk_of, empty_disk};
+use crate::small_machine::monitor;
+
+/// The user of all machines in version 0.2.0.
+const SHARED_USER: &str = "1879113728";
+/// Starts QEMU as that version did: with this user, and with the host's root folder.
+const AS_IN_0_2_0: &str = r#"#!/bin/bash
+words=()
+while [ $# -gt 0 ]; do
+    case $1 in
+    -chroot) shift ;;
+    -runas) words+=("$1" USER:USER); shift ;;
+    -run-with) words+=("$1" user=USER:USER); shift ;;
+    *) words+=("$1") ;;
+    esac
+    shift
+done
+PATH=${PATH#*:} exec qemu-system-x86_64 "${words[@]}"
+"#;
+
+#[test]
+fn a_machine_can_neither_open_its_neighbour_s_disk_nor_signal_its_process() {
+    need_root!();
+    let host = with_machines([1, 2]);
+    assert_eq!([1, 2].map(|number| host.start(number)), [1, 2].map(running));
+    let [own, other] = [1, 2].map(|number| host.process(number, "qemu.pid"));
+    assert_ne!(user_of(&own), user_of(&other));
+    assert!(signals(&own, &own) && !signals(&own, &other));
+
+    // Everybody may read this disk, so only the root folder keeps QEMU from it.
+    let open_disk = empty_disk(&host.scratch.0, "open.qcow2", &[]);
+    let through_proc = format!("/proc/{other}/root{}", open_disk.display());
+    for disk in [&disk_of(&host, 2), &open_disk, Path::new(&through_proc)] {
+        let said = opens(&host, 1, disk);
+        assert!(said.contains("No such file"), "{said}");
+    }
+    assert_eq!(fs::read_dir(format!("/proc/{own}/root/")).unwrap().count(), 0);
+    let descriptors = fs::read_dir(format!("/proc/{own}/fd")).unwrap().flatten();
+    assert_eq!(descriptors.filter(|entry| entry.path().is_dir()).count(), 0, "a folder leads out of a root");
+
+    let cgroups = fs::read_to_string(format!("/proc/{own}/cgroup")).unwrap();
+    let name = cgroups.lines().find_map(|line| Some(line.split_once("/qemu.")?.1)).expect(&cgroups);
+    let in_cgroups =
+        |script: &str| host.beside_service(&format!("find /sys/fs/cgroup -name qemu.{name} | {script}"));
+    assert_eq!(in_cgroups("while read own; do cat $own/cgroup.procs; done | sort -u").trim(), own);
+    assert_eq!(in_cgroups("while read own; do cat $own/pids.max 2>/dev/null || true; done"), "2048\n");
+    host.stop(1, 0);
+    assert_eq!(in_cgroups("cat"), "");
+}
+
+#[test]
+fn a_machine_of_version_0_2_0_goes_on_and_is_confined_at_its_next_start() {
+    need_root!();
+    let mut host = with_machines([1]);
+    let earlier = host.scratch.0.join("bin/qemu-system-x86_64");
+    fs::write(&earlier, AS_IN_0_2_0.replace("USER", SHARED_USER)).unwrap();
+    fs::set_permissions(&earlier, fs::Permissions::from_mode(0o755)).unwrap();
+    fs::write(host.volume(1).join("identity.json"), r#"{"cpu_model": "host"}"#).unwrap();
+    host.start(1);
+    fs::remove_file(earlier).and_then(|()| fs::remove_file(host.folder(1).join("user.json"))).unwrap();
+    let (qemu, open_disk) = (host.process(1, "qemu.pid"), empty_disk(&host.scratch.0, "open.qcow2", &[]));
+    assert_eq!((user_of(&qemu).as_str(), opens(&host, 1, &open_disk).as_str()), (SHARED_USER, "OK"));
+
+    host.start_engine_service(&[]);
+    assert_eq!(host.running(), [running(1)]);
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.start(1);
+    assert_eq!(host.process(1, "qemu.pid"), qemu);
+
+    host.stop(1, 0);
+    host.start(1);
+    assert_ne!(user_of(&host.process(1, "qemu.pid")), SHARED_USER);
+    assert!(opens(&host, 1, &open_disk).contains("No such file"));
+    assert!(!hides_nesting(&host, 1), "its guest may use that");
+}
+
+#[test]
+fn a_new_machine_gets_no_nested_virtualization() {
+    need_root!();
+    let host = with_machines([1]);
+    let options = vec![VpsOption::CpuModel(CpuModel::Host)];
+    host.ok(EngineRequest::Start(fence(1), RunConfig { options, ..host.definition(1) }));
+    assert!(hides_nesting(&host, 1));
+}
+
+fn with_machines<const N: usize>(numbers: [u8; N]) -> Host {
+    let host = Host::new(StoreKind::Qcow2);
+    let disk = empty_disk(&host.scratch.0, "disk.qcow2", &[]);
+    numbers.into_iter().for_each(|number| drop(host.ok(make(fence(number), image(&disk), None))));
+    host
+}
+
+/// The one id that a process has as its users and groups.
+fn user_of(process: &str) -> String {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap();
+    let lines =
+        status.lines().filter(|line| ["Uid:", "Gid:", "Groups:"].iter().any(|key| line.starts_with(key)));
+    let mut ids = Vec::from_iter(lines.flat_map(|line| line.split_whitespace().skip(1)));
+    ids.dedup();
+    assert!(ids.len() == 1 && status.contains("CapEff:\t0000000000000000"), "{status}");
+    ids[0].to_owned()
+}
+
+/// Whether the user of one process may signal another.
+fn signals(from: &str, to: &str) -> bool {
+    let mut command = Command::new("setpriv");
+    command.args(["--reuid", &user_of(from), "--regid", &user_of(from), "--clear-groups"]);
+    output_of(command.args(["sh", "-c", "! kill -0 $0 2>/dev/null || echo yes", to])) == "yes\n"
+}
+
+/// What a machine's own QEMU says when it is told to open a disk.
+fn opens(host: &Host, number: u8, disk: &Path) -> String {
+    monitor(&host.folder(number), &format!("drive_add 0 if=none,readonly=on,file={}", disk.display()))
+        .unwrap()
+}
+
+fn hides_nesting(host: &Host, number: u8) -> bool {
+    let line = fs::read_to_string(format!("/proc/{}/cmdline", host.process(number, "qemu.pid"))).unwrap();
+    line.contains(",svm=off,vmx=off")
+}
