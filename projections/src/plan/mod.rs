@@ -3,6 +3,7 @@
 pub mod alone;
 mod batches;
 mod boot;
+pub mod checks;
 pub mod firewall;
 pub mod fuzzing;
 pub mod isolation;

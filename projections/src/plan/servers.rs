@@ -3,19 +3,18 @@
 
 use std::time::Duration;
 
-use ipnet::IpNet;
 use log_format::event::{
-    AlwaysCalled, Condition, DEFAULT_SIP_PORT, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress,
-    Output, PoolSite, Problem, ProblemCode, Sealed, ServiceCheck, Source, Step, VpsOption, VpsSpec,
+    AlwaysCalled, Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite,
+    Problem, ProblemCode, Sealed, Source, Step, VpsOption, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, VpsId};
 
+use super::checks::{probed_snapshot, test_boot};
 use super::shared;
 use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Vps};
 use engine_protocol::{
-    ArchiveRequest, Arrival, Ask, Contents, EngineRequest, EngineResponse, Fence, GuestSetup,
-    MigrationRequest, Needs, NicConfig, Password, Priority, RunConfig, Running, SharedRequest,
-    TransferRequest,
+    ArchiveRequest, Ask, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
+    NicConfig, Password, Priority, RunConfig, Running, SharedRequest, TransferRequest,
 };
 
 /// Seconds before the second, third and fourth attempt at a step.
@@ -497,19 +496,6 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
     Some(Action::Request(order, None))
 }
 
-fn probed_snapshot(compute: &Compute, job: &Job) -> Option<Action> {
-    let vps = compute.vps(job.vps()?)?;
-    // A question to a machine changes its port, so only one that has a check gets it.
-    let may_ask = vps.profile.engine == EngineKind::Lxc || compute.required_check(vps).is_some();
-    let ask = question_of(compute, vps, compute.check_of_copy(vps.id, &vps.profile)).filter(|_| may_ask);
-    Some(Action::Probed(vps.id, ask, EngineRequest::Snapshot(fence(compute, vps.id)?, job.snapshot_point())))
-}
-
-/// What a host asks one of its servers for a check; `None` if that is none.
-pub fn question_of(compute: &Compute, vps: &Vps, check: ServiceCheck) -> Option<Ask> {
-    Ask::of(check, run_config(compute, &vps.profile, &vps.place.pool).card)
-}
-
 /// The seconds that a job waits for its server to shut down. A stop that was asked for meanwhile
 /// may shorten them.
 fn grace_in(compute: &Compute, job: &Job, vps: &Vps) -> u32 {
@@ -645,50 +631,6 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
             .find(|(vps, _)| vps.profile.name == profile.name)
             .map(|(_, own)| own.outside.clone().into()),
     }
-}
-
-fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
-    // The snapshot's record is gone if its server was deleted meanwhile; then use the job's
-    // settings.
-    let point = compute.point_booted_by(job);
-    let profile = point.map(|point| compute.guarded_settings_of(point)).or_else(|| job.profile.clone())?;
-    let mut definition = test_boot_config(compute, &profile, &job.at.pool);
-    definition.expects_sip =
-        point.is_some_and(|point| compute.expects_sip(point)) || profile.origin == Arrival::ORIGIN;
-    let check = compute.check_of_copy(job.vps()?, &profile);
-    definition.test_check = Some(check).filter(|check| *check != ServiceCheck::Sip(DEFAULT_SIP_PORT));
-    Some(EngineRequest::TestBoot(drill_copy_fence(job), definition))
-}
-
-/// A copy without a cable. It keeps its addresses also where their networks are unknown, as at a
-/// site, because a telephone system may listen on those alone.
-fn test_boot_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
-    let mut definition = run_config(compute, profile, pool);
-    let own = || profile.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, own)));
-    let is_known = |own: &NicAddress| {
-        compute.network(&own.network).is_some_and(|known| known.range.contains(&own.address))
-    };
-    if !own().all(|(_, own)| is_known(own)) {
-        let mut cards = own().filter_map(|(card, own)| {
-            let address = IpNet::new(own.address, if own.address.is_ipv4() { 24 } else { 64 }).ok()?;
-            let gateway = address.hosts().skip(1).find(|other| *other != own.address)?;
-            let Nic { mac, number, .. } = *card;
-            Some(NicConfig {
-                bridge: None,
-                awaits_bridge: false,
-                address,
-                gateway,
-                mac,
-                number,
-                has_nat: false,
-                vlan: None,
-            })
-        });
-        (definition.card, definition.more_addresses) = (cards.next(), cards.collect());
-    }
-    definition.outside = None;
-    definition.isolate();
-    definition
 }
 
 fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<PlannedAction> {

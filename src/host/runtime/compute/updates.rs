@@ -12,7 +12,7 @@ use engine_protocol::{Ask, Reply};
 use log_format::event::{CommandRun, Output, Problem, ProblemCode, Sealed, UpdateCommand};
 use log_format::ids::{JobId, VpsId};
 use log_format::time::Timestamp;
-use projections::plan::servers::question_of;
+use projections::plan::checks::question_of;
 use sensors::service::Summary;
 use tokio::time::{sleep, timeout};
 

@@ -28,7 +28,7 @@ use projections::decide::{
     Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, ServiceReport, Vps,
     VpsState,
 };
-use projections::plan::servers::question_of;
+use projections::plan::checks::question_of;
 use projections::read::{Hosting, ReadModels};
 use sensors::service::{Arrival, Summary};
 use tokio::task::JoinHandle;

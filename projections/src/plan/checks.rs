@@ -1,0 +1,65 @@
+//! What a host asks a server: in a health check, before a snapshot, and in a restore test.
+
+use engine_protocol::{Arrival, Ask, EngineRequest, NicConfig, RunConfig};
+use ipnet::IpNet;
+use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Nic, NicAddress, ServiceCheck, VpsSpec};
+
+use super::servers::{Action, drill_copy_fence, fence, run_config};
+use crate::decide::{Compute, Job, Vps};
+
+pub(super) fn probed_snapshot(compute: &Compute, job: &Job) -> Option<Action> {
+    let vps = compute.vps(job.vps()?)?;
+    // A question to a machine changes its port, so only one that has a check gets it.
+    let may_ask = vps.profile.engine == EngineKind::Lxc || compute.required_check(vps).is_some();
+    let ask = question_of(compute, vps, compute.check_of_copy(vps.id, &vps.profile)).filter(|_| may_ask);
+    Some(Action::Probed(vps.id, ask, EngineRequest::Snapshot(fence(compute, vps.id)?, job.snapshot_point())))
+}
+
+/// What a host asks one of its servers for a check; `None` if that is none.
+pub fn question_of(compute: &Compute, vps: &Vps, check: ServiceCheck) -> Option<Ask> {
+    Ask::of(check, run_config(compute, &vps.profile, &vps.place.pool).card)
+}
+
+pub(super) fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
+    // The snapshot's record is gone if its server was deleted meanwhile; then use the job's
+    // settings.
+    let point = compute.point_booted_by(job);
+    let profile = point.map(|point| compute.guarded_settings_of(point)).or_else(|| job.profile.clone())?;
+    let mut definition = test_boot_config(compute, &profile, &job.at.pool);
+    definition.expects_sip =
+        point.is_some_and(|point| compute.expects_sip(point)) || profile.origin == Arrival::ORIGIN;
+    let check = compute.check_of_copy(job.vps()?, &profile);
+    definition.test_check = Some(check).filter(|check| *check != ServiceCheck::Sip(DEFAULT_SIP_PORT));
+    Some(EngineRequest::TestBoot(drill_copy_fence(job), definition))
+}
+
+/// A copy without a cable. It keeps its addresses also where their networks are unknown, as at a
+/// site, because a telephone system may listen on those alone.
+fn test_boot_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
+    let mut definition = run_config(compute, profile, pool);
+    let own = || profile.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, own)));
+    let is_known = |own: &NicAddress| {
+        compute.network(&own.network).is_some_and(|known| known.range.contains(&own.address))
+    };
+    if !own().all(|(_, own)| is_known(own)) {
+        let mut cards = own().filter_map(|(card, own)| {
+            let address = IpNet::new(own.address, if own.address.is_ipv4() { 24 } else { 64 }).ok()?;
+            let gateway = address.hosts().skip(1).find(|other| *other != own.address)?;
+            let Nic { mac, number, .. } = *card;
+            Some(NicConfig {
+                bridge: None,
+                awaits_bridge: false,
+                address,
+                gateway,
+                mac,
+                number,
+                has_nat: false,
+                vlan: None,
+            })
+        });
+        (definition.card, definition.more_addresses) = (cards.next(), cards.collect());
+    }
+    definition.outside = None;
+    definition.isolate();
+    definition
+}
