@@ -190,7 +190,7 @@ fn a_late_address_is_awaited_and_a_missing_optional_one_is_named() {
     let add = ["ip", "address", "add", "192.0.2.1/32", "dev", "lo"];
     output_of(Command::new("nsenter").args(["--net", "--target", &cluster.pid(0)]).args(add));
     assert!(next().starts_with("READY=1\n"));
-    let reason = "reports of telephone systems are off until this machine has the address 192.0.2.2";
+    let reason = "HEP mirroring is off until this host has the address 192.0.2.2";
     wait_until("the host names what is off", || cluster.log(0).contains(reason));
     assert!(cluster.term(0).success());
     assert!(next().starts_with("STOPPING=1\n"));

@@ -133,7 +133,7 @@ fn a_backup_without_its_telephone_system_fails_its_check_and_the_good_one_stays(
     wait_until("the list has sizes", || {
         backups().iter().all(|backup| Some(1 << 20) < backup["size_bytes"].as_u64())
     });
-    assert!(attention(&lab).contains("failed its check"));
+    assert!(attention(&lab).contains("failed its restore test"));
 
     lab.run("vps delete pbx1");
     let restored = lab.run(&format!("backup restore {}", backups()[1]["id"].as_str().unwrap()));

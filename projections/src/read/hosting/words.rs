@@ -52,7 +52,7 @@ impl<'a> Hosting<'a> {
     pub fn gap_in_words(self, gap: &ProtectionGap<'_>) -> String {
         match *gap {
             ProtectionGap::NoJob => {
-                "no job copies it any more; add it to one, or set --exclude-from-backup always".to_owned()
+                "no job replicates it or backs it up any more; add it to one, or set --exclude-from-backup always".to_owned()
             }
             ProtectionGap::OnTarget(job) => {
                 format!(
@@ -79,7 +79,7 @@ impl<'a> Hosting<'a> {
                     "recovery point"
                 };
                 format!(
-                    "its {what} {:.8} failed its check: {}",
+                    "its {what} {:.8} failed its restore test: {}",
                     point.id.to_string(),
                     escape_for_display(&problem.detail)
                 )

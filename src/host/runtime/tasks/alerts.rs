@@ -94,9 +94,7 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
 
     fn reports(&self) -> Option<String> {
         let address = self.reports.filter(|address| !has_address(*address))?.ip();
-        Some(format!(
-            "reports of telephone systems are off until this machine has the address {address} (sensor.hep)"
-        ))
+        Some(format!("HEP mirroring is off until this host has the address {address} (sensor.hep)"))
     }
 
     /// Traffic that is not protected. A system may report to any host of the cluster.
