@@ -9,7 +9,7 @@ use engine_protocol::{
     Contents, EngineRequest, EngineResponse, Password, Progress, Reply, SharedRequest, image_pool,
 };
 use futures_util::FutureExt;
-use log_format::event::{Condition, Output, PoolRef, Problem, ProblemCode, Sealed, Step};
+use log_format::event::{Condition, JobKind, Output, PoolRef, Problem, ProblemCode, Sealed, Step};
 use log_format::ids::VpsId;
 use projections::decide::{Report, Vps};
 use projections::plan::resets;
@@ -80,7 +80,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         Action::Migrate(machine) => planned
             .report(engines.migrate(machine, |progress| note_progress(engines, planned, progress)).await),
         Action::AwaitIdle(vps) => {
-            await_idle(engines, *vps).await;
+            await_idle(engines, *vps, is_update(engines, planned)).await;
             if let ActionKey::Step(job, Step::AwaitIdleAgain, _) = planned.name {
                 engines.allow_command(job);
             }
@@ -132,13 +132,22 @@ fn note_progress(engines: &EngineHost, planned: &PlannedAction, progress: Progre
     }
 }
 
+fn is_update(engines: &EngineHost, planned: &PlannedAction) -> bool {
+    let ActionKey::Step(job, ..) = planned.name else { return false };
+    engines.host.views().compute.job(job).is_some_and(|job| matches!(job.work, JobKind::Update { .. }))
+}
+
 /// Waits until a server has had no call for a second. The job's deadline aborts the wait.
-async fn await_idle(engines: &EngineHost, vps: VpsId) {
+///
+/// Other jobs go on at their deadline, but an update is then left out. So it goes by the audio
+/// while the calls are unknown, as they are for an hour after a gap, and always with TLS.
+async fn await_idle(engines: &EngineHost, vps: VpsId, is_update: bool) {
     let mut idle_counts = 0;
     while idle_counts < IDLE_COUNTS {
         let is_idle = match calls_of(engines, vps) {
             Calls::None => true,
-            Calls::SomeOrUnknown => false,
+            Calls::Some => false,
+            Calls::Unknown => is_update && sends_no_audio(engines, vps).await,
             Calls::NeverSeen => sends_no_audio(engines, vps).await,
         };
         idle_counts = if is_idle { idle_counts + 1 } else { 0 };
@@ -148,7 +157,8 @@ async fn await_idle(engines: &EngineHost, vps: VpsId) {
 
 enum Calls {
     None,
-    SomeOrUnknown,
+    Some,
+    Unknown,
     /// The server is a telephone system that this host has not seen answer any request, as after a
     /// move.
     NeverSeen,
@@ -161,12 +171,13 @@ fn calls_of(engines: &EngineHost, id: VpsId) -> Calls {
         let addresses: Vec<IpAddr> = vps.profile.addresses().map(|own| own.address).collect();
         (addresses, compute.required_check(vps).is_some())
     };
-    let Some(sensors) = engines.sensors.get() else { return Calls::SomeOrUnknown };
+    let Some(sensors) = engines.sensors.get() else { return Calls::Unknown };
     let summary = sensors.summary(&addresses, engines.host.clocks.now().wall);
     match (summary.calls, summary.served) {
         (None, None) if is_telephone_system && !addresses.is_empty() => Calls::NeverSeen,
         (Some(0), _) | (None, None) => Calls::None,
-        (Some(_), _) | (None, Some(_)) => Calls::SomeOrUnknown,
+        (Some(_), _) => Calls::Some,
+        (None, Some(_)) => Calls::Unknown,
     }
 }
 
