@@ -222,6 +222,14 @@ fn a_data_directory_of_format_18_opens_completely() {
     );
 }
 
+#[test]
+fn a_data_directory_of_format_19_opens_completely() {
+    opens_completely(
+        "format-19.tar.gz",
+        &["NetworkFenceSet", "UpdateDefined", "VpsKept", "VpsUndeleted", "PartitionKept"],
+    );
+}
+
 /// Opens an archive and gives its host a new command. Each archive has the events of the one
 /// before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
