@@ -285,6 +285,12 @@ test-systems: lab test-programs
 	scripts/packages.sh mmdebstrap debian-archive-keyring e2fsprogs
 	$(FIRST_BUILD) $(WHOLE) tests/systems/run.py --palisade $(PROGRAM) $(TEST_SYSTEMS)
 
+## three hosts with the package and KVM, on Debian 12 and on 13: a VM and a container, moved and failed over (DEBIAN=trixie: one)
+test-kvm: lab
+	scripts/setup.sh kvm
+	scripts/setup.sh package
+	for suite in $(or $(DEBIAN),bookworm trixie); do tests/systems/kvm.py $$suite --palisade $(PROGRAM); done
+
 # ROWS='zfs-fuse qemu-10' chooses among the rows of the script.
 ## searches for holes with Asterisk and Kamailio; copies and moves a telephone system on every store
 test-hosting: lab test-programs

@@ -242,6 +242,10 @@ machines)
     tests/guest/machine.sh
     tests/guest/cloud.sh
     ;;
+kvm)
+    need_packages mmdebstrap debian-archive-keyring e2fsprogs libfaketime iputils-ping
+    need_qemu_10
+    ;;
 restic)
     need_packages rclone
     need_restic_of_debian_13
@@ -259,7 +263,7 @@ package)
     need_packages dpkg-dev xz-utils
     ;;
 *)
-    say "unknown: $1 (build, demo, compile, test, test-hosts, hosting, machines, restic, routing, check, client or package)"
+    say "unknown: $1 (build, demo, compile, test, test-hosts, hosting, machines, kvm, restic, routing, check, client or package)"
     exit 2
     ;;
 esac

@@ -13,7 +13,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-rows=(asterisk kamailio templates updates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10 cloud-7.2 cloud-10 identity live-7.2 live-10)
+rows=(asterisk kamailio templates updates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-10 cloud-7.2 cloud-10 identity live-7.2 live-10)
 tools=$PWD/target/tools
 # The exit code of a row that cannot run here; its last line says why.
 not_run=77
@@ -103,10 +103,6 @@ row() {
     live-10)
         needs 10 scripts/with-qemu-10.sh qemu-system-x86_64 --version
         live scripts/with-qemu-10.sh
-        ;;
-    qemu-7.2)
-        needs 7.2 qemu-system-x86_64 --version
-        PALISADE_PATIENCE=3 telephone qcow2
         ;;
     qemu-10)
         needs 10 scripts/with-qemu-10.sh qemu-system-x86_64 --version

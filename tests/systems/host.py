@@ -5,8 +5,8 @@ import shlex
 from pathlib import Path
 from typing import Any
 
-import machine
-from machine import SOURCE, Failure, disk, send, sh, wait_for
+from debian13 import MACHINE, send, sh, wait_for
+from machine import SOURCE, disk, expect
 
 # For each store the pool of the server, and the pool of its backups.
 POOLS = {
@@ -14,11 +14,6 @@ POOLS = {
     "zfs": ("--kind zfs --loop 3G", "--kind zfs --path tank"),
 }
 ENGINES = "/var/lib/palisade-engines"
-
-
-def expect(what: str, found: object, wanted: object) -> None:
-    if found != wanted:
-        raise Failure(f"{what}: {found!r} instead of {wanted!r}")
 
 
 def rows(command: str) -> list[dict[str, Any]]:
@@ -107,7 +102,7 @@ def reboot() -> None:
     for store in POOLS:
         sh(f"palisade vps create small-{store} --pool {store} --memory 64M")
         sh(inside(f"small-{store}", "echo before the reboot >/root/mark"))
-    machine.reboot()
+    MACHINE.reboot()
     wait_for(f"[ $(palisade vps list --format jsonl | grep -c '\"state\":\"running\"') = {2 * len(POOLS)} ]")
     for store in POOLS:
         expect(f"the file of small-{store}", sh(inside(f"small-{store}", "cat /root/mark")), "before the reboot")

@@ -12,11 +12,11 @@ import argparse
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from contextlib import nullcontext
 from pathlib import Path
 
+import debian13
 import host
 import machine
 import suites
@@ -39,7 +39,7 @@ def options() -> argparse.Namespace:
 
 def check_system() -> None:
     """Prints the versions, and fails unless the machine is what the test stands for."""
-    print(machine.sh("""
+    print(debian13.sh("""
         [ "$(stat -fc %T /sys/fs/cgroup)" = cgroup2fs ]
         grep -q lxc /sys/kernel/security/apparmor/profiles
         modprobe zfs
@@ -47,22 +47,10 @@ def check_system() -> None:
     """), flush=True)
 
 
-def has_passed(name: str, step: Callable[[], None]) -> bool:
-    start = time.monotonic()
-    try:
-        step()
-    except machine.Failure as failure:
-        log = machine.attempt("journalctl --boot --lines 30 --no-pager --unit 'palisade*' --quiet")[1]
-        print(f"{name}: FAILED: {failure}\n{log}", flush=True)
-        return False
-    print(f"{name}: passed in {time.monotonic() - start:.0f} s", flush=True)
-    return True
-
-
 def main() -> int:
     given = options()
     if given.sh:
-        code, output = machine.attempt(given.sh, way="visitor")
+        code, output = debian13.attempt(given.sh, way="visitor")
         print(output, end="")
         return code
     steps: dict[str, Callable[[], None]] = {
@@ -80,9 +68,9 @@ def main() -> int:
     # Three hosts and a working telephone system fill one emulated processor. But with two, QEMU 7.2 can crash
     # a kernel that patches its own code, so no other step gets them.
     processors = 2 if "telephone" in given.steps else 1
-    with nullcontext() if given.attach else machine.booted(processors):
-        results = [has_passed("system", check_system)]
-        results += [has_passed(name, step) for name, step in steps.items() if name in given.steps]
+    with nullcontext() if given.attach else debian13.booted(processors):
+        results = [debian13.MACHINE.has_passed("system", check_system)]
+        results += [debian13.MACHINE.has_passed(name, step) for name, step in steps.items() if name in given.steps]
         if given.keep:
             print("the machine runs on; use --attach or --sh, and end it with Ctrl-C", flush=True)
             signal.pause()

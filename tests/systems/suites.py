@@ -4,7 +4,8 @@ import json
 import time
 from pathlib import Path
 
-from machine import PATIENCE, SOURCE, Failure, attempt, run, send, sh
+from debian13 import attempt, send, sh
+from machine import PATIENCE, SOURCE, Failure, run
 
 # Tests with these words say nothing about this system: they run QEMU or restic, download, or judge the speed of a link.
 ELSEWHERE = ("machines::", "a_machine_", "disks::", "virtualization::", "qemu", "qcow2", "bitmaps::", "cloud_images::", "migration::",
