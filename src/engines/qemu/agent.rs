@@ -15,6 +15,7 @@ use super::Machine;
 use super::qmp::{self, items};
 use crate::engine::{Guest, InstanceDir};
 use crate::problem::{IoContext, failed, invalid, quoted};
+use crate::process::wait_for;
 
 const SOCKET: &str = "agent.sock";
 /// The file in a machine's folder that exists while its file systems may be frozen.
@@ -57,8 +58,17 @@ impl Agent {
     /// Sends a command. The inner error is the agent's refusal. The port takes one connection at a
     /// time, so each command has its own.
     pub(crate) fn ask(&self, command: &str, arguments: Value) -> Result<Result<Value, String>, Problem> {
-        let answer = Line::open(&self.0, TIMEOUT).and_then(|mut line| line.ask(command, arguments));
-        answer.doing("reach the guest agent")
+        let ask = || {
+            let answer =
+                Line::open(&self.0, TIMEOUT).and_then(|mut line| line.ask(command, arguments.clone()));
+            answer.doing("reach the guest agent")
+        };
+        let is_thawed = || !self.0.place.folder.join(FROZEN_MARKER).exists();
+        match ask()? {
+            // The agent disables its commands while a snapshot has frozen the file systems.
+            Err(why) if why.contains("disabled") && wait_for(TIMEOUT, is_thawed) => ask(),
+            answer => Ok(answer),
+        }
     }
 
     /// Like [`Self::ask`], where a refusal is a problem.

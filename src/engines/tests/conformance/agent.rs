@@ -120,8 +120,8 @@ fn a_freeze_is_shown_and_undone_until_that_succeeds(host: &Host) {
     let frozen = vitals_once(host, 1, |server| server.pause.is_some());
     assert_eq!(frozen.gauges.snapshot, Some(SnapshotTrouble::StillFrozen));
     drop(agent);
+    assert_eq!(run(host, "echo again | tee /disk/thawed"), "again\n", "a command waits for the thaw");
     vitals_once(host, 1, |server| server.pause.is_none());
-    assert_eq!(run(host, "echo again | tee /disk/thawed"), "again\n");
 }
 
 fn commands_pass_through(host: &Host) {
