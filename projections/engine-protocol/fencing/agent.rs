@@ -29,6 +29,8 @@ const URGENT_INTERVAL: Duration = Duration::from_millis(200);
 const REACHED_WITHIN: Duration = Duration::from_millis(1_500);
 /// After so long without an answer, the gateway is silent, or the bridge drops IP packets.
 const LOST_AFTER: Duration = Duration::from_secs(10);
+/// It also takes so many probes without an answer: an agent that was frozen has sent none.
+const LOST_AFTER_PROBES: u8 = 3;
 /// How long a new port may pass nothing: spanning tree takes 30 s by default.
 const PORT_SETTLES: Duration = Duration::from_secs(35);
 /// After so long without a beacon, a host is not heard. The log knows of a dead host before that.
@@ -111,6 +113,9 @@ struct Probe {
     next_beacon: Duration,
     /// When an IP packet last came back.
     looped_at: Option<Duration>,
+    /// The probes that were sent since the gateway last answered, and since that packet came back.
+    unanswered: u8,
+    unlooped: u8,
     /// Since when the port is known to pass frames.
     passes_since: Option<Duration>,
     /// Since when each other host is expected, and when it was last heard.
@@ -128,7 +133,11 @@ impl Probe {
             let is_overdue = heard.unwrap_or(*expected) + UNHEARD_AFTER <= now;
             (is_overdue || heard.is_some()).then_some((*host, !is_overdue))
         };
-        (has_waited || (gateway.is_some() && is_looping)).then(|| GuestPath {
+        let has_tried = match gateway {
+            None => LOST_AFTER_PROBES <= self.unanswered,
+            Some(_) => LOST_AFTER_PROBES <= self.unlooped,
+        };
+        ((has_waited && has_tried) || (gateway.is_some() && is_looping)).then(|| GuestPath {
             gateway,
             // A port that passes nothing at all says nothing about the firewall.
             filter: (!is_looping && gateway.is_some()).then_some(BridgeFilter::Other),
@@ -152,6 +161,8 @@ impl Probe {
             self.next_beacon = now + PROBE_INTERVAL;
             send(Frame::Notice(Notice::Beacon, host, Vec::new()));
             send(Frame::Loop);
+            (self.unanswered, self.unlooped) =
+                (self.unanswered.saturating_add(1), self.unlooped.saturating_add(1));
         }
         // A host that has lost the network itself hears nobody, and that is not their fault.
         if !self.gateway.is_reached(now) && self.gateway.answer.is_none_or(|(at, _)| at + LOST_AFTER <= now) {
@@ -185,6 +196,8 @@ impl Agent {
                 gateway: Gateway::default(),
                 next_beacon: now,
                 looped_at: None,
+                unanswered: 0,
+                unlooped: 0,
                 passes_since: None,
                 peers: BTreeMap::new(),
             });
@@ -216,11 +229,15 @@ impl Agent {
         let own = held.iter().filter(|own| own.network == name);
         match frame {
             Frame::WhoHas(..) => {}
-            Frame::Loop => (probe.looped_at, _) = (Some(now), probe.passes_since.get_or_insert(now)),
+            Frame::Loop => {
+                (probe.looped_at, probe.unlooped) = (Some(now), 0);
+                probe.passes_since.get_or_insert(now);
+            }
             Frame::Has(address, mac) if *address == probe.network.gateway => {
                 let Some((asked, is_answered @ false)) = &mut probe.gateway.asked else { return };
                 (*is_answered, probe.gateway.answer) = (true, Some((now, *mac)));
                 probe.gateway.steady_since.get_or_insert(now);
+                probe.unanswered = 0;
                 probe.passes_since.get_or_insert(now);
                 // The lease counts from the question, so a late answer gives no extra time.
                 let open = own.filter(|own| own.gate.is_open(now));

@@ -153,3 +153,22 @@ fn a_bad_link_leaves_the_server_on_the_network_once() {
         }
     }
 }
+
+#[test]
+fn an_agent_that_was_frozen_reports_no_lost_gateway_until_its_probes_go_unanswered() {
+    let (mut agent, at) = (Agent::default(), Duration::from_secs);
+    let gateways = |agent: &Agent, now| {
+        Vec::from_iter(agent.findings(now).paths.into_iter().map(|(_, path)| path.gateway))
+    };
+    agent.order(&orders(1, None), at(1));
+    agent.tick(&[], at(1), &mut Vec::new());
+    for frame in [Frame::Has(address(1), ROUTER), Frame::Loop] {
+        agent.hear(("lan", &frame), &[], at(1), &mut Vec::new());
+    }
+    assert_eq!(gateways(&agent, at(1)), [Some(ROUTER)]);
+    for second in 60..63 {
+        assert_eq!(gateways(&agent, at(second)), []);
+        agent.tick(&[], at(second), &mut Vec::new());
+    }
+    assert_eq!(gateways(&agent, at(63)), [None]);
+}

@@ -91,6 +91,21 @@ fn a_server_without_an_uplink_is_moved_however_old_its_point_is() {
 }
 
 #[test]
+fn an_uplink_that_is_back_before_the_stop_keeps_its_server_however_often() {
+    let mut cluster = Cluster::protected(Automatic);
+    let early = [Step::RecheckTarget; MAX_FAILOVERS_AN_HOUR].map(|step| (step, ONE));
+    for (step, host) in early.into_iter().chain([(Step::LastSend, TWO)]) {
+        cluster.note_fault(ONE, uplink(), true);
+        assert_ne!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
+        cluster.work_until(Some(step));
+        cluster.note_fault(ONE, uplink(), false);
+        cluster.work_until(None);
+        cluster.clean(TWO);
+        assert_eq!(cluster.vps("pbx").place.host, host);
+    }
+}
+
+#[test]
 fn a_move_that_keeps_failing_is_left_to_a_person() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.note_fault(ONE, uplink(), true);

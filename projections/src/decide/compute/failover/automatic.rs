@@ -162,6 +162,18 @@ impl Compute {
             && job.vps().and_then(|id| self.vps(id)).is_some_and(|vps| !is_down(vps))
     }
 
+    /// Whether a move for a lost uplink has lost its cause, and has not stopped its server yet.
+    pub(in crate::decide::compute) fn is_uplink_back(&self, job: &Job) -> bool {
+        let is_needless = |vps: &Vps| {
+            vps.failovers.iter().any(|(at, _)| *at == job.started_at)
+                && self.lost_uplink(job.at.host, &vps.profile.nics).is_none()
+        };
+        self.knows_fencing()
+            && matches!(job.work, JobKind::Move { .. })
+            && job.is_before_interruption()
+            && job.vps().and_then(|id| self.vps(id)).is_some_and(is_needless)
+    }
+
     /// What a failure means for a server; `None`: its failover is not automatic.
     pub(super) fn failover_after<'a>(
         &'a self,

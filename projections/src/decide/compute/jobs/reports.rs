@@ -181,12 +181,13 @@ impl Rules<'_> {
         Some([vec![failed.into()], self.set_aside(to, job.vps()?, earlier)].concat())
     }
 
-    /// Cancels the copy of a server that a site has turned out to run, a failover whose source is
-    /// back, a full copy whose former target is back, a tidying for which a restore waits, and an
-    /// update's wait for a server that was switched off.
+    /// Cancels the copy of a server that a site has turned out to run, a failover whose source or
+    /// uplink is back, a full copy whose former target is back, a tidying for which a restore
+    /// waits, and an update's wait for a server that was switched off.
     fn cancel_needless_job(&self, job: &Job) -> Option<Vec<Event>> {
         ((job.run().is_some() && self.compute.has_outdated_volume(job.vps()?))
             || self.compute.is_source_back(job)
+            || self.compute.is_uplink_back(job)
             || self.compute.is_needless_copy(job) == Some(true)
             || self.compute.holds_up_restore(job)
             || self.compute.awaits_stopped_server(job))

@@ -161,7 +161,7 @@ impl Compute {
             // that does not keep the server.
             self.change_desired_state(vps, |vps| vps.epoch = job.epoch.next());
         }
-        if matches!(ending, JobOutcome::Cancelled(_)) && job.is_failover() && self.knows_fencing() {
+        if matches!(ending, JobOutcome::Cancelled(_)) && job.changes_host() && self.knows_fencing() {
             // A failover that has given way to its source has cost nothing.
             self.servers.entry(vps).and_modify(|vps| vps.failovers.retain(|(at, _)| *at != job.started_at));
         }
