@@ -17,6 +17,7 @@ use projections::plan::servers::{Action, ActionKey, PlannedAction};
 use tokio::time::sleep;
 
 use super::host::EngineHost;
+use crate::runtime::locks::lock;
 
 /// How many times a server's state is reported before giving up. The limit lets a server start
 /// without a majority.
@@ -181,8 +182,12 @@ fn calls_of(engines: &EngineHost, id: VpsId) -> Calls {
     }
 }
 
-/// Whether a server sends less for a moment than the audio of a single call.
+/// Whether a server has no RTP stream. Where those are not counted, it must send less for a moment
+/// than the audio of a single call, which one with many phones seldom does.
 async fn sends_no_audio(engines: &EngineHost, vps: VpsId) -> bool {
+    if engines.sensors.get().is_some_and(|sensors| lock(&sensors.without_rtp).contains(&vps)) {
+        return true;
+    }
     let sent = async || {
         let answer = engines.query(EngineRequest::Counters(vec![vps])).await;
         if let Ok(EngineResponse::Counters(counters)) = answer {

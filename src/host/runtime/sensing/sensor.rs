@@ -38,6 +38,8 @@ pub(crate) struct SensorState {
     pub(crate) service: Arc<ServiceState>,
     /// The records of their calls.
     pub(crate) calls: CallRecords,
+    /// The servers that had no RTP stream at the last reading of the kernel's counters.
+    pub(crate) without_rtp: Mutex<BTreeSet<VpsId>>,
 }
 
 impl SensorState {
@@ -51,6 +53,7 @@ impl SensorState {
             guest_reports: GuestReportQueues::default(),
             service: Arc::default(),
             calls: CallRecords::default(),
+            without_rtp: Mutex::default(),
         }
     }
 
