@@ -26,8 +26,16 @@ MOVING = (
     ".service.recent_calls",
     ".service.failed_percent",
 )
-# The paths at which this version has a value where the last release has null, each with its reason.
-INTENDED: dict[str, str] = {}
+# The values that this version changes on purpose: the end of the path, the earlier value, and why.
+INTENDED: list[tuple[str, Any, str]] = [
+    (".survival.reason", "the failover waits for a person", "a sentence has the field's terms"),
+    (".survival.reason", "not copied to another host", "a sentence has the field's terms"),
+    (".service.pbx", None, "only a new host reads the version of its servers' PBX"),
+    (".fence_reason", "older_host", "no host is older any more"),
+    (".fence_detail", "a host of the cluster is older than 0.3.0", "no host is older any more"),
+    ("network list.single_gateway", False, "networks are probed once all hosts can"),
+    ("network list.paths", [], "networks are probed once all hosts can"),
+]
 
 
 def identity(row: Row) -> str:
@@ -45,8 +53,9 @@ class Difference:
     after: Any
 
     def reason(self) -> str | None:
-        """Why the newer version has a value here."""
-        return INTENDED.get(self.path) if self.before is None else None
+        """Why the newer version has another value here."""
+        reasons = (why for end, before, why in INTENDED if self.path.endswith(end) and self.before == before)
+        return None if self.after == "(gone)" else next(reasons, None)
 
     def __str__(self) -> str:
         return f"{self.path} of {identity(self.row) if self.row else 'the list'}: {self.before!r}, then {self.after!r}"

@@ -3,9 +3,12 @@
 
 Every minute the guest is copied to a host and to the site, and backed up to a pool and to a repository of restic.
 No call may fail or lose a packet, no copy may fail for the versions, and every list must say afterwards what it said before.
+
+With --defaults the cluster's defaults copy the guest to a host, and the hosts are upgraded in turn or all at once. No lists are compared.
 """
 
 import argparse
+import fcntl
 import json
 import os
 import re
@@ -30,6 +33,7 @@ from run import WORK, root_of
 PBX, SECOND_ADDRESS = "10.77.0.20", "10.78.0.2"
 # The jobs that copy the reference guest every minute, and their commands.
 JOBS = {"offsite": "replication", "geo": "replication", "minutely": "backup job", "to-restic": "backup job"}
+OUTSIDE_JOBS = ("geo", "to-restic")
 LISTS = ["vps list", "replication list", "backup job list", "backup list", "backup dataset list", "network list", "storage list", "template list", "site list"]
 RESTIC_PASSWORD = "a password of the upgrade test"
 # A short call waits for so many echoes, which takes about five seconds.
@@ -67,7 +71,7 @@ class Cluster:
         self.machines = [*self.hosts, self.site]
         repository = Repository(switch, [options.older, *options.dist.glob("*.deb")])
         self.phone, self.other_phone = lan.plug("10.77.0.200"), other.plug("10.78.0.200")
-        self.records = options.work / f"{options.suite}.records"
+        self.records = options.work / f"{options.defaults or options.suite}.records"
         shutil.rmtree(self.records, ignore_errors=True)
         self.records.mkdir()
         self.first_lists: dict[str, Row] = {}
@@ -76,6 +80,7 @@ class Cluster:
         # The run goes on after these, and fails at its end.
         self.faults: list[str] = []
         self.guest, self.lost = "", 0
+        self.jobs = {job: kind for job, kind in JOBS.items() if not options.defaults or job in OUTSIDE_JOBS}
         self.cleanup = cleanup
         for host in self.machines:
             repository.introduce(host)
@@ -145,8 +150,8 @@ class Cluster:
 
     def copies_by_schedule(self, state: str) -> None:
         """Waits until each job has begun and ended another run."""
-        known = {run["id"] for job in JOBS for run in self.runs(job)}
-        for job in JOBS:
+        known = {run["id"] for job in self.jobs for run in self.runs(job)}
+        for job in self.jobs:
             wait(f"a run of {job}", lambda job=job: any(run["id"] not in known and run["ended_at"] and run["state"] != "skipped" for run in self.runs(job)))
         self.judge_copies(state)
         self.guest_runs_on()
@@ -175,10 +180,10 @@ class Cluster:
     @contextmanager
     def without_copies(self) -> Iterator[None]:
         """Four jobs leave a slow machine no gap of their own."""
-        self.hosts[0].sh("\n".join(f"palisade {kind} pause {job}" for job, kind in JOBS.items()))
-        wait("no copy is at work", lambda: all(run["ended_at"] for job in JOBS for run in self.runs(job)))
+        self.hosts[0].sh("\n".join(f"palisade {kind} pause {job}" for job, kind in self.jobs.items()))
+        wait("no copy is at work", lambda: all(run["ended_at"] for job in self.jobs for run in self.runs(job)))
         yield
-        self.hosts[0].sh("\n".join(f"palisade {kind} resume {job}" for job, kind in JOBS.items()))
+        self.hosts[0].sh("\n".join(f"palisade {kind} resume {job}" for job, kind in self.jobs.items()))
 
     def read_lists(self) -> dict[str, Row]:
         with self.without_copies():
@@ -236,8 +241,9 @@ def install_older(cluster: Cluster) -> None:
     site.sh(f"palisade setup --from new/{site.name}; systemctl enable --now palisade")
     site.wait_for("palisade cluster status", "enforcing")
     cluster.wait_until_whole()
-    # Only the servers of the jobs below are copied, and only by these: no row may change or leave a list by itself.
-    one.sh("palisade readiness defaults --copy-every off")
+    if not cluster.options.defaults:
+        # Only the servers of the jobs below are copied, and only by these: no row may change or leave a list by itself.
+        one.sh("palisade readiness defaults --copy-every off")
     for host in cluster.machines:
         host.sh("palisade storage init --path /srv/pool")
     print("    " + "; ".join(one.sh("palisade --version; btrfs --version | sed -n 1p; lxc-start --version").splitlines()))
@@ -271,9 +277,10 @@ def add_a_restic_repository(cluster: Cluster) -> None:
 def add_jobs(cluster: Cluster) -> None:
     """They keep all that they make, so that no row may leave a list."""
     one = cluster.hosts[0]
-    one.sh("palisade replication add offsite --to proc2 --every 1m --keep 64 --vps pbx --no-measure")
-    one.sh("palisade backup dataset add vault --host proc3 --keep-last 64")
-    one.sh("palisade backup job add minutely --dataset vault --every 1m --vps pbx")
+    if not cluster.options.defaults:
+        one.sh("palisade replication add offsite --to proc2 --every 1m --keep 64 --vps pbx --no-measure")
+        one.sh("palisade backup dataset add vault --host proc3 --keep-last 64")
+        one.sh("palisade backup job add minutely --dataset vault --every 1m --vps pbx")
     one.sh("palisade replication add geo --to-site far --every 1m --keep 64 --vps pbx --no-measure")
     one.sh("palisade backup job add to-restic --dataset cloud --every 1m --vps pbx")
 
@@ -453,6 +460,30 @@ def start_the_copies(cluster: Cluster) -> None:
     cluster.judge_copies("at the end")
 
 
+def await_the_defaults(cluster: Cluster) -> None:
+    """A server that would fail over has a lease, which an upgrade could let run out."""
+    one = cluster.hosts[0]
+    wait("the guest would fail over", lambda: (document(one, "vps show pbx")["survival"] or {}).get("fate") == "fails_over")
+    cluster.copies_by_schedule("with the defaults")
+
+
+def upgrade_by_apt(cluster: Cluster) -> None:
+    """The site too."""
+    groups = [cluster.machines] if cluster.options.defaults == "at-once" else [[host] for host in cluster.machines]
+    for host in cluster.machines:
+        host.sh(manual("upgrade.md", "Add the repository") + "apt-get update; apt-get install -y --download-only palisade")
+    for group in groups:
+        with ThreadPoolExecutor() as together:
+            for said in together.map(lambda host: host.sh(manual("upgrade.md", "Upgrade one host")), group):
+                has(said, "Unpacking palisade", "\nactive\n")
+        assert all(runs_installed_program(host, unit) for host in group for unit in ("palisade", "palisade-engines"))
+        cluster.wait_until_whole()
+        cluster.guest_runs_on()
+    with cluster.without_copies():
+        cluster.judge_copies("upgrade by apt", has_restarted=True)
+        cluster.hosts[0].sh("palisade server copy pbx")
+
+
 def hang_up(cluster: Cluster) -> None:
     """Asterisk accepts the BYE only if it still knows the call."""
     print(f"    the call: {cluster.hears_the_call()} packets came back, and {cluster.lost} were lost")
@@ -478,10 +509,11 @@ STEPS: list[Callable[[Cluster], None]] = [
     start_the_copies,
     hang_up,
 ]
+STEPS_WITH_DEFAULTS = [*STEPS[: STEPS.index(make_a_history)], await_the_defaults, upgrade_by_apt, await_the_defaults, hang_up]
 
 
-def play(cluster: Cluster) -> None:
-    for step in STEPS:
+def play(cluster: Cluster, steps: list[Callable[[Cluster], None]]) -> None:
+    for step in steps:
         started = time.monotonic()
         try:
             step(cluster)
@@ -494,7 +526,7 @@ def play(cluster: Cluster) -> None:
                 (cluster.records / f"{host.name}.log").write_text(host.says("journalctl -u palisade -u palisade-engines"))
         print(f"{step.__name__} ... done, {time.monotonic() - started:.0f} s", flush=True)
     print(f"    copies: {dict(cluster.copies)}")
-    for job in JOBS:
+    for job in cluster.jobs:
         print(f"    runs of {job}: {dict(Counter(run['state'] for run in cluster.runs(job)))}")
     assert not cluster.faults, "\n".join(cluster.faults)
 
@@ -505,6 +537,7 @@ def main() -> None:
     parser.add_argument("--older", type=Path, help="the package of the last release, from packed.sh; without it one is built, once")
     parser.add_argument("--guest", type=Path, default=SOURCE / "target/tools/reference-guest", help="the OCI layout of the reference guest")
     parser.add_argument("--suite", default="trixie", help="Debian's release (default: trixie)")
+    parser.add_argument("--defaults", choices=["in-turn", "at-once"], help="a shorter run with the default copies")
     parser.add_argument("--work", type=Path, default=WORK, help="the folder for the machines, and for SUITE.records: their journals and lists")
     options = parser.parse_args()
     if os.geteuid() != 0:
@@ -515,13 +548,17 @@ def main() -> None:
     if not options.older:
         commit = run([SOURCE / "scripts/releases.py", "last"]).strip()
         options.older = options.work / f"palisade_{commit}.deb"
-        if not options.older.exists():
-            subprocess.run([HERE / "packed.sh", commit, options.older], check=True)
+        # Several suites share this package.
+        with options.older.with_suffix(".lock").open("a") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            if not options.older.exists():
+                subprocess.run([HERE / "packed.sh", commit, options.older], check=True)
     base = root_of(options.suite, options.work)
     assert base, f"the mirror does not have {options.suite}"
+    steps = STEPS_WITH_DEFAULTS if options.defaults else STEPS
     with ExitStack() as cleanup:
-        play(Cluster(cleanup, base, options))
-    print(f"{len(STEPS)} passed, 0 failed")
+        play(Cluster(cleanup, base, options), steps)
+    print(f"{len(steps)} passed, 0 failed")
 
 
 if __name__ == "__main__":
