@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 import sys
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -75,8 +76,8 @@ def limits(hosts: list[Machine]) -> None:
     wait_for_guest(host, "box", BOX)
     cgroup = "/sys/fs/cgroup/lxc.payload.*"
     host.attempt("palisade server exec box -- dd if=/dev/zero of=/dev/null bs=200M count=1")
-    host.attempt("palisade server exec box -- sh -c 'for n in $(seq 60); do sleep 5 & done; wait'")
     host.attempt("palisade server exec box -- timeout 1 sh -c 'while :; do :; done'")
+    host.attempt("palisade server exec box -- sh -c 'for n in $(seq 60); do sleep 5 & done; wait'")
     counts = host.sh(f"cat {cgroup}/{{memory.events,pids.events,cpu.stat}}")
     for what, counter in [("memory", "oom_kill"), ("processor", "nr_throttled")]:
         expect(f"the limit for {what} has held", f"\n{counter} " in counts and f"\n{counter} 0\n" not in counts, True)
@@ -117,7 +118,7 @@ def snapshot(hosts: list[Machine]) -> None:
 
 
 def live_move(hosts: list[Machine]) -> None:
-    expect_refusal(hosts[0], "server move vm --to host3 --live", "lacks avx")
+    expect_refusal(hosts[0], "server move vm --to host3 --live", "avx2, which the machine may use")
     for target in (hosts[1], hosts[0]):
         target.sh(f"palisade server move vm --to {target.name} --live")
         wait_for_guest(target, "vm", VM)
@@ -162,7 +163,7 @@ def stop(hosts: list[Machine]) -> None:
         expect(f"failed units of {own.name}", own.sh("systemctl --failed --no-legend"), "")
 
 
-STEPS = [cluster, check, limits, start, snapshot, live_move, processor, failover, stop]
+STEPS = {step.__name__: step for step in (cluster, check, limits, start, snapshot, live_move, processor, failover, stop)}
 
 
 def main() -> int:
@@ -170,6 +171,7 @@ def main() -> int:
     parser.add_argument("suite", choices=["bookworm", "trixie"], help="Debian 12 or 13")
     parser.add_argument("--palisade", type=Path, default=machine.SOURCE / "target/release/palisade", help="the program")
     parser.add_argument("--keep", action="store_true", help="keep the hosts running afterwards, until Ctrl-C")
+    parser.add_argument("--attach", nargs="+", choices=STEPS, metavar="STEP", help="run these steps on the hosts that --keep keeps")
     parser.add_argument("--sh", nargs=2, metavar=("HOST", "SCRIPT"), help="only run this on a host that runs, such as host1")
     parser.add_argument("--in-namespace", action="store_true", help=argparse.SUPPRESS)
     given = parser.parse_args()
@@ -180,12 +182,14 @@ def main() -> int:
         return code
     if not given.in_namespace:
         subprocess.run([machine.HERE / "build.sh", machine.BUILT, given.suite], check=True)
-        os.execvp("unshare", ["unshare", "--net", sys.executable, "-B", *sys.argv, "--in-namespace"])
+        enter = ["nsenter", "--net", "--target", (work / "router.pid").read_text()] if given.attach else ["unshare", "--net"]
+        os.execvp(enter[0], [*enter, sys.executable, "-B", *sys.argv, "--in-namespace"])
     print(f"{given.suite}: the hosts run {'with nested KVM' if kvm_hosts.has_nested_kvm() else 'on an emulated processor'}", flush=True)
-    with kvm_hosts.booted(given.suite, given.palisade.resolve(), work) as hosts:
-        has_passed = all(hosts[0].has_passed(step.__name__, partial(step, hosts)) for step in STEPS)
+    hosts = [Machine(f"host{number}", work / f"host{number}") for number in (1, 2, 3)]
+    with nullcontext() if given.attach else kvm_hosts.booted(hosts, given.suite, given.palisade.resolve(), work):
+        has_passed = all(hosts[0].has_passed(name, partial(STEPS[name], hosts)) for name in given.attach or STEPS)
         if given.keep:
-            print("the hosts run on; use --sh, and end them with Ctrl-C", flush=True)
+            print("the hosts run on; use --attach or --sh, and end them with Ctrl-C", flush=True)
             signal.pause()
     return 0 if has_passed else 1
 

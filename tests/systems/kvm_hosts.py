@@ -3,6 +3,7 @@
 Where this machine has nested KVM, the hosts run with it. Elsewhere QEMU emulates an AMD processor, whose SVM the hosts' kernels use.
 """
 
+import os
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -60,13 +61,13 @@ def set_cable(host: Machine, state: str) -> None:
 
 
 @contextmanager
-def booted(suite: str, program: Path, work: Path) -> Iterator[list[Machine]]:
+def booted(hosts: list[Machine], suite: str, program: Path, work: Path) -> Iterator[None]:
     """New hosts, each with the bridge br0. The caller must have a network namespace of its own."""
     shutil.rmtree(work, ignore_errors=True)
     work.mkdir(parents=True)
     make_root(suite, program, work)
     run("sh", "-ec", f"ip link add switch up type bridge; ip address add {SUBNET}.1/24 dev switch")
-    hosts = [Machine(f"host{number}", work / f"host{number}") for number in (1, 2, 3)]
+    (work / "router.pid").write_text(str(os.getpid()))
     with ExitStack() as running:
         running.callback((work / "root.img").unlink)
         for number, host in enumerate(hosts, 1):
@@ -82,4 +83,4 @@ def booted(suite: str, program: Path, work: Path) -> Iterator[list[Machine]]:
                 ip link add br0 address 52:54:00:00:00:0{number} up type bridge; ip link set $card master br0 up
                 ip address add {SUBNET}.1{number}/24 dev br0; ip route add default via {SUBNET}.1
             """)
-        yield hosts
+        yield
