@@ -156,9 +156,7 @@ def failover(hosts: list[Machine]) -> None:
 
 
 def stop(hosts: list[Machine]) -> None:
-    host = hosts[1]
-    host.sh("palisade server stop vm")
-    expect("a graceful stop", "killed" in host.sh("palisade history vm"), False)
+    expect("a graceful stop", "has stopped gracefully" in hosts[1].sh("palisade server stop vm"), True)
     for own in hosts:
         expect(f"failed units of {own.name}", own.sh("systemctl --failed --no-legend"), "")
 
