@@ -294,7 +294,8 @@ class Month:
         self.do(line)
         self.do("vps set trial --exclude-from-backup always")
         self.copies.append("trial")
-        wait("the copy tries to register", lambda: "Unregistered" in self.registrations("trial"), pause=1)
+        # Asterisk shows the second word once its request has had no answer for 32 s.
+        wait("the copy tries to register", lambda: any(word in self.registrations("trial") for word in ("Unregistered", "Rejected")), pause=1)
         if not any(alert["kind"] == "trunks-off" for alert in self.host.read("/alerts")["items"]):
             raise Failure("no alert says that the copy's trunks are off")
         return line
