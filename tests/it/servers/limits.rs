@@ -54,7 +54,11 @@ fn limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot() {
     assert!(!lab.is_answered_as("pbx", FLOATING));
     let remedy = format!("palisade server set pbx --allow-address {FLOATING}");
     wait_until("the drop is shown", || lab.run("vps show pbx").contains(&remedy));
-    assert!(lab.attempt(Host1, "status").1.contains("pbx: its filter drops packets from the address"));
+    assert!(
+        lab.attempt(Host1, "status")
+            .1
+            .contains("pbx: its anti-spoofing filter drops packets from the address")
+    );
     lab.run(&format!("vps set pbx --disk 32M --processes 64 --allow-address {FLOATING}"));
     lab.assert_is_limited("pbx");
 
