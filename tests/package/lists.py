@@ -1,5 +1,6 @@
 """Compares what the lists of a host say at two times, while its jobs go on."""
 
+import re
 from dataclasses import dataclass, field
 from itertools import zip_longest
 from typing import Any
@@ -26,15 +27,15 @@ MOVING = (
     ".service.recent_calls",
     ".service.failed_percent",
 )
-# The values that this version changes on purpose: the end of the path, the earlier value, and why.
-INTENDED: list[tuple[str, Any, str]] = [
-    (".survival.reason", "the failover waits for a person", "a sentence has the field's terms"),
-    (".survival.reason", "not copied to another host", "a sentence has the field's terms"),
-    (".service.pbx", None, "only a new host reads the version of its servers' PBX"),
-    (".fence_reason", "older_host", "no host is older any more"),
-    (".fence_detail", "a host of the cluster is older than 0.3.0", "no host is older any more"),
-    ("network list.single_gateway", False, "networks are probed once all hosts can"),
-    ("network list.paths", [], "networks are probed once all hosts can"),
+# The values that this version changes on purpose: the end of the path, the earlier value, a pattern of the later one, and why.
+INTENDED: list[tuple[str, Any, str, str]] = [
+    (".survival.reason", "the failover waits for a person", "the failover is manual", "a sentence has the field's terms"),
+    (".survival.reason", "not copied to another host", "not replicated to another host", "a sentence has the field's terms"),
+    (".service.pbx", None, "Asterisk .*", "only a new host reads the version of its servers' PBX"),
+    (".fence_reason", "older_host", "chosen|no_single_gateway", "no host is older any more"),
+    (".fence_detail", "a host of the cluster is older than 0.3.0", "no single gateway .*|.* is set to the majority", "no host is older any more"),
+    ("network list.single_gateway", False, "True", "networks are probed once all hosts can"),
+    ("network list.paths", [], r"\[\{'host'.*", "networks are probed once all hosts can"),
 ]
 
 
@@ -54,8 +55,10 @@ class Difference:
 
     def reason(self) -> str | None:
         """Why the newer version has another value here."""
-        reasons = (why for end, before, why in INTENDED if self.path.endswith(end) and self.before == before)
-        return None if self.after == "(gone)" else next(reasons, None)
+        for end, before, after, why in INTENDED:
+            if self.path.endswith(end) and self.before == before and re.fullmatch(after, str(self.after)):
+                return why
+        return None
 
     def __str__(self) -> str:
         return f"{self.path} of {identity(self.row) if self.row else 'the list'}: {self.before!r}, then {self.after!r}"
