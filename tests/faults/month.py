@@ -295,7 +295,7 @@ class Month:
         self.do("vps set trial --exclude-from-backup always")
         self.copies.append("trial")
         # Asterisk shows the second word once its request has had no answer for 32 s.
-        wait("the copy tries to register", lambda: any(word in self.registrations("trial") for word in ("Unregistered", "Rejected")), pause=1)
+        wait("the copy tries to register", lambda: re.search("Unregistered|Rejected", self.registrations("trial")), pause=1)
         if not any(alert["kind"] == "trunks-off" for alert in self.host.read("/alerts")["items"]):
             raise Failure("no alert says that the copy's trunks are off")
         return line
