@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const MOUNT: &str = "/sys/fs/cgroup";
+pub(crate) const MOUNT: &str = "/sys/fs/cgroup";
 /// Joins the cgroups whose folders are the lines of `$0`, and runs a program.
 pub(crate) const JOIN_SCRIPT: &str =
     "set -f; IFS='\n'; for own in $0; do echo 0 >\"$own/cgroup.procs\"; done 2>/dev/null; exec \"$@\"";

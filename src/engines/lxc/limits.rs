@@ -14,13 +14,12 @@ use log_format::event::{DEFAULT_PROCESSES, Problem, VpsOption};
 
 use super::Container;
 use super::cgroup::Cgroups;
-use crate::cgroups::find_controller;
+use crate::cgroups::{MOUNT, find_controller};
 use crate::engine::InstanceDir;
 use crate::limits::Limits;
 use crate::problem::{IoContext, failed};
 use crate::records::held;
 
-const CGROUP_MOUNT: &str = "/sys/fs/cgroup";
 /// The most entries of a hierarchy's top folder that are searched for a controller's file.
 const MAX_SEARCHED_ENTRIES: usize = 256;
 const PROCESS_FILE: &str = "pids.max";
@@ -72,7 +71,7 @@ pub(super) fn config_lines(place: &InstanceDir) -> Vec<String> {
 
 /// Whether a cgroup of this hierarchy has the file. The top cgroup lacks most files for limits.
 fn has_file(hierarchy: &str, file: &str) -> bool {
-    let top = Path::new(CGROUP_MOUNT).join(hierarchy);
+    let top = Path::new(MOUNT).join(hierarchy);
     let mut below = fs::read_dir(&top).into_iter().flatten().flatten().take(MAX_SEARCHED_ENTRIES);
     let is_known = held(&WRITTEN_FILES).contains(file);
     is_known || top.join(file).exists() || below.any(|entry| entry.path().join(file).exists())
