@@ -26,12 +26,19 @@ pub fn before(
     };
     // The phones of a server that a site runs should notice at once, since nothing wakes them there.
     let vps = compute.vps(fence.vps).filter(|vps| compute.taken_over_by(vps.id).is_none())?;
-    // A restored server has not spoken SIP yet, but phones may be connected to its address.
     let ports = ports(vps);
-    (compute.is_telephone_system(vps) || (grace.is_none() && !ports.is_empty())).then_some(())?;
+    grace
+        .map_or(hides_boot(compute, vps, !ports.is_empty()), |_| compute.is_telephone_system(vps))
+        .then_some(())?;
     let boot = u32::try_from(vps.boot_limit().as_secs()).unwrap_or(u32::MAX);
     let seconds = grace.map_or(boot, |grace| grace.saturating_add(KILL_SECONDS));
     Some(request(vps, grace.map(|_| ports).unwrap_or_default(), seconds))
+}
+
+/// Whether phones may hold connections to a server that boots. Those of a restored one were made
+/// to another server, and so its host knows neither them nor that it speaks SIP.
+pub fn hides_boot(compute: &Compute, vps: &Vps, has_connections: bool) -> bool {
+    has_connections || vps.is_restored() || compute.is_telephone_system(vps)
 }
 
 /// The request that ends this once the server answers.

@@ -136,6 +136,11 @@ impl Vps {
         }
     }
 
+    /// Whether the server was made from a backup or an export of another one.
+    pub fn is_restored(&self) -> bool {
+        self.history.ancestor != self.id
+    }
+
     /// The id, name and partition by which events refer to this server.
     pub fn subject(&self) -> Subject {
         Subject { id: self.id, name: self.profile.name.clone(), partition: self.profile.partition.clone() }

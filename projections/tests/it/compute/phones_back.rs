@@ -33,12 +33,17 @@ impl Cluster {
 
     /// What a host asks of its engine service before its first start or stop.
     fn hidden_resets(&self, host: HostId) -> Option<(Vec<u16>, u32)> {
+        self.hidden_resets_with(host, &[5061])
+    }
+
+    /// The same at a host that knows of connections to these ports.
+    fn hidden_resets_with(&self, host: HostId, ports: &[u16]) -> Option<(Vec<u16>, u32)> {
         self.planned(host, &[]).iter().find_map(|planned| {
             let (Action::Request(order, _) | Action::StartLeased(order)) = &planned.action else {
                 return None;
             };
             let EngineRequest::HideResets(HiddenResets { closing_ports, seconds, .. }) =
-                resets::before(self.state(), (planned, order), |_| vec![5061])?
+                resets::before(self.state(), (planned, order), |_| ports.to_vec())?
             else {
                 panic!("another request")
             };
@@ -83,6 +88,17 @@ fn the_boot_of_a_server_that_has_not_spoken_sip_is_hidden_from_phones_at_its_add
     assert_eq!(cluster.hidden_resets(ONE), None);
     cluster.work_until(Some(Step::Start));
     assert_eq!(cluster.hidden_resets(TWO), Some((vec![], 120)));
+    assert_eq!(cluster.hidden_resets_with(TWO, &[]), None);
+}
+
+#[test]
+fn the_boot_of_a_restored_server_is_hidden_although_its_host_knows_no_connection() {
+    let mut cluster = telephone_system();
+    let point = cluster.state().points_of(cluster.pbx)[0].id;
+    let name = Some("restored".to_owned());
+    cluster.complete(ComputeCommand::Restore { with_trunks: false, point, name, card: None });
+    assert!(!cluster.state().is_telephone_system(cluster.vps("restored")));
+    assert_eq!(cluster.hidden_resets_with(TWO, &[]), Some((vec![], 120)));
 }
 
 #[test]

@@ -53,7 +53,7 @@ impl Waking {
                 some.iter().map(ack).collect(),
             )
         };
-        let was_hidden = compute.is_telephone_system(vps) || !dead.is_empty();
+        let was_hidden = resets::hides_boot(compute, vps, !dead.is_empty());
         let first = (self.rounds == 0 && was_hidden).then(|| resets::after_answer(vps));
         first.into_iter().chain(dead.chunks(DeadConnection::MAX).map(wake)).collect()
     }
