@@ -1,4 +1,7 @@
 //! Reads and writes the files for questions and answers. All of it blocks.
+//!
+//! A disk may hang. Whoever waits for it or for a store holds neither the views nor the copies,
+//! since the tasks that speak to the other hosts need those.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -47,6 +50,13 @@ impl Stores {
         compute.is_away(host) || compute.is_removed(host)
     }
 
+    /// Whether a server is the asker's, and this host need not keep its history.
+    fn is_needless(&self, vps: VpsId, asker: HostId) -> bool {
+        let compute = &self.host.views().compute;
+        let is_kept = |vps| is_keeper(compute, self.host.identity.host, vps);
+        compute.vps(vps).is_some_and(|vps| vps.place.host == asker && !is_kept(vps))
+    }
+
     /// The questions for the first of these wishes.
     pub(super) fn ask(&self, wishes: &[Wish]) -> Vec<Asked> {
         let (now, mut bytes) = (self.host.clocks.now().wall, 0);
@@ -78,11 +88,7 @@ impl Stores {
                 let is_news;
                 (told.figures, is_news) = store.read(asked.vps).history(gaps, now);
                 (told.has_news, histories) = (told.has_news || is_news, histories + usize::from(is_news));
-                let compute = &self.host.views().compute;
-                let is_needless = compute.vps(asked.vps).is_some_and(|vps| {
-                    vps.place.host == asker && !is_keeper(compute, self.host.identity.host, vps)
-                });
-                if is_needless && !is_news {
+                if !is_news && self.is_needless(asked.vps, asker) {
                     let _goes_with_its_server_otherwise = store.remove(asked.vps);
                 }
             }
@@ -95,7 +101,8 @@ impl Stores {
     fn tell_calls(&self, Asked { vps, calls, .. }: &Asked, room: &mut usize) -> Option<Told> {
         let (this, Terms { folder, .. }) = (self.host.identity.host, self.terms(*vps)?);
         let is_own = self.host.views().compute.vps(*vps)?.place.host == this;
-        let (remembered, store) = (lock(&self.copies).copied(*vps), self.sensors.calls.store());
+        let remembered = lock(&self.copies).copied(*vps);
+        let store = self.sensors.calls.store();
         let store = store.as_ref()?;
         let recordings = self.sensors.calls.recordings();
         let recording = recordings.systems.get(&RecordedSystem::Server(*vps));
