@@ -73,6 +73,11 @@ impl Link {
         let nonces =
             json.get("newNonce").and_then(Value::as_str).filter(|url| url.parse::<hyper::Uri>().is_ok());
         ensure!(!is_directory || nonces.is_some(), "it is no directory of ACME");
+        // The library takes a refusal's status from its body, where that member is optional.
+        if let Some(members) = json.as_object_mut().filter(|_| !parts.status.is_success()) {
+            members.insert("status".to_owned(), parts.status.as_u16().into());
+            body = json.to_string().into_bytes();
+        }
         // It also drops the page at which a person agrees to new terms (RFC 8555, 7.3.3).
         if let (Some(Value::String(page)), Some(Value::String(detail))) =
             (json.get("instance").cloned(), json.get_mut("detail"))
