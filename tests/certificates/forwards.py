@@ -38,7 +38,7 @@ def forwarded(lab: Lab) -> None:
     run("ip", "address", "add", f"{ABROAD}/32", "dev", "lo")
     write_countries(countries := lab.folder / "countries.mmdb", {"10.77.0.0/24": "PL", f"{ABROAD}/24": "US"})
     templates.give(lab.host, "asterisk")
-    lab.do(f"geo update --file {countries}")
+    lab.do(f"geo update --file {countries} --confirm")
     lab.host.once_ready("settings geo allow PL")
     for line in ("network add INSIDE 10.1.0.0/24 --nat", f"network add PUBLIC {PUBLIC}/32 --routed --on-move {HOOK}"):
         lab.do(line)
