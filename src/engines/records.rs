@@ -48,10 +48,12 @@ pub(crate) fn replace_without_sync(path: &Path, value: &impl Serialize) -> Resul
 /// Writes a file without a sync, unless it already has these bytes: replacing a file can block on a
 /// busy disk.
 pub(crate) fn provide(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
-    if open_regular_file(path).and_then(contents).is_ok_and(|found| found == bytes) {
-        return Ok(());
-    }
-    replace_bytes(path, bytes, |_| Ok(()))
+    if has(path, bytes) { Ok(()) } else { replace_bytes(path, bytes, |_| Ok(())) }
+}
+
+/// Whether a regular file has exactly these bytes.
+pub(crate) fn has(path: &Path, bytes: &[u8]) -> bool {
+    open_regular_file(path).and_then(contents).is_ok_and(|found| found == bytes)
 }
 
 fn replace(path: &Path, value: &impl Serialize, sync: fn(&File) -> io::Result<()>) -> Result<(), Problem> {

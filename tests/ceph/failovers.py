@@ -43,10 +43,14 @@ class Outcome:
     seconds: float
 
 
-def choose_fence(lab: Room, fault: str) -> None:
+def set_fence(lab: Room, fault: str) -> str:
     fence = "majority" if fault in WITH_LEASE else "gateway"
     lab.do(f"network set LAN --fence {fence}  # Ceph must fence a client that lives, and the gateway would keep its server.")
-    lab.host.await_fence("pbx", fence)
+    return fence
+
+
+def choose_fence(lab: Room, fault: str) -> None:
+    lab.host.await_fence("pbx", set_fence(lab, fault))
 
 
 def await_fence(lab: Room, asked: Host, earlier: list[Row]) -> Row:
@@ -187,8 +191,9 @@ def control(lab: Room) -> None:
         host.signal("engines", signal.SIGKILL)
         host.repair()
     lab.settle()
+    # Before the server exists: its host keeps the gateway's lease until it has heard of the change.
+    set_fence(lab, "cluster link")
     lab.create("pbx", f"{SMALL} --pool shared")
-    choose_fence(lab, "cluster link")
     lab.await_safety("pbx")
     server = lab.server("pbx")
     with lab.that("without the fence, the judge finds the late write"):

@@ -182,6 +182,6 @@ impl Service {
         drop(lock);
         let home = pool.store(vps)?.home();
         let due = Vec::from_iter(held(&self.manifests.0).extract_if(.., |(own, _), _| own == name));
-        due.iter().try_for_each(|(_, manifest)| manifests::write(&home, manifest))
+        due.iter().try_for_each(|(_, manifest)| manifests::write_synced(&home, manifest))
     }
 }

@@ -1,7 +1,7 @@
 //! The manifests of a pool: `manifests/SERVER/volume.json`, and `POINT.json` for each snapshot.
 //!
 //! They lie beside the data and not in it, so a snapshot stays as it is, and data of earlier
-//! versions can get one. The host writes them again after each start, so they need no sync.
+//! versions can get one. The host writes them again after each start, so a local pool needs no sync.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -40,11 +40,27 @@ pub(crate) fn encode(manifest: &Manifest) -> Result<Vec<u8>, Problem> {
 }
 
 pub(crate) fn write(home: &Path, manifest: &Manifest) -> Result<(), Problem> {
+    write_with(home, manifest, records::provide)
+}
+
+/// For an image in Ceph, which outlives the hosts that would write its manifests again.
+pub(crate) fn write_synced(home: &Path, manifest: &Manifest) -> Result<(), Problem> {
+    write_with(home, manifest, |file, bytes| match records::has(file, bytes) {
+        true => Ok(()),
+        false => records::write_bytes(file, bytes),
+    })
+}
+
+fn write_with(
+    home: &Path,
+    manifest: &Manifest,
+    provide: fn(&Path, &[u8]) -> Result<(), Problem>,
+) -> Result<(), Problem> {
     // The pool's disk may not be mounted. Make no pool in the bare mount point.
     fs::metadata(home.join("spools")).doing(format_args!("find the pool in {}", home.display()))?;
     let file = file_of(home, manifest.id, manifest.point);
     files::make_folder(&folder_of(home, manifest.id))?;
-    records::provide(&file, &encode(manifest)?)?;
+    provide(&file, &encode(manifest)?)?;
     File::open(&file).and_then(|file| file.set_modified(SystemTime::now())).doing("touch a manifest")
 }
 
