@@ -82,7 +82,9 @@ impl<'a> Rules<'a> {
         then: &VpsSpec,
         origin: Origin<'_>,
     ) -> Vec<Event> {
-        let is_off = spec.nics.is_empty() || !self.compute.has(Feature::Reachability);
+        // An isolated copy needs none. A server whose removal is undone is no copy.
+        let is_isolated_copy = spec.nics.is_empty() && self.compute.kept_server(id).is_none();
+        let is_off = is_isolated_copy || !self.compute.has(Feature::Reachability);
         #[cfg(bug = "restore_drops_forwards")]
         let is_off = is_off || log_format::planted::is_on("restore_drops_forwards");
         if is_off {
