@@ -50,8 +50,8 @@ pub(super) struct Judge {
     wishes: BTreeMap<Server, (Wish, Duration)>,
     /// The servers whose deletion a person has confirmed.
     deleted: BTreeSet<Server>,
-    /// The servers that may call only at home.
-    restricted: BTreeSet<Server>,
+    /// The servers that may call only at home, and whether each was seen with that filter.
+    restricted: BTreeMap<Server, bool>,
     /// The suspended customers.
     suspended: BTreeSet<String>,
     /// The servers of customers whose removal a person has confirmed.
@@ -155,7 +155,6 @@ impl World {
             self.follow_data((side, subject.id), job);
             if side == Side::Source {
                 self.check_age_at_end(job, subject.id);
-                self.check_extent_at_end(job, subject.id);
                 self.check_failover(job, subject.id);
             }
         }

@@ -34,6 +34,9 @@ impl World {
                 self.judge.targets.away_since.entry(host).or_insert(self.now);
             }
         }
+        for job in Vec::from_iter(self.judge.targets.replaced.keys().copied()) {
+            self.check_extent(job);
+        }
     }
 
     /// Whether a pool would need only a server's changes, by its disk and by the log.
@@ -65,18 +68,19 @@ impl World {
         Some(())
     }
 
-    /// A completed copy has made the former target's points leftovers, so its disk alone is asked.
-    pub(super) fn check_extent_at_end(&mut self, job: &Job, id: VpsId) -> Option<()> {
-        let former = self.judge.targets.replaced.remove(&job.id)?;
+    /// A full copy must give way once the former target is back.
+    fn check_extent(&mut self, job: JobId) -> Option<()> {
+        let Some(job) = self.source.state().job(job).filter(|own| own.end.is_none()) else {
+            return self.judge.targets.replaced.remove(&job).map(drop);
+        };
+        let (id, former) = (job.vps()?, self.judge.targets.replaced.get(&job.id)?);
         let own = self.source.machines.get(&former.host).filter(|own| own.faults.is_empty())?;
         own.in_majority_since.filter(|since| *since + NOTICED <= self.now)?;
-        let ends = [&job.at, &former].map(|own| (own.host, own.pool.as_str()));
+        let ends = [&job.at, former].map(|own| (own.host, own.pool.as_str()));
         if self.source.site.have_common_snapshot(id, ends) && !self.source.state().is_draining(former.host) {
             let name = self.name((Side::Source, id));
-            self.find(
-                Check::NeedlessFullCopy,
-                format!("{name} is sent whole, although h{} is back", former.host),
-            );
+            let detail = format!("{name} is sent whole, although h{} is back", former.host);
+            self.find(Check::NeedlessFullCopy, detail);
         }
         Some(())
     }

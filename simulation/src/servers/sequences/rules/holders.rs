@@ -34,17 +34,23 @@ impl World {
 
     pub(in crate::servers::sequences) fn note_restriction(&mut self, server: Server, is_restricted: bool) {
         self.judge.restricted.remove(&server);
-        self.judge.restricted.extend(is_restricted.then_some(server));
+        self.judge.restricted.extend(is_restricted.then_some((server, false)));
     }
 
-    /// A server that may call only at home has that filter, wherever it runs by now.
+    /// A server that may call only at home has that filter, wherever it runs by now. The order does
+    /// not reach a host that is away, but a filter that was once seen must stay.
     pub(super) fn check_restrictions(&mut self) {
-        let is_open = |((side, _, id), definition, _): &Speaker<'_>| {
-            self.judge.restricted.contains(&(*side, *id))
-                && VpsOption::home_only(&definition.options).is_none()
+        let seen = |(guest, definition, _): Speaker<'_>| {
+            (guest, definition.name.clone(), VpsOption::home_only(&definition.options).is_some())
         };
-        for name in Vec::from_iter(self.speakers(false).filter(is_open).map(|own| own.1.name.clone())) {
-            self.find(Check::RestrictionLost, format!("{name} may call abroad again"));
+        for ((side, host, id), name, has_filter) in Vec::from_iter(self.speakers(false).map(seen)) {
+            let Some(has_had_it) = self.judge.restricted.get_mut(&(side, id)) else { continue };
+            *has_had_it |= has_filter;
+            let is_untold = !*has_had_it && !self.source.follows(host);
+            if !has_filter {
+                let detail = format!("{name} may call abroad again");
+                self.find_unless(Check::RestrictionLost, &[(is_untold, Excuse::HostAway)], detail);
+            }
         }
     }
 
