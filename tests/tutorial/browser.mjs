@@ -33,6 +33,7 @@ const actions = {
   type: (text, name) => field(name).fill(text),
   select: (label, name) => field(name).selectOption({ label }),
   note: () => dialog.locator('pre', { hasText: 'Server:' }).innerText(),
+  see: (text) => expect(page.getByText(text)).toBeVisible({ timeout }),
   green: (count) => expect(page.locator('main section[data-tone=good]')).toHaveCount(count, { timeout }),
   async picture(file) {
     await page.mouse.move(0, 0);

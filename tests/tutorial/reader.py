@@ -118,17 +118,22 @@ class Reader:
         self.call(section(5))
 
     def see_green_answers(self) -> None:
-        has(section(5), "**Overview** has four green answers")
-        self.browse("green", 4)
+        has(section(5), "**Overview** has three green answers")
+        self.browse("green", 3)
+        self.browse("see", "1 server has a fresh backup")
         seconds = time.monotonic() - self.started
-        self.look(section(5))
-        self.browser.communicate()
         assert list(self.services.folder.glob("backups/pbx/snapshots/*")), "the backup server has no backup"
         assert not any("Host Down" in subject for subject in self.services.subjects(self.owner)), "a false alarm"
         print(f"    commands {dict(self.commands)}, answers {dict(self.answers)}, {self.clicks} clicks")
         busy = [int((host.cgroup / "cpu.stat").read_text().split()[1]) // 10**6 for host in self.hosts]
         print(f"    {seconds:.0f} s, of which {Mirror.seconds:.0f} s were downloads; the hosts used {busy} s of a processor")
         assert max(self.commands.values()) <= MOST_COMMANDS[self.lab.suite] and self.clicks <= MOST_CLICKS
+
+    def test_the_backup(self) -> None:
+        self.enter(self.hosts[0], *commands(section(5)))
+        self.browse("green", 4)
+        self.look(section(5))
+        self.browser.communicate()
 
     def pull_the_plug(self) -> None:
         screens = [self.enter(self.hosts[0], command) for command in commands(section(6))]
@@ -155,4 +160,7 @@ class Reader:
             has(Terminal(host, command).end(), "Nothing was changed.")
             assert host.fingerprint() == before
 
-    STEPS = (install, set_up_the_first_host, add_the_other_hosts, add_a_customer, make_a_call, see_green_answers, pull_the_plug, switch_it_on, run_setup_again)
+    STEPS = (
+        install, set_up_the_first_host, add_the_other_hosts, add_a_customer, make_a_call, see_green_answers, test_the_backup, pull_the_plug,
+        switch_it_on, run_setup_again,
+    )
