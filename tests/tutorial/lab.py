@@ -92,6 +92,12 @@ class Host(Machine):
         self.lab.switch.ip(f"link set {self.port()} down")
         self.pull_the_plug()
 
+    def link_disks(self) -> None:
+        """udev also tells the kernel of each half of a mirror, by its path on this host. A disk without btrfs fails that."""
+        super().link_disks()
+        script = 'mount -t tmpfs tmpfs /mnt; cp -a "$0"/sd? /dev/btrfs-control /mnt; mount --bind /mnt /dev; btrfs device scan /dev/sd?'
+        run(["unshare", "--mount", "sh", "-c", script, self.devices], may_fail=True)
+
     def reinstall(self, model: Machine) -> None:
         """Its disks stay as they are."""
         shutil.rmtree(self.root)
