@@ -1,7 +1,7 @@
 //! The manifests of a pool: `manifests/SERVER/volume.json`, and `POINT.json` for each snapshot.
 //!
 //! They lie beside the data and not in it, so a snapshot stays as it is, and data of earlier
-//! versions can get one. The host writes them again after each start, so a local pool needs no sync.
+//! versions can get one. A host writes them again after each start, so local pools need no sync.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 //! Reads and writes the files for questions and answers. All of it blocks.
 //!
-//! A disk may hang. Whoever waits for it or for a store holds neither the views nor the copies,
-//! since the tasks that speak to the other hosts need those.
+//! A disk may hang. A thread that waits for it or for a store holds neither the views nor the
+//! copies, since the tasks that speak to the other hosts need those.
 
 use std::io;
 use std::sync::{Arc, Mutex};
