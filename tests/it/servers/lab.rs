@@ -237,6 +237,11 @@ impl Lab {
         wait_for(2, &format!("{name} would fail over"), || {
             self.vps(name)["survival"]["fate"] == "fails_over"
         });
+        // A death before any other host has begun its leases looks like a cold start, which waits.
+        wait_until("two hosts have leases", || {
+            let cluster = self.cluster.answer(Host1, "/cluster");
+            2 <= cluster["hosts"].as_array().unwrap().iter().filter(|own| own["unplugs"].is_boolean()).count()
+        });
     }
 
     /// A host loses its cable and its power.
