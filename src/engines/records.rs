@@ -51,8 +51,12 @@ pub(crate) fn provide(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
     if has(path, bytes) { Ok(()) } else { replace_bytes(path, bytes, |_| Ok(())) }
 }
 
-/// Whether a regular file has exactly these bytes.
-pub(crate) fn has(path: &Path, bytes: &[u8]) -> bool {
+/// The same with a sync.
+pub(crate) fn provide_synced(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
+    if has(path, bytes) { Ok(()) } else { write_bytes(path, bytes) }
+}
+
+fn has(path: &Path, bytes: &[u8]) -> bool {
     open_regular_file(path).and_then(contents).is_ok_and(|found| found == bytes)
 }
 

@@ -27,12 +27,12 @@ pub fn before(
     // The phones of a server that a site runs should notice at once, since nothing wakes them there.
     let vps = compute.vps(fence.vps).filter(|vps| compute.taken_over_by(vps.id).is_none())?;
     let ports = ports(vps);
-    grace
-        .map_or(hides_boot(compute, vps, !ports.is_empty()), |_| compute.is_telephone_system(vps))
-        .then_some(())?;
-    let boot = u32::try_from(vps.boot_limit().as_secs()).unwrap_or(u32::MAX);
-    let seconds = grace.map_or(boot, |grace| grace.saturating_add(KILL_SECONDS));
-    Some(request(vps, grace.map(|_| ports).unwrap_or_default(), seconds))
+    if let Some(grace) = grace {
+        compute.is_telephone_system(vps).then(|| request(vps, ports, grace.saturating_add(KILL_SECONDS)))
+    } else {
+        let boot = u32::try_from(vps.boot_limit().as_secs()).unwrap_or(u32::MAX);
+        hides_boot(compute, vps, !ports.is_empty()).then(|| request(vps, Vec::new(), boot))
+    }
 }
 
 /// Whether phones may hold connections to a server that boots. Those of a restored one were made

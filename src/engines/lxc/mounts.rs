@@ -7,7 +7,7 @@
 use std::fs::{self, DirEntry};
 use std::path::PathBuf;
 
-use crate::program;
+use crate::{cgroups, program};
 
 /// The name of the mount table's file in a server's folder.
 pub(super) const FILE: &str = "mounts";
@@ -38,7 +38,7 @@ impl Machine {
         };
         let helpers = ["newuidmap", "newgidmap"].into_iter().filter_map(program::find);
         Self {
-            shows_cgroups: fs::read_dir("/sys/fs/cgroup").into_iter().flatten().flatten().any(is_cgroup),
+            shows_cgroups: fs::read_dir(cgroups::MOUNT).into_iter().flatten().flatten().any(is_cgroup),
             first_mounts: read("/proc/1/mounts"),
             membership: read("/proc/self/cgroup"),
             has_apparmor: read("/sys/module/apparmor/parameters/enabled").starts_with('Y'),
@@ -74,7 +74,7 @@ pub(super) fn render(name: &str, machine: &Machine) -> String {
 fn cgroups(machine: &Machine) -> Vec<String> {
     let top = format!("{SYS}/fs/cgroup");
     if machine.shows_cgroups {
-        return vec![format!("/sys/fs/cgroup {top} none rbind")];
+        return vec![format!("{} {top} none rbind", cgroups::MOUNT)];
     }
     // Mounting cgroup2 sets its options for the whole machine, so reuse the options of PID 1.
     let first = machine.first_mounts.lines().find_map(|line| {

@@ -45,10 +45,7 @@ pub(crate) fn write(home: &Path, manifest: &Manifest) -> Result<(), Problem> {
 
 /// For an image in Ceph, which outlives the hosts that would write its manifests again.
 pub(crate) fn write_synced(home: &Path, manifest: &Manifest) -> Result<(), Problem> {
-    write_with(home, manifest, |file, bytes| match records::has(file, bytes) {
-        true => Ok(()),
-        false => records::write_bytes(file, bytes),
-    })
+    write_with(home, manifest, records::provide_synced)
 }
 
 fn write_with(

@@ -76,13 +76,12 @@ impl Link {
         // The library takes a refusal's status from its body, where that member is optional.
         if let Some(members) = json.as_object_mut().filter(|_| !parts.status.is_success()) {
             members.insert("status".to_owned(), parts.status.as_u16().into());
-            body = json.to_string().into_bytes();
-        }
-        // It also drops the page at which a person agrees to new terms (RFC 8555, 7.3.3).
-        if let (Some(Value::String(page)), Some(Value::String(detail))) =
-            (json.get("instance").cloned(), json.get_mut("detail"))
-        {
-            *detail += &format!("; see {page}");
+            // It also drops the page at which a person agrees to new terms (RFC 8555, 7.3.3).
+            if let (Some(Value::String(page)), Some(Value::String(detail))) =
+                (members.get("instance").cloned(), members.get_mut("detail"))
+            {
+                *detail += &format!("; see {page}");
+            }
             body = json.to_string().into_bytes();
         }
         Ok(BytesResponse { parts, body: Box::new(Bytes::from(body)) })
