@@ -233,8 +233,7 @@ impl System {
         if !self.phones.merge(former.phones, MAX_PHONES.min(self.phones.len() + room)) {
             self.sight.lose(now);
         }
-        let used_until = if is_same_run { now } else { now.before(BEFORE_ARRIVAL) };
-        self.connections.merge(former.connections, Connections::places(self.phones.len(), true), used_until);
+        self.merge_connections(former.connections, is_same_run, now);
         for (address, device) in present {
             self.offices.is_back(address);
             self.has_moved(device, now);
@@ -244,6 +243,12 @@ impl System {
         self.served = self.served.or(former.served);
         self.settled_at = now.after(SETTLES_WITHIN);
         self.forget_open_requests();
+    }
+
+    /// Those of an earlier run count as dead.
+    pub(super) fn merge_connections(&mut self, former: Connections, is_same_run: bool, now: Timestamp) {
+        let used_until = if is_same_run { now } else { now.before(BEFORE_ARRIVAL) };
+        self.connections.merge(former, Connections::places(self.phones.len(), true), used_until);
     }
 
     pub(super) fn sweep(&mut self, is_roomy: bool, now: Timestamp) {

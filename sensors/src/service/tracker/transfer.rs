@@ -18,6 +18,8 @@ pub enum Arrival {
     Cold,
     /// It has moved while it ran.
     Live,
+    /// It was restored at the addresses of a removed server, and gets only the connections of that.
+    Restored,
 }
 
 impl Tracker {
@@ -40,11 +42,17 @@ impl Tracker {
     pub fn import(&mut self, server: VpsId, arrival: Arrival, bytes: &[u8], now: Timestamp) {
         let decoded = unsealed(KIND, bytes).and_then(|state| decode_state(state).ok());
         let Some((heard_at, systems)): Option<(Timestamp, Vec<(IpAddr, System)>)> = decoded else { return };
-        for (address, mut former) in systems.into_iter().filter(|(_, former)| former.owner == Some(server)) {
+        let is_meant = |former: &System| arrival == Arrival::Restored || former.owner == Some(server);
+        for (address, mut former) in systems.into_iter().filter(|(_, former)| is_meant(former)) {
             let room = MAX_HELD.saturating_sub(self.systems.values().map(System::len).sum());
             let Some(own) = self.systems.get_mut(&address).filter(|own| own.owner == Some(server)) else {
                 continue;
             };
+            (self.has_changed, self.imports) = (true, self.imports + 1);
+            if arrival == Arrival::Restored {
+                own.merge_connections(former.connections, false, now);
+                continue;
+            }
             if arrival == Arrival::Cold {
                 former.end_run(heard_at, heard_at);
                 former.restarted(now);
@@ -56,7 +64,6 @@ impl Tracker {
                 former.lose(heard_at, now);
             }
             own.merge(former, room, now);
-            (self.has_changed, self.imports) = (true, self.imports + 1);
         }
     }
 }

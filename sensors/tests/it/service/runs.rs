@@ -3,7 +3,7 @@
 use std::net::SocketAddrV4;
 
 use log_format::ids::VpsId;
-use sensors::service::Arrival;
+use sensors::service::{Arrival, Summary};
 
 use super::host::{Device, Host, SYSTEM, office};
 use crate::connections::ACK;
@@ -66,6 +66,19 @@ fn a_live_move_keeps_calls_and_connections_and_awaits_no_phone() {
     let bye = next.in_call("long", "BYE", false);
     next.answer(&bye, 200, &[]);
     assert_eq!(next.summary().calls, Some(0));
+}
+
+#[test]
+fn a_restored_server_gets_the_connections_of_the_removed_one_and_nothing_else() {
+    let (mut host, [phone]) = (Host::new(), office(1));
+    host.sign_on_over_tcp(&[phone]);
+    host.call("long", &[]);
+    let (mut next, bytes) = host.successor(60);
+    next.place(2, false);
+    next.tracker.import(VpsId::new([2; 16]), Arrival::Restored, &bytes, next.wire.now);
+    assert_eq!(next.summary(), Summary::default());
+    next.start();
+    assert_eq!(next.dead_peers(), [phone.at.to_string()]);
 }
 
 #[test]

@@ -189,8 +189,8 @@ impl ServiceMonitor {
             self.shared.knowledge().take_arrived(compute, host.identity.host, host.clocks.now().monotonic)
         };
         for (id, bytes) in arrived {
-            let is_live = has_come_live(&host.views().compute, id, host.clocks.now().wall);
-            self.sensors.import(host, id, if is_live { Arrival::Live } else { Arrival::Cold }, &bytes);
+            let arrival = arrival_of(&host.views().compute, id, host.clocks.now().wall);
+            self.sensors.import(host, id, arrival, &bytes);
         }
     }
 
@@ -498,6 +498,14 @@ pub(super) fn has_come_live(compute: &Compute, id: VpsId, now: Timestamp) -> boo
         .vps(id)
         .and_then(|vps| compute.last_interruption(vps, now))
         .is_some_and(|job| job.arrival().is_some())
+}
+
+fn arrival_of(compute: &Compute, id: VpsId, now: Timestamp) -> Arrival {
+    match compute.vps(id) {
+        Some(vps) if vps.former_place.is_none() => Arrival::Restored,
+        _ if has_come_live(compute, id, now) => Arrival::Live,
+        _ => Arrival::Cold,
+    }
 }
 
 /// The faults of pools that have begun, and those that are over or whose pool was removed.

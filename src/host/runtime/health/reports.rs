@@ -106,10 +106,10 @@ impl HealthReports {
             (_, None) => return Some(Err("this host has just started".to_owned())),
             (Ok(PeerRequest::Handover(servers, asked)), Some(sensors)) => {
                 let told = self.stores.get().map(|stores| stores.tell(from, &asked));
-                serde_json::to_vec(&(handover::export(&self.host, sensors, &servers), told))
+                serde_json::to_vec(&(handover::export(&self.host, &self.knowledge, sensors, &servers), told))
             }
             (Ok(PeerRequest::Knowledge(servers)), Some(sensors)) => {
-                serde_json::to_vec(&handover::export(&self.host, sensors, &servers))
+                serde_json::to_vec(&handover::export(&self.host, &self.knowledge, sensors, &servers))
             }
             (Ok(PeerRequest::Calls(query)), Some(sensors)) => {
                 serde_json::to_vec(&call_answers::answer(&self.host, sensors, &query))

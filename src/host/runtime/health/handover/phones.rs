@@ -1,7 +1,12 @@
 //! What a host knows of a server's phones, calls and trunks. It lies in memory, and every host that
 //! could get the server asks for it. Once the server has come, that host asks a last time.
+//!
+//! It outlasts a server's removal for a while. A server that is restored at its address has another
+//! id, and its host asks all others, so that it can wake the phones of a host that has died.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use data_encoding::BASE64;
@@ -11,12 +16,15 @@ use projections::decide::{Compute, Vps};
 use super::keepers::{interval, source};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::health::phones::addresses_of;
+use crate::runtime::locks::lock;
 use crate::runtime::sensing::sensor::SensorState;
 
 /// How long a server that has come waits for the last answer of its former host.
 const LAST_ANSWER_TAKES: Duration = Duration::from_secs(2);
-/// The same after a move, whose source is alive but may be busy: the time limits of two questions.
-const LAST_ANSWER_OF_A_MOVE_TAKES: Duration = Duration::from_secs(12);
+/// The same for hosts that are alive but may be busy: the time limits of two questions.
+const ANSWER_OF_A_BUSY_HOST_TAKES: Duration = Duration::from_secs(12);
+/// How long what is known of a removed server is kept. By then its phones have registered again.
+const REMOVED_LASTS: Duration = Duration::from_secs(3_600);
 /// The most bytes of knowledge in one answer. With its encoding, it fits into a message.
 const MAX_ANSWER_BYTES: usize = 700_000;
 /// The most bytes that a host keeps for the servers of others.
@@ -25,14 +33,23 @@ const MAX_KEPT_BYTES: usize = 64 << 20;
 /// A server, and what is known of it in Base64; empty if that is nothing, or too much.
 pub(crate) type Exported = (VpsId, String);
 
-/// What this host knows of the first of these servers.
-pub(crate) fn export(host: &HostHandle, sensors: &SensorState, servers: &[VpsId]) -> Vec<Exported> {
+/// What this host knows of the first of these servers. One that its log lacks yet gets no answer.
+pub(crate) fn export(
+    host: &HostHandle,
+    knowledge: &Mutex<Knowledge>,
+    sensors: &SensorState,
+    servers: &[VpsId],
+) -> Vec<Exported> {
     let (mut room, mut answer) = (MAX_ANSWER_BYTES, Vec::new());
     for id in servers {
-        let own = host.views().compute.vps(*id).map(addresses_of);
-        let bytes = own
-            .and_then(|addresses| sensors.export(&addresses))
-            .filter(|bytes| bytes.len() <= MAX_ANSWER_BYTES);
+        let (addresses, left) = {
+            let compute = &host.views().compute;
+            let Some(vps) = compute.vps(*id) else { continue };
+            let is_heir = vps.place.host != host.identity.host && vps.former_place.is_none();
+            (addresses_of(vps), is_heir.then(|| lock(knowledge).left_to(compute, vps)).flatten())
+        };
+        let bytes =
+            left.or_else(|| sensors.export(&addresses)).filter(|bytes| bytes.len() <= MAX_ANSWER_BYTES);
         let Some(left) = room.checked_sub(bytes.as_ref().map_or(0, Vec::len)) else { break };
         room = left;
         answer.push((*id, BASE64.encode(&bytes.unwrap_or_default())));
@@ -46,6 +63,11 @@ struct Kept {
     asked_at: Option<Duration>,
     /// When it came to this host.
     arrived_at: Option<Duration>,
+    /// When it was first missed in the log, and the addresses that it had.
+    removed_at: Option<Duration>,
+    addresses: Vec<IpAddr>,
+    /// For a restored server that has come: the hosts that have answered, and had nothing.
+    tried: Option<BTreeSet<HostId>>,
     bytes: Vec<u8>,
 }
 
@@ -62,15 +84,45 @@ impl Knowledge {
     pub(super) fn look(&mut self, compute: &Compute, this: HostId, now: Duration) {
         let here = || compute.servers().filter(|vps| vps.place.host == this);
         let is_new = |vps: &&Vps| self.own.as_ref().is_some_and(|own| !own.contains(&vps.id));
-        for vps in Vec::from_iter(here().filter(is_new).filter(|vps| vps.former_place.is_some())) {
-            self.kept.entry(vps.id).or_default().arrived_at = Some(now);
+        for vps in Vec::from_iter(here().filter(is_new)) {
+            let arrived_at = Some(now);
+            if vps.former_place.is_some() {
+                self.kept.entry(vps.id).or_default().arrived_at = arrived_at;
+            } else if vps.is_restored() || self.kept.contains_key(&vps.id) {
+                let kept = match self.left_to(compute, vps) {
+                    Some(bytes) => Kept { asked_at: arrived_at, bytes, ..Kept::default() },
+                    None => Kept { tried: Some(BTreeSet::new()), ..Kept::default() },
+                };
+                self.kept.insert(vps.id, Kept { arrived_at, ..kept });
+            }
         }
         self.own = Some(here().map(|vps| vps.id).collect());
         self.kept.retain(|id, kept| {
-            let vps = compute.vps(*id);
-            kept.arrived_at = kept.arrived_at.filter(|_| vps.is_some_and(|vps| vps.place.host == this));
-            kept.arrived_at.is_some() || vps.is_some_and(|vps| interval(compute, this, vps).is_some())
+            let Some(vps) = compute.vps(*id) else {
+                kept.arrived_at = None;
+                return !kept.bytes.is_empty() && now < *kept.removed_at.get_or_insert(now) + REMOVED_LASTS;
+            };
+            (kept.removed_at, kept.addresses) = (None, addresses_of(vps));
+            if vps.place.host != this {
+                (kept.arrived_at, kept.tried) = (None, None);
+            }
+            kept.arrived_at.is_some() || interval(compute, this, vps).is_some()
         });
+    }
+
+    /// The newest knowledge of a removed server that had one of this server's addresses.
+    fn left_to(&self, compute: &Compute, vps: &Vps) -> Option<Vec<u8>> {
+        let addresses = addresses_of(vps);
+        let is_left = |(id, kept): &(&VpsId, &Kept)| {
+            !kept.bytes.is_empty()
+                && kept.addresses.iter().any(|address| addresses.contains(address))
+                && (kept.removed_at.is_some() || compute.vps(**id).is_none())
+        };
+        self.kept
+            .iter()
+            .filter(is_left)
+            .max_by_key(|(_, kept)| kept.asked_at)
+            .map(|(_, kept)| kept.bytes.clone())
     }
 
     /// What is known of the servers that have come.
@@ -93,15 +145,28 @@ impl Knowledge {
         self.kept.get(&id).is_some_and(|kept| kept.arrived_at.is_some())
     }
 
-    /// The servers to ask for now, by the hosts to ask, with the oldest knowledge first.
-    pub(super) fn due(&self, compute: &Compute, this: HostId, now: Duration) -> BTreeMap<HostId, Vec<VpsId>> {
+    /// The servers to ask for now, by the hosts to ask, with the oldest knowledge first. `others`
+    /// are the hosts that can answer.
+    pub(super) fn due(
+        &mut self,
+        compute: &Compute,
+        this: HostId,
+        others: &[HostId],
+        now: Duration,
+    ) -> BTreeMap<HostId, Vec<VpsId>> {
+        let mut by_host = BTreeMap::<_, Vec<_>>::new();
+        for (id, kept) in &mut self.kept {
+            let Some(tried) = &kept.tried else { continue };
+            let mut untried = others.iter().filter(|host| !tried.contains(host)).peekable();
+            kept.asked_at = untried.peek().is_none().then_some(now);
+            untried.for_each(|host| by_host.entry(*host).or_default().push(*id));
+        }
         let asked_at = |vps: &Vps| self.kept.get(&vps.id).and_then(|kept| kept.asked_at);
         let is_due = |vps: &&Vps| {
             let is_old = |pause| asked_at(vps).is_none_or(|at| at + pause <= now);
             self.awaits(vps.id) || (vps.is_on && interval(compute, this, vps).is_some_and(is_old))
         };
-        let (mut due, mut by_host) =
-            (Vec::from_iter(compute.servers().filter(is_due)), BTreeMap::<_, Vec<_>>::new());
+        let mut due = Vec::from_iter(compute.servers().filter(is_due));
         due.sort_by_key(|vps| (!self.awaits(vps.id), asked_at(vps)));
         for (host, vps) in due.into_iter().filter_map(|vps| Some((source(compute, this, vps)?, vps))) {
             by_host.entry(host).or_default().push(vps.id);
@@ -111,12 +176,18 @@ impl Knowledge {
 
     /// Keeps the answer to a question of this time. An empty one replaces nothing: its host may just
     /// have restarted.
-    pub(super) fn keep(&mut self, answer: Vec<Exported>, asked_at: Duration) {
+    pub(super) fn keep(&mut self, from: HostId, answer: Vec<Exported>, asked_at: Duration) {
         let mut held: usize = self.kept.values().map(|kept| kept.bytes.len()).sum();
         for (id, text) in answer {
             let (kept, bytes) =
                 (self.kept.entry(id).or_default(), BASE64.decode(text.as_bytes()).unwrap_or_default());
-            kept.asked_at = Some(asked_at);
+            if let Some(tried) = kept.tried.as_mut().filter(|_| bytes.is_empty()) {
+                tried.insert(from);
+                continue;
+            }
+            // Any answer is the last one for a restored server, also if it was asked for a moment early.
+            let complete_at = kept.tried.take().and(kept.arrived_at);
+            kept.asked_at = kept.asked_at.max(complete_at).max(Some(asked_at));
             let after = held - kept.bytes.len() + bytes.len();
             if !bytes.is_empty() && after <= MAX_KEPT_BYTES {
                 (held, kept.bytes) = (after, bytes);
@@ -128,9 +199,11 @@ impl Knowledge {
 /// How long a server that has come waits for the last answer.
 fn patience(compute: &Compute, this: HostId, id: VpsId) -> Duration {
     let arrival = compute.last_move_of(id);
-    match compute.vps(id).and_then(|vps| source(compute, this, vps)) {
+    let Some(vps) = compute.vps(id) else { return Duration::ZERO };
+    match source(compute, this, vps) {
+        None if vps.former_place.is_none() => ANSWER_OF_A_BUSY_HOST_TAKES,
         None => Duration::ZERO,
-        Some(_) if arrival.is_some_and(|job| job.has_switched()) => LAST_ANSWER_OF_A_MOVE_TAKES,
+        Some(_) if arrival.is_some_and(|job| job.has_switched()) => ANSWER_OF_A_BUSY_HOST_TAKES,
         Some(_) => LAST_ANSWER_TAKES,
     }
 }

@@ -88,9 +88,10 @@ impl HandoverTask {
                 active.filter(|own| *own != this && compute.host(*own).is_some() && !compute.is_away(*own));
             knowledge.look(compute, this, now);
             let arrived = copies.look(compute, this);
-            let files = copies.due(compute, this, &Vec::from_iter(others), now);
+            let others = Vec::from_iter(others);
+            let files = copies.due(compute, this, &others, now);
             let is_moving = !arrived.is_empty() || compute.open_jobs().any(|job| job.changes_host());
-            (arrived, knowledge.due(compute, this, now), files, is_moving)
+            (arrived, knowledge.due(compute, this, &others, now), files, is_moving)
         };
         let mut outcomes = Vec::new();
         if !arrived.is_empty() {
@@ -130,7 +131,7 @@ impl HandoverTask {
     ) -> (bool, Vec<io::Result<()>>) {
         let (files, wishes) = self.with_stores(move |stores| (stores.ask(&wishes), wishes)).await;
         let (knowledge, told) = self.shared.handover(other, phones, files).await;
-        self.shared.knowledge().keep(knowledge, now);
+        self.shared.knowledge().keep(other, knowledge, now);
         self.with_stores(move |stores| {
             let (this, mut outcomes, mut has_more) = (stores.host.identity.host, Vec::new(), false);
             let Some(told) = told else {
