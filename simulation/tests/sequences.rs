@@ -72,13 +72,13 @@ fn without_fence_agents_a_fault_of_management_is_worse_than_plain_lxc() {
 
 #[test]
 fn a_target_that_returns_gets_only_the_changes() {
-    let kinds = ["create", "set_defaults", "copy_now", "grow", "silence_target"];
+    let kinds = ["create", "set_defaults", "copy_now", "replace_target"];
     let gave_way = |seed| {
         let verdict = judge(&in_order(&kinds, seed));
         assert_eq!(verdict.findings, [].into(), "{}", verdict.lines.join("\n"));
         verdict.lines.iter().any(|line| line.contains("cancelled"))
     };
-    assert!((1..40).any(gave_way), "no full copy has met a target that returns");
+    assert!((1..10).any(gave_way), "no full copy has met a target that returns");
 }
 
 #[test]

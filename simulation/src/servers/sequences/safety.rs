@@ -1,13 +1,18 @@
 //! The steps in which people work with the defaults, and with a server's own safety.
 
-use log_format::event::{Destination, Schedule, Selection};
-use projections::decide::{ComputeCommand, IdleWork, VpsChange};
+use std::time::Duration;
+
+use log_format::event::{Destination, JobKind, Schedule, Selection, SnapshotPurpose};
+use projections::decide::{ComputeCommand, IdleWork, Job, VpsChange};
 
 use super::Excuse;
 use super::cluster::Power;
 use super::steps::Choice;
 use super::world::{CUSTOMERS, Side, World};
 use crate::servers::users;
+
+/// A silent target keeps its copies for five minutes, and the next routine copy comes as soon.
+const REPLACED_WITHIN: Duration = Duration::from_secs(660);
 
 impl World {
     pub(super) fn set_defaults(&mut self, choice: &mut Choice) -> Option<()> {
@@ -71,6 +76,27 @@ impl World {
         let host = choice.host(self, has_copies).filter(|host| self.source.follows(*host))?;
         self.set_cut(host, true);
         (0..2 * choice.prng.pick(&[25, 120, 330])?).for_each(|_| self.pass());
+        self.set_cut(host, false);
+        Some(())
+    }
+
+    /// The target of a large server is cut off until that server is being sent to another host.
+    pub(super) fn replace_target(&mut self, choice: &mut Choice) -> Option<()> {
+        let vps = choice.server(self, Side::Source, |_| true)?;
+        let host = self.source.state().replicas(&vps).next()?.place.host;
+        self.source.follows(host).then_some(())?;
+        self.source.site.sizes.insert(vps.id, 20_000_000_000);
+        self.note(&format!("{} grows to 20 GB", vps.profile.name));
+        let goes_elsewhere = |job: &Job| {
+            matches!(job.work, JobKind::Copy { keeper: SnapshotPurpose::Replica(_), .. })
+                && job.vps() == Some(vps.id)
+                && job.work.target().is_some_and(|to| to.host != host)
+        };
+        self.set_cut(host, true);
+        let end = self.now + REPLACED_WITHIN;
+        while self.now < end && !self.source.state().open_jobs().any(goes_elsewhere) {
+            self.pass();
+        }
         self.set_cut(host, false);
         Some(())
     }

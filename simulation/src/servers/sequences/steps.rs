@@ -88,8 +88,11 @@ const RETURN_KINDS: &[(&str, u64, Play)] = &[
 ];
 
 /// The further kinds for the seeds that end in 200 to 299.
-const SIZE_KINDS: &[(&str, u64, Play)] =
-    &[("grow", 12, World::grow), ("silence_target", 8, World::silence_target)];
+const SIZE_KINDS: &[(&str, u64, Play)] = &[
+    ("grow", 12, World::grow),
+    ("silence_target", 8, World::silence_target),
+    ("replace_target", 4, World::replace_target),
+];
 
 /// The further kinds for the seeds that end in 40 to 79, 560 to 599, and 960 to 999.
 const UPDATE_KINDS: &[(&str, u64, Play)] = &[("update", 24, World::update)];
