@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{Destination, JobKind, PoolRef, SnapshotPurpose};
+use log_format::event::{Destination, JobKind, PoolRef, SnapshotPurpose, VpsSpec};
 use log_format::ids::{HostId, JobId, VpsId};
-use projections::decide::Job;
+use projections::decide::{Job, Vps};
 
 use crate::servers::sequences::Check;
 use crate::servers::sequences::world::{Side, World};
@@ -68,6 +68,20 @@ impl World {
         Some(())
     }
 
+    /// Whether a person's affinity settings ask for the new target, wherever the old copies lie.
+    fn is_asked_for(&self, id: VpsId, former: HostId, new: HostId) -> bool {
+        let state = self.source.state();
+        let Some(vps) = state.vps(id) else { return false };
+        let is_bound = |other: &Vps, named: fn(&VpsSpec) -> &[VpsId]| {
+            named(&vps.profile).contains(&other.id) || named(&other.profile).contains(&id)
+        };
+        state.servers().any(|other| {
+            let is_beside = other.place.host == vps.place.host && is_bound(other, VpsSpec::together_with);
+            (is_beside && state.replicas(other).any(|point| point.place.host == new))
+                || (other.place.host == former && is_bound(other, VpsSpec::apart_from))
+        })
+    }
+
     /// A full copy must give way once the former target is back.
     fn check_extent(&mut self, job: JobId) -> Option<()> {
         let Some(job) = self.source.state().job(job).filter(|own| own.end.is_none()) else {
@@ -76,6 +90,7 @@ impl World {
         let (id, former) = (job.vps()?, self.judge.targets.replaced.get(&job.id)?);
         let own = self.source.machines.get(&former.host).filter(|own| own.faults.is_empty())?;
         own.in_majority_since.filter(|since| *since + NOTICED <= self.now)?;
+        (!self.is_asked_for(id, former.host, job.work.target()?.host)).then_some(())?;
         let ends = [&job.at, former].map(|own| (own.host, own.pool.as_str()));
         if self.source.site.have_common_snapshot(id, ends) && !self.source.state().is_draining(former.host) {
             let name = self.name((Side::Source, id));
