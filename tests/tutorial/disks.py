@@ -51,6 +51,9 @@ class Disks:
         found = map(json.loads, self.first.sh("palisade alerts --format jsonl").splitlines())
         return {own["kind"]: f"{own['text']}; {own['remedy']}" for own in found if own["kind"].startswith("pool-") and not own["ended_at"]}
 
+    def states(self) -> list[str]:
+        return [host["status"] for host in json.loads(self.first.sh("palisade cluster status --format json"))["hosts"]]
+
     def lose(self, disk: str) -> None:
         self.host.break_disk(disk)
         self.await_rows()
@@ -99,9 +102,10 @@ class Disks:
         self.host.reinstall(self.model)
         self.host.switch_on()
         self.install(self.host)
-        self.first.wait_for("palisade alerts", "host-inactive")
+        # The alert comes after 4 s, but a host can be replaced only once the log has it as inactive.
+        wait("the host is inactive", lambda: "inactive" in self.states())
         has(self.host.sh(f"{self.invitation()} {ANSWERS}"), "took the place of the host")
         self.write()
-        assert len(json.loads(self.first.sh("palisade cluster status --format json"))["hosts"]) == len(self.hosts)
+        assert len(self.states()) == len(self.hosts)
 
     STEPS = (set_up, one_disk_goes, the_host_reboots, the_disk_is_replaced, the_other_disk_goes, the_system_is_reinstalled, the_host_reboots)
