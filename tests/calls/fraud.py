@@ -57,6 +57,14 @@ exten => _[+0-9]X.,1,Set(CALLERID(num)={own})
 END
 systemctl restart asterisk
 """
+# For ten seconds, the hook looks at calls that are just being answered or ended.
+HOOK_BESIDE_CALLS = """exec >/dev/null 2>&1
+for run in 1 2 3; do timeout 10 sh -c 'while :; do /etc/palisade/trunk-hook end none 1 1; done' & done
+timeout 10 sh -c 'while :; do
+    asterisk -rx "channel originate PJSIP/{home}@by-tls application Echo"; sleep 0.1; asterisk -rx "channel request hangup all"
+done'
+wait
+"""
 
 
 async def until(what: str, is_true, seconds: float) -> None:
@@ -180,6 +188,17 @@ class Office:
             require([uri.partition("@")[0] for uri in got] == [f"sip:{caller.account}"], f"he has got {got}")
         await self.lift()
 
+    async def outlasts_its_hook(self) -> None:
+        async with self.carrier.serving(), contextlib.AsyncExitStack() as undo:
+            self.carrier.rings = 0.05
+            await self.asterisk("dialplan set global TRUNK tls")
+            await asyncio.to_thread(self.lab.host.inside, self.server.name, "sh", given=HOOK_BESIDE_CALLS.format(home=self.plan.home))
+            try:
+                await self.honest_call(undo, self.plan.emergency)
+            except TimeoutError as error:
+                raise Failure("Asterisk no longer answers") from error
+        require(10 < len(self.carrier.bill), "too few calls have reached the carrier")
+
     async def live_through(self, cases: list[tuple[str, str]]) -> list[tuple[str, str, str, int, float]]:
         """Each case with what has gone wrong in it, its calls, and its longest time."""
         results = []
@@ -220,5 +239,9 @@ def search(lab: Hoster) -> None:
     note(f"{len(results)} thieves")
     with lab.checks.that("a foreign caller's call can be changed, while his number cannot be called"):
         asyncio.run(offices[0].spares_a_foreign_caller())
+    # Another office, since Asterisk would keep its connection to a carrier that has served before.
+    offices.append(Office(lab, "hooked", "DE", certificate))
+    with lab.checks.that("an emergency call passes after the hook has run beside calls that begin and end"):
+        asyncio.run(offices[-1].outlasts_its_hook())
     for office in offices:
         lab.remove_customer(office.server)
