@@ -140,7 +140,7 @@ def alerts(lab: Hoster) -> None:
                 and alert["subject"]["name"] in (server.name, lab.host.name)]
 
     def three_calls(side: str, percent: int) -> None:
-        peers = [Peer(server.address, f"04055{own}", trunk.address, None, 5060 + own) if side == "carrier" else server.desk(100 + own)
+        peers = [Peer(server.address, f"040555010{own}", trunk.address, None, 5060 + own) if side == "carrier" else server.desk(100 + own)
                  for own in range(3)]
         for peer in peers:
             peer.voice = Voice(lost=losses(lab.chance, SECONDS, percent))
