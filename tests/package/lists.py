@@ -28,15 +28,7 @@ MOVING = (
     ".service.failed_percent",
 )
 # The values that this version changes on purpose: the end of the path, the earlier value, a pattern of the later one, and why.
-INTENDED: list[tuple[str, Any, str, str]] = [
-    (".survival.reason", "the failover waits for a person", "the failover is manual", "a sentence has the field's terms"),
-    (".survival.reason", "not copied to another host", "not replicated to another host", "a sentence has the field's terms"),
-    (".service.pbx", None, "Asterisk .*", "only a new host reads the version of its servers' PBX"),
-    (".fence_reason", "older_host", "chosen|no_single_gateway", "no host is older any more"),
-    (".fence_detail", "a host of the cluster is older than 0.3.0", "no single gateway .*|.* is set to the majority", "no host is older any more"),
-    ("network list.single_gateway", False, "True", "networks are probed once all hosts can"),
-    ("network list.paths", [], r"\[\{'host'.*", "networks are probed once all hosts can"),
-]
+INTENDED: list[tuple[str, Any, str, str]] = []
 
 
 def identity(row: Row) -> str:

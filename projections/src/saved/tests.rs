@@ -8,7 +8,7 @@ use super::*;
 use crate::read::Outline;
 
 /// The newest form that a release has written. Its golden files, and those before, never change.
-const RELEASED_FORM: u32 = 0;
+const RELEASED_FORM: u32 = 1;
 
 fn golden(form: u32, ending: &str) -> PathBuf {
     PathBuf::from(format!("{}/golden/states/form-{form}.{ending}", env!("CARGO_MANIFEST_DIR")))
