@@ -11,6 +11,7 @@ use log_format::event::{GeoProtection, Privilege, SettingChange};
 use projections::decide::{CommandBody, NO_TRIAL_NEEDED, Settings};
 use projections::{not_a_country, read_country};
 use serde::Deserialize;
+use serde_json::{Map, Value};
 use warp::reply::Response;
 
 use super::call::Call;
@@ -20,6 +21,10 @@ use super::route::Route;
 use crate::app::App;
 use crate::dto::settings::{Wanted, check_version, firewall_settings, parse_preset, patched};
 use crate::error::{ApiError, Code};
+use crate::write::IdempotentWrite;
+
+/// How often a patch without `If-Match` is tried. Each lost try means that another change has won.
+const MAX_PATCH_TRIES: u32 = 16;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/settings/firewall", |call| Box::pin(show(call))).may(Privilege::SipRead),
@@ -50,27 +55,38 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let put: PutFirewallSettings = call.json().await?;
     check_version(&put, expected)?;
     let wanted = Wanted::try_from(put)?;
-    let app = Arc::clone(&call.app);
-    submit(call, expected, |current| changes(&app, (remote, confirm), wanted, current)).await
+    let (app, write) = (Arc::clone(&call.app), call.write()?);
+    submit(&app, &write, expected, |current| changes(&app, (remote, confirm), wanted, current)).await
 }
 
-/// Changes the settings that the body names. It overwrites no others, so `If-Match` is optional.
+/// Changes the settings that the body names. It overwrites no others, so `If-Match` is optional:
+/// without it, the patch is applied again to a version that has come between.
 async fn patch(mut call: Call) -> Result<Response, ApiError> {
     let (ChangeQuery { confirm }, remote) = (call.query()?, call.request.address());
-    let (patch, app) = (call.json().await?, Arc::clone(&call.app));
-    let expected = if call.request.headers.contains_key(IF_MATCH) {
-        expected_version(&call.request.headers)?
-    } else {
+    let (patch, app): (Map<String, Value>, _) = (call.json().await?, Arc::clone(&call.app));
+    let write = call.write()?;
+    let apply_to = |expected| {
+        let (app, patch) = (&app, patch.clone());
+        submit(app, &write, expected, move |current| {
+            let put = patched(&firewall_settings(current, app.ports.reads.now()), patch)?;
+            check_version(&put, expected)?;
+            changes(app, (remote, confirm), Wanted::try_from(put)?, current)
+        })
+    };
+    if call.request.headers.contains_key(IF_MATCH) {
+        return apply_to(expected_version(&call.request.headers)?).await;
+    }
+    let mut left = MAX_PATCH_TRIES;
+    loop {
         // Another host may just have changed them.
         app.ports.reads.confirm().await;
-        app.ports.reads.views().settings.current().version
-    };
-    submit(call, expected, |current| {
-        let put = patched(&firewall_settings(current, app.ports.reads.now()), patch)?;
-        check_version(&put, expected)?;
-        changes(&app, (remote, confirm), Wanted::try_from(put)?, current)
-    })
-    .await
+        let latest = app.ports.reads.views().settings.current().version;
+        left -= 1;
+        match apply_to(latest).await {
+            Err(error) if error.code() == Code::ChangedMeanwhile.text() && left != 0 => {}
+            answer => return answer,
+        }
+    }
 }
 
 fn changes(
@@ -92,13 +108,15 @@ fn changes(
 async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {
     let expected = expected_version(&call.request.headers)?;
     let preset = parse_preset(&call.json().await?)?;
-    submit(call, expected, |current| Ok(preset.changes(current))).await
+    let (app, write) = (Arc::clone(&call.app), call.write()?);
+    submit(&app, &write, expected, |current| Ok(preset.changes(current))).await
 }
 
 /// Keeps countries that are on trial, or settings that were never changed.
 async fn confirm(call: Call) -> Result<Response, ApiError> {
-    let version = call.app.ports.reads.views().settings.current().version;
-    submit(call, version, |current| {
+    let (app, write) = (Arc::clone(&call.app), call.write()?);
+    let version = app.ports.reads.views().settings.current().version;
+    submit(&app, &write, version, |current| {
         let on_trial = current.geo_trial.as_ref().map(|_| SettingChange::Geo(current.geo.clone()));
         // The console offers its first run while the version is 0.
         let defaults = (current.version == 0).then_some(SettingChange::Mode(current.mode));
@@ -174,13 +192,13 @@ fn locks_out(app: &App, (remote, confirm): (IpAddr, bool), geo: &GeoProtection) 
 }
 
 async fn submit(
-    call: Call,
+    app: &App,
+    write: &IdempotentWrite,
     expected: u64,
     changes: impl FnOnce(&Settings) -> Result<Vec<SettingChange>, ApiError>,
 ) -> Result<Response, ApiError> {
-    let write = call.write()?;
     let (current, applied) = {
-        let views = call.app.ports.reads.views();
+        let views = app.ports.reads.views();
         (views.settings.current().clone(), views.applied())
     };
     check_caught_up(&current, expected)?;
@@ -193,7 +211,7 @@ async fn submit(
         return tagged(respond::json(StatusCode::OK, &unchanged)?, expected);
     }
     let command = CommandBody::ChangeSettings { expected_version: expected, changes };
-    let index = write.submit(&call.app.ports, command).await?;
+    let index = write.submit(&app.ports, command).await?;
     let version = expected.saturating_add(1);
     tagged(respond::json(StatusCode::OK, &SettingsChanged { version, log_index: index.get() })?, version)
 }

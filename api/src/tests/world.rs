@@ -1,6 +1,7 @@
 //! One host without consensus: commands are decided and applied at once, by the real rules into the
 //! real read models.
 
+use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard};
@@ -72,6 +73,8 @@ struct State {
     opened: Option<PanicOpened>,
     /// Whether a protection test was started.
     is_tested: bool,
+    /// Commands of others, of which one overtakes each command of the API.
+    overtaking: VecDeque<CommandBody>,
 }
 
 /// One host of two; the other one exists only in the state that it reports.
@@ -100,6 +103,7 @@ impl World {
             staleness: Duration::from_millis(40),
             opened: None,
             is_tested: false,
+            overtaking: VecDeque::new(),
         };
         let (views, applied) = (RwLock::default(), watch::Sender::new(LogIndex::default()));
         let world = Self { state: Mutex::new(state), views, applied, located: AtomicUsize::new(0) };
@@ -148,6 +152,11 @@ impl World {
         state.log.push((index, Arc::new(envelope)));
         self.applied.send_replace(index);
         Ok(index)
+    }
+
+    /// Lets one of these commands reach the leader just before each of the API's next ones.
+    pub(super) fn overtake_with(&self, commands: impl IntoIterator<Item = CommandBody>) {
+        self.state().overtaking = commands.into_iter().collect();
     }
 
     /// A sensor reports an attack.
@@ -286,6 +295,10 @@ impl Submit for World {
         by: Caller,
         body: CommandBody,
     ) -> BoxFuture<'_, Result<Accepted, SubmitError>> {
+        let overtaking = self.state().overtaking.pop_front();
+        if let Some(other) = overtaking {
+            self.submit_command(other);
+        }
         let outage = self.state().outage.clone();
         let decided = match outage {
             Some(error) => Err(error),

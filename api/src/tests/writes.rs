@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use http::StatusCode;
-use log_format::event::Evidence;
+use log_format::event::{Evidence, SettingChange};
 use log_format::ids::HostId;
+use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
 use super::host::{Answer, Client, Host};
@@ -369,4 +370,27 @@ async fn a_patch_changes_only_what_it_names() {
     let late = client.clone().with("if-match", "\"0\"");
     assert_eq!(patch(&late, json!({ "mode": "watch" })).await.code(), "changed_meanwhile");
     assert_eq!(client.get(SETTINGS).await.json(), expected);
+}
+
+#[tokio::test]
+async fn a_patch_without_a_version_is_applied_after_changes_that_overtake_it() {
+    let host = Host::start();
+    let client = host.local().with("content-type", "application/json");
+    let other = |expected_version| CommandBody::ChangeSettings {
+        expected_version,
+        changes: vec![SettingChange::FeedQuorum(2)],
+    };
+    let patch = async |client: &Client, threshold: u32| {
+        client.send(http::Method::PATCH, SETTINGS, &json!({ "block_threshold": threshold }).to_string()).await
+    };
+    host.world.overtake_with((0..2).map(other));
+    assert_eq!(patch(&client, 5).await.json()["version"], 3);
+    let settings = client.get(SETTINGS).await.json();
+    assert_eq!((&settings["block_threshold"], &settings["feed_quorum"]), (&json!(5), &json!(2)));
+
+    host.world.overtake_with([other(3)]);
+    assert_eq!(patch(&client.clone().with("if-match", "\"3\""), 6).await.code(), "changed_meanwhile");
+    host.world.overtake_with((4..100).map(other));
+    assert_eq!(patch(&client, 6).await.code(), "changed_meanwhile", "the tries have a bound");
+    assert_eq!(client.get(SETTINGS).await.json()["block_threshold"], 5);
 }
