@@ -3,6 +3,7 @@
 //! The kernel's counters know that without a word from the guest or the sensors, whatever the ports
 //! and the signalling. A guest that misleads them only spares itself a freeze.
 
+use std::cell::Cell;
 use std::thread;
 use std::time::Duration;
 
@@ -11,12 +12,31 @@ use crate::process::Process;
 /// Longer than the time between two RTP packets of any usual codec.
 const SAMPLE_TIME: Duration = Duration::from_millis(70);
 
-/// Whether the network of this process sends, receives or forwards a datagram during a short wait.
-pub(super) fn flows(init: &Process) -> bool {
-    let count = || Some(datagrams(&init.read("net/snmp")?, &init.read("net/snmp6").unwrap_or_default()));
-    let before = count();
-    thread::sleep(SAMPLE_TIME);
-    count() != before
+/// Listens to one container, as often as its caller needs to know.
+#[derive(Default)]
+pub(super) struct Listener {
+    /// The count of datagrams that has stood still for a whole sample.
+    silent_at: Cell<Option<u64>>,
+}
+
+impl Listener {
+    /// Whether the network of this process sends, receives or forwards a datagram during a short
+    /// wait. If none has passed since an earlier silence, the answer needs no wait.
+    pub(super) fn hears(&self, init: &Process) -> bool {
+        let count = || Some(datagrams(&init.read("net/snmp")?, &init.read("net/snmp6").unwrap_or_default()));
+        self.moves(count, || thread::sleep(SAMPLE_TIME))
+    }
+
+    fn moves(&self, count: impl Fn() -> Option<u64>, wait: impl FnOnce()) -> bool {
+        let before = count();
+        if before.is_some() && before == self.silent_at.get() {
+            return false;
+        }
+        wait();
+        let is_silent = count() == before;
+        self.silent_at.set(before.filter(|_| is_silent));
+        !is_silent
+    }
 }
 
 fn datagrams(snmp: &str, snmp6: &str) -> u64 {
@@ -33,11 +53,31 @@ fn datagrams(snmp: &str, snmp6: &str) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unbroken_silence_spares_the_wait() {
+        let (listener, count) = (Listener::default(), Cell::new(7));
+        // Whether it hears, and whether it has waited, if so many datagrams pass during a wait.
+        let listen = |passing: u64| {
+            let mut has_waited = false;
+            let wait = || {
+                has_waited = true;
+                count.set(count.get() + passing);
+            };
+            (listener.moves(|| Some(count.get()), wait), has_waited)
+        };
+        assert_eq!([listen(0), listen(0)], [(false, true), (false, false)]);
+        count.set(8);
+        assert_eq!([listen(3), listen(3)], [(true, true); 2], "a call has begun");
+        assert_eq!([listen(0), listen(0)], [(false, true), (false, false)], "it has ended");
+    }
+
     #[test]
     fn udp_and_forwarded_packets_count_in_both_families_and_tcp_does_not() {
         let snmp = "Ip: InReceives ForwDatagrams\nIp: 900 1\nTcp: InSegs\nTcp: 800\n\
                     Udp: InDatagrams NoPorts OutDatagrams\nUdp: 2 700 4\n";
         let snmp6 = "Ip6InReceives   \t600\nIp6OutForwDatagrams \t8\nUdp6InDatagrams \t16\n";
-        assert_eq!(super::datagrams(snmp, snmp6), 31);
+        assert_eq!(datagrams(snmp, snmp6), 31);
     }
 }
