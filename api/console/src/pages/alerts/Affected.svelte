@@ -12,6 +12,7 @@
   const say = words.alerts;
   let isOpen = $state(false);
   const isFated = $derived(hasFates({ affected }));
+  const hasPoints = $derived(isFated && affected.some((one) => one.point_age_seconds !== null));
   const first = $derived(isFated ? FIRST : 0);
   const shown = $derived(isOpen ? affected : affected.slice(0, first));
 </script>
@@ -22,7 +23,8 @@
       <thead>
         <tr>
           <th>{say.columns.server}</th><th>{say.columns.customer}</th>
-          {#if isFated}<th>{say.columns.fate}</th><th>{say.columns.point}</th>{/if}
+          {#if isFated}<th>{say.columns.fate}</th>{/if}
+          {#if hasPoints}<th>{say.columns.point}</th>{/if}
         </tr>
       </thead>
       <tbody>
@@ -30,8 +32,8 @@
           <tr>
             <th scope="row"><a href="/vps/{one.server.id}">{one.server.name}</a></th>
             <td class="dim side">{visible(one.partition_display_name ?? one.partition)}</td>
-            {#if isFated}
-              <td data-fate={one.fate}>{fateOf(one)}</td>
+            {#if isFated}<td data-fate={one.fate}>{fateOf(one)}</td>{/if}
+            {#if hasPoints}
               <td class="dim figures side">
                 {#if one.point_age_seconds !== null}<span class="label">{say.columns.point}</span>
                   <span class="nowrap">{say.old(duration(one.point_age_seconds * 1000))}</span>{/if}
