@@ -112,14 +112,14 @@ async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {
     submit(&app, &write, expected, |current| Ok(preset.changes(current))).await
 }
 
-/// Keeps countries that are on trial, or settings that were never changed.
+/// Keeps countries that are on trial, or settings that nobody has chosen yet.
 async fn confirm(call: Call) -> Result<Response, ApiError> {
     let (app, write) = (Arc::clone(&call.app), call.write()?);
     let version = app.ports.reads.views().settings.current().version;
     submit(&app, &write, version, |current| {
         let on_trial = current.geo_trial.as_ref().map(|_| SettingChange::Geo(current.geo.clone()));
-        // The console offers its first run while the version is 0.
-        let defaults = (current.version == 0).then_some(SettingChange::Mode(current.mode));
+        // The console offers its first run until there is a further version.
+        let defaults = current.is_unchosen().then_some(SettingChange::Mode(current.mode));
         Ok(on_trial.or(defaults).into_iter().collect())
     })
     .await

@@ -22,6 +22,17 @@ function appearance(page: Page, text: string): Promise<number> {
   );
 }
 
+test('a new cluster invites to the first run until somebody has applied it', async ({ watch }) => {
+  const owner = await open(watch, first, '/setup?step=summary');
+  await expect.poll(() => read(owner, '/settings/firewall')).toMatchObject({ block_scope: 'servers' });
+  const other = await open(watch, second, '/');
+  const invitation = other.getByText('Palisade runs with its standard settings.');
+  await expect(invitation).toBeVisible();
+  await owner.reload();
+  await owner.getByRole('button', { name: 'Apply' }).click();
+  await expect(invitation).toBeHidden();
+});
+
 test('a block made at one host shows at the others without a reload', async ({ watch }) => {
   const actor = await open(watch, first, '/blocks');
   const readers = [

@@ -2,7 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import type { Page } from '@playwright/test';
-import { ONCE, read } from '../support/api.ts';
+import { ONCE, read, write } from '../support/api.ts';
 import { expect, loaded, test } from '../support/test.ts';
 import { Demo, MAIL_SERVER } from './demo.ts';
 
@@ -55,6 +55,7 @@ test('the pictures show the demo before and after the death of a host', async ({
     storageState: await request.storageState(),
     viewport: { width: 1360, height: 820 },
   });
+  await write(page, 'POST', '/settings/firewall/confirm', {});
   await expect.poll(() => read(page, '/overview')).toMatchObject({ survives: true, backups: { fresh: 3 } });
   await expect.poll(() => read(page, '/vps-tasks?state=running')).toMatchObject({ total: 0 });
   for (const name of ['city-bank-pbx', 'star-taxi-pbx']) await page.getByRole('checkbox', { name }).check();

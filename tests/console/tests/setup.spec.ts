@@ -65,8 +65,8 @@ test('the first run asks in short steps, and applies the answers', async ({ watc
   await expect(page.getByRole('heading', { name: 'Not all set: 1 gap remains' })).toBeVisible();
   await expect(page.getByRole('list', { name: 'Gaps' })).toContainText('Alerts reach nobody.');
   await checkLooks(page, 'setup-gaps');
-  // Other browsers invite while the version is 0.
-  expect((await read(page, '/settings/firewall')).version).toBeGreaterThan(0);
+  // Other browsers invite until there is a version beyond the one that a new cluster makes itself.
+  expect((await read(page, '/settings/firewall')).version).toBeGreaterThan(1);
   await expect(page.getByRole('link', { name: 'Test the protection' })).toBeVisible();
   await write(page, 'POST', '/lists/allow/remove', {
     items: [{ network: '192.0.2.77' }, { network: '192.0.2.78' }],

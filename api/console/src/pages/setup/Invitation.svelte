@@ -3,9 +3,10 @@
   import { words } from '../../words';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
+  import type { Settings } from '../firewall/settings';
   import { needsSetup, skipSetup } from './needs';
 
-  const settings = new Resource<{ version: number }>(() => '/settings/firewall', {
+  const settings = new Resource<Settings>(() => '/settings/firewall', {
     changedBy: (event) => event.kind === 'settings',
   });
   $effect(() => settings.follow());

@@ -9,6 +9,7 @@
   import Message from '../../components/Message.svelte';
   import { formatPorts } from '../firewall/fields';
   import { same, valuesOf, type Settings } from '../firewall/settings';
+  import { isUnchosen } from './needs';
   import { allowed, type Answers, type Step } from './plan';
 
   interface Props {
@@ -53,8 +54,8 @@
         await api.write('PUT', '/settings/firewall', valuesOf(wanted), {
           'if-match': `"${settings.version}"`,
         });
-      } else if (settings.version === 0) {
-        // Every browser invites while the version is 0.
+      } else if (isUnchosen(settings)) {
+        // Every browser invites until there is a further version.
         await api.write('POST', '/settings/firewall/confirm', {});
       }
       ondone();

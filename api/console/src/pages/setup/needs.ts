@@ -1,5 +1,7 @@
 /** Whether the first run is still to be offered. */
 
+import type { Settings } from '../firewall/settings';
+
 const KEY = 'palisade-setup-skipped';
 
 function isSkipped(): boolean {
@@ -10,9 +12,14 @@ function isSkipped(): boolean {
   }
 }
 
-/** While the settings were never changed, and this browser has not skipped it. */
-export function needsSetup(settings: { version: number }): boolean {
-  return settings.version === 0 && !isSkipped();
+/** Whether nobody has chosen settings yet. A new cluster makes the first change by itself: it widens the scope of blocks. */
+export function isUnchosen({ version, block_scope }: Settings): boolean {
+  return version === 0 || (version === 1 && block_scope === 'servers');
+}
+
+/** Until somebody has chosen settings, or this browser has skipped it. */
+export function needsSetup(settings: Settings): boolean {
+  return isUnchosen(settings) && !isSkipped();
 }
 
 export function skipSetup(): void {
