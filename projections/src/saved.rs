@@ -13,7 +13,7 @@ use crate::projection::{Folded, Part};
 use crate::read::ReadModels;
 
 /// The form of saved states. All changes of one release share the next form.
-pub const FORM: u32 = 1;
+pub const FORM: u32 = 2;
 
 impl ReadModels {
     /// What older states must forget.

@@ -14,7 +14,7 @@ use crate::ids::Level;
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes an
 /// event only once all members have reported its level. All new kinds, schemas and variants of one
 /// release share the next level.
-pub const LEVEL: Level = Level::new(17);
+pub const LEVEL: Level = Level::new(18);
 
 /// The lowest level of a host with which this version shares a cluster: that of the release before.
 /// A leader raises a log to it before it decides anything else, so rules take it for granted.
@@ -82,6 +82,16 @@ pub enum Feature {
     Updates,
     /// A host's survey says which processor models it lacks.
     CpuModels,
+    /// A takeover sends the last changes, and a disk that has gone back in time displaces nothing.
+    NewerDataWins,
+    /// Backups are kept by their age, and those of a deleted server expire.
+    RetentionByTime,
+    /// A recovered cluster resumes its jobs.
+    WholeState,
+    /// An undo brings back all that a removal has taken.
+    WholeUndo,
+    /// A customer's new server has a disk limit, and kept data stays until its date.
+    ReservedRoom,
 }
 
 impl Feature {
@@ -112,6 +122,11 @@ impl Feature {
             | Self::Tolls
             | Self::Updates
             | Self::CpuModels => 17,
+            Self::NewerDataWins
+            | Self::RetentionByTime
+            | Self::WholeState
+            | Self::WholeUndo
+            | Self::ReservedRoom => 18,
         };
         Level::new(first) <= level
     }

@@ -95,7 +95,7 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
     let (source, _) = Cluster::reachable();
     let manifests = Manifests { compute: source.state(), cluster: log_format::ids::ClusterId::new([1; 16]) };
     let manifest = manifests.of_server(source.vps("pbx"));
-    assert!(manifest.options.iter().all(|option| option.level() < LEVEL), "0.2.0 reads it");
+    assert!(manifest.options.iter().all(|option| option.level().get() <= 16), "0.2.0 reads it");
     for (is_vouched, expected) in [(false, ["", BOTH]), (true, [BOTH, ""])] {
         let (mut cluster, _) = Cluster::reachable();
         cluster.complete(ComputeCommand::Purge(cluster.pbx));
