@@ -160,10 +160,7 @@ impl Body {
     /// which of these content types it has.
     pub(crate) fn declared<'a>(&self, headers: &HeaderMap, kinds: &[&'a str]) -> Result<&'a str, ApiError> {
         let text = |name| headers.get(name).and_then(|value: &http::HeaderValue| value.to_str().ok());
-        let length = text(CONTENT_LENGTH).and_then(|length| length.parse::<usize>().ok());
-        if length.is_some_and(|length| self.largest < length) {
-            return Err(too_large(self.largest));
-        }
+        self.check_declared_length(headers)?;
         let kind = text(CONTENT_TYPE).and_then(|kind| kind.split(';').next()).map(str::trim);
         let known = kinds.iter().find(|known| kind.is_some_and(|kind| kind.eq_ignore_ascii_case(known)));
         known.copied().filter(|_| !headers.contains_key(CONTENT_ENCODING)).ok_or_else(|| {
@@ -171,6 +168,14 @@ impl Body {
             let advice = format!("send the body as content-type {kinds}, without content-encoding");
             ApiError::new(Code::UnsupportedMediaType, advice).closing()
         })
+    }
+
+    fn check_declared_length(&self, headers: &HeaderMap) -> Result<(), ApiError> {
+        let length = headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<usize>().ok());
+        if length.is_some_and(|length| self.largest < length) {
+            return Err(too_large(self.largest));
+        }
+        Ok(())
     }
 }
 
@@ -195,6 +200,26 @@ pub(crate) struct Request {
 }
 
 impl Request {
+    /// Reads the body, so that the request can be answered more than once.
+    pub(crate) async fn whole_body(&mut self) -> Result<Bytes, ApiError> {
+        self.body.check_declared_length(&self.headers)?;
+        self.body.read().await
+    }
+
+    /// A copy of a request whose body was read.
+    pub(crate) fn again(&self, body: Bytes, limits: &Limits) -> Self {
+        Self {
+            id: self.id.clone(),
+            method: self.method.clone(),
+            path: self.path.clone(),
+            query: self.query.clone(),
+            headers: self.headers.clone(),
+            connection: self.connection.clone(),
+            body: Body::new(futures_util::stream::iter([Ok(body)]), limits),
+            upgrade: None,
+        }
+    }
+
     /// The other end's address, canonical (no IPv4-mapped IPv6).
     pub(crate) fn address(&self) -> IpAddr {
         self.connection.remote.ip().to_canonical()

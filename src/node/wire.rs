@@ -6,6 +6,7 @@ mod lists;
 mod membership;
 mod ping;
 mod selftest;
+mod together;
 mod warnings;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -77,11 +78,15 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
     message.requested = requested_message(by).into();
     message.identified = request_message(by).into();
     message.set_read_at(by.read_at.map_or(0, |index| index.get().saturating_add(1)));
-    match body.event() {
-        Some(event) => fill_event(&mut message, &event),
-        None => fill_body(&mut message, body, &by.actor),
-    }
+    fill(&mut message, body, &by.actor);
     bytes_of(&message)
+}
+
+fn fill(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
+    match body.event() {
+        Some(event) => fill_event(message, &event),
+        None => fill_body(message, body, by),
+    }
 }
 
 /// The event that a command asks for, where hosts of every version look for it.
@@ -130,6 +135,7 @@ fn fill_body(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
             message.set_unblock(unblock);
         }
         CommandBody::Compute(asked) => message.set_compute(codec::encode_command(asked).unwrap_or_default()),
+        CommandBody::Together(parts) => message.set_together(together::message(parts, by)),
         CommandBody::UnblockAddresses { networks } => {
             message.set_unblock_all(lists::unblock_all_message(networks));
         }
@@ -259,6 +265,7 @@ fn decode_body(
             CommandBody::compute(codec::decode_command(&asked).ok_or(WireError::Field("compute"))?),
             Actor::System,
         ),
+        Body::together(parts) => (together::command(&parts)?, Actor::System),
         Body::list(list) => (lists::list(&list)?, actor(list.get_by())),
         Body::delist(delist) => (lists::delist(&delist)?, actor(delist.get_by())),
         Body::issue_token(issue) => (membership::issue_token(&issue)?, actor(issue.get_by())),

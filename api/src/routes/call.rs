@@ -64,6 +64,15 @@ impl Call {
         }
     }
 
+    /// The same request with this body, for a change of the state that this host has now.
+    pub(super) fn on_present_state(&self, body: Bytes) -> Self {
+        let request = self.request.again(body, &self.app.limits);
+        let app = Arc::clone(&self.app);
+        let asked = Arc::clone(&self.asked);
+        let call = Self::new(app, request, self.caller.clone(), self.path_values.clone(), asked);
+        Self { read_at: Some(self.app.ports.reads.views().applied()), ..call }
+    }
+
     /// Who is calling; an error on a route that let the caller in without credentials.
     pub(super) fn caller(&self) -> Result<&Principal, ApiError> {
         self.caller.as_ref().ok_or_else(|| ApiError::new(Code::Unauthenticated, "sign in at /api/v1/session"))

@@ -201,6 +201,16 @@ impl Call {
         respond::written(status, self.submit(CommandBody::compute(command)).await?)
     }
 
+    /// The same for changes that hold all or not at all.
+    async fn submit_together(
+        self,
+        status: StatusCode,
+        changes: Vec<ComputeCommand>,
+    ) -> Result<Response, ApiError> {
+        let command = CommandBody::together(changes.into_iter().map(CommandBody::compute));
+        respond::written(status, self.submit(command).await?)
+    }
+
     /// Submits a command, and responds with the id of the task that the command has started.
     async fn submit_task(self, command: ComputeCommand) -> Result<Response, ApiError> {
         let started = self.start_task(command).await?;
@@ -268,6 +278,11 @@ async fn start_task(
 ) -> Result<VpsTaskStarted, ApiError> {
     request_missing_bridge_reports(app).await;
     let index = write.submit(&app.ports, CommandBody::compute(command)).await?;
+    Ok(task_started_by(app, write, index))
+}
+
+/// The task that a write has started in this entry.
+fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> VpsTaskStarted {
     let views = app.ports.reads.views();
     let job = views.compute.jobs().find(|job| job.command == write.id);
     let (task, vps) = (job.map(|job| job.id.to_string()), job.and_then(Job::vps).map(|id| id.to_string()));
@@ -277,7 +292,7 @@ async fn start_task(
     let lost = job
         .filter(is_new)
         .and_then(|job| crate::dto::compute::lost_reachability(views.compute.vps(job.vps()?)?));
-    Ok(VpsTaskStarted { log_index: index.get(), task, vps, lost, ..VpsTaskStarted::default() })
+    VpsTaskStarted { log_index: index.get(), task, vps, lost, ..VpsTaskStarted::default() }
 }
 
 /// A bridge that the log calls missing may have been set up a moment ago.

@@ -11,7 +11,7 @@ use warp::reply::Response;
 use super::call::{Call, PathValues};
 use super::consistency::LOG_INDEX;
 use super::route::{Audit, Route};
-use super::{session, table};
+use super::{merging, session, table};
 use crate::app::App;
 use crate::auth::{self, api_token};
 use crate::authorize::{Permission, Principal, authenticate, check_freshness, permit, refused_token};
@@ -59,6 +59,7 @@ async fn answer(
     let is_turned_away = has_credential && admitted.is_err();
     let answer = match admitted {
         Ok(call) if route.method.is_safe() => (route.handler)(call).await.map(tagged),
+        Ok(call) if route.merges => merging::answer(route, call).await,
         Ok(call) => (route.handler)(call).await,
         Err(error) => Err(error),
     };

@@ -21,8 +21,8 @@ use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/feeds", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::post("/feeds", |call| Box::pin(follow(call))).may(Privilege::SettingsEdit),
-    Route::post("/feeds/{feed}/refresh", |call| Box::pin(refresh(call))).may(Privilege::SettingsEdit),
+    Route::post("/feeds", |call| Box::pin(follow(call))).may(Privilege::SettingsEdit).merges(),
+    Route::post("/feeds/{feed}/refresh", |call| Box::pin(refresh(call))).may(Privilege::SettingsEdit).merges(),
     Route::delete("/feeds/{feed}", |call| Box::pin(unsubscribe(call))).may(Privilege::SettingsEdit),
     Route::get("/feed.txt", |call| Box::pin(publish(call)))
         .needs(Permission::ReadPublishedFeed)

@@ -28,7 +28,7 @@ const GOOGLE_TOKENS: &str = "https://oauth2.googleapis.com/token";
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/mail/server", |call| Box::pin(show_mail_server(call))).may(Privilege::SipRead),
-    Route::put("/mail/server", |call| Box::pin(set_mail_server(call))).may(Privilege::MailEdit),
+    Route::put("/mail/server", |call| Box::pin(set_mail_server(call))).may(Privilege::MailEdit).merges(),
     Route::delete("/mail/server", |call| Box::pin(remove_mail_server(call))).may(Privilege::MailEdit),
     Route::post("/mail/test", |call| Box::pin(send_test_mail(call)))
         .may(Privilege::SettingsEdit)

@@ -31,6 +31,7 @@ mod lookup;
 mod mail;
 mod me;
 mod membership;
+mod merging;
 mod notifications;
 mod openapi;
 mod outbox;

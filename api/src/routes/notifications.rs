@@ -18,7 +18,7 @@ use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/notifications", |call| Box::pin(show(call))).may(Privilege::SipRead),
-    Route::put("/notifications", |call| Box::pin(change(call))).may(Privilege::SettingsEdit),
+    Route::put("/notifications", |call| Box::pin(change(call))).may(Privilege::SettingsEdit).merges(),
     Route::get("/me/notifications", |call| Box::pin(show_choice(call, Call::own_user))).needs(SignedIn),
     Route::put("/me/notifications", |call| Box::pin(choose(call, Call::own_user))).needs(SignedIn),
     Route::get("/users/{user}/notifications", |call| Box::pin(show_choice(call, Call::path_user)))
@@ -118,12 +118,8 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
 async fn choose(mut call: Call, subject: Subject) -> Result<Response, ApiError> {
     let user = subject(&call)?.person();
     let cluster::MailChoice { each_attack, daily_summary, alerts } = call.json().await?;
-    if let Some(is_wanted) = alerts {
-        let (write, app) = (call.write()?.part(1), call.app.clone());
-        write
-            .submit(&app.ports, CommandBody::mail(AlertMailsChosen { user: user.clone(), is_wanted }))
-            .await?;
-    }
-    let chosen = MailChosen { user, choice: MailChoice { each_attack, daily_summary } };
-    respond::written(StatusCode::OK, call.submit(CommandBody::mail(chosen)).await?)
+    let alerts = alerts.map(|is_wanted| CommandBody::mail(AlertMailsChosen { user: user.clone(), is_wanted }));
+    let attacks = CommandBody::mail(MailChosen { user, choice: MailChoice { each_attack, daily_summary } });
+    let command = CommandBody::together(alerts.into_iter().chain([attacks]));
+    respond::written(StatusCode::OK, call.submit(command).await?)
 }

@@ -25,7 +25,7 @@ pub(super) const ROUTES: &[Route] = &[
     Route::get("/roles", |call| Box::pin(list(call))).needs(SignedIn),
     Route::post("/roles", |call| Box::pin(add(call))).may(Privilege::RoleEdit),
     Route::get("/roles/{role}", |call| Box::pin(show(call))).needs(SignedIn),
-    Route::put("/roles/{role}", |call| Box::pin(change(call))).may(Privilege::RoleEdit),
+    Route::put("/roles/{role}", |call| Box::pin(change(call))).may(Privilege::RoleEdit).merges(),
     Route::delete("/roles/{role}", |call| Box::pin(remove(call))).may(Privilege::RoleEdit),
     Route::get("/access/explain", |call| Box::pin(explain(call))).needs(SignedIn),
 ];

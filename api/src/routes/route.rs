@@ -39,6 +39,8 @@ pub(crate) struct Route {
     pub(crate) can_wait: bool,
     /// Whether `?as_of=` keeps the order of an earlier page.
     pub(crate) is_paged: bool,
+    /// Whether the handler completes the request from the present state; see [`super::merging`].
+    pub(crate) merges: bool,
 }
 
 /// Every constructor admits only the host's command line, until [`Route::may`] or [`Route::needs`].
@@ -73,6 +75,7 @@ impl Route {
             audit,
             handler,
             is_by_partition: false,
+            merges: false,
             can_wait: false,
             is_paged: false,
         }
@@ -101,6 +104,11 @@ impl Route {
     /// versions of their own.
     pub(crate) fn takes_if_match(&self) -> bool {
         self.audit == Audit::Event && !self.path.starts_with("/settings/firewall")
+    }
+
+    pub(super) const fn merges(mut self) -> Self {
+        self.merges = true;
+        self
     }
 
     pub(super) const fn waits(mut self) -> Self {

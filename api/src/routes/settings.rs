@@ -23,13 +23,10 @@ use crate::dto::settings::{Wanted, check_version, firewall_settings, parse_prese
 use crate::error::{ApiError, Code};
 use crate::write::IdempotentWrite;
 
-/// How often a patch without `If-Match` is tried. Each lost try means that another change has won.
-const MAX_PATCH_TRIES: u32 = 16;
-
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/settings/firewall", |call| Box::pin(show(call))).may(Privilege::SipRead),
     Route::put("/settings/firewall", |call| Box::pin(change(call))).may(Privilege::SettingsEdit),
-    Route::patch("/settings/firewall", |call| Box::pin(patch(call))).may(Privilege::SettingsEdit),
+    Route::patch("/settings/firewall", |call| Box::pin(patch(call))).may(Privilege::SettingsEdit).merges(),
     Route::put("/settings/firewall/preset", |call| Box::pin(change_to_preset(call)))
         .may(Privilege::SettingsEdit),
     Route::post("/settings/firewall/confirm", |call| Box::pin(confirm(call))).may(Privilege::SettingsEdit),
@@ -65,28 +62,17 @@ async fn patch(mut call: Call) -> Result<Response, ApiError> {
     let (ChangeQuery { confirm }, remote) = (call.query()?, call.request.address());
     let (patch, app): (Map<String, Value>, _) = (call.json().await?, Arc::clone(&call.app));
     let write = call.write()?;
-    let apply_to = |expected| {
-        let (app, patch) = (&app, patch.clone());
-        submit(app, &write, expected, move |current| {
-            let put = patched(&firewall_settings(current, app.ports.reads.now()), patch)?;
-            check_version(&put, expected)?;
-            changes(app, (remote, confirm), Wanted::try_from(put)?, current)
-        })
+    let expected = if call.request.headers.contains_key(IF_MATCH) {
+        expected_version(&call.request.headers)?
+    } else {
+        app.ports.reads.views().settings.current().version
     };
-    if call.request.headers.contains_key(IF_MATCH) {
-        return apply_to(expected_version(&call.request.headers)?).await;
-    }
-    let mut left = MAX_PATCH_TRIES;
-    loop {
-        // Another host may just have changed them.
-        app.ports.reads.confirm().await;
-        let latest = app.ports.reads.views().settings.current().version;
-        left -= 1;
-        match apply_to(latest).await {
-            Err(error) if error.code() == Code::ChangedMeanwhile.text() && left != 0 => {}
-            answer => return answer,
-        }
-    }
+    submit(&app, &write, expected, |current| {
+        let put = patched(&firewall_settings(current, app.ports.reads.now()), patch)?;
+        check_version(&put, expected)?;
+        changes(&app, (remote, confirm), Wanted::try_from(put)?, current)
+    })
+    .await
 }
 
 fn changes(

@@ -32,7 +32,7 @@ pub(super) const ROUTES: &[Route] = &[
     Route::get("/users", |call| Box::pin(list(call))).paged().may(Privilege::UserRead),
     Route::post("/users", |call| Box::pin(add(call))).may(Privilege::UserEdit),
     Route::get("/users/{user}", |call| Box::pin(show(call))).may(Privilege::UserRead),
-    Route::put("/users/{user}", |call| Box::pin(change(call))).may(Privilege::UserEdit),
+    Route::put("/users/{user}", |call| Box::pin(change(call))).may(Privilege::UserEdit).merges(),
     Route::delete("/users/{user}", |call| Box::pin(remove(call))).may(Privilege::UserEdit),
     Route::post("/users/{user}/password-link", |call| Box::pin(issue_link(call))).may(Privilege::UserEdit),
     Route::delete("/users/{user}/totp", |call| Box::pin(reset_factor(call))).may(Privilege::UserEdit),

@@ -228,10 +228,12 @@ async fn the_line_of_a_check_needs_the_right_to_enter() {
 }
 
 #[tokio::test]
-async fn a_customer_cannot_shrink_a_disk_below_its_data() {
+async fn neither_customer_nor_provider_can_shrink_a_disk_below_its_data() {
     let host = host().await;
     let customer = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     let refused = customer.patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1 << 30 })).await;
     assert!(refused.body.contains("less than the server's data, 37.25 GiB"), "{}", refused.body);
+    let refused = host.local().patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1 << 30 })).await;
+    assert!(refused.body.contains("less than the server's data"), "{}", refused.body);
     customer.patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1_u64 << 36 })).await.ok();
 }

@@ -55,6 +55,7 @@ mod tasks;
 mod types;
 mod users;
 mod visibility;
+mod whole;
 mod world;
 mod writes;
 

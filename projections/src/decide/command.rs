@@ -87,6 +87,27 @@ pub enum Expiry {
     At(Timestamp),
 }
 
+/// One of the changes that a request asks for together.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Part {
+    /// The member of the request that holds its fields, for a refusal; empty: the request itself.
+    pub member: String,
+    /// The change. It has no parts of its own.
+    pub body: CommandBody,
+}
+
+impl Part {
+    fn is_necessary(&self) -> bool {
+        self.body.priority() == CommandPriority::Necessary
+    }
+}
+
+impl From<CommandBody> for Part {
+    fn from(body: CommandBody) -> Self {
+        Self { member: String::new(), body }
+    }
+}
+
 /// The requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CommandBody {
@@ -289,6 +310,9 @@ pub enum CommandBody {
     RaiseLevel(LevelRaised),
     /// Record that the log is ahead of the clock. Only for the leader.
     RecordClock(LogRanAhead),
+    /// Make several changes in one entry: all of them, or none if one is refused. Each is decided
+    /// against the state that the earlier ones leave.
+    Together(Vec<Part>),
 }
 
 /// What happens to a command when the leader's disk is nearly full or too many commands are
@@ -326,6 +350,15 @@ impl CommandBody {
     /// The command for a wish about virtual servers.
     pub fn compute(asked: ComputeCommand) -> Self {
         Self::Compute(Box::new(asked))
+    }
+
+    /// The one command that makes all these changes.
+    pub fn together(parts: impl IntoIterator<Item = impl Into<Part>>) -> Self {
+        let parts: Vec<Part> = parts.into_iter().map(Into::into).collect();
+        match parts.as_slice() {
+            [only] if only.member.is_empty() => only.body.clone(),
+            _ => Self::Together(parts),
+        }
     }
 
     /// The event that the command asks for, if it names one in full. Such a command travels between
@@ -380,6 +413,7 @@ impl CommandBody {
             | Self::RaiseLevel(_)
             | Self::RecordClock(_)
             | Self::Compute(_)
+            | Self::Together(_)
             | Self::ExpireBlocks => return None,
         })
     }
@@ -417,6 +451,7 @@ impl CommandBody {
     pub fn priority(&self) -> CommandPriority {
         match self {
             Self::Observe(_) | Self::DropSpool(_) => CommandPriority::Observation,
+            Self::Together(parts) if parts.iter().all(Part::is_necessary) => CommandPriority::Necessary,
             Self::Account(event)
                 if matches!(
                     **event,
@@ -435,6 +470,7 @@ impl CommandBody {
             }
             Self::Compute(asked) if asked.makes_a_server() => CommandPriority::Ordinary,
             Self::Mail(_)
+            | Self::Together(_)
             | Self::BlockAddress { .. }
             | Self::BlockAddresses { .. }
             | Self::ListNetworks { .. }
@@ -589,6 +625,7 @@ impl Command {
             CommandBody::Compute(asked) => super::compute::decide(model, self, *asked, now),
             CommandBody::RaiseLevel(raised) => Ok(vec![raised.into()]),
             CommandBody::RecordClock(ahead) => Ok(vec![ahead.into()]),
+            CommandBody::Together(parts) => super::together::decide(model, self, parts, now),
         }
     }
 

@@ -34,6 +34,7 @@ mod protection;
 mod rejection;
 #[cfg(test)]
 mod tests;
+mod together;
 
 use log_format::event::Event;
 use log_format::ids::LogIndex;
@@ -58,7 +59,7 @@ pub use cluster::license::{License, LicenseState, Licensing};
 pub use cluster::log_time::{CLOCK_TOLERANCE, Times};
 pub use command::{
     BlockItem, Command, CommandBody, CommandPriority, Expiry, HOUSEKEEPING, ListItem, MAX_BATCH, MAX_LISTED,
-    MAX_UNBLOCKED, block_id,
+    MAX_UNBLOCKED, Part, block_id,
 };
 pub use compute::*;
 pub use dedupe::{MAX_ORIGINS, MAX_REMEMBERED, REMEMBERED_FOR};
@@ -106,14 +107,22 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     let now = Times { log: model.next_accepted_at(now.log), ..now };
     let mut events = command.decide(model, now)?;
     model.edits.check(&command.by, &events)?;
-    protection::unblocks::end_with_blocks(model, &mut events);
-    model.log_time.fit(&mut events, &command.body, now);
-    mail::queue_messages(model, &command.body, &mut events, now.log);
+    // Each of several parts has its consequences already, since the next one builds on them.
+    if !matches!(command.body, CommandBody::Together(_)) {
+        add_consequences(model, &command.body, &mut events, now);
+    }
     mail::ration_account_mail(model, rights.as_ref(), &mut events, now.log)?;
     if let Some(rights) = rights {
         access::rights::name_caller(model, command, &rights, &mut events);
     }
     Ok(Decision::Events(events))
+}
+
+/// Adds what follows from the events of any command: ended unblocks, and messages.
+fn add_consequences(model: &Model, body: &CommandBody, events: &mut Vec<Event>, now: Times) {
+    protection::unblocks::end_with_blocks(model, events);
+    model.log_time.fit(events, body, now);
+    mail::queue_messages(model, body, events, now.log);
 }
 
 /// Decides on an observation again, with other settings. It is a fact and cannot be refused.

@@ -213,6 +213,14 @@ pub enum Rejection {
         /// Why.
         why: Box<Rejection>,
     },
+    /// A member of the request that has fields of its own is refused.
+    #[error("{why}")]
+    InMember {
+        /// Its name in the request.
+        member: String,
+        /// The refusal, whose field is one of the member's.
+        why: Box<Rejection>,
+    },
     /// No such host.
     #[error("host: {host} does not belong to the cluster; check its id")]
     UnknownHost {
@@ -403,6 +411,11 @@ pub enum Rejection {
 }
 
 impl Rejection {
+    /// The same refusal for a member of the request; without a name, for the request itself.
+    pub(super) fn within(self, member: String) -> Self {
+        if member.is_empty() { self } else { Self::InMember { member, why: Box::new(self) } }
+    }
+
     /// The stable code for programs.
     pub fn code(&self) -> &'static str {
         match self {
@@ -430,7 +443,7 @@ impl Rejection {
             Self::NoName { .. } => "no_name",
             Self::NameTooLong { .. } => "name_too_long",
             Self::PortRange { .. } => "port_range",
-            Self::InBatch { why, .. } => why.code(),
+            Self::InBatch { why, .. } | Self::InMember { why, .. } => why.code(),
             Self::UnknownHost { .. } => "unknown_host",
             Self::HostRemoved { .. } => "host_removed",
             Self::IncarnationMismatch { .. } => "host_made_anew",
@@ -487,7 +500,7 @@ impl Rejection {
             Self::NetworkTooWide { .. } => Some("network"),
             Self::NothingToChange => Some("changes"),
             Self::OlderDatabase { .. } => Some("database"),
-            Self::InBatch { why, .. } => why.field(),
+            Self::InBatch { why, .. } | Self::InMember { why, .. } => why.field(),
             Self::NeverBlocked { .. }
             | Self::ContainsNeverBlocked { .. }
             | Self::Allowlisted { .. }
@@ -543,6 +556,8 @@ impl From<&Rejection> for Refusal {
     fn from(rejection: &Rejection) -> Self {
         let item = if let Rejection::InBatch { place, .. } = rejection {
             format!("items[{place}].")
+        } else if let Rejection::InMember { member, .. } = rejection {
+            format!("{member}.")
         } else {
             String::new()
         };

@@ -91,7 +91,7 @@ fn removed_customers(views: &ReadModels) -> impl Iterator<Item = &KeptCustomer> 
 }
 
 /// Finds the last removed customer of a name, or else one by his id.
-pub(super) fn find_customer(views: &ReadModels, typed: &str) -> Option<KeptCustomer> {
+fn find_customer(views: &ReadModels, typed: &str) -> Option<KeptCustomer> {
     let name = short_name(typed);
     let by_id = || removed_customers(views).find(|own| own.removed_at.nanos().to_string() == typed);
     removed_customers(views).find(|own| own.name == name).or_else(by_id).cloned()
@@ -143,7 +143,7 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::ACCEPTED, &answer)
 }
 
-pub(super) fn erase(kept: KeptCustomer) -> CommandBody {
+fn erase(kept: KeptCustomer) -> CommandBody {
     CommandBody::compute(ComputeCommand::Partition(kept.name, PartitionCommand::Purge(Some(kept.removed_at))))
 }
 

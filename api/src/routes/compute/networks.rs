@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use log_format::event::ImageOffer;
 use log_format::event::{AddressSpan, NetworkFence, NetworkPolicy, NetworkServices, Privilege, VpsNetwork};
 use projections::decide::{
-    CommandBody, ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand,
+    ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand,
     SYSTEM, quoted, short_name,
 };
 use warp::reply::Response;
@@ -145,16 +145,14 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         range,
         has_decoys: decoys,
     };
-    let (write, app) = (call.write()?, call.app.clone());
+    let app = call.app.clone();
     let offer = (!offered_to.is_empty()).then(|| offer_command(&call, &network, offered_to)).transpose()?;
     let command = match routing == NewRouting::default() {
         true => ComputeCommand::AddNetwork(network, services, policy),
         false => ComputeCommand::Routing(RoutingCommand::AddNetwork(network, services, policy, routing)),
     };
-    let added = call.submit_compute(StatusCode::CREATED, command).await?;
-    if let Some(offer) = offer {
-        write.part(1).submit(&app.ports, CommandBody::compute(offer)).await?;
-    }
+    let changes = [command].into_iter().chain(offer).collect();
+    let added = call.submit_together(StatusCode::CREATED, changes).await?;
     // Have the hosts report now: their existing bridges and routes decide whether they create the
     // network's bridge themselves.
     let hosts = Vec::from_iter(hosts_for_servers(&app.ports.reads.views()));
@@ -197,14 +195,11 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
         offered_to.map(|typed| ComputeCommand::OfferNetwork(NetworkOffer(name.clone(), parse_offer(typed))));
     let fence = fence.as_ref().map(parse_fence).transpose()?;
     let fence = fence.map(|fence| ComputeCommand::Routing(RoutingCommand::SetFence(name.clone(), fence)));
-    let mut before = Vec::from_iter(offer.into_iter().chain(routing).chain(fence));
-    let is_all = (&change, &policy) == (&NetworkChange::default(), &PolicyChange::default());
-    let last = before.pop_if(|_| is_all).unwrap_or(ComputeCommand::ChangeNetwork(name, change, policy));
-    for (part, command) in (1..).zip(before) {
-        let (write, app) = (call.write()?, call.app.clone());
-        write.part(part).submit(&app.ports, CommandBody::compute(command)).await?;
+    let mut changes = Vec::from_iter(offer.into_iter().chain(routing).chain(fence));
+    if changes.is_empty() || change != NetworkChange::default() || policy != PolicyChange::default() {
+        changes.push(ComputeCommand::ChangeNetwork(name, change, policy));
     }
-    call.submit_compute(StatusCode::OK, last).await
+    call.submit_together(StatusCode::OK, changes).await
 }
 
 async fn remove_network(call: Call) -> Result<Response, ApiError> {

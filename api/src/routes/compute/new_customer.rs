@@ -1,40 +1,38 @@
 //! The route that adds a partition, and with it a whole customer: quotas, first user, server and
 //! its copies.
 //!
-//! Each is a command of its own. If one of the first five is refused, the earlier ones are taken
-//! back. The copies and the mail only add to a customer who works, so their refusals become notes.
+//! Customer, quotas, user and server are one command, so a refusal leaves nothing of them. The
+//! copies and the mail only add to a customer who works, so their refusals become notes.
 
 use std::sync::Arc;
 
 use api_types::compute::{
-    Cause, FirstUser, NoteCode, PartitionAdded, PostFirstServer, PostFirstUser, PostPartition, VpsCreated,
+    Cause, FirstUser, NoteCode, PartitionAdded, PatchPartition, PostFirstServer, PostFirstUser, PostPartition,
 };
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
-    BackupTo, CopyEvery, Destination, LoginMailOrdered, PartitionCreated, PartitionRemoved, Privilege,
-    Profile, Source, UserCreated, UserRemoved, VpsOption,
+    BackupTo, CopyEvery, Destination, LoginMailOrdered, PartitionCreated, Privilege,
+    Profile, Source, UserCreated, VpsOption,
 };
-use log_format::ids::{CommandId, LogIndex, UserId, VpsId};
-use log_format::time::Timestamp;
+use log_format::ids::{LogIndex, UserId, VpsId};
 use projections::decide::{
-    CommandBody, Compute, ComputeCommand, NewVps, NicRequest, PartitionCommand, Rights, SYSTEM,
+    CommandBody, Compute, ComputeCommand, NewVps, NicRequest, Part, PartitionCommand, Rights, SYSTEM,
     ScheduleState, Vps, VpsChange, plain_email, plain_name, short_name,
 };
-use projections::read::{EntryFilter, ReadModels, SortOrder};
+use projections::read::ReadModels;
 use warp::reply::Response;
 
-use super::deleted;
 use super::quotas::{description_command, limits_command, parse_quotas};
 
 use super::images::find_source;
 use super::options::parse_cpus;
 use super::setup::{new_accounts, seal_random_password, seal_setup};
-use super::{LONGEST_NAME, anywhere, await_task, find_host, is_auto, start_task};
+use super::{LONGEST_NAME, anywhere, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by};
 use crate::app::App;
 use crate::dto::compute::{ComputeView, vps_created};
-use crate::error::{ApiError, Code};
-use crate::ports::{At, EntryQuery, MAILED_LINK};
+use crate::error::ApiError;
+use crate::ports::MAILED_LINK;
 use crate::proofs;
 use crate::routes::call::Call;
 use crate::routes::respond;
@@ -49,11 +47,6 @@ pub(in crate::routes) const ROUTES: &[Route] =
 /// have none.
 const COPY_MINUTES: u16 = 60;
 
-/// How often one order may be refused, and tried again.
-const MAX_ATTEMPTS: usize = 32;
-/// A refused order is taken back within so many entries.
-const UNDONE_WITHIN: u64 = 50_000;
-
 /// The commands of one request.
 struct Steps {
     app: Arc<App>,
@@ -63,56 +56,16 @@ struct Steps {
 
 impl Steps {
     fn part(&self, name: &str) -> IdempotentWrite {
-        // A request that was taken back and is sent again has another partition, and so other ids.
-        let since = self.app.ports.reads.views().accounts.partition_since(&self.partition);
-        self.write.part_named(format!("{name} {since}").as_bytes())
+        self.write.part_named(name.as_bytes())
     }
 
     async fn submit(&self, name: &str, command: CommandBody) -> Result<LogIndex, ApiError> {
         self.part(name).submit(&self.app.ports, command).await
     }
 
-    /// The command that takes back the customer of this entry.
-    fn undoing(&self, created: LogIndex) -> IdempotentWrite {
-        self.write.part_named(format!("no customer {created}").as_bytes())
-    }
-
-    /// Adds the customer, unless this order has done so before. Returns that entry, and whether he is
-    /// still there. Only an order that has taken him back itself adds him again.
-    async fn create(&self) -> Result<(LogIndex, bool), ApiError> {
-        let (mut write, reads) = (self.write.clone(), &self.app.ports.reads);
-        for _ in 0..MAX_ATTEMPTS {
-            let before = reads.views().applied();
-            let created = CommandBody::account(PartitionCreated { partition: self.partition.clone() });
-            let index = write.submit(&self.app.ports, created).await?;
-            if before < index && reads.views().accounts.has_partition(&self.partition) {
-                return Ok((index, true));
-            }
-            let made_at = self.find(write.id, index).await?;
-            let is_own = |views: &ReadModels| {
-                views.accounts.has_partition(&self.partition)
-                    && made_at == Some(views.accounts.partition_since(&self.partition))
-            };
-            let is_there = is_own(&reads.views());
-            if is_there || self.find(self.undoing(index).id, index).await?.is_none() {
-                return Ok((index, is_there));
-            }
-            write = self.write.part_named(format!("again {index}").as_bytes());
-        }
-        Err(ApiError::new(
-            Code::KeyReused,
-            "this order was refused too often; send it with a new Idempotency-Key",
-        ))
-    }
-
-    /// When a command took effect, if that was soon after this entry.
-    async fn find(&self, command: CommandId, from: LogIndex) -> Result<Option<Timestamp>, ApiError> {
-        let [since, until] =
-            [0, UNDONE_WITHIN].map(|later| Some(At::Index(LogIndex::new(from.get() + later))));
-        let filter = EntryFilter { command: Some(command), ..EntryFilter::default() };
-        let query = EntryQuery { since, until, at: None, order: SortOrder::Ascending, most: 1, filter };
-        let found = self.app.ports.reads.entries(query).await.map_err(crate::routes::past::problem)?;
-        Ok(found.entries.first().map(|(_, envelope)| envelope.accepted_at))
+    /// The same for a repeated request, which so finds its user.
+    fn user_id(&self) -> UserId {
+        UserId::new(self.part("user").id.get())
     }
 }
 
@@ -122,51 +75,41 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let typed = (short != plain_name(&name)).then(|| name.clone());
     (form.display_name, form.contact, form.note) =
         (display_name.or(form.display_name).or(typed), contact.or(form.contact), note.or(form.note));
-    let (texts, limits) = (description_command(&short, &form)?, limits_command(&short, &form));
-    let quotas = parse_quotas(form)?;
+    let mut parts = customer_parts(&short, form)?;
     let steps = Steps { app: call.app.clone(), write: call.write()?, partition: short };
-    let (index, is_there) = steps.create().await?;
-    let is_more =
-        !quotas.is_empty() || limits.is_some() || texts.is_some() || admin.is_some() || server.is_some();
-    let mut added =
-        PartitionAdded { log_index: index.get(), name: steps.partition.clone(), ..Default::default() };
-    if !is_there {
-        return respond::json(StatusCode::CREATED, &added);
-    }
     let wants_jobs = server.as_ref().is_some_and(|server| server.jobs != Some(false));
-    let made = async {
-        if !quotas.is_empty() {
-            steps
-                .submit(
-                    "quotas",
-                    CommandBody::compute(ComputeCommand::SetQuotas(steps.partition.clone(), quotas)),
-                )
-                .await?;
-        }
-        if let Some(limits) = limits {
-            steps.submit("limits", CommandBody::compute(limits)).await?;
-        }
-        if let Some(texts) = texts {
-            steps.submit("texts", CommandBody::compute(texts)).await?;
-        }
-        if let Some(admin) = admin {
-            added.admin = Some(add_user(&steps, admin).await.map_err(|error| error.within("admin"))?);
-        }
-        if let Some(server) = server {
-            added.server =
-                Some(add_server(&mut call, &steps, server).await.map_err(|error| error.within("server"))?);
-        }
-        Ok::<_, ApiError>(())
-    };
-    if let Err(error) = made.await {
-        if error.status().is_client_error() {
-            take_back(&steps, index).await;
-        }
-        return Err(error);
+    let mut link_secret = None;
+    if let Some(admin) = admin {
+        let (body, secret) = user_command(&steps, admin)?;
+        parts.push(Part { member: "admin".to_owned(), body });
+        link_secret = Some(secret);
     }
+    let mut accounts = None;
+    if let Some(server) = server {
+        let made = server_command(&mut call, &steps, server).await;
+        let (command, setup) = made.map_err(|error| error.within("server"))?;
+        parts.push(Part { member: "server".to_owned(), body: CommandBody::compute(command) });
+        accounts = Some(setup.accounts);
+        request_missing_bridge_reports(&steps.app).await;
+    }
+    let applied_before = steps.app.ports.reads.views().applied();
+    let index = steps.write.submit(&steps.app.ports, CommandBody::together(parts)).await?;
+    if index <= applied_before {
+        // The request is repeated, and its server has the passwords of the first one.
+        accounts.iter_mut().for_each(Vec::clear);
+    }
+    let mut added = PartitionAdded {
+        log_index: index.get(),
+        name: steps.partition.clone(),
+        admin: link_secret.and_then(|secret| first_user(&steps, &secret)),
+        server: accounts.map(|accounts| vps_created(task_started_by(&steps.app, &steps.write, index), accounts)),
+        ..Default::default()
+    };
     let within = call.wait();
     complete(&steps, &mut added, wants_jobs).await;
-    added.log_index = if is_more { steps.app.ports.reads.views().applied().get() } else { added.log_index };
+    if added.admin.is_some() || added.server.is_some() {
+        added.log_index = steps.app.ports.reads.views().applied().get();
+    }
     if let Some(server) = &mut added.server {
         server.started = await_task(&steps.app, server.started.clone(), within).await;
     }
@@ -176,13 +119,24 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     Ok(response)
 }
 
-async fn add_user(
+/// The customer himself, with his quotas, limits and texts.
+fn customer_parts(partition: &str, form: PatchPartition) -> Result<Vec<Part>, ApiError> {
+    let texts = description_command(partition, &form)?;
+    let limits = limits_command(partition, &form);
+    let quotas = parse_quotas(form)?;
+    let quotas = (!quotas.is_empty()).then(|| ComputeCommand::SetQuotas(partition.to_owned(), quotas));
+    let created = CommandBody::account(PartitionCreated { partition: partition.to_owned() });
+    let settings = [quotas, limits, texts].into_iter().flatten().map(CommandBody::compute);
+    Ok([created].into_iter().chain(settings).map(Part::from).collect())
+}
+
+/// The command that adds the first user, and the secret of his link.
+fn user_command(
     steps: &Steps,
     PostFirstUser { email, first_name, last_name }: PostFirstUser,
-) -> Result<FirstUser, ApiError> {
-    let (email, user) = (plain_email(&email), UserId::new(steps.part("user").id.get()));
+) -> Result<(CommandBody, String), ApiError> {
     let profile = Profile {
-        email: email.clone(),
+        email: plain_email(&email),
         role: "partition-admin".to_owned(),
         partitions: vec![steps.partition.clone()],
         first_name: first_name.trim().to_owned(),
@@ -190,15 +144,25 @@ async fn add_user(
         ..Profile::default()
     };
     let (link, secret) = proofs::draw_link(&steps.app, INVITATION)?;
-    steps
-        .submit("user", CommandBody::account(UserCreated { user, profile, password: None, link: Some(link) }))
-        .await?;
-    let stored = steps.app.ports.reads.views().accounts.user(user).and_then(|user| user.link.clone());
-    let is_first = stored.is_some_and(|link| link.hash == proofs::link_hash(&secret));
-    Ok(FirstUser { email, link: is_first.then(|| format!("/set-password#{secret}")), mailed: false })
+    let created = UserCreated { user: steps.user_id(), profile, password: None, link: Some(link) };
+    Ok((CommandBody::account(created), secret))
 }
 
-async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Result<VpsCreated, ApiError> {
+/// The user that the request has added. A repeated request has drawn a link that opens nothing.
+fn first_user(steps: &Steps, secret: &str) -> Option<FirstUser> {
+    let views = steps.app.ports.reads.views();
+    let user = views.accounts.user(steps.user_id())?;
+    let is_first = user.link.as_ref().is_some_and(|link| link.hash == proofs::link_hash(secret));
+    let link = is_first.then(|| format!("/set-password#{secret}"));
+    Some(FirstUser { email: user.profile.email.clone(), link, mailed: false })
+}
+
+/// The command that adds the first server, and what it is set up with.
+async fn server_command(
+    call: &mut Call,
+    steps: &Steps,
+    form: PostFirstServer,
+) -> Result<(ComputeCommand, GuestSetup), ApiError> {
     let PostFirstServer {
         template,
         image,
@@ -211,8 +175,10 @@ async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Re
         memory_bytes,
         jobs,
     } = form;
+    // An image or a host may just have been added through another host.
+    call.catch_up_with_log().await;
     let source = first_source(&steps.app.ports.reads.views(), call.rights()?, template, image)?;
-    let (host, write) = (host.filter(|typed| !is_auto(&steps.app, typed)), steps.part("server"));
+    let host = host.filter(|typed| !is_auto(&steps.app, typed));
     let setup = GuestSetup { accounts: new_accounts(call, &source)?, ssh_keys, ..GuestSetup::default() };
     let sizes = [cpus.map(parse_cpus).transpose()?.map(VpsOption::Cpus), disk_bytes.map(VpsOption::Disk)];
     let password = if matches!(source, Source::Added(_)) { seal_random_password(call).await? } else { None };
@@ -224,7 +190,6 @@ async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Re
         card: NicRequest { network, ..NicRequest::default() },
         ..NewVps::named(&name.unwrap_or_else(|| name_with(&steps.partition, "pbx")), source)
     };
-    let is_repeated = steps.app.ports.reads.views().compute.jobs().any(|job| job.command == write.id);
     let sealed = seal_setup(call, &setup).await?;
     let is_off = jobs == Some(false) && steps.app.ports.reads.views().compute.defaults().is_some();
     let off = [VpsOption::CopyEvery(CopyEvery::Off), VpsOption::Backup(BackupTo::Off)];
@@ -233,8 +198,7 @@ async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Re
         off.into_iter().filter(|_| is_off).chain(sizes.into_iter().flatten()).collect(),
         sealed,
     );
-    let started = start_task(&steps.app, &write, anywhere(&steps.app, command)).await?;
-    Ok(vps_created(started, if is_repeated { Vec::new() } else { setup.accounts }))
+    Ok((anywhere(&steps.app, command), setup))
 }
 
 fn first_source(
@@ -268,22 +232,6 @@ fn check_template(views: &ReadModels, name: &str) -> Result<(), ApiError> {
     }
     let advice = format!("{} is no template; GET /templates lists them", projections::decide::quoted(name));
     Err(ApiError::invalid_field("template", advice))
-}
-
-/// Removes what the request has made. A partition that has got a server meanwhile stays.
-async fn take_back(steps: &Steps, created: LogIndex) {
-    let id = UserId::new(steps.part("user").id.get());
-    let user = steps.app.ports.reads.views().accounts.user(id).map(|user| user.person());
-    if let Some(user) = user {
-        drop(steps.submit("no user", CommandBody::account(UserRemoved { user })).await);
-    }
-    let removal = CommandBody::account(PartitionRemoved { partition: steps.partition.clone() });
-    let is_removed = steps.undoing(created).submit(&steps.app.ports, removal).await.is_ok();
-    // He would hide an earlier customer of that name from `customer undelete`.
-    let kept = deleted::find_customer(&steps.app.ports.reads.views(), &steps.partition);
-    if let Some(kept) = kept.filter(|kept| is_removed && kept.servers.is_empty()) {
-        drop(steps.submit("nothing kept", deleted::erase(kept)).await);
-    }
 }
 
 /// Offers the server's network to the customer, has the server copied, and mails the link.

@@ -4,7 +4,7 @@ use api_types::compute::{PartitionQuotas, PatchPartition, PutCapacity};
 use http::StatusCode;
 use log_format::event::{Privilege, Resource, Swap, VpsOption};
 use projections::decide::{
-    CommandBody, ComputeCommand, DescriptionChange, PartitionCommand, Refused, SYSTEM, Vps, short_name,
+    ComputeCommand, DescriptionChange, PartitionCommand, Refused, SYSTEM, Vps, short_name,
 };
 use warp::reply::Response;
 
@@ -69,18 +69,13 @@ async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
     let (form, partition): (PatchPartition, _) =
         (call.json().await?, short_name(call.path_value("partition")));
     let texts = description_command(&partition, &form)?;
-    let (limits, quotas) = (limits_command(&partition, &form), parse_quotas(form)?);
-    // The limits come first, since only they can still have a wrong value.
-    if let Some(limits) = limits {
-        call.write()?.part(1).submit(&call.app.ports, CommandBody::compute(limits)).await?;
+    let mut changes = Vec::from_iter(limits_command(&partition, &form));
+    let quotas = parse_quotas(form)?;
+    if !quotas.is_empty() || texts.is_none() {
+        changes.push(ComputeCommand::SetQuotas(partition, quotas));
     }
-    if let Some(texts) = texts {
-        if quotas.is_empty() {
-            return call.submit_compute(StatusCode::OK, texts).await;
-        }
-        call.write()?.part(2).submit(&call.app.ports, CommandBody::compute(texts)).await?;
-    }
-    call.submit_compute(StatusCode::OK, ComputeCommand::SetQuotas(partition, quotas)).await
+    changes.extend(texts);
+    call.submit_together(StatusCode::OK, changes).await
 }
 
 /// The command for the texts that are given, if any is.

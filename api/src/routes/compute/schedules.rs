@@ -40,7 +40,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/schedules", |call| Box::pin(add_schedule(call))).may(Privilege::ReplicationEdit),
     Route::get("/schedules/{schedule}", |call| Box::pin(show_schedule(call))).may(Privilege::HostRead),
     Route::patch("/schedules/{schedule}", |call| Box::pin(change_schedule(call)))
-        .may(Privilege::ReplicationEdit),
+        .may(Privilege::ReplicationEdit).merges(),
     Route::delete("/schedules/{schedule}", |call| Box::pin(remove_schedule(call)))
         .may(Privilege::ReplicationEdit),
     Route::get("/schedules/{schedule}/runs", |call| Box::pin(list_runs(call)))
@@ -282,7 +282,6 @@ fn fixed_field(field: &str) -> ApiError {
 
 async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
     let PatchSchedule(form) = call.json().await?;
-    call.catch_up_with_log().await;
     let (mut before, policy) = find_schedule(&call.app.ports.reads.views(), &call)
         .map(|plan| (plan.schedule.clone(), plan.failover))?;
     let failover = changed_failover(&form, &before.destination, policy)?;

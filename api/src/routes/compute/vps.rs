@@ -10,7 +10,7 @@ use log_format::event::{
 };
 use log_format::ids::{LogIndex, VpsId};
 use projections::decide::{
-    ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, Refused, Rights, SYSTEM, Vps, VpsChange, quoted,
+    ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, Refused, Rights, Vps, VpsChange, quoted,
     short_name,
 };
 use serde::Deserialize;
@@ -216,7 +216,7 @@ fn parse_own_rules(form: VpsProtection) -> Result<OwnRules, ApiError> {
     Ok(OwnRules { modes, bad_registrations_per_minute: form.bad_registrations_per_minute })
 }
 
-/// A smaller disk frees a customer's quota, so the data must fit into it. Only its host knows that.
+/// A server whose data exceeds its limit can write no more. Only its host knows how much it has.
 async fn refuse_disk_below_data(call: &mut Call, id: VpsId, wanted: Option<u64>) -> Result<(), ApiError> {
     let Some(wanted) = wanted.filter(|bytes| 0 < *bytes) else { return Ok(()) };
     let shrinks = |vps: &&Vps| {
@@ -224,10 +224,8 @@ async fn refuse_disk_below_data(call: &mut Call, id: VpsId, wanted: Option<u64>)
             && VpsOption::disk_bytes(&vps.profile.options).is_none_or(|had| wanted < *had)
     };
     let host = call.app.ports.reads.views().compute.vps(id).filter(shrinks).map(|vps| vps.place.host);
-    let is_provider = call.rights()?.reaches(SYSTEM);
-    let Some(host) = host.filter(|_| !is_provider) else { return Ok(()) };
-    let usage = call.app.ports.engines.usage(host, id).await.filter(|usage| usage.stale_millis.is_none());
-    let why = match usage.and_then(|usage| usage.referenced_bytes) {
+    let Some(host) = host else { return Ok(()) };
+    let why = match counted_data(&call.app.clone(), host, id).await {
         Some(data) if data <= wanted => return Ok(()),
         Some(data) => format!("is less than the server's data, {}; remove files first", bytes_in_words(data)),
         None => {
@@ -235,6 +233,21 @@ async fn refuse_disk_below_data(call: &mut Call, id: VpsId, wanted: Option<u64>)
         }
     };
     Err(ApiError::invalid_field("disk_bytes", format!("{} {why}", bytes_in_words(wanted))))
+}
+
+/// The bytes that a server has now. Its host counts them in the background once it is asked.
+#[expect(clippy::disallowed_methods, reason = "it pauses between two questions to a host")]
+async fn counted_data(app: &crate::app::App, host: log_format::ids::HostId, id: VpsId) -> Option<u64> {
+    const QUESTIONS: usize = 20;
+    const PAUSE: std::time::Duration = std::time::Duration::from_millis(250);
+    for _ in 0..QUESTIONS {
+        let usage = app.ports.engines.usage(host, id).await?;
+        if usage.stale_millis.is_none() && usage.referenced_bytes.is_some() {
+            return usage.referenced_bytes;
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    None
 }
 
 async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
@@ -275,19 +288,17 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         together_with: form.together_with,
     };
     let options = [options, trunks, safety.parse(&call)?].concat();
-    let (write, app) = (call.write()?, call.app.clone());
-    let (is_all, changed) =
-        (change == VpsChange::default() && options.is_empty(), ComputeCommand::Change(vps, change, options));
-    let Some(partition) = form.partition else { return call.submit_compute(StatusCode::OK, changed).await };
-    // The other settings come first, so that they can make the server fit the new quota.
-    if !is_all {
-        write.part(1).submit(&app.ports, projections::decide::CommandBody::compute(changed)).await?;
+    let has_settings = change != VpsChange::default() || !options.is_empty();
+    let mut changes = Vec::new();
+    // The settings come first, so that they can make the server fit the new owner's quota.
+    if has_settings || form.partition.is_none() {
+        changes.push(ComputeCommand::Change(vps, change, options));
     }
-    let moved = ComputeCommand::Partition(
-        short_name(&partition),
-        projections::decide::PartitionCommand::TakeServer(vps),
-    );
-    call.submit_compute(StatusCode::OK, moved).await
+    if let Some(partition) = form.partition {
+        let handover = projections::decide::PartitionCommand::TakeServer(vps);
+        changes.push(ComputeCommand::Partition(short_name(&partition), handover));
+    }
+    call.submit_together(StatusCode::OK, changes).await
 }
 
 async fn set_mac(mut call: Call) -> Result<Response, ApiError> {

@@ -91,6 +91,8 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
         }
         // Their rules check, since the answer depends on the user that they concern.
         CommandBody::Account(_) | CommandBody::Mail(_) | CommandBody::Compute(_) => Ok(()),
+        // Each part is checked when its turn comes.
+        CommandBody::Together(_) => Ok(()),
         _ => allow(rights.user.is_none(), "only a host asks for that"),
     }
 }

@@ -1,0 +1,38 @@
+//! Changes that name some members of a thing, and take the others from the present state.
+//!
+//! Their command names the entry at which that state was read. The leader refuses it if another
+//! request has changed the thing since, and the handler then runs again on the newer state. So two
+//! changes of different members both hold.
+
+use http::header::IF_MATCH;
+use warp::reply::Response;
+
+use super::call::Call;
+use super::route::Route;
+use crate::error::{ApiError, Code};
+
+/// In each round one of the competing requests wins, so this many can come at once.
+const MAX_ROUNDS: usize = 64;
+
+/// Runs the handler of a route that merges.
+pub(super) async fn answer(route: &Route, mut call: Call) -> Result<Response, ApiError> {
+    // This caller wants to hear of a change that has come between.
+    if call.request.headers.get(IF_MATCH).is_some_and(|tag| tag != "*") {
+        return (route.handler)(call).await;
+    }
+    let body = call.request.whole_body().await?;
+    let mut round = 1;
+    loop {
+        // Without a quorum, the write that follows says so.
+        call.app.ports.reads.confirm().await;
+        let attempt = call.on_present_state(body.clone());
+        match (route.handler)(attempt).await {
+            Err(error) if was_overtaken(&error) && round < MAX_ROUNDS => round += 1,
+            answer => return answer,
+        }
+    }
+}
+
+fn was_overtaken(error: &ApiError) -> bool {
+    [Code::ChangedMeanwhile.text(), "user_changed"].contains(&error.code())
+}

@@ -1,0 +1,45 @@
+//! Decides several changes of one request as a whole.
+
+use log_format::event::Event;
+use log_format::ids::{CommandId, Salt};
+
+use super::access::rights;
+use super::{Command, CommandBody, Model, Part, Refused, Rejection, Times, block_id};
+
+/// More than any request has: a new customer, the largest one, has six.
+const MAX_PARTS: usize = 16;
+
+/// The events of all parts, or the refusal of the first part that is refused.
+pub(super) fn decide(
+    model: &Model,
+    whole: &Command,
+    parts: Vec<Part>,
+    now: Times,
+) -> Result<Vec<Event>, Rejection> {
+    if MAX_PARTS < parts.len() {
+        return Err(Rejection::TooMany { field: "parts", count: parts.len(), limit: MAX_PARTS });
+    }
+    let mut draft = model.clone();
+    let mut all_events = Vec::new();
+    for (place, Part { member, body }) in (0_u16..).zip(parts) {
+        // Rules derive the ids of new things from the command's, so each part needs another.
+        let id = CommandId::new(block_id(whole.id, place).get());
+        let part = Command { id, body, ..whole.clone() };
+        let events = decide_part(&draft, &part, now).map_err(|why| why.within(member))?;
+        let entry = whole.envelope(events.clone(), (model, now.log), &mut Salt::default);
+        draft.evolve(model.applied().next(), &entry);
+        all_events.extend(events);
+    }
+    Ok(all_events)
+}
+
+fn decide_part(draft: &Model, part: &Command, now: Times) -> Result<Vec<Event>, Rejection> {
+    // The leader has further checks for other commands, such as those of hosts and chapters.
+    if !matches!(part.body, CommandBody::Account(_) | CommandBody::Mail(_) | CommandBody::Compute(_)) {
+        return Err(Refused::Forbidden("this change cannot be made together with others".to_owned()).into());
+    }
+    rights::check(draft, part, now.clock)?;
+    let mut events = part.decide(draft, now)?;
+    super::add_consequences(draft, &part.body, &mut events, now);
+    Ok(events)
+}

@@ -1,0 +1,54 @@
+//! A command with several parts, as it travels to the leader.
+
+use log_format::event::Actor;
+use projections::decide::{CommandBody, Part};
+use protobuf::Message;
+
+use super::{WireError, bytes_of, decode_body, fill, proto};
+
+pub(super) fn message(parts: &[Part], by: &Actor) -> proto::Together {
+    let mut together = proto::Together::new();
+    for Part { member, body } in parts {
+        let mut command = proto::Command::new();
+        fill(&mut command, body, by);
+        let mut part = proto::Part::new();
+        part.set_member(member.clone());
+        part.set_command(bytes_of(&command));
+        together.mut_parts().push(part);
+    }
+    together
+}
+
+pub(super) fn command(together: &proto::Together) -> Result<CommandBody, WireError> {
+    let parts = together.get_parts().iter().map(part).collect::<Result<_, _>>()?;
+    Ok(CommandBody::Together(parts))
+}
+
+fn part(message: &proto::Part) -> Result<Part, WireError> {
+    let command = proto::Command::parse_from_bytes(message.get_command())?;
+    // Parts within parts would let a peer choose how deep this recursion goes.
+    if command.has_together() {
+        return Err(WireError::Field("part"));
+    }
+    let body = command.body.ok_or(WireError::Field("part"))?;
+    let (body, _) = decode_body(body, 0)?;
+    Ok(Part { member: message.get_member().to_owned(), body })
+}
+
+#[cfg(test)]
+mod tests {
+    use log_format::event::PartitionCreated;
+    use projections::decide::ComputeCommand;
+
+    use super::*;
+
+    #[test]
+    fn parts_arrive_as_they_were_sent_unless_they_have_parts() {
+        let created = CommandBody::account(PartitionCreated { partition: "acme".to_owned() });
+        let overbooking = CommandBody::compute(ComputeCommand::SetOverbooking(150));
+        let parts = vec![Part::from(created), Part { member: "server".to_owned(), body: overbooking }];
+        let arrived = command(&message(&parts, &Actor::System)).unwrap();
+        assert_eq!(arrived, CommandBody::Together(parts));
+        assert!(command(&message(&[Part::from(arrived)], &Actor::System)).is_err());
+    }
+}
