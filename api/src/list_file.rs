@@ -1,11 +1,13 @@
-//! A list as an exported file: one network a line, with its note behind `#`, or comma-separated
-//! with its end as well. `projections::lists` reads both.
+//! A list as an exported file: one network a line with its end and its note, behind `#` or
+//! comma-separated. `projections::lists` reads both.
 //!
 //! ```text
-//! 192.0.2.0/24 # noisy              192.0.2.0/24,2026-01-02T03:04:05.000000Z,"noisy"
+//! 192.0.2.0/24 # [until 2026-01-02T03:04:05.000000Z] noisy
+//! 192.0.2.0/24,2026-01-02T03:04:05.000000Z,"noisy"
 //! ```
 
 use log_format::event::Text;
+use projections::lists::comment;
 use projections::read::ListRow;
 
 use crate::csv::push_text;
@@ -37,8 +39,12 @@ pub(crate) fn write_line(format: Format, row: &ListRow<'_>, out: &mut String) {
     out.push_str(&address_text(row.network));
     let note = row.note.map(Text::as_note).unwrap_or_default();
     match (format, note.trim()) {
-        (Format::Text, "") => {}
-        (Format::Text, note) => out.extend([" # ", note]),
+        (Format::Text, note) => {
+            let comment = comment::write(row.until, note);
+            if !comment.is_empty() {
+                out.extend([" # ", &comment]);
+            }
+        }
         (Format::Csv, note) => {
             out.extend([",", &row.until.map(|until| until.to_string()).unwrap_or_default(), ","]);
             push_text(note, out);

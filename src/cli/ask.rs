@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::{Answer, Failure, Host, output, print};
 
 /// How often a change is tried while others change the same thing.
-const MAX_DRAFTS: u32 = 10;
+const MAX_DRAFTS: u32 = 64;
 
 /// An answer, or a part of one, that is printed as JSON too. It reads as a `T`, and is written as
 /// the host sent it, with the members that this version does not know.
@@ -85,6 +85,22 @@ pub fn send_if_unchanged<T: DeserializeOwned, B: Serialize>(
             return read_change(answer);
         }
     }
+}
+
+/// Changes what `read_path` shows, for a body that repeats members which stay. `edit` is asked
+/// again if another change has come between.
+pub fn edit<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>(
+    host: &Host,
+    read_path: &str,
+    target: (&str, &str),
+    edit: impl Fn(Shown) -> Result<Body, Failure>,
+) -> Result<Written, Failure> {
+    send_if_unchanged(host, target, || {
+        let answer = block_on(host.client()?.ask("GET", read_path, None))?;
+        let tag = answer.tag;
+        let body = edit(read(answer)?)?;
+        Ok((body, tag.context("the host's answer has no ETag")?))
+    })
 }
 
 /// The body of a request, for a caller that uses the `Client` itself.

@@ -29,6 +29,9 @@ pub use self::sessions::Socket;
 /// Maximum size of an answer: a full page of the longest list fits.
 const MAX_ANSWER: usize = 8 << 20;
 
+/// The longest JSON body of most routes. A host refuses a longer one without reading it.
+const USUAL_BODY: u64 = 64 << 10;
+
 /// Address and credentials of a host's API.
 pub struct Client {
     endpoint: Endpoint,
@@ -49,6 +52,8 @@ pub struct Answer {
     pub body: Value,
     /// How many log entries the host is behind, or `unknown`; `None` once it has caught up.
     pub behind: Option<String>,
+    /// The number in its `ETag`, with which a change can refer to this reading.
+    pub tag: Option<u64>,
 }
 
 /// Why a request to the API failed.
@@ -98,6 +103,9 @@ pub enum ClientError {
     /// The HTTP exchange failed.
     #[error("send the request (does a console answer at this address, and with this protocol?)")]
     Http(#[from] hyper::Error),
+    /// The host has closed the connection before a long body was sent.
+    #[error("the request has {0} bytes, and the host takes {USUAL_BODY} at most; shorten it")]
+    TooLong(u64),
     /// The request could not be built.
     #[error("build the request")]
     Request(#[from] hyper::http::Error),
@@ -147,7 +155,11 @@ impl Client {
     /// Sends one request, with `body` as JSON.
     pub async fn ask(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Answer, ClientError> {
         let request = self.request(method, path, body)?;
-        converse(self.open(None).await?, request).await
+        let length = hyper::body::Body::size_hint(request.body()).lower();
+        match converse(self.open(None).await?, request).await {
+            Err(ClientError::Http(_)) if USUAL_BODY < length => Err(ClientError::TooLong(length)),
+            answer => answer,
+        }
     }
 
     /// The same for a change that is refused if the version has changed since it was read.
@@ -196,7 +208,7 @@ impl Client {
         }
         driver.abort();
         let body = serde_json::from_slice(&problem).unwrap_or(Value::Null);
-        Ok(Answer { status: status.as_u16(), body, behind: None })
+        Ok(Answer { status: status.as_u16(), body, behind: None, tag: None })
     }
 
     fn request(
@@ -262,9 +274,11 @@ async fn exchange(
 async fn read_answer(response: hyper::Response<hyper::body::Incoming>) -> Result<Answer, ClientError> {
     let status = response.status();
     let behind = response.headers().get("x-behind").and_then(|value| value.to_str().ok()).map(str::to_owned);
+    let tag = response.headers().get(hyper::header::ETAG).and_then(|value| value.to_str().ok());
+    let tag = tag.and_then(|text| text.trim_matches('"').parse().ok());
     let body = Limited::new(response.into_body(), MAX_ANSWER).collect().await.map_err(ClientError::Body)?;
     let body = serde_json::from_slice(&body.to_bytes()).unwrap_or(Value::Null);
-    Ok(Answer { status: StatusCode::as_u16(&status), body, behind })
+    Ok(Answer { status: StatusCode::as_u16(&status), body, behind, tag })
 }
 
 /// A text as one segment of a path, or as a value in a query.

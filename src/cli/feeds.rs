@@ -22,7 +22,7 @@ pub enum Command {
     List(List),
     /// Show a feed with its last file and last error
     Show(Named),
-    /// Subscribe to a feed, or change a subscription
+    /// Subscribe to a feed, or change its mode or how long its file lasts
     ///
     /// The file may have any form that `deny import` reads. A public server is asked at most once an
     /// hour, and less often after failures.
@@ -49,13 +49,14 @@ pub struct Add {
     /// URL, beginning with https://. It is written to the log: write {key} for a key, and put the
     /// key into outside.feed_keys of every host
     url: String,
-    /// How long a file stays in use if no newer one can be fetched: 1h, 7d
-    #[arg(long = "lasts", value_name = "TIME", default_value = "1d", value_parser = seconds)]
-    lasts: u64,
+    /// How long a file stays in use if no newer one can be fetched: 1h, 7d [default: as
+    /// before, or 1d]
+    #[arg(long = "lasts", value_name = "TIME", value_parser = seconds)]
+    lasts: Option<u64>,
     /// enforce: block the listed addresses; observe: only show them in `palisade explain`; off: do
-    /// not fetch the feed
-    #[arg(long, default_value = "enforce", value_parser = ["enforce", "observe", "off"])]
-    mode: String,
+    /// not fetch the feed [default: as before, or enforce]
+    #[arg(long, value_parser = ["enforce", "observe", "off"])]
+    mode: Option<String>,
     #[command(flatten)]
     host: Host,
 }
@@ -81,8 +82,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let body = PostFeed {
                 name: name.clone(),
                 url: url.clone(),
-                lasts_seconds: Some(*lasts),
-                mode: Some(mode.as_str().into()),
+                lasts_seconds: *lasts,
+                mode: mode.as_deref().map(Into::into),
             };
             ask::send::<Written>(host, "POST", "/feeds", &body)?;
             println!("subscribed to {name}, fetching it now");

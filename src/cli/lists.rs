@@ -125,7 +125,7 @@ struct Export {
 /// Format of a list in a file.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum FileFormat {
-    /// One network per line, with its note
+    /// One network per line, with its end and its note
     Text,
     /// CSV with network, expires and note
     Csv,

@@ -131,16 +131,16 @@ fn choose(Choose { user, alerts, each_attack, daily, host }: &Choose) -> Result<
     }
     let owner = user.as_ref().map_or_else(|| "/me".to_owned(), |user| format!("/users/{}", escaped(user)));
     let path = format!("{owner}/notifications");
-    let mut choice: Received<MailChoiceShown> = ask::get(host, &path)?;
     if alerts.is_some() || each_attack.is_some() || daily.is_some() {
-        let body = MailChoice {
-            alerts: is_on(*alerts),
-            each_attack: is_on(*each_attack).unwrap_or(choice.each_attack),
-            daily_summary: is_on(*daily).unwrap_or(choice.daily_summary),
-        };
-        ask::send::<IgnoredAny>(host, "PUT", &path, &body)?;
-        choice = ask::get(host, &path)?;
+        let _: IgnoredAny = ask::edit(host, &path, ("PUT", &path), |before: MailChoiceShown| {
+            Ok(MailChoice {
+                alerts: is_on(*alerts),
+                each_attack: is_on(*each_attack).unwrap_or(before.each_attack),
+                daily_summary: is_on(*daily).unwrap_or(before.daily_summary),
+            })
+        })?;
     }
+    let choice: Received<MailChoiceShown> = ask::get(host, &path)?;
     output::merge(&choice);
     for (name, is_wanted, is_sent) in [
         ("each attack", choice.each_attack, choice.cluster_sends.each_attack),

@@ -190,14 +190,15 @@ fn to_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
 }
 
 fn webhook(ToWebhook { url, form, test, host }: &ToWebhook) -> Result<(), Failure> {
+    // The URL comes first, since only it can be refused.
+    if let Some(url) = url {
+        to_webhook(host, url)?;
+    }
     if let Some(form) = form {
         let body =
             PutNotifications { webhook_form: Some(form.as_str().into()), ..PutNotifications::default() };
         ask::send::<IgnoredAny>(host, "PUT", "/notifications", &body)?;
         println!("webhook form: {form}");
-    }
-    if let Some(url) = url {
-        to_webhook(host, url)?;
     }
     if *test {
         super::mail::print_delivery_test(&ask::send_empty(host, "POST", "/webhook/test")?)

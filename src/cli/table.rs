@@ -13,6 +13,8 @@ use crate::{Answer, Failure, Format, Host, output};
 const PER_PAGE: usize = 200;
 /// Pages that are read at most: more than the longest list has.
 const MAX_PAGES: usize = 5_000;
+/// The rows of a long list that are held back and lined up together.
+const ROWS_AT_ONCE: usize = 1_000;
 
 /// The items of all pages. `filter` is empty or begins with `&`.
 pub fn all_pages<T: DeserializeOwned>(host: &Host, path: &str, filter: &str) -> Result<Vec<T>, Failure> {
@@ -22,15 +24,24 @@ pub fn all_pages<T: DeserializeOwned>(host: &Host, path: &str, filter: &str) -> 
 /// The same for a list that `get` fetches with the query of each page.
 pub fn pages<T>(get: impl Fn(&str) -> Result<List<T>, Failure>) -> Result<Vec<T>, Failure> {
     let mut all = Vec::new();
+    each_page(get, |items| all.extend(items))?;
+    Ok(all)
+}
+
+/// Passes on one page after the other.
+fn each_page<T>(
+    get: impl Fn(&str) -> Result<List<T>, Failure>,
+    mut take: impl FnMut(Vec<T>),
+) -> Result<(), Failure> {
     for page in 1..=MAX_PAGES {
         let items = get(&format!("per={PER_PAGE}&page={page}"))?.items;
         let is_last = items.len() < PER_PAGE;
-        all.extend(items);
+        take(items);
         if is_last {
             break;
         }
     }
-    Ok(all)
+    Ok(())
 }
 
 /// Passes on the first `limit` items of a list, or all; returns how many the list has. `path` ends
@@ -121,10 +132,32 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
         if format == Format::Json {
             return each_item::<Value>(host, path, limit, output::item);
         }
-        let mut rows = Vec::new();
-        let total = each_item(host, path, limit, |item| rows.push((self.row)(item)))?;
-        self.print_rows(rows);
+        let mut printer = self.printer();
+        let total = each_item(host, path, limit, |item| printer.add((self.row)(item)))?;
+        printer.finish();
         Ok(total)
+    }
+
+    /// Prints the lists at these paths as one, page by page. Each path ends with `?` or `&`.
+    pub fn print_lists(&self, host: &Host, paths: &[String], format: Format) -> Result<(), Failure> {
+        let mut printer = self.printer();
+        let mut print = |item: &Received<T>| match format {
+            Format::Json => output::item(item),
+            Format::Text => printer.add((self.row)(item)),
+        };
+        for path in paths {
+            let get = |page: &str| ask::get(host, &format!("{path}{page}"));
+            each_page(get, |items| items.iter().for_each(&mut print))?;
+        }
+        if format == Format::Text {
+            printer.finish();
+        }
+        Ok(())
+    }
+
+    /// Prints rows as they come.
+    pub fn printer(&self) -> Printer<N> {
+        Printer { held: vec![self.headings.map(str::to_owned)], widths: [0; N], empty: Some(self.empty) }
     }
 
     fn print_rows(&self, rows: Vec<[String; N]>) {
@@ -143,19 +176,58 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
 
     fn aligned(&self, cells: Vec<[String; N]>) -> Vec<String> {
         let mut rows = vec![self.headings.map(str::to_owned)];
-        let shown = |cell: String| if cell.is_empty() { "-".to_owned() } else { plain(&cell) };
         rows.extend(cells.into_iter().map(|row| row.map(shown)));
-        let mut widths = [0; N];
-        for row in &rows {
-            widths.iter_mut().zip(row).for_each(|(width, cell)| *width = cell.chars().count().max(*width));
-        }
-        let line = |row: &[String; N]| {
-            let cells: String =
-                row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}  ")).collect();
-            cells.trim_end().to_owned()
-        };
-        rows.iter().map(line).collect()
+        lined_up(&rows, &mut [0; N])
     }
+}
+
+/// Prints a table of any length in level memory. A column widens when a later cell needs it.
+pub struct Printer<const N: usize> {
+    held: Vec<[String; N]>,
+    widths: [usize; N],
+    /// The line for an empty list, until a row has come.
+    empty: Option<&'static str>,
+}
+
+impl<const N: usize> Printer<N> {
+    pub fn add(&mut self, row: [String; N]) {
+        self.empty = None;
+        self.held.push(row.map(shown));
+        if ROWS_AT_ONCE < self.held.len() {
+            self.print_held();
+        }
+    }
+
+    pub fn finish(mut self) {
+        match self.empty {
+            Some(line) => println!("{line}"),
+            None => self.print_held(),
+        }
+    }
+
+    fn print_held(&mut self) {
+        for line in lined_up(&self.held, &mut self.widths) {
+            println!("{line}");
+        }
+        self.held.clear();
+    }
+}
+
+fn shown(cell: String) -> String {
+    if cell.is_empty() { "-".to_owned() } else { plain(&cell) }
+}
+
+/// The lines of these rows, after `widths` has grown to hold them.
+fn lined_up<const N: usize>(rows: &[[String; N]], widths: &mut [usize; N]) -> Vec<String> {
+    for row in rows {
+        widths.iter_mut().zip(row).for_each(|(width, cell)| *width = cell.chars().count().max(*width));
+    }
+    let line = |row: &[String; N]| {
+        let cells: String =
+            row.iter().zip(*widths).map(|(cell, width)| format!("{cell:<width$}  ")).collect();
+        cells.trim_end().to_owned()
+    };
+    rows.iter().map(line).collect()
 }
 
 #[cfg(test)]

@@ -51,7 +51,7 @@ use api_types::compute::VpsTaskStarted;
 use engine_protocol::Progress;
 use futures_util::future::join_all;
 use http::StatusCode;
-use log_format::ids::{HostId, JobId, PointId, VpsId};
+use log_format::ids::{HostId, JobId, LogIndex, PointId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, HostState, Job, Refused, Rights, quoted};
 use projections::read::{Page, ReadModels};
 

@@ -22,7 +22,9 @@ use crate::error::{ApiError, Code};
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/feeds", |call| Box::pin(list(call))).may(Privilege::SipRead),
     Route::post("/feeds", |call| Box::pin(follow(call))).may(Privilege::SettingsEdit).merges(),
-    Route::post("/feeds/{feed}/refresh", |call| Box::pin(refresh(call))).may(Privilege::SettingsEdit).merges(),
+    Route::post("/feeds/{feed}/refresh", |call| Box::pin(refresh(call)))
+        .may(Privilege::SettingsEdit)
+        .merges(),
     Route::delete("/feeds/{feed}", |call| Box::pin(unsubscribe(call))).may(Privilege::SettingsEdit),
     Route::get("/feed.txt", |call| Box::pin(publish(call)))
         .needs(Permission::ReadPublishedFeed)
@@ -38,19 +40,27 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-/// Subscribes to a feed, or changes its mode.
+/// Subscribes to a feed. For one that is there, it changes the members that are given.
 async fn follow(mut call: Call) -> Result<Response, ApiError> {
     let PostFeed { name, url, lasts_seconds, mode } = call.json().await?;
-    let mode = mode
-        .map_or(Some(RuleMode::Enforce), |mode| RuleMode::from_name(mode.as_str()))
-        .ok_or_else(|| ApiError::invalid_field("mode", "choose enforce, observe or off"))?;
-    let subscribed = FeedSubscribed {
-        feed: text("name", &name)?,
-        url: text("url", &url)?,
-        lasts_seconds: lasts_seconds.unwrap_or(USUAL_FEED_SECONDS),
-        mode,
-        by: call.actor()?,
+    let feed = text("name", &name)?;
+    let url = text("url", &url)?;
+    let held = call.app.ports.reads.views().feeds.get(&feed).cloned();
+    if held.as_ref().is_some_and(|held| held.url != url) {
+        let advice = format!(
+            "the feed '{}' has another URL; choose another name, or remove that feed first",
+            feed.visible()
+        );
+        return Err(ApiError::invalid_field("name", advice));
+    }
+    let mode = match mode {
+        Some(typed) => RuleMode::from_name(typed.as_str())
+            .ok_or_else(|| ApiError::invalid_field("mode", "choose enforce, observe or off"))?,
+        None => held.as_ref().map_or(RuleMode::Enforce, |held| held.mode),
     };
+    let lasts_before = held.map_or(USUAL_FEED_SECONDS, |held| held.lasts.as_secs());
+    let lasts_seconds = lasts_seconds.unwrap_or(lasts_before);
+    let subscribed = FeedSubscribed { feed, url, lasts_seconds, mode, by: call.actor()? };
     let index = call.submit(CommandBody::Feed(FeedEvent::Subscribed(subscribed))).await?;
     respond::written(StatusCode::CREATED, index)
 }

@@ -88,13 +88,29 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     check_length(items.len(), "import them as a file")?;
     let items =
         items.iter().enumerate().map(|(place, posted)| posted_item(posted, &format!("items[{place}].")));
-    let items = items.collect::<Result<Vec<ListItem>, ApiError>>()?;
+    let mut items = items.collect::<Result<Vec<ListItem>, ApiError>>()?;
+    keep_notes(&call.app.clone(), list, &mut items).await;
     if !confirm && list == AddressList::Deny {
         let networks: Vec<IpNet> = items.iter().map(|item| item.network).collect();
         check_lock_out(&call.app, call.request.address(), list, &networks)?;
     }
     let command = CommandBody::ListNetworks { list, items };
     respond::written(StatusCode::CREATED, call.submit(command).await?)
+}
+
+/// An entry that is added again without a note keeps the one that it has.
+async fn keep_notes(app: &App, list: AddressList, items: &mut [ListItem]) {
+    if items.iter().all(|item| !item.note.is_empty()) {
+        return;
+    }
+    // Another host may just have written the note.
+    app.ports.reads.confirm().await;
+    let now = app.ports.reads.now();
+    let views = app.ports.reads.views();
+    for item in items.iter_mut().filter(|item| item.note.is_empty()) {
+        let held = views.denylist.place(list, item.network, now);
+        item.note = held.and_then(|row| row.note).cloned().unwrap_or_default();
+    }
 }
 
 /// An entry that is there already is not written again.

@@ -118,7 +118,8 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
 async fn choose(mut call: Call, subject: Subject) -> Result<Response, ApiError> {
     let user = subject(&call)?.person();
     let cluster::MailChoice { each_attack, daily_summary, alerts } = call.json().await?;
-    let alerts = alerts.map(|is_wanted| CommandBody::mail(AlertMailsChosen { user: user.clone(), is_wanted }));
+    let alerts =
+        alerts.map(|is_wanted| CommandBody::mail(AlertMailsChosen { user: user.clone(), is_wanted }));
     let attacks = CommandBody::mail(MailChosen { user, choice: MailChoice { each_attack, daily_summary } });
     let command = CommandBody::together(alerts.into_iter().chain([attacks]));
     respond::written(StatusCode::OK, call.submit(command).await?)

@@ -153,8 +153,7 @@ async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
     let host = Host::with_partitions().await;
     set_up(&host).await;
     let (provider, tenant) = (host.local(), host.user("bo@a.net", "partition-admin", &["bank"]).await);
-    let limits =
-        json!({ "disk_bytes": 1 << 30, "swap_bytes": 0, "allowed_addresses": ["10.1.9.0/24", "10.1.0.77"] });
+    let limits = json!({ "disk_bytes": 1_u64 << 36, "swap_bytes": 0, "allowed_addresses": ["10.1.9.0/24", "10.1.0.77"] });
     provider.patch("/api/v1/vps/bank1", &limits).await.ok();
     let wrong = provider.patch("/api/v1/vps/bank1", &json!({ "allowed_addresses": ["floating"] })).await;
     assert!(wrong.json()["detail"].as_str().unwrap().contains("such as 192.0.2.50"));
@@ -168,7 +167,7 @@ async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
     provider.patch("/api/v1/partitions/bank", &json!({ "servers": 1, "cpus": 1.5 })).await.ok();
     provider.patch("/api/v1/partitions/bank", &json!({ "cpus": null })).await.ok();
     let shown = tenant.get("/api/v1/partitions/bank").await.ok();
-    assert_eq!([&shown["quota"]["servers"], &shown["used"]["disk_bytes"]], [1, 1 << 30]);
+    assert_eq!([&shown["quota"]["servers"], &shown["used"]["disk_bytes"]], [1, 1_u64 << 36]);
     assert_eq!(shown["set"], json!(["servers"]));
     let refused = tenant.post("/api/v1/vps/bank1/clone", &json!({ "name": "bank2" })).await;
     assert_eq!((refused.status, refused.code().as_str()), (StatusCode::CONFLICT, "quota_exceeded"));

@@ -173,3 +173,46 @@ async fn oversized_files_are_refused_with_a_reason() {
     let packed = import(&packed, path, "text/plain", "192.0.2.1\n").await;
     assert_eq!(packed.status, StatusCode::UNSUPPORTED_MEDIA_TYPE);
 }
+
+#[tokio::test]
+async fn the_default_export_and_its_import_keep_ends_and_notes() {
+    let notes =
+        ["", "trunk", "a, \"b\" # c", "[until 2031-01-01T00:00:00Z] soon", "a;b;c", "see 203.0.113.9"];
+    for note in notes {
+        for seconds in [[None, None], [Some(600), None], [Some(600), Some(900)]] {
+            let one = Host::start();
+            let other = Host::start();
+            let items = json!({ "items": [
+                { "network": "192.0.2.0/24", "note": note, "seconds": seconds[0] },
+                { "network": "198.51.100.7", "note": note, "seconds": seconds[1] },
+            ] });
+            one.local().post("/api/v1/lists/deny", &items).await.ok();
+            let file = export(&one.local(), "deny/export").await;
+            import(&other.local(), "deny/import?dry_run=false", "text/plain", &file).await;
+            let whole = export(&one.local(), "deny/export?format=csv").await;
+            assert_eq!(export(&other.local(), "deny/export?format=csv").await, whole, "{file}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn adding_an_entry_or_a_feed_again_erases_nothing() {
+    let host = Host::start();
+    let client = host.local();
+    for note in ["the old trunk", ""] {
+        let items = json!({ "items": [{ "network": "192.0.2.0/24", "note": note }] });
+        client.post("/api/v1/lists/allow", &items).await.ok();
+    }
+    assert_eq!(export(&client, "allow/export").await, "192.0.2.0/24 # the old trunk\n");
+
+    let url = "https://example.net/a.txt";
+    let first = json!({ "name": "drop", "url": url, "mode": "observe", "lasts_seconds": 7_200 });
+    client.post("/api/v1/feeds", &first).await.ok();
+    client.post("/api/v1/feeds", &json!({ "name": "drop", "url": url })).await.ok();
+    let other = json!({ "name": "drop", "url": "https://example.net/b.txt" });
+    assert!(client.post("/api/v1/feeds", &other).await.body.contains("has another URL"));
+    let feed = &client.get("/api/v1/feeds").await.ok()["items"][0];
+    for member in ["url", "mode", "lasts_seconds"] {
+        assert_eq!(feed[member], first[member]);
+    }
+}

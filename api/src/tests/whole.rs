@@ -42,7 +42,9 @@ async fn a_change_that_is_overtaken_by_one_of_another_member_holds_too() {
     for (method, path, first, second) in changes {
         let host = cluster().await;
         let path = format!("{PREFIX}/{path}");
-        let (one, other) = tokio::join!(send(&host, method, &path, &first), send(&host, method, &path, &second));
+        host.world.hold_next_change();
+        let (one, other) =
+            tokio::join!(send(&host, method, &path, &first), send(&host, method, &path, &second));
         one.ok();
         other.ok();
         let shown = host.local().get(&path).await.ok();
@@ -124,7 +126,9 @@ fn good_members(method: &str, route: &str) -> Option<Value> {
     Some(match (method, route) {
         ("PATCH", "/vps/{vps}") => json!({ "grace_seconds": 77, "partition": "shop" }),
         ("PATCH", "/partitions/{partition}") => json!({ "processes": 500, "note": "a", "servers": 9 }),
-        ("PATCH", "/networks/{name}") => json!({ "fence": "majority", "offered_to": ["bank"], "decoys": true }),
+        ("PATCH", "/networks/{name}") => {
+            json!({ "fence": "majority", "offered_to": ["bank"], "decoys": true })
+        }
         ("PATCH", "/schedules/{schedule}") => json!({ "limit_mbps": 77 }),
         ("PUT", "/users/{user}") => json!({ "first_name": "Bo" }),
         ("PUT", "/users/{user}/notifications") => {

@@ -64,6 +64,8 @@ struct State {
     outage: Option<SubmitError>,
     is_removed: bool,
     rebuilds: u64,
+    /// Whether the next change waits until another request's has been decided.
+    holds_next_change: bool,
     /// How many entries this host lacks, and whether a linearizable read gets them.
     lacks: (u64, bool),
     /// While the leader does not answer: a value that each waiting read holds, and their peak.
@@ -98,6 +100,7 @@ impl World {
             outage: None,
             is_removed: false,
             rebuilds: 0,
+            holds_next_change: false,
             lacks: (0, false),
             unanswered: None,
             staleness: Duration::from_millis(40),
@@ -279,6 +282,25 @@ impl World {
         Envelope::clone(&self.state().log.last().unwrap().1)
     }
 
+    /// The kinds of the events behind this entry.
+    pub(super) fn kinds_since(&self, index: LogIndex) -> Vec<log_format::event::Kind> {
+        let state = self.state();
+        let entries = state.log.iter().filter(|(at, _)| index < *at);
+        entries.flat_map(|(_, entry)| &entry.events).map(|recorded| recorded.event.kind()).collect()
+    }
+
+    /// Lets the change of a second request reach the leader before that of the next one.
+    pub(super) fn hold_next_change(&self) {
+        self.state().holds_next_change = true;
+    }
+
+    async fn until_another_change(&self, since: LogIndex) {
+        let mut applied = self.applied.subscribe();
+        while !self.kinds_since(since).contains(&log_format::event::Kind::ChangeRequested) {
+            applied.changed().await.unwrap();
+        }
+    }
+
     pub(super) fn applied(&self) -> LogIndex {
         *self.applied.borrow()
     }
@@ -295,6 +317,10 @@ impl Submit for World {
         by: Caller,
         body: CommandBody,
     ) -> BoxFuture<'_, Result<Accepted, SubmitError>> {
+        if by.request.is_some() && std::mem::take(&mut self.state().holds_next_change) {
+            let held = self.until_another_change(self.applied());
+            return held.then(move |()| self.submit(command, by, body)).boxed();
+        }
         let overtaking = self.state().overtaking.pop_front();
         if let Some(other) = overtaking {
             self.submit_command(other);

@@ -50,9 +50,13 @@ pub(super) fn read_plain(text: &str, sink: &mut Sink<'_>) -> &'static str {
 pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str {
     let (second, mut around) = (second_column(head), Facts::default());
     for (place, line) in content(text).filter(|line| !is_rule(line)).enumerate() {
-        let (entry, note) =
-            line.split_once('#').map_or((line, None), |(entry, note)| (entry, Some(note.trim())));
-        let facts = Facts { note: note.map(Into::into), ..around.clone() };
+        let (entry, facts) = match line.split_once('#') {
+            Some((entry, text)) => {
+                let (end, note) = super::comment::read(text.trim());
+                (entry, Facts { end, note: Some(note.into()), ..around.clone() })
+            }
+            None => (line, around.clone()),
+        };
         if let Some(range) = AddressRange::parse(entry) {
             sink.range(line, range, facts);
         } else if let Some((word, range)) = first_range(entry) {

@@ -10,6 +10,7 @@
 
 mod cells;
 mod columns;
+pub mod comment;
 mod decode;
 mod fail2ban;
 mod hosts_deny;

@@ -2,6 +2,8 @@
 
 mod trace;
 
+use std::io::Write;
+
 use api_types::compute::{
     CallGap, CallList, CallQuality, CallRecord, CallSettings, PatchCallSettings, PeerSide, PutTollSettings,
     QualitySeries, TollSettings,
@@ -194,38 +196,24 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
 }
 
-pub(super) fn list((host, system): Scope<'_>, options: &ListOptions) -> Result<(), Failure> {
-    let limit =
-        options.limit.unwrap_or(if options.format == ListFormat::Text { 50 } else { 10_000 }) as usize;
-    let (since, mut calls) = (options.since.map(when::exact), Vec::<Received<CallRecord>>::new());
-    let last = loop {
-        let query = query_string(&[
-            system,
-            ("account", options.account.as_deref()),
-            ("number", options.number.as_deref()),
-            ("failed", options.failed.then_some("true")),
-            ("bad", options.bad.then_some("true")),
-            ("since", since.as_deref()),
-            ("before", calls.last().map(|last| last.id.as_str())),
-            ("limit", Some(&PER_PAGE.min(limit - calls.len()).to_string())),
-        ]);
-        let WithItems::<CallRecord, CallList> { items, rest } = get(host, &format!("/calls?{query}"))?;
-        let is_last = items.is_empty() || !rest.more;
-        calls.extend(items);
-        if is_last || limit <= calls.len() {
-            break rest;
+pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failure> {
+    let (_, (_, system)) = scope;
+    let last = match options.format {
+        ListFormat::Text if system.is_none() => print_table(&table_with_systems(), scope, options)?,
+        ListFormat::Text => print_table(&CALL_TABLE, scope, options)?,
+        ListFormat::Json | ListFormat::Jsonl => {
+            each_page(scope, options, |calls| calls.iter().for_each(output::item))?
+        }
+        ListFormat::Csv => {
+            // The heading waits for the first page, so that a refusal prints nothing.
+            let mut text = CallRecord::CSV_HEADING.to_owned();
+            each_page(scope, options, |calls| {
+                calls.iter().for_each(|call| call.push_csv(&mut text));
+                crate::print::end_if_failed(crate::print::Output.write_all(text.as_bytes()));
+                text.clear();
+            })?
         }
     };
-    match options.format {
-        ListFormat::Text if system.1.is_none() => print_with_systems(&calls),
-        ListFormat::Text => CALL_TABLE.print(&calls, Format::Text),
-        ListFormat::Json | ListFormat::Jsonl => CALL_TABLE.print(&calls, Format::Json),
-        ListFormat::Csv => {
-            let mut text = CallRecord::CSV_HEADING.to_owned();
-            calls.iter().for_each(|call| call.push_csv(&mut text));
-            println!("{}", text.trim_end());
-        }
-    }
     if last.more {
         eprintln!("there are older calls; --limit shows more");
     }
@@ -233,7 +221,50 @@ pub(super) fn list((host, system): Scope<'_>, options: &ListOptions) -> Result<(
     Ok(())
 }
 
-fn print_with_systems(calls: &[Received<CallRecord>]) {
+/// Passes on the calls page by page, the newest first. Returns what the last page says besides.
+fn each_page(
+    (host, system): Scope<'_>,
+    options: &ListOptions,
+    mut take: impl FnMut(&[Received<CallRecord>]),
+) -> Result<CallList, Failure> {
+    let usual_limit = if options.format == ListFormat::Text { 50 } else { 10_000 };
+    let mut left = options.limit.unwrap_or(usual_limit) as usize;
+    let since = options.since.map(when::exact);
+    let mut before = None;
+    loop {
+        let query = query_string(&[
+            system,
+            ("account", options.account.as_deref()),
+            ("number", options.number.as_deref()),
+            ("failed", options.failed.then_some("true")),
+            ("bad", options.bad.then_some("true")),
+            ("since", since.as_deref()),
+            ("before", before.as_deref()),
+            ("limit", Some(&PER_PAGE.min(left).to_string())),
+        ]);
+        let WithItems::<CallRecord, CallList> { items, rest } = get(host, &format!("/calls?{query}"))?;
+        take(&items);
+        left = left.saturating_sub(items.len());
+        before = items.last().map(|call| call.id.clone());
+        if items.is_empty() || !rest.more || left == 0 {
+            return Ok(rest);
+        }
+    }
+}
+
+fn print_table<const N: usize>(
+    table: &Table<CallRecord, N>,
+    scope: Scope<'_>,
+    options: &ListOptions,
+) -> Result<CallList, Failure> {
+    let mut printer = table.printer();
+    let last =
+        each_page(scope, options, |calls| calls.iter().for_each(|call| printer.add((table.row)(call))))?;
+    printer.finish();
+    Ok(last)
+}
+
+fn table_with_systems() -> Table<CallRecord, 11> {
     fn before<T: Default>(first: T, rest: [T; 10]) -> [T; 11] {
         let mut cells = [first].into_iter().chain(rest);
         std::array::from_fn(|_| cells.next().unwrap_or_default())
@@ -242,7 +273,6 @@ fn print_with_systems(calls: &[Received<CallRecord>]) {
         before(plain(call.server.as_ref().map_or(&call.system, |own| &own.name)), (CALL_TABLE.row)(call))
     };
     Table { headings: before("SYSTEM", CALL_TABLE.headings), row, empty: CALL_TABLE.empty }
-        .print(calls, Format::Text);
 }
 
 pub(super) fn quality(
@@ -282,16 +312,16 @@ fn keep(Keep { partition, message_days, summary_days, size, format, host }: &Kee
 
 fn fraud(Fraud { customer, mode, always_call, format, host }: &Fraud) -> Result<(), Failure> {
     let path = resource_path("partitions", customer) + "/tolls";
-    let mut chosen: Received<TollSettings> = get(host, &path)?;
-    if mode.is_some() || always_call.is_some() {
-        let form = PutTollSettings {
-            mode: mode
-                .as_deref()
-                .map_or(chosen.mode.clone(), |mode| (mode != "cluster").then(|| mode.into())),
-            always_call: always_call.as_deref().map_or(chosen.always_call.clone(), countries),
-        };
-        chosen = send(host, "PUT", &path, &form)?;
-    }
+    let chosen: Received<TollSettings> = if mode.is_some() || always_call.is_some() {
+        crate::ask::edit(host, &path, ("PUT", &path), |before: TollSettings| {
+            Ok(PutTollSettings {
+                mode: mode.as_deref().map_or(before.mode, |mode| (mode != "cluster").then(|| mode.into())),
+                always_call: always_call.as_deref().map_or(before.always_call, countries),
+            })
+        })?
+    } else {
+        get(host, &path)?
+    };
     if *format == Format::Json {
         output::document(&chosen);
     } else {

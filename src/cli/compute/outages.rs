@@ -6,10 +6,9 @@ use log_format::time::seconds_in_words;
 
 use super::{List, format_time, query_string, underscores_to_spaces};
 use crate::Failure;
-use crate::ask::{Received, get};
 use crate::client::named;
 use crate::print::plain;
-use crate::table::{Table, pages};
+use crate::table::Table;
 use crate::when::{Period, exact};
 
 const TABLE: Table<Outage, 8> = Table {
@@ -54,7 +53,6 @@ pub fn run(Arguments { of, partition, period, list }: &Arguments) -> Result<(), 
     let [since, until] = [period.since, period.until].map(|time| time.map(exact));
     let wanted = [("vps", of), ("partition", partition), ("since", &since), ("until", &until)];
     let query = query_string(&wanted.map(|(name, value)| (name, value.as_deref())));
-    let outages: Vec<Received<Outage>> = pages(|page| get(&list.host, &format!("/outages?{page}&{query}")))?;
-    TABLE.print(&outages, list.format);
-    Ok(())
+    let separator = if query.is_empty() { "" } else { "&" };
+    TABLE.print_lists(&list.host, &[format!("/outages?{query}{separator}")], list.format)
 }

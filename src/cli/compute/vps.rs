@@ -649,15 +649,14 @@ impl Changes {
     }
 }
 
-fn change_settings(
-    Set { vps: NameArguments { name, host }, changes, limits, checks, safety }: &Set,
-) -> Result<(), Failure> {
-    let path = resource_path("vps", name);
-    let present = || get::<Vps>(host, &format!("{path}?usage=false"));
+/// The request for `server set`. Rules and allowed addresses are sent whole, so they need the
+/// server as it is.
+fn settings_form(set: &Set, present: Vps) -> Result<PatchVps, Failure> {
+    let Set { changes, limits, checks, safety, .. } = set;
+    let allowed =
+        limits.allowed_after(|| Ok(present.allowed_addresses.clone()), &changes.disallow_address)?;
     let changes_rules = !changes.rule.is_empty() || changes.bad_registrations_per_minute.is_some();
-    let protection = changes_rules.then(present).transpose()?.map(|vps| changes.protection(vps));
-    let allowed = limits.allowed_after(|| Ok(present()?.allowed_addresses), &changes.disallow_address)?;
-    let form = PatchVps {
+    Ok(PatchVps {
         partition: changes.partition.clone(),
         memory_bytes: changes.memory,
         cpus: changes.cpus.map(Cpus::number),
@@ -670,10 +669,17 @@ fn change_settings(
         cpu_model: changes.cpu_model.clone(),
         time_zone: changes.time_zone.clone(),
         exclude_from_backup: word(&changes.exclude_from_backup),
-        protection,
+        protection: changes_rules.then(|| changes.protection(present)),
         ..safety.add_to(checks.add_to(limits.form(allowed)))
-    };
-    submit(host, "PATCH", &path, &form)?;
+    })
+}
+
+fn change_settings(set: &Set) -> Result<(), Failure> {
+    let Set { vps: NameArguments { name, host }, changes, limits, safety, .. } = set;
+    let path = resource_path("vps", name);
+    let read_path = format!("{path}?usage=false");
+    let _: serde::de::IgnoredAny =
+        crate::ask::edit(host, &read_path, ("PATCH", &path), |present| settings_form(set, present))?;
     let is_for_engine = [
         changes.memory.is_some(),
         changes.cpus.is_some(),
@@ -704,7 +710,7 @@ fn change_settings(
         );
     }
     if changes.partition.is_some() {
-        super::forwards::print_lost(present()?.lost.as_ref());
+        super::forwards::print_lost(get::<Vps>(host, &read_path)?.lost.as_ref());
     }
     Ok(())
 }

@@ -8,8 +8,8 @@ use ipnet::IpNet;
 use log_format::event::ImageOffer;
 use log_format::event::{AddressSpan, NetworkFence, NetworkPolicy, NetworkServices, Privilege, VpsNetwork};
 use projections::decide::{
-    ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand,
-    SYSTEM, quoted, short_name,
+    ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand, SYSTEM, quoted,
+    short_name,
 };
 use warp::reply::Response;
 

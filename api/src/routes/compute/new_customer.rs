@@ -12,8 +12,8 @@ use api_types::compute::{
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
-    BackupTo, CopyEvery, Destination, LoginMailOrdered, PartitionCreated, Privilege,
-    Profile, Source, UserCreated, VpsOption,
+    BackupTo, CopyEvery, Destination, LoginMailOrdered, PartitionCreated, Privilege, Profile, Source,
+    UserCreated, VpsOption,
 };
 use log_format::ids::{LogIndex, UserId, VpsId};
 use projections::decide::{
@@ -28,7 +28,9 @@ use super::quotas::{description_command, limits_command, parse_quotas};
 use super::images::find_source;
 use super::options::parse_cpus;
 use super::setup::{new_accounts, seal_random_password, seal_setup};
-use super::{LONGEST_NAME, anywhere, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by};
+use super::{
+    LONGEST_NAME, anywhere, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by,
+};
 use crate::app::App;
 use crate::dto::compute::{ComputeView, vps_created};
 use crate::error::ApiError;
@@ -102,7 +104,8 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         log_index: index.get(),
         name: steps.partition.clone(),
         admin: link_secret.and_then(|secret| first_user(&steps, &secret)),
-        server: accounts.map(|accounts| vps_created(task_started_by(&steps.app, &steps.write, index), accounts)),
+        server: accounts
+            .map(|accounts| vps_created(task_started_by(&steps.app, &steps.write, index), accounts)),
         ..Default::default()
     };
     let within = call.wait();

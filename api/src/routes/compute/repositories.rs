@@ -22,7 +22,9 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::patch("/datasets/{dataset}", |call| Box::pin(change(call))).may(Privilege::ReplicationEdit).merges(),
+    Route::patch("/datasets/{dataset}", |call| Box::pin(change(call)))
+        .may(Privilege::ReplicationEdit)
+        .merges(),
     Route::post("/datasets/{dataset}/check", |call| Box::pin(check(call))).may(Privilege::ReplicationEdit),
 ];
 

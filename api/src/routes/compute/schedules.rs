@@ -40,7 +40,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/schedules", |call| Box::pin(add_schedule(call))).may(Privilege::ReplicationEdit),
     Route::get("/schedules/{schedule}", |call| Box::pin(show_schedule(call))).may(Privilege::HostRead),
     Route::patch("/schedules/{schedule}", |call| Box::pin(change_schedule(call)))
-        .may(Privilege::ReplicationEdit).merges(),
+        .may(Privilege::ReplicationEdit)
+        .merges(),
     Route::delete("/schedules/{schedule}", |call| Box::pin(remove_schedule(call)))
         .may(Privilege::ReplicationEdit),
     Route::get("/schedules/{schedule}/runs", |call| Box::pin(list_runs(call)))

@@ -23,6 +23,8 @@ use crate::runtime::handle::HostHandle;
 
 /// Entries read at once: as many as a chapter has.
 const PART: u64 = 16_384;
+/// Entries decoded at once: about a page, so that a page costs what it shows.
+const PIECE: u64 = 256;
 /// Entries read for one answer at most, which takes some tenths of a second.
 const MOST_READ: u64 = 8 * PART;
 /// Entries folded by a back-test at most, which takes one or two seconds.
@@ -189,7 +191,8 @@ fn fitting<'a, D: Disk>(
     // Attacks and routine are most of the log, and have files of their own.
     let is_lasting = query.filter.wants_only_lasting();
     let spans = if is_lasting { Span::all(log, from, upto) } else { Vec::new() };
-    let lasting = spans.into_iter().flat_map(|span| match log.lasting(&span) {
+    let pieces = spans.into_iter().flat_map(move |span| pieces_of(span, from, upto));
+    let lasting = pieces.flat_map(|span| match log.lasting(&span) {
         Ok(entries) => entries.into_iter().map(Ok).collect(),
         Err(error) => vec![Err(error)],
     });
@@ -198,6 +201,16 @@ fn fitting<'a, D: Disk>(
         entry
             .as_ref()
             .map_or(true, |(index, envelope)| (from..=upto).contains(index) && query.filter.fits(envelope))
+    })
+}
+
+/// The entries of a span from `from` to `upto`, in pieces that are decoded one at a time.
+fn pieces_of(span: Span<'_>, from: LogIndex, upto: LogIndex) -> impl Iterator<Item = Span<'_>> {
+    let last = span.last.min(upto);
+    (span.first.max(from).get()..=last.get()).step_by(PIECE as usize).map(move |first| Span {
+        first: LogIndex::new(first),
+        last: LogIndex::new(first.saturating_add(PIECE - 1)).min(last),
+        seal: span.seal,
     })
 }
 

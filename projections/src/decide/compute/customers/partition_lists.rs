@@ -133,12 +133,20 @@ impl Rules<'_> {
             return Err(Refused::Conflict("list_full", detail));
         }
         let until = seconds.map(|seconds| self.now.log.after(Duration::from_secs(seconds)));
+        // An entry that is added again without a note keeps the one that it has.
+        let note_of = |network: IpNet| {
+            let mut entries = self.compute.lists_of(partition).entries(self.now.log);
+            match entries.find(|(listed, entry)| *listed == network && entry.list == list) {
+                Some((_, entry)) if note.is_empty() => entry.note.clone(),
+                Some(_) | None => note.clone(),
+            }
+        };
         let listed = |network| PartitionListed {
             partition: partition.to_owned(),
             list,
             network,
             until,
-            note: note.clone(),
+            note: note_of(network),
         };
         Ok(networks.into_iter().map(|network| listed(network).into()).collect())
     }

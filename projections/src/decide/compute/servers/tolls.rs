@@ -133,7 +133,9 @@ impl Rules<'_> {
         set.always_call.0.sort();
         set.always_call.0.dedup();
         if AlwaysCalled::MAX < set.always_call.0.len() {
-            return Err(Refused::Full("countries that are always called", AlwaysCalled::MAX));
+            let given = format!("{} countries", set.always_call.0.len());
+            let advice = format!("are too many; name up to {}", AlwaysCalled::MAX);
+            return Err(Refused::invalid("always_call", &given, advice));
         }
         Ok(Vec::from_iter((self.compute.customer_tolls(&set.partition) != Some(&set)).then(|| set.into())))
     }
