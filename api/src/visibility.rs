@@ -183,10 +183,12 @@ impl Viewer<'_> {
                 if has_foreign(alerts))
     }
 
-    /// What is older than a partition belongs to a removed one of the same name.
+    /// What is older than a partition belongs to a removed one of the same name, who may have
+    /// come back under another.
     pub(crate) fn sees_partition(self, name: &str, at: Timestamp) -> bool {
         self.rights.reaches_all()
             || (self.rights.reaches(name) && self.views.accounts.partition_since(name) <= at)
+            || self.views.compute.returned_as(name, at).is_some_and(|present| self.rights.reaches(present))
     }
 
     fn is_about_people(self, event: &Event) -> bool {

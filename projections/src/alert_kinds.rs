@@ -151,7 +151,6 @@ kinds! {
     NoDefaults = "no-defaults", Notice, SET_UP, "No Defaults for Failover and Backups";
     FenceUnchosen = "fence-unchosen", Notice, SET_UP, "Network Not Fenced by Its Gateway";
     CallsOff = "calls-off", Notice, SET_UP, "Calls Not Recorded";
-    DeletedErased = "deleted-erased", Notice, Some(0), "Deleted Servers Erased Early";
     DeletedKept = "deleted-kept", Notice, SET_UP, "Removed Servers Are Kept";
     SafetyOff = "safety-off", Notice, SET_UP, "Servers Without Failover";
     BackupsLacking = "backups-lacking", Notice, SET_UP, "Backups Lacking";
@@ -194,7 +193,7 @@ impl AlertKind {
     /// Whether a person can end it, since it rests on what is remembered.
     pub fn is_dismissible(self) -> bool {
         self.part().is_some()
-            || matches!(self, Self::TollFraud | Self::CephOrphans | Self::DeletedErased | Self::DeletedKept)
+            || matches!(self, Self::TollFraud | Self::CephOrphans | Self::DeletedKept)
             || matches!(
                 self,
                 Self::ForwardsLost | Self::CertificateNameLost | Self::OutOfMemory | Self::UpdateFailed

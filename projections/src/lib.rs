@@ -52,6 +52,7 @@ pub mod saved;
 pub mod spans;
 pub mod subjects;
 pub mod times;
+pub mod undo;
 pub mod url;
 
 pub use address::{NeverBlocked, canonical, canonical_network};

@@ -64,10 +64,17 @@ impl Kind {
 /// The folder of one telephone system. A server that goes to another customer gets another one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Folder {
-    /// The partition that owns the system.
+    /// The partition that owned the system when the folder was begun. After `~`, a time may follow
+    /// that tells it from others of that name.
     pub partition: String,
     /// A server's id, or a network with `_` for its slash.
     pub system: String,
+}
+
+impl Folder {
+    fn customer(&self) -> &str {
+        self.partition.split_once('~').map_or(&self.partition, |(name, _)| name)
+    }
 }
 
 /// What a folder lacks. Times are microseconds since 1970, and 0 for never.
@@ -291,13 +298,12 @@ impl Store {
             for kind in Kind::ALL {
                 let bytes: u64 =
                     files.segments.range((kind, 0)..=(kind, u64::MAX)).map(|(_, own)| own.bytes()).sum();
-                *customers.entry(&folder.partition).or_default() += bytes;
+                *customers.entry(folder.customer()).or_default() += bytes;
                 parts.push((folder, kind, bytes * kind.facts().1));
             }
         }
-        let largest = parts
-            .into_iter()
-            .max_by_key(|(folder, _, weight)| (customers.get(folder.partition.as_str()), *weight));
+        let largest =
+            parts.into_iter().max_by_key(|(folder, _, weight)| (customers.get(folder.customer()), *weight));
         largest.map(|(folder, kind, _)| (folder.clone(), kind))
     }
 }

@@ -231,7 +231,7 @@ class Hoster(Rack):
         return self.servers[customer]
 
     def remove_customer(self, server: Server) -> None:
-        self.host.palisade(f"partition remove {server.customer} --yes")
+        self.host.palisade(f"partition remove {server.customer} --purge --yes")
         wait(f"{server.name} is gone", lambda: server.port not in self.ports())
 
     def command(self, line: str, seconds: int = PATIENCE) -> list[str]:

@@ -171,7 +171,7 @@ def privacy(lab: Hoster) -> None:
         [record] = own.records(place([Call(own.phone(), ECHO, 1)]))
         expect("messages", own.trace(f"--call {record['id']}"), [])
         wait("the earlier ones are erased", lambda: f"Call-ID: {mine.call_id}" not in stored(folder), 90, pause=2)
-    with lab.checks.that("removing a customer erases his calls, and no others"):
+    with lab.checks.that("purging a customer erases his calls, and no others"):
         require(mine.call_id in stored(folder), "his call was in no file before")
         lab.remove_customer(own)
         wait("no file has his call", lambda: mine.call_id not in stored(folder), 90, pause=2)

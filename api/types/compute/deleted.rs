@@ -53,6 +53,8 @@ pub struct PartitionUndeleted {
     pub servers: Vec<String>,
     /// Its servers that are not, for example since another one has the name now.
     pub left_out: Vec<String>,
+    /// Whether it is suspended, as it was before its removal. Its servers are stopped then.
+    pub suspended: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-//! Reinstalled hosts that lack their pools, and the notices about the data of deleted servers.
+//! Reinstalled hosts that lack their pools, and the notice about the data of deleted servers.
 
 use std::time::Duration;
 
@@ -7,19 +7,16 @@ use log_format::ids::HostId;
 
 use super::{About, AlertKind, Findings, with_servers};
 use crate::read::Hosting;
-use crate::times::DAY;
 
 /// How long the notice of an upgraded cluster lasts, unless a person dismisses it.
 const UPGRADE_NOTICE_LASTS: Duration = Duration::from_secs(30 * 86_400);
-/// The most servers that the notice about erased data names.
-const MAX_NAMED: usize = 3;
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for row in shown.views.hosts.rows() {
         let awaited = shown.compute.awaited_pools(row.host).iter();
         findings.found.extend(awaited.filter_map(|pool| awaited_pool(shown, row.host, pool)));
     }
-    findings.found.extend(erased(shown).into_iter().chain(upgraded(shown)));
+    findings.found.extend(upgraded(shown));
 }
 
 fn awaited_pool(shown: Hosting<'_>, host: HostId, Pool { name, location, .. }: &Pool) -> Option<Alert> {
@@ -33,21 +30,6 @@ fn awaited_pool(shown: Hosting<'_>, host: HostId, Pool { name, location, .. }: &
          `palisade storage init --name {name}` gives their data up"
     );
     Some(with_servers(About::pool(host, name).alert(AlertKind::PoolAwaited, &text, &remedy), servers()))
-}
-
-fn erased(shown: Hosting<'_>) -> Option<Alert> {
-    let recent = Vec::from_iter(shown.compute.gave_way().rev().filter(|own| shown.now.since(own.at) < DAY));
-    let place = &recent.first()?.place;
-    let names = Vec::from_iter(recent.iter().take(MAX_NAMED).map(|own| own.subject.name.as_str())).join(", ");
-    let more = if MAX_NAMED < recent.len() { " and others" } else { "" };
-    let text = format!(
-        "the deletion of {names}{more} cannot be undone any more: the pool {} of {} needed the room, or a customer \
-         had too many deleted servers",
-        place.pool,
-        shown.host_name(place.host)
-    );
-    let remedy = "their backups are not affected; `palisade server list --deleted` shows what is still kept";
-    Some(About::cluster().alert(AlertKind::DeletedErased, &text, remedy))
 }
 
 fn upgraded(shown: Hosting<'_>) -> Option<Alert> {

@@ -652,7 +652,7 @@ impl Command {
             if let Some(what) = model.compute.use_of(&partition) {
                 return Err(Refused::InUse(partition, what).into());
             }
-            events.splice(..0, super::compute::keep_partition(model, &partition, now.clock));
+            events.splice(..0, super::compute::keep_partition(model, &partition, now.clock)?);
         }
         super::compute::check_account_quotas(model, &events).map(|()| events).map_err(Rejection::from)
     }

@@ -122,6 +122,7 @@ impl Model {
             self.mail.evolve(event, &self.accounts, index, at);
             self.standing.evolve(event, index, at);
             self.compute.evolve(event, envelope.command, at);
+            self.compute.follow_owners(event, &mut self.accounts, at);
             match event {
                 Event::Mail(_)
                 | Event::Attack(AttackEvent::StandingSeen(_) | AttackEvent::PhonesSpared(_)) => {}

@@ -154,6 +154,7 @@ impl ReadModels {
         self.mail.evolve(event, &self.accounts, index, at);
         self.standing.evolve(event, index, at);
         self.compute.evolve(event, envelope.command, at);
+        self.compute.follow_owners(event, &mut self.accounts, at);
         match event {
             Event::Attack(AttackEvent::Observed(observed)) => {
                 let times = (at, *observed_at);

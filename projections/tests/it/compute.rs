@@ -39,6 +39,7 @@ mod sites;
 mod snapshots;
 mod tenants;
 mod tolls;
+mod undo;
 mod updates;
 mod usage;
 

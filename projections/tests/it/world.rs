@@ -97,6 +97,17 @@ impl World {
         self.commands.push(command);
     }
 
+    /// Writes an event that no rule has decided.
+    pub(crate) fn write(&mut self, event: Event) {
+        let command = self.command(
+            1,
+            0,
+            CommandBody::RaiseLevel(log_format::event::LevelRaised { level: log_format::event::LEVEL }),
+        );
+        self.append(&command, vec![event]);
+        self.commands.push(command);
+    }
+
     /// The decoded entry must equal the decided one; otherwise the decision could not be written.
     fn append(&mut self, command: &Command, events: Vec<Event>) {
         let envelope = command.envelope(events, (&self.model, self.now), &mut || Salt::new([7; 16]));

@@ -151,6 +151,11 @@ pub fn undelete_customer(host: &Host, name: &str, new: Option<&String>) -> Resul
         );
     }
     println!("customer {name} is back; its servers: {}", plain(&joined(&back.servers, "none")));
+    if back.suspended {
+        println!(
+            "it is suspended as before, so its servers stay stopped until `palisade customer resume {name}`"
+        );
+    }
     println!("its users need new passwords and tokens; `palisade user list` shows them");
     back.left_out.first().map_or(Ok(()), |first| {
         let (all, first) = (plain(&back.left_out.join(", ")), plain(first));

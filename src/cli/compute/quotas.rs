@@ -46,7 +46,7 @@ pub struct Quotas {
     /// The CPUs of all servers together. A new server without --cpus then gets 1
     #[arg(long, value_name = "N", value_parser = Amount::<f64>::number)]
     cpus: Option<Amount<f64>>,
-    /// The disks and snapshots of all servers together, such as 200G. A new server without --disk then gets 10G
+    /// The disks and snapshots of all servers together, such as 200G. A new server without --disk gets 10G
     #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
     disk: Option<Amount<u64>>,
     /// The most IP addresses of all servers together

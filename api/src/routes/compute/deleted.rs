@@ -135,6 +135,7 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     let left_out = kept.servers.keys().filter_map(|id| views.compute.kept_server(*id));
     let answer = PartitionUndeleted {
         log_index: index.get(),
+        suspended: views.accounts.suspension(&name).is_some(),
         name,
         complete: is_done(&views),
         servers: back.map(|vps| vps.profile.name.clone()).collect(),

@@ -76,10 +76,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 fn row(shown: ComputeView<'_>, record: &OutageRecord) -> Outage {
     let OutageRecord { outage, until, calls_cut, phones } = record;
+    let then = outage.subject.partition.as_str();
     Outage {
         server: outage.subject.name.clone(),
         server_id: outage.subject.id.to_string(),
-        customer: outage.subject.partition.clone(),
+        customer: shown.compute.returned_as(then, outage.from).unwrap_or(then).to_owned(),
         host: shown.host(outage.host),
         from: outage.from.into(),
         until: until.map(Into::into),

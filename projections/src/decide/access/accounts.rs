@@ -185,6 +185,11 @@ impl Accounts {
         self.partitions.get(name).copied().unwrap_or_default()
     }
 
+    /// Gives a customer who has come back the time at which he was first added.
+    pub(crate) fn backdate_partition(&mut self, name: &str, since: Timestamp) {
+        self.partitions.entry(name.to_owned()).and_modify(|added_at| *added_at = since);
+    }
+
     /// One token, which may be expired.
     pub fn token(&self, id: ApiTokenId) -> Option<&ApiToken> {
         self.tokens.get(&id)

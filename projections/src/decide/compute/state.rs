@@ -14,6 +14,7 @@ pub(super) mod job;
 pub(super) mod kept;
 pub(super) mod networks;
 pub(super) mod outages;
+pub(super) mod owners;
 pub(super) mod partition_lists;
 mod reachability;
 pub(super) mod routine;

@@ -68,6 +68,27 @@ fn under_a_quota_for_processors_or_disk_no_new_server_is_unlimited() {
 }
 
 #[test]
+fn a_customers_new_server_has_the_disk_that_his_quota_counts() {
+    let (mut cluster, vps) = with_customer();
+    let disk = |cluster: &Cluster, name| VpsOption::disk_bytes(&cluster.vps(name).profile.options).copied();
+    let limited = cluster.create(new_in("acme", "b"));
+    assert_eq!([disk(&cluster, "b"), disk(&cluster, "pbx")], [Some(10 << 30), None]);
+
+    cluster.grant(set_option(vps, VpsOption::Disk(0)));
+    cluster.complete(clone_of(vps, "clone"));
+    assert_eq!(disk(&cluster, "clone"), Some(10 << 30));
+
+    let pbx = cluster.pbx;
+    cluster.grant(ComputeCommand::Partition("acme".to_owned(), PartitionCommand::TakeServer(pbx)));
+    cluster.delete_pbx();
+    cluster.complete(ComputeCommand::Undelete(pbx, None));
+    assert_eq!(disk(&cluster, "pbx"), None, "an existing server gets no limit");
+
+    cluster.act_as("partition-admin", &["acme"]);
+    cluster.refuse(set_option(limited, VpsOption::Disk(0)), "invalid_value", "only the provider");
+}
+
+#[test]
 fn users_and_roles_count_against_the_quota_and_a_customer_cannot_raise_it() {
     let (mut cluster, _) = with_customer();
     cluster.grant(quota(Resource::Users, 1));

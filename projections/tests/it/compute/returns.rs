@@ -27,7 +27,7 @@ impl Cluster {
         self.world.submit(join).map(|_| HostId::new(4))
     }
 
-    fn ask_about_acme(&mut self, command: PartitionCommand) {
+    pub(super) fn ask_about_acme(&mut self, command: PartitionCommand) {
         self.grant(ComputeCommand::Partition("acme".to_owned(), command));
         while let Some(job) = self.start_due().first() {
             self.work_on(job.id, None);
@@ -56,8 +56,8 @@ fn a_deleted_server_frees_its_name_and_comes_back_under_its_id() {
 }
 
 #[test]
-fn kept_data_goes_after_seven_days_or_when_room_is_short() {
-    for (seconds, free_gib, stays) in [(7 * DAY - 9, 50, true), (7 * DAY, 50, false), (0, 5, false)] {
+fn kept_data_goes_after_seven_days_however_short_room_is() {
+    for (seconds, free_gib, stays) in [(7 * DAY - 9, 50, true), (7 * DAY, 50, false), (DAY, 1, true)] {
         let mut cluster = Cluster::new();
         cluster.delete_pbx();
         cluster.world.pass(seconds);
@@ -66,6 +66,20 @@ fn kept_data_goes_after_seven_days_or_when_room_is_short() {
         cluster.clean(ONE);
         assert_eq!([cluster.deleted().len(), cluster.state().points().count()], [usize::from(stays); 2]);
     }
+}
+
+#[test]
+fn a_customer_with_too_many_deleted_servers_loses_none_and_deletes_no_further_one() {
+    let mut cluster = Cluster::new();
+    cluster.add_partition("acme");
+    for _ in 0..64 {
+        let server = cluster.create(new_in("acme", "a"));
+        cluster.complete(ComputeCommand::Delete(server));
+    }
+    let server = cluster.create(new_in("acme", "a"));
+    cluster.refuse(ComputeCommand::Delete(server), "list_full", "--purge");
+    cluster.ask_about_acme(PartitionCommand::Remove);
+    assert_eq!(cluster.deleted().len(), 65);
 }
 
 #[test]

@@ -162,13 +162,15 @@ impl World {
         }
         let mut removed =
             self.source.state().kept_customers().filter(|own| own.stage == CustomerStage::Removed);
-        let (name, removed_at) = removed.next_back().map(|own| (own.name.clone(), own.removed_at))?;
+        let customer = removed.next_back()?.clone();
+        let name = customer.name;
+        let removed_at = customer.removed_at;
         drop(removed);
         if choice.chance(200) {
             return self.ask_about_customer(&name, "purge", PartitionCommand::Purge(Some(removed_at)));
         }
         self.ask_about_customer(&name, "undelete", PartitionCommand::Undelete(removed_at, None))?;
-        self.note_suspension(&name, false);
+        self.note_suspension(&name, customer.suspension.is_some());
         Some(())
     }
 }

@@ -18,7 +18,7 @@ pub(super) fn answer(
     let (now, mut answer) = (host.clocks.system(), CallAnswer::default());
     for (system, partition) in systems {
         // The two hosts may differ for a moment on whose server it is.
-        let terms = Terms::of(&host.views(), *system).filter(|terms| terms.folder.partition == *partition);
+        let terms = Terms::of_owner(&host.views(), *system, partition);
         let Some((search, open)) = terms.and_then(|terms| sensors.calls.search(*system, &terms, now)) else {
             continue;
         };

@@ -207,16 +207,14 @@ fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {
         .then_some(RecordedSystem::Named(narrowest))
 }
 
-/// Nothing for a system that is gone, or is another customer's now.
+/// Nothing for a system that is gone for good.
 fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
-    let named = || {
-        let network = folder.system.replace('_', "/").parse().ok()?;
-        views.endpoints.iter().any(|(own, _)| own == network).then_some(RecordedSystem::Named(network))
-    };
-    let terms = VpsId::parse(&folder.system)
-        .map(RecordedSystem::Server)
-        .or_else(named)
-        .and_then(|system| Terms::of(views, system));
+    if let Some(id) = VpsId::parse(&folder.system) {
+        return views.compute.retention_in_folder(id, &folder.partition).unwrap_or_default();
+    }
+    let network = folder.system.replace('_', "/").parse().ok();
+    let named = network.filter(|network| views.endpoints.iter().any(|(named, _)| named == *network));
+    let terms = named.and_then(|network| Terms::of(views, RecordedSystem::Named(network)));
     terms.filter(|terms| terms.folder == *folder).map(|terms| terms.retention).unwrap_or_default()
 }
 

@@ -37,21 +37,26 @@ pub(crate) struct Terms {
 impl Terms {
     /// `None` for a server that the log does not have.
     pub(crate) fn of(views: &ReadModels, system: RecordedSystem) -> Option<Self> {
-        let (system, partition, addresses) = match system {
-            RecordedSystem::Server(id) => {
-                let profile = &views.compute.vps(id)?.profile;
-                (
-                    id.to_string(),
-                    profile.partition.clone(),
-                    profile.addresses().map(|own| own.address).collect(),
-                )
+        let RecordedSystem::Server(id) = system else { return Self::of_owner(views, system, SYSTEM) };
+        let profile = &views.compute.vps(id)?.profile;
+        let addresses = profile.addresses().map(|assigned| assigned.address).collect();
+        Some(Self { addresses, ..Self::of_owner(views, system, &profile.partition)? })
+    }
+
+    /// Those of the calls that a partition has of a system, which may be another's now. They have no
+    /// addresses.
+    pub(crate) fn of_owner(views: &ReadModels, system: RecordedSystem, partition: &str) -> Option<Self> {
+        let folder = match system {
+            RecordedSystem::Server(id) => Folder {
+                partition: views.compute.call_folder(id, partition)?.to_owned(),
+                system: id.to_string(),
+            },
+            RecordedSystem::Named(network) if partition == SYSTEM => {
+                Folder { partition: SYSTEM.to_owned(), system: network.to_string().replace('/', "_") }
             }
-            RecordedSystem::Named(network) => {
-                (network.to_string().replace('/', "_"), SYSTEM.to_owned(), Vec::new())
-            }
+            RecordedSystem::Named(_) => return None,
         };
-        let retention = views.compute.call_retention(Some(&partition));
-        Some(Self { folder: Folder { partition, system }, retention, addresses })
+        Some(Self { folder, retention: views.compute.call_retention(Some(partition)), addresses: Vec::new() })
     }
 
     pub(crate) const fn keeps_calls(&self) -> bool {

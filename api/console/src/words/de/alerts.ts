@@ -342,10 +342,6 @@ export const alerts: Words['alerts'] = {
       (pools) => `Einem neu installierten Host fehlt sein Pool ${pools}.`,
       'Seine Server, Replikate und Sicherungen liegen in diesem Pool. Nehmen Sie ihn unter Speicher auf, oder führen Sie auf dem Host palisade setup aus.',
     ],
-    'deleted-erased': [
-      () => 'Einige gelöschte Server lassen sich nicht mehr zurückholen.',
-      'Ein Pool brauchte ihren Platz, oder ein Kunde hatte zu viele davon. Ihre Sicherungen sind nicht betroffen.',
-    ],
     'deleted-kept': [
       () => 'Die Daten eines entfernten Servers oder Kunden bleiben jetzt sieben Tage erhalten.',
       'So lange lässt sich das Entfernen rückgängig machen. Unter Server oder Kunden können Sie sie sofort vernichten.',

@@ -3,8 +3,7 @@ import type { Words } from '../en';
 
 export const deleted: Words['deleted'] = {
   titles: { servers: 'Gelöschte Server', customers: 'Entfernte Kunden' },
-  about:
-    'Ihre Daten bleiben sieben Tage erhalten und werden nicht berechnet. Braucht ein Pool den Platz, werden sie früher vernichtet.',
+  about: 'Ihre Daten bleiben sieben Tage erhalten und werden nicht berechnet.',
   since: 'Gelöscht',
   until: 'Aufbewahrt bis',
   withCustomer: (name) => `Kommt mit dem Kunden ${name} zurück.`,

@@ -14,8 +14,7 @@ export const limits: Words['limits'] = {
   },
   units: { io_mbps: 'MB/s', bandwidth_mbps: 'Mbps' },
   hints: {
-    disk_bytes:
-      'Etwa 10G. Leer: was sein Pool übrig hat. Bei einem Kunden mit Plattenkontingent braucht er eine Grenze, anfangs 10G.',
+    disk_bytes: 'Etwa 10G. Leer: was sein Pool übrig hat. Ein neuer Container eines Kunden bekommt 10G.',
     processes: 'Threads zählen mit. Leer: 4096.',
     swap_bytes: 'Etwa 512M oder 0. Leer: die Hälfte seines Arbeitsspeichers.',
     io_mbps: 'Je für Lesen und Schreiben. Leer: keine Grenze.',

@@ -319,10 +319,6 @@ const kinds = {
     (pools) => `A reinstalled host lacks its pool ${pools}.`,
     'Its servers, replicas and backups are in that pool. Adopt it under Storage, or run palisade setup on the host.',
   ],
-  'deleted-erased': [
-    () => 'Some deleted servers cannot be brought back any more.',
-    'A pool needed their room, or a customer had too many of them. Their backups are not affected.',
-  ],
   'deleted-kept': [
     () => 'The data of a removed server or customer now stays for seven days.',
     'During that time a removal can be undone. You can erase the data at once under Servers or Customers.',

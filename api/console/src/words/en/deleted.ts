@@ -2,8 +2,7 @@
 
 export const deleted = {
   titles: { servers: 'Deleted servers', customers: 'Removed customers' },
-  about:
-    'Their data is kept for seven days, and is not billed. It is erased earlier if a pool needs the room.',
+  about: 'Their data is kept for seven days, and is not billed.',
   since: 'Deleted',
   until: 'Kept until',
   withCustomer: (name: string) => `Comes back with the customer ${name}.`,

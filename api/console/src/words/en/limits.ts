@@ -16,8 +16,7 @@ export const limits = {
   },
   units: { io_mbps: 'MB/s', bandwidth_mbps: 'Mbps' },
   hints: {
-    disk_bytes:
-      'Such as 10G. Empty: what its pool can spare. For a customer with a quota for disks it needs a limit, at first 10G.',
+    disk_bytes: 'Such as 10G. Empty: what its pool can spare. A customer’s new container gets 10G.',
     processes: 'Threads count too. Empty: 4096.',
     swap_bytes: 'Such as 512M, or 0. Empty: half of its memory.',
     io_mbps: 'For reading, and for writing. Empty: no limit.',

@@ -8,8 +8,10 @@ use api_types::Time;
 use api_types::compute::{CallGap, CallGapCode, CallState, QualitySeries, VpsName};
 use futures_util::future::join_all;
 use log_format::event::Privilege;
-use log_format::ids::HostId;
-use projections::decide::{CommandBody, ComputeCommand, HostState, RecordedSystem, Refused, Rights, SYSTEM};
+use log_format::ids::{HostId, VpsId};
+use projections::decide::{
+    CommandBody, ComputeCommand, FormerCalls, HostState, RecordedSystem, Refused, Rights, SYSTEM,
+};
 use projections::read::ReadModels;
 
 use crate::app::App;
@@ -44,9 +46,20 @@ impl Scope {
         let of_network = |network| (RecordedSystem::Named(network), SYSTEM.to_owned());
         let of_server =
             |vps: &projections::decide::Vps| (RecordedSystem::Server(vps.id), vps.profile.partition.clone());
+        let former = || views.compute.former_calls().filter(|calls| rights.reaches(calls.partition));
+        let of_former =
+            |calls: FormerCalls<'_>| (RecordedSystem::Server(calls.vps), calls.partition.to_owned());
         match (&self.vps, &self.system) {
             (Some(typed), None) => {
-                Ok(Vec::from_iter(views.compute.vps(find_vps(views, rights, typed)?).map(of_server)))
+                let is_meant =
+                    |calls: &FormerCalls<'_>| calls.name == typed || VpsId::parse(typed) == Some(calls.vps);
+                let id = find_vps(views, rights, typed)
+                    .or_else(|unknown| former().find(is_meant).map(|calls| calls.vps).ok_or(unknown))?;
+                let present = { servers }.find(|vps| vps.id == id).map(of_server);
+                Ok(present
+                    .into_iter()
+                    .chain(former().filter(|calls| calls.vps == id).map(of_former))
+                    .collect())
             }
             (None, Some(typed)) => {
                 let advice =
@@ -60,7 +73,11 @@ impl Scope {
                 let found = server.map(of_server).or(narrowest.map(of_network));
                 Ok(vec![found.ok_or_else(|| Refused::NotFound("named telephone system", typed.clone()))?])
             }
-            (None, None) if is_list => Ok(servers.map(of_server).chain(named.map(of_network)).collect()),
+            (None, None) if is_list => Ok(servers
+                .map(of_server)
+                .chain(former().map(of_former))
+                .chain(named.map(of_network))
+                .collect()),
             _ => Err(ApiError::invalid_parameter(
                 "vps",
                 "give either a virtual server or the address of a system",
@@ -77,6 +94,9 @@ fn by_host(
     is_answering: impl Fn(HostId) -> bool,
 ) -> Vec<(HostId, Systems)> {
     let may_have = |host, system: RecordedSystem| match system {
+        RecordedSystem::Server(id) if views.compute.has_changed_hands(id) => {
+            views.compute.host(host).is_some()
+        }
         RecordedSystem::Server(id) => views.compute.vps(id).is_some_and(|vps| {
             vps.place.host == host
                 || (vps.former_place.is_some() && views.compute.host(host).is_some())
@@ -102,7 +122,11 @@ pub(super) async fn ask(
     let limit =
         if let CallQuestion::List(filter) = &question { Some(filter.limit.saturating_sub(1)) } else { None };
     let has_messages = matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..));
-    let systems = scope.systems(&app.ports.reads.views(), call.rights()?, limit.is_some())?;
+    let mut systems = scope.systems(&app.ports.reads.views(), call.rights()?, limit.is_some())?;
+    if matches!(question, CallQuestion::Account(..) | CallQuestion::Quality { .. }) {
+        // The accounts and offices of two owners have nothing to do with each other.
+        systems.truncate(1);
+    }
     let mut all = gather(&app, call.rights()?, &systems, &question).await;
     all.more |= limit.is_some_and(|limit| limit < all.calls.len());
     all.calls.truncate(limit.unwrap_or(1));
@@ -167,8 +191,8 @@ async fn ask_hosts(app: &App, rights: &Rights, systems: &Systems, question: &Cal
     }
     let lacks = answers.iter().flat_map(|(_, answer)| answer).flat_map(|own| &own.lacks);
     gaps.extend(joined(lacks.filter(|(host, _)| !has_answered(*host))).map(|(host, gap)| named(host, gap)));
-    let is_server = systems.iter().all(|(system, _)| host_of(&views, *system).is_some());
-    CallAnswer { gaps, ..merge(&views, answers, is_server) }
+    let is_server = systems.iter().all(|(system, _)| matches!(system, RecordedSystem::Server(_)));
+    CallAnswer { gaps, ..merge(&views, rights, answers, is_server) }
 }
 
 fn host_of(views: &ReadModels, system: RecordedSystem) -> Option<HostId> {
@@ -176,6 +200,14 @@ fn host_of(views: &ReadModels, system: RecordedSystem) -> Option<HostId> {
         RecordedSystem::Server(id) => views.compute.vps(id).map(|vps| vps.place.host),
         RecordedSystem::Named(_) => None,
     }
+}
+
+/// A former owner does not learn what the next one calls the server.
+fn name_for<'a>(views: &'a ReadModels, rights: &Rights, id: VpsId) -> Option<&'a str> {
+    let present = views.compute.vps(id).filter(|vps| rights.reaches(&vps.profile.partition));
+    let former =
+        || views.compute.former_calls().find(|calls| calls.vps == id && rights.reaches(calls.partition));
+    present.map(|vps| vps.profile.name.as_str()).or_else(|| former().map(|calls| calls.name))
 }
 
 /// One gap for each lost host, from the earliest of its times to the latest.
@@ -191,13 +223,18 @@ fn joined<'a>(lacks: impl Iterator<Item = &'a (HostId, CallGap)>) -> impl Iterat
 }
 
 /// Several hosts may see the traffic of one named system, and have copies of a server's calls.
-fn merge(views: &ReadModels, answers: Vec<(HostId, Option<CallAnswer>)>, is_server: bool) -> CallAnswer {
+fn merge(
+    views: &ReadModels,
+    rights: &Rights,
+    answers: Vec<(HostId, Option<CallAnswer>)>,
+    is_server: bool,
+) -> CallAnswer {
     let (mut all, mut seen_by, mut copies) = (CallAnswer::default(), BTreeMap::new(), BTreeMap::new());
     for (host, answer) in answers {
         let CallAnswer { calls, messages, more, series, .. } = answer.unwrap_or_default();
         for (system, mut call) in calls {
             if let RecordedSystem::Server(id) = system {
-                call.server = views.compute.vps(id).map(|vps| VpsName::new(id, &vps.profile.name));
+                call.server = name_for(views, rights, id).map(|name| VpsName::new(id, name));
                 let rank = (call.state != CallState::Unknown, host_of(views, system) == Some(host));
                 let known = copies.entry((system, call.id.clone())).or_insert_with(|| (rank, call.clone()));
                 if known.0 < rank {

@@ -11,6 +11,8 @@ use crate::decide::{Refused, SYSTEM};
 const MIN_BYTES: u64 = 1 << 20;
 /// The most systems in one reading: as many as a list has calls.
 const MAX_SYSTEMS: usize = 200;
+/// The same with each former owner counted; a log entry holds 1,024 events.
+const MAX_READINGS: usize = 1_000;
 
 impl Compute {
     /// How long the calls of a partition are kept; `None`: the cluster's choice.
@@ -84,19 +86,36 @@ impl Rules<'_> {
         if MAX_SYSTEMS < systems.len() {
             return Err(Refused::Full("systems in one reading", MAX_SYSTEMS));
         }
-        let read = |system: &RecordedSystem| {
-            let (system, partition) = match *system {
-                RecordedSystem::Server(id) => {
-                    let subject = self.vps(id, Privilege::CallsRead)?.subject();
-                    (subject.name, subject.partition)
-                }
-                RecordedSystem::Named(network) => {
-                    self.rights.need_in(SYSTEM, Privilege::CallsRead)?;
-                    (network.to_string(), SYSTEM.to_owned())
-                }
-            };
-            Ok(CallsRead { system, partition, has_messages }.into())
+        let mut events = Vec::new();
+        for system in systems {
+            for (system, partition) in self.owners_of_calls(*system)? {
+                self.rights.need_in(&partition, Privilege::CallsRead)?;
+                events.push(CallsRead { system, partition, has_messages }.into());
+            }
+        }
+        if MAX_READINGS < events.len() {
+            return Err(Refused::Full("owners of systems in one reading", MAX_READINGS));
+        }
+        Ok(events)
+    }
+
+    /// The partitions whose calls of a system the caller reaches, each with its name for the system.
+    fn owners_of_calls(&self, system: RecordedSystem) -> Result<Vec<(String, String)>, Refused> {
+        let id = match system {
+            RecordedSystem::Server(id) => id,
+            RecordedSystem::Named(network) => return Ok(vec![(network.to_string(), SYSTEM.to_owned())]),
         };
-        systems.iter().map(read).collect()
+        let former = self
+            .compute
+            .former_calls()
+            .filter(|calls| calls.vps == id && self.rights.reaches(calls.partition));
+        let mut owners =
+            Vec::from_iter(former.map(|calls| (calls.name.to_owned(), calls.partition.to_owned())));
+        match self.vps(id, Privilege::CallsRead) {
+            Ok(vps) => owners.push((vps.profile.name.clone(), vps.profile.partition.clone())),
+            Err(refused) if owners.is_empty() => return Err(refused),
+            Err(_) => {}
+        }
+        Ok(owners)
     }
 }

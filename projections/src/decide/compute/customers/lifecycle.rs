@@ -92,7 +92,14 @@ impl Compute {
         }
         let Some(after) = after else { return };
         for own in after.addresses() {
-            self.holders.entry(own.address).or_insert_with(|| (after.partition.clone(), at));
+            if self.holders.contains_key(&own.address) {
+                continue;
+            }
+            self.holders.insert(own.address, (after.partition.clone(), at));
+            // A deleted server that gets the address back must not see the attacks on this one.
+            for (_, kept) in self.kept.servers.iter_mut().filter(|(kept_id, _)| **kept_id != id) {
+                kept.held_since.remove(&own.address);
+            }
         }
     }
 
@@ -133,11 +140,16 @@ impl Compute {
         } else if let AccountEvent::PartitionSuspended(suspended) = event {
             self.removals.extend(suspended.is_removed.then(|| suspended.partition.clone()));
             self.terms.suspended.insert(suspended.partition.clone());
-            // A customer who was suspended before has no server that is switched on.
-            let his = self.kept.customers.iter_mut().filter(|own| own.partition == suspended.partition);
-            let servers =
-                his.filter(|own| own.stage == CustomerStage::Removing).flat_map(|own| &mut own.servers);
-            servers.for_each(|(id, is_on)| *is_on = suspended.running.contains(id));
+            // A removal suspends without a reason, so one with a reason is a person's.
+            let is_persons = self.has(Feature::WholeUndo) && !suspended.reason.is_empty();
+            let his = self.kept.customers.iter_mut().filter(|kept| kept.partition == suspended.partition);
+            for customer in his.filter(|kept| kept.stage == CustomerStage::Removing) {
+                // A customer who was suspended before has no server that is switched on.
+                customer.servers.iter_mut().for_each(|(id, is_on)| *is_on = suspended.running.contains(id));
+                if is_persons {
+                    customer.suspension = Some(suspended.reason.clone());
+                }
+            }
         } else if let AccountEvent::RoleRemoved(removed) = event {
             self.keep_role(&removed.role);
         } else if let AccountEvent::PartitionResumed(resumed) = event {

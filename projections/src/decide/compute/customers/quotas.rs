@@ -15,7 +15,7 @@ use crate::decide::{Accounts, Model, Refused, SYSTEM};
 /// The processors with which a server without a limit is counted.
 const NOMINAL_CPUS: Cpus = Cpus(100);
 /// The bytes of disk with which a server without a limit is counted.
-const NOMINAL_DISK_BYTES: u64 = 10 << 30;
+pub(super) const NOMINAL_DISK_BYTES: u64 = 10 << 30;
 /// A customer without a quota of memory may book the cluster's memory divided by this number.
 const MEMORY_SHARE_DIVISOR: u64 = 4;
 

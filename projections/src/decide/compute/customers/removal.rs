@@ -1,9 +1,9 @@
 //! The rules that remove a customer step by step, and that bring him back while his data is kept.
 
 use log_format::event::{
-    AccountEvent, ApiTokensRevoked, Event, KeptUser, PartitionKept, PartitionPurged, PartitionRemoved,
-    PartitionUndeleted, Point, Privilege, Profile, PurgeCause, Role, RoleDefined, RoleRemoved, Schedule,
-    Selection, UserChanged, UserCreated, UserRemoved, VpsNetwork,
+    AccountEvent, ApiTokensRevoked, Event, KeptUser, NetworkFenceSet, PartitionKept, PartitionPurged,
+    PartitionRemoved, PartitionSuspended, PartitionUndeleted, Point, Privilege, Profile, PurgeCause, Role,
+    RoleDefined, RoleRemoved, Schedule, Selection, UserChanged, UserCreated, UserRemoved, VpsNetwork,
 };
 use log_format::ids::UserId;
 use log_format::time::Timestamp;
@@ -18,17 +18,30 @@ use crate::decide::{Caller, Model, Refused, Rejection, User};
 
 /// The most copies that one step of a removal gives up.
 const MAX_REMOVED_COPIES: usize = 256;
-/// The most removed customers that are kept. The oldest one gives way.
+/// The most removed customers that are kept.
 const MAX_KEPT_CUSTOMERS: usize = 1_024;
 
 /// The event that lets the removal of a partition be undone, if the log's level has it.
-pub(in crate::decide) fn keep_partition(model: &Model, partition: &str, now: Timestamp) -> Option<Event> {
-    (model.compute.knows_returns() && model.compute.removal_of(partition).is_none()).then_some(())?;
+pub(in crate::decide) fn keep_partition(
+    model: &Model,
+    partition: &str,
+    now: Timestamp,
+) -> Result<Option<Event>, Refused> {
+    if !model.compute.knows_returns() || model.compute.removal_of(partition).is_some() {
+        return Ok(None);
+    }
+    if MAX_KEPT_CUSTOMERS <= model.compute.kept_customers().count() {
+        let detail = format!(
+            "{MAX_KEPT_CUSTOMERS} removed customers are kept already; erase one of them, or this one, with \
+             `palisade customer remove NAME --purge`"
+        );
+        return Err(Refused::Conflict("list_full", detail));
+    }
     let own =
         model.accounts.users().filter(|user| user.profile.partitions.iter().any(|own| own == partition));
     let users = own.map(|user| KeptUser { user: user.id, profile: user.profile.clone() });
     let users = users.take(PartitionKept::MAX_USERS).collect();
-    Some(PartitionKept { partition: partition.to_owned(), until: now.after(KEPT_FOR), users }.into())
+    Ok(Some(PartitionKept { partition: partition.to_owned(), until: now.after(KEPT_FOR), users }.into()))
 }
 
 impl<'a> Rules<'a> {
@@ -51,7 +64,7 @@ impl<'a> Rules<'a> {
             (true, kept) => kept.map(|kept| purged(kept, PurgeCause::Asked)),
             // A removal that erases has begun, and nothing can be promised any more.
             (false, _) if self.compute.removals.contains(&partition) => None,
-            (false, _) => keep_partition(self.model, &partition, self.now.clock),
+            (false, _) => keep_partition(self.model, &partition, self.now.clock)?,
         };
         Ok(keeping.into_iter().chain(self.suspend(partition, None)?).collect())
     }
@@ -128,7 +141,7 @@ impl<'a> Rules<'a> {
         new: Option<String>,
     ) -> Decided {
         let partition = new.unwrap_or_else(|| name.to_owned());
-        self.removed_customer(name, removed_at)?;
+        let customer = self.removed_customer(name, removed_at)?;
         if self.model.accounts.has_partition(&partition) {
             let detail = format!(
                 "there is another customer {partition} now; bring this one back with `--as NEW-NAME`"
@@ -137,18 +150,21 @@ impl<'a> Rules<'a> {
         }
         let created =
             self.model.accounts.new_partition(&self.model.sessions, partition.clone(), self.now.clock)?;
-        Ok([created, vec![PartitionUndeleted { partition, removed_at, is_complete: false }.into()]].concat())
+        let suspended = customer.suspension.clone().map(|reason| {
+            let running = customer.servers.iter().filter(|(_, ran)| **ran).map(|(id, _)| *id).collect();
+            PartitionSuspended { partition: partition.clone(), reason, running, is_removed: false }.into()
+        });
+        let undeleted = PartitionUndeleted { partition, removed_at, is_complete: false }.into();
+        Ok(created.into_iter().chain([undeleted]).chain(suspended).collect())
     }
 
     /// The next step for a removed customer: of his return, or of the erasure of his data.
     pub(in crate::decide::compute) fn advance_kept_customers(&self) -> Option<Vec<Event>> {
-        let is_crowded = MAX_KEPT_CUSTOMERS < self.compute.kept_customers().count();
         self.compute.kept_customers().find_map(|customer| match customer.stage {
             CustomerStage::Returning => Some(self.next_step_back(customer)),
             CustomerStage::Removed if customer.until <= self.now.clock => {
                 Some(vec![purged(customer, PurgeCause::Expired)])
             }
-            CustomerStage::Removed if is_crowded => Some(vec![purged(customer, PurgeCause::Room)]),
             CustomerStage::Purging => {
                 let gone = customer.owned.iter().filter(|id| self.compute.vps(**id).is_none());
                 self.remove_copies(gone.flat_map(|id| self.compute.points_of(*id)))
@@ -162,25 +178,24 @@ impl<'a> Rules<'a> {
     fn next_step_back(&self, customer: &KeptCustomer) -> Vec<Event> {
         let (partition, removed_at) = (&customer.partition, customer.removed_at);
         let network = |kept: &KeptNetwork| {
-            let KeptNetwork { network, services, mut policy, routing } = kept.clone();
+            let KeptNetwork { network, services, mut policy, routing, fence } = kept.clone();
             policy.open_to.retain(|other| self.model.accounts.partition_since(other) < removed_at);
             policy.open_to.retain(|other| self.model.accounts.has_partition(other));
-            self.add_network(
-                VpsNetwork { partition: partition.clone(), ..network },
-                services,
-                policy,
-                routing,
-            )
-            .ok()
+            let fenced = fence.map(|fence| NetworkFenceSet { name: network.name.clone(), fence }.into());
+            let network = VpsNetwork { partition: partition.clone(), ..network };
+            let mut events = self.add_network(network, services, policy, routing).ok()?;
+            events.extend(fenced);
+            Some(events)
         };
         let role = |role: &Role| {
             self.model.accounts.role(&role.name).is_none().then_some(())?;
             let role = Role { partition: partition.clone(), ..role.clone() };
             self.change_accounts(RoleDefined { role, before: None }).ok()
         };
+        let is_suspended = self.model.accounts.suspension(partition).is_some();
         let server = |(id, is_on): (&_, &bool)| {
             self.compute.kept_server(*id).filter(|kept| !kept.is_of_two_clusters)?;
-            self.undelete(*id, None, Some(*is_on)).ok()
+            self.undelete(*id, None, Some(*is_on && !is_suspended)).ok()
         };
         (customer.networks.iter().find_map(network))
             .or_else(|| customer.servers.iter().find_map(server))

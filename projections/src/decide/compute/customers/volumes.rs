@@ -2,12 +2,12 @@
 
 use engine_protocol::{EngineRequest, bytes_in_words};
 use log_format::event::{
-    EngineKind, Event, Feature, JobKind, Output, PointMeasured, Problem, ProblemCode, Resource,
+    EngineKind, Event, Feature, JobKind, Output, PointMeasured, PoolRef, Problem, ProblemCode, Resource,
     SnapshotPurpose, Step, VolumeMeasured, VpsOption, VpsSpec,
 };
 use log_format::ids::VpsId;
 
-use super::quotas::taken_by;
+use super::quotas::{NOMINAL_DISK_BYTES, taken_by};
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
@@ -15,6 +15,8 @@ use crate::decide::{Refused, Rejection, SYSTEM};
 
 /// A measured size counts once it differs by this fraction, since stores add bytes of their own.
 const TOLERANCE_DIVISOR: u64 = 16;
+/// The clone of a large server without a limit may grow by this fraction.
+const CLONE_ROOM_DIVISOR: u64 = 4;
 
 /// The bytes with which a server is counted if its volume has this size.
 fn counted(spec: &VpsSpec, measured: u64) -> u64 {
@@ -26,6 +28,26 @@ impl Compute {
     /// The bytes with which a server counts for the quota of disks.
     pub(super) fn disk_of(&self, id: VpsId, spec: &VpsSpec) -> u64 {
         counted(spec, self.terms.volumes.get(&id).copied().unwrap_or(0))
+    }
+
+    /// Gives a customer's new container the disk with which his quota counts it. It may be larger
+    /// than a small pool, and then reserves nothing there. A restore brings an existing server
+    /// back, which a limit might stop.
+    pub(in crate::decide::compute) fn limit_new_disk(&self, spec: &mut VpsSpec, work: &JobKind) {
+        let needs_limit = spec.partition != SYSTEM
+            && spec.engine == EngineKind::Lxc
+            && VpsOption::disk_bytes(&spec.options).is_none();
+        if !needs_limit || !self.has(Feature::ReservedRoom) {
+            return;
+        }
+        if matches!(work, JobKind::Create { .. } | JobKind::Import) {
+            spec.set(VpsOption::Disk(NOMINAL_DISK_BYTES));
+        } else if let JobKind::Clone { original } = work {
+            let measured = self.terms.volumes.get(original).copied().unwrap_or(0);
+            spec.set(VpsOption::Disk(
+                NOMINAL_DISK_BYTES.max(measured.saturating_add(measured / CLONE_ROOM_DIVISOR)),
+            ));
+        }
     }
 
     /// The bytes of a server's labelled snapshots. Each counts whole: its data stays, whatever the
@@ -73,6 +95,35 @@ impl Compute {
 }
 
 impl Rules<'_> {
+    /// Like `check_limits_in_pool`, for the settings of an import. The disk that a customer's server
+    /// gets by default fits into every pool, so its export does too.
+    pub(in crate::decide::compute) fn check_imported_limits(
+        &self,
+        place: &PoolRef,
+        spec: &VpsSpec,
+    ) -> Result<(), Refused> {
+        let mut limits = spec.options.clone();
+        limits.retain(|limit| *limit != VpsOption::Disk(NOMINAL_DISK_BYTES));
+        self.check_limits_in_pool(place, &limits)
+    }
+
+    /// A disk without a limit would count as a small one, and could take the whole pool.
+    pub(in crate::decide::compute) fn refuse_lifted_disk_limit(
+        &self,
+        spec: &VpsSpec,
+        option: &VpsOption,
+    ) -> Result<(), Refused> {
+        let is_lifted = *option == VpsOption::Disk(0) && VpsOption::disk_bytes(&spec.options).is_some();
+        if is_lifted && !self.is_provider() {
+            return Err(Refused::invalid(
+                option.name(),
+                "0",
+                "would be no limit, which only the provider allows; give a size",
+            ));
+        }
+        Ok(())
+    }
+
     pub(in crate::decide::compute) fn record_volume_size(&self, id: VpsId, bytes: u64) -> Option<Vec<Event>> {
         let vps = self.compute.vps(id).filter(|vps| vps.place.host == self.command.origin.host)?;
         self.compute

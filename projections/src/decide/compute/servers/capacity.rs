@@ -20,8 +20,6 @@ const DEFAULT_MEMORY_PERCENT: u32 = 200;
 const MEMORY_PERCENT_RANGE: (u32, u32) = (10, 100_000);
 /// A pool is nearly full below the first percentage of free space, until it has the second one.
 const NEARLY_FULL_PERCENT: (u64, u64) = (15, 20);
-/// Below this percentage of free space, the data of deleted servers gives way at once.
-const SHORT_PERCENT: u64 = 10;
 /// A pool with less free space than this percentage takes no further server.
 const FULL_PERCENT: u64 = 2;
 /// The change of free space, in percent of a pool's size, that is written to the log.
@@ -46,10 +44,6 @@ impl Compute {
     /// Whether a pool's host has reported that it is nearly full.
     pub fn is_nearly_full(&self, place: &PoolRef) -> bool {
         self.capacities.warnings.get(place).is_some_and(|warning| warning.is_nearly_full)
-    }
-
-    pub(super) fn is_short_of_room(&self, place: &PoolRef) -> bool {
-        self.room_in(place).is_some_and(|room| room.free_bytes < percent_of(room.total_bytes, SHORT_PERCENT))
     }
 
     /// Whether a host's capacity differs enough from the log's for a report.

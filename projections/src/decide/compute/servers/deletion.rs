@@ -1,6 +1,5 @@
 //! The rules for deleting a server, and for undoing that while its data is kept.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{
@@ -27,10 +26,6 @@ use crate::decide::{Refused, SYSTEM};
 pub const KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
 /// The most deleted servers that are kept of a customer, since they count for no quota.
 const MAX_KEPT_OF_CUSTOMER: usize = 64;
-/// How long a deleted server stays in a pool that is nearly full, and is not yet short of room.
-const SHORTEST_STAY: Duration = Duration::from_secs(3_600);
-/// How long a pool gets to free the room of one server, before the next one gives way.
-const ROOM_SHOWS_WITHIN: Duration = Duration::from_secs(60);
 
 impl Job {
     /// Whether the job is a deletion that can be undone. One that cannot has the default steps.
@@ -57,12 +52,8 @@ impl Compute {
 
     /// Whether kept data may have to be erased, or a customer is on his way back.
     pub(in crate::decide::compute) fn has_chores_of_kept(&self, now: Timestamp) -> bool {
-        let is_due = |kept: &KeptServer| {
-            kept.until <= now
-                || self.point_of_kept(kept).is_none_or(|point| self.is_nearly_full(&point.place))
-        };
-        MAX_KEPT_OF_CUSTOMER < self.kept.servers.len().max(self.kept.customers.len())
-            || self.kept.servers.values().any(is_due)
+        let is_due = |kept: &KeptServer| kept.until <= now || self.point_of_kept(kept).is_none();
+        self.kept.servers.values().any(is_due)
             || self.kept_customers().any(|own| own.stage != CustomerStage::Removed || own.until <= now)
     }
 
@@ -86,6 +77,7 @@ impl<'a> Rules<'a> {
             self.end_jobs_or_refuse(vps, |job| job.run().is_some() || self.waits_for_ever(job))?;
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Delete)?);
         if !is_purged && self.compute.knows_returns() {
+            self.need_room_to_keep(vps)?;
             let steps = vec![Step::Stop, Step::Snapshot, Step::Wipe];
             events.push(JobPlanned { job: self.new_job_id(), steps, cause: None }.into());
         }
@@ -273,43 +265,35 @@ impl<'a> Rules<'a> {
         Ok([vec![purged.into()], self.mark_for_removal(None, leftovers)].concat())
     }
 
-    /// Erases the next deleted server whose time is over, or whose room is needed.
+    /// Erases the next deleted server whose time is over.
     pub(in crate::decide::compute) fn purge_due_server(&self) -> Option<Vec<Event>> {
         let compute = self.compute;
         let is_over = |kept: &&KeptServer| {
             kept.until <= self.now.clock
                 || (compute.point_of_kept(kept).is_none() && compute.awaited_for(kept).is_none())
         };
-        let expired = compute
-            .kept
-            .servers
-            .values()
-            .filter(is_over)
-            .find_map(|kept| self.purge(kept, PurgeCause::Expired).ok());
-        expired.or_else(|| self.purge(self.next_to_give_way()?, PurgeCause::Room).ok())
+        let mut expired = compute.kept.servers.values().filter(is_over);
+        expired.find_map(|kept| self.purge(kept, PurgeCause::Expired).ok())
     }
 
-    /// The customer with the most deleted servers loses his oldest one first.
-    fn next_to_give_way(&self) -> Option<&'a KeptServer> {
-        let (compute, mut counts) = (self.compute, BTreeMap::<&str, usize>::new());
-        compute.kept_servers().for_each(|kept| *counts.entry(&kept.vps.profile.partition).or_default() += 1);
-        let count = |kept: &KeptServer| counts.get(kept.vps.profile.partition.as_str()).copied().unwrap_or(0);
-        let is_surplus = |kept: &KeptServer| {
-            let partition = &kept.vps.profile.partition;
-            let is_bounded = partition != SYSTEM && compute.removal_of(partition).is_none();
-            MAX_SERVERS < compute.kept.servers.len() || (is_bounded && MAX_KEPT_OF_CUSTOMER < count(kept))
+    /// What is kept stays until its date, so a further deletion is refused when too much is kept.
+    fn need_room_to_keep(&self, vps: &Vps) -> Result<(), Refused> {
+        let partition = &vps.profile.partition;
+        // The removal of a customer has promised to keep all his servers.
+        if self.compute.removal_of(partition).is_some() {
+            return Ok(());
+        }
+        let of_customer = self.compute.kept_servers().filter(|kept| kept.vps.profile.partition == *partition);
+        let what = if partition != SYSTEM && MAX_KEPT_OF_CUSTOMER <= of_customer.count() {
+            format!("{partition} has {MAX_KEPT_OF_CUSTOMER} deleted servers")
+        } else if MAX_SERVERS <= self.compute.kept.servers.len() {
+            format!("the cluster has {MAX_SERVERS} deleted servers")
+        } else {
+            return Ok(());
         };
-        let due = compute.kept_servers().filter(|kept| is_surplus(kept) || self.is_in_the_way(kept));
-        due.min_by_key(|kept| (std::cmp::Reverse(count(kept)), kept.deleted_at))
-    }
-
-    fn is_in_the_way(&self, kept: &KeptServer) -> bool {
-        let (compute, now) = (self.compute, self.now.log);
-        let Some(place) = compute.point_of_kept(kept).map(|point| &point.place) else { return false };
-        let is_there = |other: &PoolRef| other == place || compute.is_same_shared_pool(other, place);
-        compute.is_nearly_full(place)
-            && (compute.is_short_of_room(place) || SHORTEST_STAY <= now.since(kept.deleted_at))
-            && !compute.is_away(place.host)
-            && !compute.gave_way().any(|last| is_there(&last.place) && now.since(last.at) < ROOM_SHOWS_WITHIN)
+        let detail = format!(
+            "{what} that can come back; erase one of them, or this one, with `palisade server remove NAME --purge`"
+        );
+        Err(Refused::Conflict("list_full", detail))
     }
 }

@@ -263,6 +263,7 @@ impl<'a> Rules<'a> {
         work: JobKind,
     ) -> Decided {
         self.need_room_for_server()?;
+        self.compute.limit_new_disk(&mut profile, &work);
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, None);
         let subject =

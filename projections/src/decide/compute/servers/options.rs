@@ -37,6 +37,7 @@ impl Rules<'_> {
         for option in options.into_iter().map(normalised) {
             check_option(&option, spec.engine)?;
             self.check_disk_of_machine(spec, &option)?;
+            self.refuse_lifted_disk_limit(spec, &option)?;
             self.check_safety(spec, &option)?;
             if matches!(option, VpsOption::Check(ServiceCheck::Command(_))) && !spec.options.contains(&option)
             {

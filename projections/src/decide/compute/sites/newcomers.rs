@@ -182,7 +182,7 @@ impl Rules<'_> {
             (None, None) => self.place_near(self.command.origin.host, needs),
             _ => self.place_on(host.unwrap_or(self.command.origin.host), needs),
         }?;
-        self.check_limits_in_pool(&place, &spec.options)?;
+        self.check_imported_limits(&place, &spec)?;
         // A customer's manifest must not make his server the twin of somebody else's.
         let is_own = |original: &VpsId| {
             let ancestor = self.compute.ancestor_of(*original);

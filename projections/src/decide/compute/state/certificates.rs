@@ -70,6 +70,13 @@ pub(in crate::decide::compute) struct Certificates {
     limited: BTreeMap<String, Timestamp>,
 }
 
+/// The names that a customer was given, and the times of the orders that count against him.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct CustomerCertificates {
+    names: Vec<String>,
+    orders: Vec<Timestamp>,
+}
+
 /// The certificate of the console, or of a server that exists.
 #[derive(Debug, Clone, Copy)]
 pub struct Certificate<'a> {
@@ -139,6 +146,27 @@ impl Certificates {
     pub(in crate::decide::compute) fn forget_partition(&mut self, partition: &str) {
         self.given.remove(partition);
         self.charged.remove(partition);
+    }
+
+    pub(super) fn of_customer(&self, partition: &str) -> CustomerCertificates {
+        CustomerCertificates {
+            names: self.given.get(partition).cloned().unwrap_or_default(),
+            orders: self.charged.get(partition).cloned().unwrap_or_default(),
+        }
+    }
+
+    /// A name that another customer was given meanwhile stays his.
+    pub(super) fn give_back(&mut self, partition: &str, had: CustomerCertificates) {
+        let CustomerCertificates { mut names, orders } = had;
+        for (_, theirs) in self.given.iter().filter(|(to, _)| *to != SYSTEM) {
+            names.retain(|name| !theirs.contains(name));
+        }
+        if !names.is_empty() {
+            self.given.insert(partition.to_owned(), names);
+        }
+        if !orders.is_empty() {
+            self.charged.insert(partition.to_owned(), orders);
+        }
     }
 
     pub(super) fn apply_account(&mut self, set: &AcmeSet) {

@@ -92,8 +92,6 @@ impl Compute {
         if kind == Some(AlertKind::CephOrphans) {
             self.revision += 1;
             self.forget_orphans();
-        } else if kind == Some(AlertKind::DeletedErased) {
-            self.kept.gave_way.clear();
         } else if kind == Some(AlertKind::DeletedKept) {
             self.kept.begun_at = None;
         } else if let Some(kind @ (AlertKind::ForwardsLost | AlertKind::CertificateNameLost)) = kind {
@@ -210,7 +208,7 @@ impl Compute {
             }
             ComputeEvent::VpsKept(kept) => self.apply_vps_kept(kept, at),
             ComputeEvent::VpsUndeleted(undeleted) => self.apply_vps_undeleted(undeleted),
-            ComputeEvent::VpsPurged(purged) => self.apply_vps_purged(purged, at),
+            ComputeEvent::VpsPurged(purged) => drop(self.kept.servers.remove(&purged.subject.id)),
             ComputeEvent::PartitionKept(kept) => self.apply_partition_kept(kept, at),
             ComputeEvent::PartitionUndeleted(undeleted) => self.apply_partition_undeleted(undeleted),
             ComputeEvent::PartitionPurged(purged) => self.apply_partition_purged(purged.removed_at),

@@ -1,25 +1,26 @@
 //! The deleted servers and the removed customers that can still come back.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use log_format::event::{
-    CallRecordsSet, FailoverPolicy, JobKind, KeptUser, NetworkPolicy, NetworkServices, PartitionDescribed,
-    PartitionKept, PartitionTollsSet, PartitionUndeleted, Point, PoolRef, PurgeCause, Resource, Role,
-    Schedule, Selection, SnapshotPurpose, Subject, VpsKept, VpsNetwork, VpsPurged, VpsUndeleted,
+    CallRecordsSet, CallRetention, FailoverPolicy, Feature, ImageOffer, JobKind, KeptUser, NetworkFence,
+    NetworkPolicy, NetworkServices, PartitionDescribed, PartitionKept, PartitionTollsSet, PartitionUndeleted,
+    Point, Resource, Role, Schedule, Selection, SnapshotPurpose, VpsKept, VpsNetwork, VpsUndeleted,
 };
-use log_format::ids::{Epoch, PointId, VpsId};
+use log_format::ids::{Epoch, ImageId, PointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::certificates::CustomerCertificates;
 use super::job::Job;
+use super::owners::{CustomerIdentity, Ownership};
 use super::partition_lists::PartitionLists;
+use super::servers::ServiceFacts;
 use super::terms::{Imposed, Limits};
 use super::{Compute, Vps};
 use crate::decide::SYSTEM;
 use crate::decide::compute::command::NewRouting;
-
-/// The most servers of which the state remembers that their data has given way.
-const MAX_GAVE_WAY: usize = 32;
 
 /// A deleted server whose data is kept.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -35,6 +36,11 @@ pub struct KeptServer {
     /// Whether a site may still run it, or it was a source's.
     pub(in crate::decide::compute) is_of_two_clusters: bool,
     imposed: Option<Imposed>,
+    /// Since when its owner had each address that no other server has had after it.
+    #[serde(default)]
+    pub(in crate::decide::compute) held_since: BTreeMap<IpAddr, Timestamp>,
+    #[serde(default)]
+    service: Option<ServiceFacts>,
 }
 
 /// How far the removal of a customer has come.
@@ -56,6 +62,9 @@ pub(in crate::decide::compute) struct KeptNetwork {
     pub(in crate::decide::compute) services: NetworkServices,
     pub(in crate::decide::compute) policy: NetworkPolicy,
     pub(in crate::decide::compute) routing: NewRouting,
+    /// How it was fenced, if a person had chosen that.
+    #[serde(default)]
+    pub(in crate::decide::compute) fence: Option<NetworkFence>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -77,6 +86,17 @@ struct Settings {
     /// The networks that were offered to him, and those that his servers could reach.
     offered: Vec<String>,
     open: Vec<String>,
+    #[serde(default)]
+    grants: Option<CustomerGrants>,
+}
+
+/// The further terms that the provider has made with a customer.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct CustomerGrants {
+    certificates: CustomerCertificates,
+    images: Vec<ImageId>,
+    limits_of_deleted: Option<Limits>,
+    has_memory_share: bool,
 }
 
 /// A removed customer whose data is kept.
@@ -101,17 +121,11 @@ pub struct KeptCustomer {
     pub(in crate::decide::compute) roles: Vec<Role>,
     pub(in crate::decide::compute) users: Vec<KeptUser>,
     settings: Settings,
-}
-
-/// A deleted server whose data was erased early, since room was short.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct GaveWay {
-    /// The server.
-    pub subject: Subject,
-    /// Its pool.
-    pub place: PoolRef,
-    /// When its data was given up.
-    pub at: Timestamp,
+    /// The reason of the suspension with which he returns, if he was suspended; it may be empty.
+    #[serde(default)]
+    pub suspension: Option<String>,
+    #[serde(default)]
+    pub(super) identity: Option<CustomerIdentity>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -119,7 +133,8 @@ pub(in crate::decide::compute) struct Kept {
     pub(in crate::decide::compute) servers: BTreeMap<VpsId, KeptServer>,
     /// The oldest first.
     pub(in crate::decide::compute) customers: Vec<KeptCustomer>,
-    pub(in crate::decide::compute) gave_way: VecDeque<GaveWay>,
+    #[serde(default)]
+    pub(super) owners: Ownership,
     /// When an upgrade made the cluster keep what is deleted, until a person has taken note.
     pub(in crate::decide::compute) begun_at: Option<Timestamp>,
 }
@@ -127,6 +142,10 @@ pub(in crate::decide::compute) struct Kept {
 impl KeptCustomer {
     pub(in crate::decide::compute) fn description_mut(&mut self) -> Option<&mut PartitionDescribed> {
         self.settings.description.as_mut()
+    }
+
+    pub(super) fn call_retention(&self) -> Option<CallRetention> {
+        self.settings.call_records.as_ref().map(|set| set.retention)
     }
 }
 
@@ -163,11 +182,6 @@ impl Compute {
         self.kept_customers().find(|own| own.stage != CustomerStage::Returning && own.owned.contains(&id))
     }
 
-    /// The deleted servers whose data has given way lately, the oldest first.
-    pub fn gave_way(&self) -> impl DoubleEndedIterator<Item = &GaveWay> {
-        self.kept.gave_way.iter()
-    }
-
     /// When an upgrade made the cluster keep what is deleted, unless a person has taken note of it.
     pub const fn keeps_deleted_since(&self) -> Option<Timestamp> {
         self.kept.begun_at
@@ -187,14 +201,22 @@ impl Compute {
 
     pub(super) fn apply_vps_kept(&mut self, VpsKept { subject, point, until }: &VpsKept, at: Timestamp) {
         let (id, Some(vps)) = (subject.id, self.vps(subject.id).cloned()) else { return };
-        let kept = KeptServer {
+        let mut kept = KeptServer {
             vps,
             deleted_at: at,
             until: *until,
             point: *point,
             is_of_two_clusters: self.taken_over_by(id).is_some() || self.source_server(id).is_some(),
             imposed: self.terms.of_servers.get(&id).cloned(),
+            held_since: BTreeMap::new(),
+            service: None,
         };
+        if self.has(Feature::WholeUndo) {
+            let addresses = kept.vps.profile.addresses().map(|assigned| assigned.address);
+            let held = addresses.filter_map(|address| Some((address, self.holder_of_address(address)?.1)));
+            kept.held_since = held.collect();
+            kept.service = self.service_facts.get(&id).cloned();
+        }
         self.kept.servers.insert(id, kept);
     }
 
@@ -207,6 +229,11 @@ impl Compute {
         (vps.history.original, vps.history.restored_from) =
             (kept.vps.history.original, kept.vps.history.restored_from);
         self.terms.of_servers.extend(kept.imposed.clone().map(|imposed| (id, imposed)));
+        self.service_facts.extend(kept.service.clone().map(|facts| (id, facts)));
+        // The owner sees the attacks on an address from this time on.
+        for (address, held_since) in &kept.held_since {
+            self.holders.entry(*address).and_modify(|(_, since)| *since = *held_since);
+        }
     }
 
     /// Whether a job brings a deleted server back under its id. A site's takeover looks the same.
@@ -222,16 +249,6 @@ impl Compute {
         }
     }
 
-    pub(super) fn apply_vps_purged(&mut self, VpsPurged { subject, cause }: &VpsPurged, at: Timestamp) {
-        let Some(kept) = self.kept.servers.get(&subject.id) else { return };
-        let place = self.point_of_kept(kept).map_or(&kept.vps.place, |point| &point.place).clone();
-        self.kept.servers.remove(&subject.id);
-        if *cause == PurgeCause::Room {
-            self.kept.gave_way.push_back(GaveWay { subject: subject.clone(), place, at });
-            self.kept.gave_way.drain(..self.kept.gave_way.len().saturating_sub(MAX_GAVE_WAY));
-        }
-    }
-
     /// The epoch of a deleted server's last volume; the highest one if it cannot come back.
     pub(in crate::decide::compute) fn epoch_of_deleted(&self, id: VpsId) -> Epoch {
         self.kept_server(id).map_or(Epoch::new(u64::MAX), |kept| kept.vps.epoch)
@@ -241,7 +258,10 @@ impl Compute {
         let name = &event.partition;
         let network = |network: &VpsNetwork| {
             let routing = self.routing_of(network);
+            let fencing = self.fencing.networks.get(&network.name.to_ascii_lowercase());
+            let chosen = fencing.filter(|fencing| fencing.is_chosen && self.has(Feature::WholeUndo));
             KeptNetwork {
+                fence: chosen.map(|fencing| fencing.fence),
                 network: network.clone(),
                 services: self.services_of(network),
                 policy: self.policy_of(network),
@@ -277,9 +297,39 @@ impl Compute {
                 lists: self.lists.by_partition.get(name).cloned().unwrap_or_default(),
                 offered: offered.map(|(network, _)| network.clone()).collect(),
                 open: open.map(|(network, _)| network.clone()).collect(),
+                grants: self.has(Feature::WholeUndo).then(|| self.grants_of(name)),
             },
+            suspension: None,
+            identity: None,
         };
         self.kept.customers.push(kept);
+    }
+
+    fn grants_of(&self, partition: &String) -> CustomerGrants {
+        let images = self.images.values().map(|added| &added.image);
+        let offered = images
+            .filter(|image| matches!(&image.offer, ImageOffer::Partitions(to) if to.contains(partition)));
+        CustomerGrants {
+            certificates: self.certificates.of_customer(partition),
+            images: offered.map(|image| image.id).collect(),
+            limits_of_deleted: self.terms.of_deleted.get(partition).cloned(),
+            has_memory_share: self.terms.with_share.contains(partition),
+        }
+    }
+
+    fn grant_again(&mut self, partition: &str, grants: CustomerGrants) {
+        let CustomerGrants { certificates, images, limits_of_deleted, has_memory_share } = grants;
+        self.certificates.give_back(partition, certificates);
+        for added in self.images.values_mut().filter(|added| images.contains(&added.image.id)) {
+            if let ImageOffer::Partitions(to) = &mut added.image.offer {
+                to.push(partition.to_owned());
+                to.sort();
+            }
+        }
+        self.terms.of_deleted.extend(limits_of_deleted.map(|limits| (partition.to_owned(), limits)));
+        if !has_memory_share {
+            self.terms.with_share.remove(partition);
+        }
     }
 
     pub(in crate::decide::compute) fn keep_role(&mut self, role: &Role) {
@@ -331,7 +381,11 @@ impl Compute {
         let Some(customer) = all.find(|own| own.removed_at == event.removed_at) else { return };
         (customer.stage, customer.partition) = (CustomerStage::Returning, name.clone());
         let (owned, settings) = (customer.owned.clone(), std::mem::take(&mut customer.settings));
-        let Settings { quotas, limits, description, call_records, tolls, lists, offered, open } = settings;
+        let Settings { quotas, limits, description, call_records, tolls, lists, offered, open, grants } =
+            settings;
+        if let Some(grants) = grants {
+            self.grant_again(name, grants);
+        }
         self.give_data(&owned, name);
         self.quotas.extend(quotas.map(|own| (name.clone(), own)));
         self.terms.of_partitions.extend(limits.map(|own| (name.clone(), own)));

@@ -126,6 +126,24 @@ impl Outages {
         self.ends.get(&vps).copied().unwrap_or_default()
     }
 
+    /// Moves the sums of a customer who comes back to his new name, which his bills have too.
+    pub(super) fn rename_customer(&mut self, id: u32, name: &str, usage: &UsageBook) {
+        let is_his = |(partition, vps): &(String, VpsId), _: &mut Downtime| {
+            usage.payer_for(partition, *vps).is_some_and(|payer| payer.id == id)
+        };
+        for sums in self.months.values_mut() {
+            for ((_, vps), downtime) in Vec::from_iter(sums.extract_if(.., is_his)) {
+                let sum = sums.entry((name.to_owned(), vps)).or_default();
+                *sum = sum.and(downtime);
+            }
+        }
+    }
+
+    /// Of a server that is gone for good, only the outages that nobody has planned are of interest.
+    fn forget_planned(&mut self, id: VpsId) {
+        self.ended.retain(|record| record.outage.subject.id != id || !record.outage.cause.is_planned());
+    }
+
     fn end(&mut self, id: VpsId, until: Timestamp, usage: &UsageBook) {
         let Some(record) = self.open.remove(&id) else { return };
         self.keep(OutageRecord { until: Some(until), ..record }, usage);
@@ -242,9 +260,12 @@ impl Compute {
                 let id = removed.subject.id;
                 self.outages.end(id, at, &self.usage);
                 self.outages.ends.remove(&id);
-                self.outages
-                    .ended
-                    .retain(|own| own.outage.subject.id != id || !own.outage.cause.is_planned());
+                if !(self.has(Feature::WholeUndo) && self.kept.servers.contains_key(&id)) {
+                    self.outages.forget_planned(id);
+                }
+            }
+            ComputeEvent::VpsPurged(purged) if self.has(Feature::WholeUndo) => {
+                self.outages.forget_planned(purged.subject.id);
             }
             _ => {}
         }

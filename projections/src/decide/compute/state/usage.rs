@@ -73,6 +73,9 @@ pub struct Customer {
     pub is_removed: bool,
     /// The servers that it has had, each with the last month in which it is known to have had it.
     servers: BTreeMap<VpsId, Month>,
+    /// The name under which he has last come back. It gets the rows that have this entry's name.
+    #[serde(default)]
+    returned_as: Option<String>,
 }
 
 /// The recorded usage, by month, partition and server.
@@ -118,8 +121,26 @@ impl UsageBook {
 
     /// The customer who pays for a row of usage.
     pub fn customer_of(&self, row: &Subject) -> Option<&Customer> {
-        let named = self.customers.get(&row.partition)?;
-        named.iter().rfind(|customer| customer.servers.contains_key(&row.id)).or(named.last())
+        self.payer_for(&row.partition, row.id)
+    }
+
+    pub(super) fn payer_for(&self, partition: &str, vps: VpsId) -> Option<&Customer> {
+        let named = self.customers.get(partition)?;
+        named.iter().rfind(|customer| customer.servers.contains_key(&vps)).or(named.last())
+    }
+
+    /// Makes a partition that was just added the customer with this id, who was removed.
+    pub(super) fn continue_customer(&mut self, id: u32, partition: &str, at: Timestamp) {
+        let mut servers = BTreeMap::new();
+        for earlier in self.customers.values_mut().flatten().filter(|customer| customer.id == id) {
+            earlier.returned_as = Some(partition.to_owned());
+            // A host may record his last day in the next month.
+            servers.extend(earlier.servers.keys().map(|vps| (*vps, Month::at(at).next())));
+        }
+        if let Some(added) = self.customers.get_mut(partition).and_then(|named| named.last_mut()) {
+            added.id = id;
+            added.servers = servers;
+        }
     }
 
     pub(in crate::decide::compute) fn set_zone(&mut self, time_zone: &str) {
@@ -128,7 +149,12 @@ impl UsageBook {
 
     pub(in crate::decide::compute) fn add_customer(&mut self, partition: &str) {
         self.last_customer = self.last_customer.saturating_add(1);
-        let new = Customer { id: self.last_customer, is_removed: false, servers: BTreeMap::new() };
+        let new = Customer {
+            id: self.last_customer,
+            is_removed: false,
+            servers: BTreeMap::new(),
+            returned_as: None,
+        };
         self.customers.entry(partition.to_owned()).or_default().push(new);
     }
 
@@ -174,8 +200,14 @@ impl UsageBook {
 
     /// The recorded usage of a month, with these further rows, in order of customer and name.
     pub fn month_with(&self, month: Month, further: impl Iterator<Item = ServerUsage>) -> Vec<ServerUsage> {
-        let mut rows = self.months.get(&month).cloned().unwrap_or_default();
-        further.for_each(|row| add(&mut rows, row));
+        let recorded = self.months.get(&month).into_iter().flat_map(BTreeMap::values).cloned();
+        let mut rows = BTreeMap::new();
+        for mut row in recorded.chain(further) {
+            if let Some(name) = self.customer_of(&row.subject).and_then(|payer| payer.returned_as.as_ref()) {
+                row.subject.partition.clone_from(name);
+            }
+            add(&mut rows, row);
+        }
         let mut rows = Vec::from_iter(rows.into_values());
         rows.sort_by_cached_key(|ServerUsage { subject, .. }| {
             (

@@ -41,7 +41,6 @@ pub(super) const ROWS: &[Row] = &[
         _ = scene.cluster.report(HostId::new(4), Report::Survey(Some(survey()), 20))
     }),
     (AlertKind::UpdateFailed, fail_an_update, |scene| scene.cluster.world.pass(86_400)),
-    (AlertKind::DeletedErased, erase_early, |scene| scene.cluster.world.pass(86_400)),
     (AlertKind::DeletedKept, |scene| scene.sees_gaps = true, |scene| scene.cluster.world.pass(30 * 86_400)),
     (AlertKind::RepositoryFailing, fail_to_tidy, |scene| scene.cluster.complete(vault(false))),
     (AlertKind::SiteUnreachable, miss_the_site, |scene| _ = scene.cluster.hear(&[])),
@@ -59,12 +58,6 @@ fn reinstall(scene: &mut Scene) {
 fn fail_an_update(scene: &mut Scene) {
     scene.cluster.update(0);
     scene.cluster.fail_update();
-}
-
-fn erase_early(scene: &mut Scene) {
-    scene.cluster.delete_pbx();
-    scene.cluster.measure(ONE, 8, 5);
-    scene.cluster.start_due();
 }
 
 fn problem() -> Problem {

@@ -155,7 +155,11 @@ impl HandoverTask {
 
     async fn tidy(&mut self, now: Duration) {
         let (host, cluster) = (&self.stores.host, self.stores.host.cluster());
-        let servers = BTreeSet::from_iter(host.views().compute.servers().map(|vps| vps.id));
+        let servers = {
+            let compute = &host.views().compute;
+            let can_return = compute.kept_servers().map(|kept| &kept.vps);
+            BTreeSet::from_iter(compute.servers().chain(can_return).map(|vps| vps.id))
+        };
         let known = std::mem::replace(&mut self.known, servers.clone());
         let knows_all =
             self.next_tidying <= now && cluster.leader.is_some() && cluster.applied == cluster.commit;

@@ -1,0 +1,258 @@
+//! Whose the records of the past are, after a server has changed hands or a customer has come back.
+//!
+//! Records name a partition. But a name can pass to another customer, and a customer can come back
+//! under another name. So the state says which of today's partitions an old name stands for.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{AccountEvent, CallRetention, ComputeEvent, Event, Feature, PartitionUndeleted};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::Compute;
+use super::kept::CustomerStage;
+use crate::decide::Accounts;
+
+/// The most owners that are remembered of a server, and names of a customer. The oldest goes.
+const MAX_REMEMBERED: usize = 64;
+/// No call is kept for longer.
+const CALLS_EXPIRE_WITHIN: Duration =
+    Duration::from_secs(CallRetention::LONGEST.summary_days as u64 * 86_400);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+enum Tenant {
+    Partition(String),
+    /// A customer who can come back, by the time of his removal.
+    Removed(Timestamp),
+}
+
+/// One owner's time with a server.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Tenure {
+    tenant: Tenant,
+    /// What the hosts call the folder of these calls. It stays when the owner's name changes.
+    folder: String,
+    /// When he gave the server away, and its name then.
+    ended: Option<(Timestamp, String)>,
+}
+
+/// A name that a customer had before a removal.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct FormerName {
+    name: String,
+    from: Timestamp,
+    until: Timestamp,
+}
+
+/// What ties a removed customer to his records.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct CustomerIdentity {
+    /// His number on bills.
+    id: u32,
+    /// The oldest first.
+    names: Vec<FormerName>,
+    /// How often a partition of his last name was made since.
+    namesakes: u32,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Ownership {
+    /// A server without an entry has had one owner, whose name its folder of calls has.
+    tenures: BTreeMap<VpsId, Vec<Tenure>>,
+    /// By the present name.
+    former_names: BTreeMap<String, Vec<FormerName>>,
+}
+
+/// The calls that a server had before it went to another customer.
+#[derive(Debug, Clone, Copy)]
+pub struct FormerCalls<'a> {
+    /// The server.
+    pub vps: VpsId,
+    /// Its name when it was given away.
+    pub name: &'a str,
+    /// The partition that has kept the calls.
+    pub partition: &'a str,
+}
+
+impl Compute {
+    /// The present name of the customer who had a name at some time, if he has come back since.
+    pub fn returned_as(&self, name: &str, at: Timestamp) -> Option<&str> {
+        let fits = |former: &FormerName| former.name == name && (former.from..=former.until).contains(&at);
+        let mut all = self.kept.owners.former_names.iter();
+        all.find(|(_, names)| names.iter().any(fits)).map(|(present, _)| present.as_str())
+    }
+
+    /// The calls that have stayed with the former owners of servers.
+    pub fn former_calls(&self) -> impl Iterator<Item = FormerCalls<'_>> {
+        self.kept.owners.tenures.iter().flat_map(|(vps, tenures)| {
+            tenures.iter().filter_map(|tenure| match (&tenure.tenant, &tenure.ended) {
+                (Tenant::Partition(partition), Some((_, name))) => {
+                    Some(FormerCalls { vps: *vps, name, partition })
+                }
+                (Tenant::Partition(_), None) | (Tenant::Removed(_), _) => None,
+            })
+        })
+    }
+
+    /// Whether a server was ever deleted or given away, so that any host may have calls of it.
+    pub fn has_changed_hands(&self, vps: VpsId) -> bool {
+        self.kept.owners.tenures.contains_key(&vps)
+    }
+
+    /// What the hosts call the folder with a partition's calls of a server; `None`: it has none.
+    pub fn call_folder(&self, vps: VpsId, partition: &str) -> Option<&str> {
+        let Some(tenures) = self.kept.owners.tenures.get(&vps) else {
+            let owner = self.vps(vps)?.profile.partition.as_str();
+            return (owner == partition).then_some(owner);
+        };
+        let is_his =
+            |tenure: &&Tenure| matches!(&tenure.tenant, Tenant::Partition(name) if name == partition);
+        tenures.iter().find(is_his).map(|tenure| tenure.folder.as_str())
+    }
+
+    /// How long the calls in a folder are kept; `None`: nobody can get them any more.
+    pub fn retention_in_folder(&self, vps: VpsId, folder: &str) -> Option<CallRetention> {
+        let Some(tenures) = self.kept.owners.tenures.get(&vps) else {
+            return self.call_folder(vps, folder).map(|partition| self.call_retention(Some(partition)));
+        };
+        match &tenures.iter().find(|tenure| tenure.folder == folder)?.tenant {
+            Tenant::Partition(partition) => Some(self.call_retention(Some(partition))),
+            Tenant::Removed(removed_at) => {
+                let customer = self.kept_customers().find(|customer| customer.removed_at == *removed_at)?;
+                let of_cluster = self.call_retention(None);
+                Some(customer.call_retention().map_or(of_cluster, |chosen| chosen.within(of_cluster)))
+            }
+        }
+    }
+
+    /// Follows an event that this state has folded, and `accounts` has not yet.
+    pub(crate) fn follow_owners(&mut self, event: &Event, accounts: &mut Accounts, at: Timestamp) {
+        if !self.has(Feature::WholeUndo) {
+            return;
+        }
+        if let Event::Compute(event) = event {
+            self.follow_owners_of_servers(event, accounts, at);
+        } else if let Event::Account(event) = event {
+            if let AccountEvent::PartitionCreated(created) = &**event {
+                let named = self.kept.customers.iter_mut().filter(|kept| kept.name == created.partition);
+                for identity in named.filter_map(|kept| kept.identity.as_mut()) {
+                    identity.namesakes = identity.namesakes.saturating_add(1);
+                }
+            } else if let AccountEvent::PartitionRemoved(removed) = &**event {
+                self.set_records_aside(&removed.partition, accounts, at);
+            }
+        }
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few events change an owner")]
+    fn follow_owners_of_servers(&mut self, event: &ComputeEvent, accounts: &mut Accounts, at: Timestamp) {
+        match event {
+            ComputeEvent::VpsKept(kept) => self.note_first_owner(kept.subject.id, &kept.subject.partition),
+            ComputeEvent::VpsAdded(added) if self.has_changed_hands(added.vps) => {
+                self.pass_calls_on(added.vps, &added.profile.name, &added.profile.partition, at);
+            }
+            ComputeEvent::VpsChanged(changed) if changed.before.partition != changed.after.partition => {
+                self.note_first_owner(changed.vps, &changed.before.partition);
+                self.pass_calls_on(changed.vps, &changed.before.name, &changed.after.partition, at);
+            }
+            ComputeEvent::VpsRemoved(_) | ComputeEvent::VpsPurged(_) | ComputeEvent::PartitionPurged(_) => {
+                self.forget_spent_tenures(at);
+            }
+            ComputeEvent::PartitionKept(kept) => {
+                let reason = accounts.suspension(&kept.partition).map(|suspension| suspension.reason.clone());
+                if let Some(customer) = self.kept.customers.last_mut() {
+                    customer.suspension = reason;
+                }
+            }
+            ComputeEvent::PartitionUndeleted(back) if !back.is_complete => {
+                self.give_records_back(back, accounts, at);
+            }
+            _ => {}
+        }
+    }
+
+    fn note_first_owner(&mut self, vps: VpsId, partition: &str) {
+        let tenant = Tenant::Partition(partition.to_owned());
+        let first = Tenure { tenant, folder: partition.to_owned(), ended: None };
+        self.kept.owners.tenures.entry(vps).or_insert_with(|| vec![first]);
+    }
+
+    /// An owner who has had the server before goes on with his folder. A new folder has the time in
+    /// its name, since a host that was away may still have that of an earlier customer of this name.
+    fn pass_calls_on(&mut self, vps: VpsId, name: &str, partition: &str, at: Timestamp) {
+        let tenant = Tenant::Partition(partition.to_owned());
+        let tenures = self.kept.owners.tenures.entry(vps).or_default();
+        let earlier = tenures.extract_if(.., |tenure| tenure.tenant == tenant).next();
+        let folder = earlier.map_or_else(|| format!("{partition}~{}", at.nanos()), |tenure| tenure.folder);
+        for tenure in tenures.iter_mut() {
+            tenure.ended.get_or_insert_with(|| (at, name.to_owned()));
+        }
+        tenures.push(Tenure { tenant, folder, ended: None });
+        tenures.drain(..tenures.len().saturating_sub(MAX_REMEMBERED));
+    }
+
+    fn forget_spent_tenures(&mut self, now: Timestamp) {
+        let mut all = std::mem::take(&mut self.kept.owners.tenures);
+        let can_return = |removed_at: Timestamp| {
+            self.kept_customers()
+                .any(|kept| kept.removed_at == removed_at && kept.stage == CustomerStage::Removed)
+        };
+        all.retain(|vps, tenures| {
+            let has_server = self.servers.contains_key(vps) || self.kept.servers.contains_key(vps);
+            tenures.retain(|tenure| match (&tenure.tenant, &tenure.ended) {
+                (Tenant::Removed(removed_at), _) => can_return(*removed_at),
+                (Tenant::Partition(_), Some((ended_at, _))) => now.since(*ended_at) < CALLS_EXPIRE_WITHIN,
+                (Tenant::Partition(_), None) => has_server,
+            });
+            !tenures.is_empty()
+        });
+        self.kept.owners.tenures = all;
+    }
+
+    fn change_tenant(&mut self, from: &Tenant, to: &Tenant) {
+        let all = self.kept.owners.tenures.values_mut().flatten();
+        all.filter(|tenure| tenure.tenant == *from).for_each(|tenure| tenure.tenant = to.clone());
+    }
+
+    /// Takes a partition's records from its name, so that no later customer of that name gets them.
+    fn set_records_aside(&mut self, partition: &str, accounts: &Accounts, at: Timestamp) {
+        let from = accounts.partition_since(partition);
+        let mut names = self.kept.owners.former_names.remove(partition).unwrap_or_default();
+        names.push(FormerName { name: partition.to_owned(), from, until: at });
+        names.drain(..names.len().saturating_sub(MAX_REMEMBERED));
+        let id = self.usage.customer_named(partition).map_or(0, |customer| customer.id);
+        let customer = self.kept.customers.iter_mut().find(|kept| {
+            kept.name == partition && kept.stage == CustomerStage::Removed && from <= kept.removed_at
+        });
+        let present = Tenant::Partition(partition.to_owned());
+        if let Some(customer) = customer {
+            customer.identity = Some(CustomerIdentity { id, names, namesakes: 0 });
+            let removed = Tenant::Removed(customer.removed_at);
+            self.change_tenant(&present, &removed);
+        } else {
+            self.kept.owners.tenures.retain(|_, tenures| {
+                tenures.retain(|tenure| tenure.tenant != present);
+                !tenures.is_empty()
+            });
+        }
+    }
+
+    fn give_records_back(&mut self, back: &PartitionUndeleted, accounts: &mut Accounts, at: Timestamp) {
+        let partition = &back.partition;
+        let customer = self.kept.customers.iter_mut().find(|kept| kept.removed_at == back.removed_at);
+        let identity = customer.and_then(|customer| customer.identity.take());
+        let Some(CustomerIdentity { id, mut names, namesakes }) = identity else { return };
+        self.change_tenant(&Tenant::Removed(back.removed_at), &Tenant::Partition(partition.clone()));
+        self.outages.rename_customer(id, partition, &self.usage);
+        self.usage.continue_customer(id, partition, at);
+        // If only his return has taken the name, all that has named it since he began is his.
+        if let Some(last) = names.pop_if(|last| last.name == *partition && namesakes == 1) {
+            accounts.backdate_partition(partition, last.from);
+        }
+        if !names.is_empty() {
+            self.kept.owners.former_names.insert(partition.clone(), names);
+        }
+    }
+}

@@ -1,0 +1,249 @@
+//! What the undo of a removal does with the effects of each kind of event.
+//!
+//! The match has no wildcard, so a new kind does not compile until it has its answer here. A test
+//! removes a customer, brings him back, and compares what each [`Undo::Restored`] kind had set.
+
+use log_format::event::Kind;
+
+/// What becomes of an event's effects on a server or a customer that is removed and brought back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Undo {
+    /// The state keeps them with the removed server or customer, and gives them back.
+    Restored,
+    /// The undo writes such an event again, unless another has got the name or address meanwhile.
+    Repeated,
+    /// The removal leaves them alone, and the customer who comes back is their owner again.
+    Remains,
+    /// The hosts find or make them anew.
+    Renewed,
+    /// They do not come back, for this reason. `docs/undelete.md` names them.
+    Lost(&'static str),
+    /// The event sets nothing that a removal takes away.
+    Unconcerned,
+}
+
+impl Undo {
+    /// The answer for a kind of event.
+    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
+    #[expect(clippy::match_same_arms, reason = "the same answer has different reasons")]
+    pub const fn of(kind: Kind) -> Self {
+        match kind {
+            Kind::PartitionSuspended
+            | Kind::QuotasSet
+            | Kind::LimitsImposed
+            | Kind::PartitionDescribed
+            | Kind::CallRecordsSet
+            | Kind::PartitionTollsSet
+            | Kind::CallHabitsLearned
+            | Kind::SipAnswered
+            | Kind::CertificateNamesGiven
+            | Kind::PartitionListed
+            | Kind::PartitionUnblocked
+            | Kind::PartitionCountriesSet
+            | Kind::NetworkOffered
+            | Kind::ImageDefined => Self::Restored,
+            Kind::PartitionCreated
+            | Kind::RoleDefined
+            | Kind::UserCreated
+            | Kind::UserChanged
+            | Kind::NetworkDefined
+            | Kind::NetworkServicesSet
+            | Kind::NetworkPolicySet
+            | Kind::NetworkRoutingSet
+            | Kind::NetworkFenceSet
+            | Kind::VpsAdded
+            | Kind::VpsChanged
+            | Kind::VpsPowerSet
+            | Kind::EndpointNamed
+            | Kind::ScheduleDefined
+            | Kind::FailoverSet
+            | Kind::DefaultsFollowed
+            | Kind::ForwardSet
+            | Kind::CertificateChanged => Self::Repeated,
+            Kind::AttackObserved
+            | Kind::NoteObserved
+            | Kind::AttackRolledUp
+            | Kind::StandingSeen
+            | Kind::PhonesSpared
+            | Kind::AddressBlocked
+            | Kind::UsageRecorded
+            | Kind::OutageEnded
+            | Kind::PhonesCounted
+            | Kind::PointKept
+            | Kind::PointMeasured
+            | Kind::PointChecked
+            | Kind::JobStarted
+            | Kind::JobEnded
+            | Kind::VpsEntered
+            | Kind::CallsRead
+            | Kind::ChangeRequested
+            | Kind::RequestNoted
+            | Kind::CallerIdentified
+            | Kind::UserSignedIn
+            | Kind::AlertsRaised
+            | Kind::AlertsEnded => Self::Remains,
+            // What these have taken away stays away.
+            Kind::PartitionResumed
+            | Kind::PartitionDelisted
+            | Kind::UnblockEnded
+            | Kind::RoleRemoved
+            | Kind::UserRemoved
+            | Kind::NetworkRemoved
+            | Kind::ScheduleRemoved
+            | Kind::EndpointUnnamed
+            | Kind::ImageRemoved
+            | Kind::SnapshotRemoved
+            | Kind::PointLost
+            | Kind::SpentPointsRemoved
+            | Kind::VpsPurged
+            | Kind::PartitionPurged => Self::Remains,
+            Kind::VpsObserved
+            | Kind::VpsMoved
+            | Kind::VolumeMeasured
+            | Kind::PacketsFiltered
+            | Kind::BridgeObserved
+            | Kind::NetworkClassified
+            | Kind::AddressRouted
+            | Kind::ReachabilityLost
+            | Kind::CertificateIssued
+            | Kind::CertificateFailed
+            | Kind::CertificateInstalled
+            | Kind::RenewalRescheduled
+            | Kind::RunClaimed
+            | Kind::RoundClaimed
+            | Kind::SlotsReset
+            | Kind::LinkJudged
+            | Kind::RoutinesBegun
+            | Kind::RoutinesAdvanced
+            | Kind::LeasesWaived
+            | Kind::FenceStageSet
+            | Kind::ServersAsked
+            | Kind::PathProbed
+            | Kind::HookLimitFound => Self::Renewed,
+            Kind::PasswordSet
+            | Kind::PasswordLinkIssued
+            | Kind::TotpEnrolled
+            | Kind::TotpRemoved
+            | Kind::TotpFailed
+            | Kind::ApiTokenCreated
+            | Kind::ApiTokensRevoked
+            | Kind::ApiTokensUsed
+            | Kind::SessionsUsed
+            | Kind::SessionsEnded => Self::Lost("a removal destroys the secrets of its users"),
+            Kind::MailChosen | Kind::AlertMailsChosen => {
+                Self::Lost("a user who comes back is a new one, and chooses his mails again")
+            }
+            // The steps of tasks, which have ended by the time of a removal, and those of the undo.
+            Kind::PartitionRemoved
+            | Kind::VpsRemoved
+            | Kind::JobStepDone
+            | Kind::JobStepFailed
+            | Kind::JobHandedOver
+            | Kind::LeftoversNoted
+            | Kind::LeftoverRemoved
+            | Kind::JobPlanned
+            | Kind::GuestSetupSealed
+            | Kind::JobDeadlineSet
+            | Kind::VpsAdopted
+            | Kind::VpsImported
+            | Kind::JobCharged
+            | Kind::BatchOrdered
+            | Kind::BatchAdvanced
+            | Kind::BatchCancelled
+            | Kind::VpsRanAlone
+            | Kind::VpsKept
+            | Kind::VpsUndeleted
+            | Kind::PartitionKept
+            | Kind::PartitionUndeleted
+            | Kind::UpdateDefined => Self::Unconcerned,
+            // Those of the cluster, its hosts, its sites and its protection.
+            Kind::StrikesCounted
+            | Kind::AddressReleased
+            | Kind::AddressDenied
+            | Kind::AddressAllowed
+            | Kind::AddressDelisted
+            | Kind::SettingsChanged
+            | Kind::GeoDatabaseChosen
+            | Kind::StandingRemoved
+            | Kind::HostEnrolled
+            | Kind::HostActive
+            | Kind::HostInactive
+            | Kind::HostRemoved
+            | Kind::HostKeyAnnounced
+            | Kind::SpoolDropped
+            | Kind::HostSwitched
+            | Kind::ProtectionTested
+            | Kind::HostModeSet
+            | Kind::HostVersionsReported
+            | Kind::HostRenumbered
+            | Kind::JoinTokenIssued
+            | Kind::JoinTokenRevoked
+            | Kind::AuthorityAdded
+            | Kind::AuthorityRetired
+            | Kind::ClusterForced
+            | Kind::TailLossAccepted
+            | Kind::LevelRaised
+            | Kind::LogRanAhead
+            | Kind::ChapterCut
+            | Kind::ChapterSealed
+            | Kind::SealWitnessed
+            | Kind::RetentionCut
+            | Kind::StateSaved
+            | Kind::SignedIn
+            | Kind::SignInsFailed
+            | Kind::FeedSubscribed
+            | Kind::FeedUnsubscribed
+            | Kind::FeedRefreshed
+            | Kind::FeedFailed
+            | Kind::AuditRetentionSet
+            | Kind::OldEventsExpire
+            | Kind::MailServerSet
+            | Kind::NotificationsSet
+            | Kind::LoginMailOrdered
+            | Kind::MessagesQueued
+            | Kind::MessageClaimed
+            | Kind::MessageSent
+            | Kind::MessageFailed
+            | Kind::MessagesRetried
+            | Kind::AlertSilenced
+            | Kind::MessageDeferred
+            | Kind::AlertDismissed
+            | Kind::MailTested
+            | Kind::WebhookTested
+            | Kind::LicenseApplied
+            | Kind::LicenseRemoved
+            | Kind::HostSurveyed
+            | Kind::DatasetDefined
+            | Kind::DatasetRemoved
+            | Kind::ImageUnpacked
+            | Kind::CapacityMeasured
+            | Kind::PoolJudged
+            | Kind::OverbookingSet
+            | Kind::LeaseTermsSet
+            | Kind::DrainSet
+            | Kind::RepositoryDefined
+            | Kind::StateBackedUp
+            | Kind::SiteDefined
+            | Kind::SiteRemoved
+            | Kind::SiteJudged
+            | Kind::SitePointExpected
+            | Kind::SitePointReceived
+            | Kind::SiteAllowlistSet
+            | Kind::WhereaboutsSet
+            | Kind::StateRestored
+            | Kind::SourceServerSet
+            | Kind::PowerAtSiteSet
+            | Kind::ServerRemembered
+            | Kind::BillingZoneSet
+            | Kind::FaultObserved
+            | Kind::DefaultsSet
+            | Kind::RepositoryRemovalSet
+            | Kind::RepositoryCheckBegun
+            | Kind::RepositoryExamined
+            | Kind::AcmeSet
+            | Kind::FenceKeySet
+            | Kind::HostReplaced
+            | Kind::RepositoryLocated => Self::Unconcerned,
+        }
+    }
+}

@@ -1,0 +1,281 @@
+//! What the undo of a removal gives back, and what stays with whom.
+
+use std::net::IpAddr;
+
+use projections::undo::Undo;
+
+use super::*;
+
+const OFFICE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(203, 0, 113, 7));
+
+/// An event that sets something for acme or his server `a`, and what reads it for a partition.
+type Row = (Event, fn(&Cluster, &str) -> String);
+
+fn acme() -> String {
+    "acme".to_owned()
+}
+
+impl Cluster {
+    fn with_acme() -> (Self, VpsId) {
+        let mut cluster = Self::new();
+        cluster.world.write(
+            CallRecordsSet { partition: None, retention: CallRetention::USUAL, size_bytes: None }.into(),
+        );
+        cluster.add_partition("acme");
+        let server = cluster.create(new_in("acme", "a"));
+        (cluster, server)
+    }
+
+    fn remove_acme(&mut self) -> Timestamp {
+        self.world.pass(60);
+        self.ask_about_acme(PartitionCommand::Remove);
+        self.world.pass(60);
+        self.state().kept_customers().next_back().unwrap().removed_at
+    }
+
+    fn bring_back(&mut self, removed_at: Timestamp, name: &str) {
+        self.ask_about_acme(PartitionCommand::Undelete(removed_at, Some(name.to_owned())));
+    }
+
+    fn hand_over(&mut self, server: VpsId, to: &str) {
+        self.world.pass(60);
+        self.grant(ComputeCommand::Partition(to.to_owned(), PartitionCommand::TakeServer(server)));
+    }
+
+    fn folder(&self, server: VpsId, partition: &str) -> Option<String> {
+        self.state().call_folder(server, partition).map(str::to_owned)
+    }
+}
+
+fn terms() -> Vec<Row> {
+    let retention = CallRetention { message_days: 0, summary_days: 0 };
+    let offer = ImageOffer::Partitions(vec![acme()]);
+    let image = Image {
+        id: ImageId::new([3; 16]),
+        name: "gold".to_owned(),
+        source: "/gold".to_owned(),
+        bytes: 1,
+        offer,
+    };
+    vec![
+        (
+            PartitionSuspended {
+                partition: acme(),
+                reason: "fraud".to_owned(),
+                running: vec![],
+                is_removed: false,
+            }
+            .into(),
+            |cluster, name| {
+                format!("{:?}", cluster.world.views.accounts.suspension(name).map(|held| &held.reason))
+            },
+        ),
+        (
+            QuotasSet { partition: acme(), quotas: vec![(Resource::Servers, Some(3))] }.into(),
+            |cluster, name| format!("{:?}", cluster.state().own_quota(name, Resource::Servers)),
+        ),
+        (
+            LimitsImposed {
+                partition: acme(),
+                vps: None,
+                limits: vec![VpsOption::Bandwidth(9)],
+                grace_seconds: None,
+            }
+            .into(),
+            |cluster, name| format!("{:?}", cluster.state().limits_of(name)),
+        ),
+        (
+            PartitionDescribed { partition: acme(), display_name: "Acme".to_owned(), ..Default::default() }
+                .into(),
+            |cluster, name| {
+                format!("{:?}", cluster.state().description_of(name).map(|described| &described.display_name))
+            },
+        ),
+        (CallRecordsSet { partition: Some(acme()), retention, size_bytes: None }.into(), |cluster, name| {
+            format!("{:?}", cluster.state().call_retention(Some(name)))
+        }),
+        (
+            CertificateNamesGiven { partition: acme(), names: vec!["*.acme.example".to_owned()] }.into(),
+            |cluster, name| cluster.state().certificate_names(name).concat(),
+        ),
+        (ImageDefined { image }.into(), |cluster, name| {
+            cluster.state().images().any(|added| added.is_offered_to(name)).to_string()
+        }),
+        (
+            NetworkOffered { name: "lan".to_owned(), partition: Some(acme()), is_offered: true }.into(),
+            |cluster, name| {
+                let offer = cluster.state().offer_of(cluster.state().networks().next().unwrap());
+                (offer == ImageOffer::Partitions(vec![name.to_owned()])).to_string()
+            },
+        ),
+    ]
+}
+
+fn protection(subject: Subject) -> Vec<Row> {
+    let at = Timestamp::ZERO;
+    let habits = CallHabits { home: None, since: at, at, usual: vec![], peak: TollLoad::default() };
+    let geo = GeoProtection { is_on: true, policy: GeoPolicy::Deny, countries: vec![] };
+    let note = Text::new(b"office");
+    vec![
+        (
+            PartitionTollsSet { partition: acme(), mode: None, always_call: AlwaysCalled::default() }.into(),
+            |cluster, name| cluster.state().customer_tolls(name).is_some().to_string(),
+        ),
+        (CallHabitsLearned { subject: subject.clone(), habits }.into(), |cluster, _| {
+            format!("{:?}", cluster.state().call_habits(cluster.vps("a").id))
+        }),
+        (SipAnswered { subject, port: 5070 }.into(), |cluster, _| {
+            format!("{:?}", cluster.state().sip_port(cluster.vps("a").id))
+        }),
+        (
+            PartitionListed {
+                partition: acme(),
+                list: AddressList::Allow,
+                network: OFFICE.into(),
+                until: None,
+                note,
+            }
+            .into(),
+            |cluster, name| {
+                format!("{:?}", cluster.state().lists_of(name).entry_for(OFFICE, cluster.world.now))
+            },
+        ),
+        (
+            PartitionUnblocked { partition: acme(), source: OFFICE, until: Timestamp::MAX }.into(),
+            |cluster, name| {
+                format!("{:?}", cluster.state().lists_of(name).unblock(OFFICE, cluster.world.now))
+            },
+        ),
+        (PartitionCountriesSet { partition: acme(), geo }.into(), |cluster, name| {
+            format!("{:?}", cluster.state().lists_of(name).geo)
+        }),
+    ]
+}
+
+#[test]
+fn each_kind_that_is_said_to_be_restored_comes_back_and_reaches_no_namesake() {
+    let (mut cluster, _) = Cluster::with_acme();
+    let rows = [terms(), protection(cluster.vps("a").subject())].concat();
+    for kind in Kind::ALL.iter().copied() {
+        let has_row = rows.iter().any(|(event, _)| event.kind() == kind);
+        assert_eq!(has_row, Undo::of(kind) == Undo::Restored, "{kind:?}");
+    }
+    let read_all = |cluster: &Cluster, name| Vec::from_iter(rows.iter().map(|(_, read)| read(cluster, name)));
+    let unset = read_all(&cluster, "acme");
+    for (event, read) in &rows {
+        let before = read(&cluster, "acme");
+        cluster.world.write(event.clone());
+        assert_ne!(read(&cluster, "acme"), before, "{event:?} shows nothing");
+    }
+    let set = read_all(&cluster, "acme");
+    let removed_at = cluster.remove_acme();
+    cluster.add_partition("acme");
+    cluster.create(new_in("acme", "a"));
+    assert_eq!(read_all(&cluster, "acme"), unset);
+    cluster.complete(ComputeCommand::Purge(cluster.vps("a").id));
+    cluster.bring_back(removed_at, "former");
+    assert_eq!(read_all(&cluster, "former"), set);
+}
+
+#[test]
+fn a_suspended_customer_returns_suspended_and_resuming_starts_what_ran() {
+    for reason in ["", "toll fraud"] {
+        let (mut cluster, _) = Cluster::with_acme();
+        cluster.ask_about_acme(PartitionCommand::Suspend(reason.to_owned()));
+        let removed_at = cluster.remove_acme();
+        cluster.bring_back(removed_at, "acme");
+        let suspension = cluster.world.views.accounts.suspension("acme").unwrap();
+        assert_eq!(suspension.reason, reason);
+        assert!(!suspension.is_removed && !cluster.vps("a").is_on);
+        cluster.ask_about_acme(PartitionCommand::Resume);
+        assert!(cluster.vps("a").is_on);
+    }
+}
+
+#[test]
+fn calls_attacks_outages_and_bills_come_back_under_any_name() {
+    for (has_namesake, name) in [(false, "acme"), (false, "former"), (true, "former")] {
+        let (mut cluster, server) = Cluster::with_acme();
+        let address = cluster.nic("a").addresses[0].address;
+        let then = cluster.world.now.after(std::time::Duration::from_secs(30));
+        let month = Month::at(then);
+        let id = cluster.state().usage().customer_named("acme").unwrap().id;
+        let usage = Usage { cpu_micros: 7, ..Usage::default() };
+        let row = ServerUsage { subject: cluster.vps("a").subject(), until: then, usage };
+        cluster.ask_about_acme(PartitionCommand::Suspend(String::new()));
+        let removed_at = cluster.remove_acme();
+        let stopped = cluster.state().downtime(month, ("acme", server), cluster.world.now).stopped;
+        assert!(cluster.state().retention_in_folder(server, "acme").is_some());
+        if has_namesake {
+            cluster.add_partition("acme");
+            assert_eq!(cluster.folder(server, "acme"), None);
+        }
+        cluster.bring_back(removed_at, name);
+
+        let state = cluster.state();
+        let views = &cluster.world.views;
+        assert_eq!(cluster.folder(server, name), Some(acme()));
+        assert!(views.owners().systems(|partition| partition == name).had(address, then));
+        let is_backdated = views.accounts.partition_since("acme") <= then && name == "acme";
+        assert!(is_backdated || state.returned_as("acme", then) == Some(name));
+        assert_eq!(state.returned_as("acme", cluster.world.now), None);
+        assert!(state.outages().all().any(|record| record.outage.subject.id == server));
+        assert!(!stopped.is_zero());
+        assert_eq!(state.downtime(month, (name, server), cluster.world.now).stopped, stopped);
+        let bill = state.usage().month_with(month, [row].into_iter());
+        let payer = state.usage().customer_of(&bill[0].subject).unwrap();
+        assert_eq!((bill[0].subject.partition.as_str(), payer.id, payer.is_removed), (name, id, false));
+    }
+}
+
+#[test]
+fn a_server_that_comes_back_sees_no_attacks_on_another_that_had_its_address() {
+    let (mut cluster, server) = Cluster::with_acme();
+    let profile = cluster.vps("a").profile.clone();
+    let address = cluster.nic("a").addresses[0].address;
+    cluster.complete(ComputeCommand::Delete(server));
+    let other = VpsId::new([9; 16]);
+    let profile = VpsSpec { partition: SYSTEM.to_owned(), ..profile };
+    cluster.world.write(VpsAdded { vps: other, profile, place: main_pool(ONE), is_on: false }.into());
+    let meanwhile = cluster.world.now;
+    cluster.world.pass(60);
+    cluster.complete(ComputeCommand::Purge(other));
+    cluster.complete(ComputeCommand::Undelete(server, None));
+    assert_eq!(cluster.nic("a").addresses[0].address, address);
+    assert!(!cluster.world.views.owners().systems(|partition| partition == "acme").had(address, meanwhile));
+}
+
+#[test]
+fn after_a_handover_the_calls_stay_with_the_former_owner() {
+    let (mut cluster, server) = Cluster::with_acme();
+    cluster.add_partition("bank");
+    cluster.hand_over(server, "bank");
+    let of_bank = cluster.folder(server, "bank").unwrap();
+    assert_ne!(of_bank, "acme");
+    assert_eq!(cluster.folder(server, "acme"), Some(acme()));
+
+    let read = || ComputeCommand::ReadCalls(vec![RecordedSystem::Server(server)], false);
+    cluster.act_as("partition-admin", &["acme"]);
+    let noted = CallsRead { system: "a".to_owned(), partition: acme(), has_messages: false };
+    assert_eq!(cluster.grant(read()), [noted.into()]);
+    cluster.credential = None;
+
+    cluster.hand_over(server, "acme");
+    assert_eq!(cluster.folder(server, "acme"), Some(acme()));
+    cluster.complete(ComputeCommand::Purge(server));
+    assert_eq!(cluster.state().retention_in_folder(server, "acme"), None);
+    assert!(cluster.state().retention_in_folder(server, &of_bank).is_some());
+}
+
+#[test]
+fn a_later_customer_of_the_same_name_gets_no_calls_with_the_same_server() {
+    let (mut cluster, server) = Cluster::with_acme();
+    cluster.hand_over(server, SYSTEM);
+    let removed_at = cluster.remove_acme();
+    cluster.add_partition("acme");
+    cluster.hand_over(server, "acme");
+    assert_ne!(cluster.folder(server, "acme"), Some(acme()));
+    assert!(cluster.state().retention_in_folder(server, "acme").is_some());
+    cluster.ask_about_acme(PartitionCommand::Purge(Some(removed_at)));
+    assert_eq!(cluster.state().retention_in_folder(server, "acme"), None);
+}
