@@ -172,6 +172,8 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::RepositoryDefined => ("dataset.set-repository", &[("name", "dataset")]),
         Kind::RepositoryRemovalSet => ("dataset.set-removal", &[("name", "dataset")]),
         Kind::RepositoryCheckBegun | Kind::RepositoryExamined => return None,
+        // Its record is that of the entry which it holds.
+        Kind::RecordCarried => return None,
         Kind::StateRestored => ("cluster.restore", &[]),
         Kind::VpsAdopted => ("vps.adopt", &[("vps", "vps")]),
         Kind::SiteDefined => ("site.define", &[("site", "site")]),

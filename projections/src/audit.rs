@@ -3,6 +3,7 @@
 //! It is no store and no fold. [`Record::of`] makes a record of one entry, from its events of the
 //! classes `Audit` and `Control`, so erasing attacks changes no record. [`Index`] finds records.
 
+mod carried;
 mod change;
 mod filter;
 mod record;
@@ -14,6 +15,7 @@ mod values;
 mod who;
 
 pub use crate::action::Target;
+pub(crate) use carried::Carried;
 pub use change::Change;
 pub use filter::{Filter, Reader, Sought, kept_since};
 pub use record::{Outcome, Record, Request};

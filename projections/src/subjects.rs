@@ -349,6 +349,7 @@ impl<'a> Subjects<'a> {
                 self
             }
             E::DatasetDefined(_) | E::DatasetRemoved(_) | E::ImageDefined(_) | E::ImageRemoved(_) => self,
+            E::RecordCarried(_) => self,
             E::ScheduleRemoved(_) | E::SlotsReset(_) | E::LinkJudged(_) | E::FailoverSet(_) => self,
             E::RepositoryDefined(_) | E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) => self,
             E::RepositoryExamined(_) | E::StateBackedUp(_) | E::StateRestored(_) | E::PointMeasured(_) => {

@@ -3,7 +3,8 @@
 
 use std::borrow::Cow;
 use std::fs::File;
-use std::io::{Read, stdin};
+use std::io::{self, Read, stdin};
+use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
@@ -84,14 +85,32 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "the command line is a shell")]
-fn read_state(path: &Path) -> anyhow::Result<Vec<u8>> {
-    let read = || {
-        let input: Box<dyn Read> =
-            if path == Path::new("-") { Box::new(stdin()) } else { Box::new(File::open(path)?) };
-        let mut bytes = Vec::new();
-        input.take(MAX_STATE_BYTES as u64).read_to_end(&mut bytes).map(|_| bytes)
+fn read_state(path: &Path) -> Result<Vec<u8>, Failure> {
+    let opened = if path == Path::new("-") {
+        stdin().as_fd().try_clone_to_owned().map(File::from)
+    } else {
+        File::open(path)
     };
-    read().with_context(|| format!("read {}", path.display()))
+    let bytes = opened.and_then(read_within_limit).with_context(|| format!("read {}", path.display()))?;
+    bytes.ok_or_else(|| {
+        Failure::Refused(format!(
+            "{} is no state: it is larger than {} GiB, the limit for one",
+            path.display(),
+            MAX_STATE_BYTES >> 30
+        ))
+    })
+}
+
+/// `None` if the file is too large. Only a pipe has to be read to find that out.
+fn read_within_limit(mut file: File) -> io::Result<Option<Vec<u8>>> {
+    let limit = MAX_STATE_BYTES as u64;
+    if limit < file.metadata()?.len() {
+        return Ok(None);
+    }
+    let mut bytes = Vec::new();
+    (&file).take(limit).read_to_end(&mut bytes)?;
+    let has_ended = bytes.len() < MAX_STATE_BYTES || file.read(&mut [0])? == 0;
+    Ok(has_ended.then_some(bytes))
 }
 
 #[derive(Serialize)]
@@ -111,26 +130,29 @@ struct UnpairedJob<'a> {
 }
 
 fn print_restored(restored: &Restored) {
-    let Restored { previous, saved_at, users, jobs, left_out } = restored;
+    let Restored { previous, saved_at, users, jobs_off, left_out } = restored;
     let jobs_left_out = left_out.iter().map(|(job, site)| UnpairedJob { job, site }).collect();
     output::merge(&RestoredResult {
         previous_cluster: previous.to_string(),
         saved_at: saved_at.to_string(),
         users: *users,
-        jobs_switched_off: jobs,
+        jobs_switched_off: jobs_off,
         jobs_left_out,
         lacks: &LACKS,
     });
     println!("restored: the state of cluster {previous} as of {saved_at}");
     println!("users: {users}");
-    for job in jobs {
-        println!("switched off: job {job}; switch it on when its servers and its target are back");
+    for job in jobs_off {
+        println!(
+            "switched off: job {job}; it was paused, or copies to a lost host; resume it when its target is there"
+        );
     }
     for (job, site) in left_out {
         println!("left out: job {job}; pair the site {site} again, and add the job");
     }
     println!("a state lacks: {}", LACKS.join("; "));
     println!("Start the host. `palisade backup list` then has the backups of its repositories.");
+    println!("The jobs that are on go on for each server that you restore.");
 }
 
 #[derive(Serialize)]
@@ -214,6 +236,11 @@ fn print_forced(forced: &Forced, configuration: &Path) {
          recovery"
     );
     println!("lost: entries from {} on that only other hosts had", kept.next());
+    if let Some(upto) = forced.attacks_lost_upto {
+        println!(
+            "lost: the attacks up to entry {upto}, because the newest saved states are damaged or missing"
+        );
+    }
     for gone in removed {
         println!(
             "removed: host {gone}; never start it with its old data, let it join again into an empty folder"
@@ -227,4 +254,19 @@ fn print_forced(forced: &Forced, configuration: &Path) {
     );
     println!("new authority: keep a copy of {} offline", forced.ca_key.display());
     println!("Run `palisade serve --config {}`, then let hosts join.", configuration.display());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "works on a real file")]
+    fn a_file_above_the_limit_is_refused_by_its_size() {
+        let path = std::env::temp_dir().join(format!("palisade-large-state-{}", std::process::id()));
+        File::create(&path).unwrap().set_len(3 << 30).unwrap();
+        let read = read_state(&path);
+        std::fs::remove_file(path).unwrap();
+        assert!(matches!(read, Err(Failure::Refused(why)) if why.contains("larger than 1 GiB")));
+    }
 }

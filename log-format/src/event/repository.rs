@@ -171,6 +171,31 @@ impl StateRestored {
     }
 }
 
+/// A part of an entry of a lost cluster's audit log. The parts in one entry make up that entry,
+/// whose events are read as a record and never folded.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordCarried {
+    /// Counts the parts of the entry, from 0.
+    pub part: u32,
+    /// The name of the host that took the request.
+    pub host_name: String,
+    /// Whether it is about the customers that came with the state, and no earlier ones of their names.
+    pub is_of_present_customers: bool,
+    /// This part of the entry's envelope.
+    pub bytes: Vec<u8>,
+}
+
+impl RecordCarried {
+    /// The most bytes of a part.
+    pub const MAX_BYTES: usize = 32 << 10;
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("part", self.part);
+        out.string("host_name", &self.host_name);
+        out.word("length", self.bytes.len());
+    }
+}
+
 /// A server that was added in the same entry has its volume already, in an adopted pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VpsAdopted {

@@ -617,5 +617,7 @@ events! {
         0x0c79 PartitionTollsSet(PartitionTollsSet), schema 1, Audit, level 17;
         /// A batch runs a command in each of its servers.
         0x0c7a UpdateDefined(UpdateDefined), schema 1, Audit, level 17;
+        /// A recovered cluster has a record of the lost one's audit log.
+        0x0c7d RecordCarried(RecordCarried), schema 1, Audit, level 18;
     }
 }

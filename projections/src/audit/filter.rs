@@ -9,6 +9,7 @@ use log_format::envelope::Envelope;
 use log_format::event::{AccessEvent, Event, Kind, SettingsEvent};
 use log_format::time::Timestamp;
 
+use super::carried::Carried;
 use super::record::{Outcome, Record, partitions};
 use super::who::{Author, Who, WhoKind};
 use crate::action::{events, main_event, network};
@@ -35,6 +36,8 @@ pub struct Filter {
     pub since: Timestamp,
     /// It is from this time or earlier.
     pub until: Option<Timestamp>,
+    /// When the cluster was recovered. The entries before that may hold records of any age.
+    pub recovered_at: Timestamp,
 }
 
 /// A reader's partitions, each with the time at which it was added. Earlier records with its name
@@ -83,7 +86,14 @@ pub fn kept_since(days: Option<u32>, now: Timestamp) -> Timestamp {
 
 impl Filter {
     /// The conditions that an entry shows before its record is made, which costs far more.
-    pub(super) fn fits_entry(&self, envelope: &Envelope) -> bool {
+    pub(super) fn fits_entry(&self, entry: &Envelope) -> bool {
+        match Carried::within(entry) {
+            Some(carried) => self.fits_events(&carried.envelope, carried.time_for_readers(self.recovered_at)),
+            None => self.fits_events(entry, entry.accepted_at),
+        }
+    }
+
+    fn fits_events(&self, envelope: &Envelope, time_for_readers: Timestamp) -> bool {
         let at = envelope.accepted_at;
         let Some(main) = main_event(envelope).filter(|_| self.meets_times(at, at)) else { return false };
         let author = Author::of(envelope, main);
@@ -107,7 +117,10 @@ impl Filter {
         is_mentioned
             && self.of.as_ref().is_none_or(is_about)
             && (author.kind != WhoKind::System || self.wants_automatic())
-            && self.reader.as_ref().is_none_or(|reader| reader.sees(&partitions(main, &author), at))
+            && self
+                .reader
+                .as_ref()
+                .is_none_or(|reader| reader.sees(&partitions(main, &author), time_for_readers))
             && self.result.is_none_or(|result| result == Outcome::of(main))
             && self.user.as_ref().is_none_or(|user| names(author.who()).any(|name| name == *user))
     }
@@ -125,6 +138,11 @@ impl Filter {
             }
             Some(Sought::Network(_)) | None => true,
         }
+    }
+
+    /// Whether entries that were accepted within these times may hold a wanted record.
+    pub(super) fn meets_entries(&self, first: Timestamp, last: Timestamp) -> bool {
+        self.meets_times(if first <= self.recovered_at { Timestamp::ZERO } else { first }, last)
     }
 
     pub(super) fn meets_times(&self, first: Timestamp, last: Timestamp) -> bool {

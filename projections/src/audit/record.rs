@@ -11,6 +11,7 @@ use log_format::event::{
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
 
+use super::carried::Carried;
 use super::change::{Change, without_keys};
 use super::values::Values;
 use super::who::{Author, Who};
@@ -121,6 +122,15 @@ impl Record {
     /// The record of an entry; `None` if it holds only observations or bookkeeping. `values` has
     /// noted the entries before it.
     pub fn of(seq: LogIndex, envelope: &Envelope, values: &Values, hosts: &HostsView) -> Option<Self> {
+        let Some(carried) = Carried::within(envelope) else {
+            return Self::of_events(seq, envelope, values, hosts);
+        };
+        // The ids of the lost hosts are those of other hosts here.
+        let record = Self::of_events(seq, &carried.envelope, values, &HostsView::default())?;
+        Some(Self { host_name: carried.host_name, ..record })
+    }
+
+    fn of_events(seq: LogIndex, envelope: &Envelope, values: &Values, hosts: &HostsView) -> Option<Self> {
         let main = main_event(envelope)?;
         let author = Author::of(envelope, main);
         let is_told = |event: &&Event| is_audited(event) && event.kind() != Kind::ChangeRequested;

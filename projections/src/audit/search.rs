@@ -201,7 +201,7 @@ impl Index {
 
     fn may_fit(&self, span: &Span<'_>, filter: &Filter) -> bool {
         span.seal.is_none_or(|seal| {
-            filter.meets_times(seal.first_accepted, seal.last_accepted)
+            filter.meets_entries(seal.first_accepted, seal.last_accepted)
                 && self.summaries.get(&span.first).is_none_or(|summary| summary.may_fit(filter))
         })
     }

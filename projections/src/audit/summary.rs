@@ -7,6 +7,7 @@ use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::time::Timestamp;
 
+use super::carried::original;
 use super::filter::{Filter, Sought, names, networks};
 use super::record::{Outcome, partitions};
 use super::who::{Author, WhoKind};
@@ -44,9 +45,11 @@ impl Summary {
     pub(super) fn of<'a>(entries: impl Iterator<Item = &'a Envelope>) -> Self {
         let (mut hashes, mut lengths) = (BTreeSet::new(), BTreeSet::new());
         let (mut first, mut last) = (Timestamp::MAX, Timestamp::ZERO);
-        for envelope in entries {
+        for entry in entries {
+            let envelope = &*original(entry);
             let Some(main) = main_event(envelope) else { continue };
-            (first, last) = (first.min(envelope.accepted_at), envelope.accepted_at);
+            first = first.min(envelope.accepted_at);
+            last = last.max(envelope.accepted_at);
             let author = Author::of(envelope, main);
             hashes.extend([Key::Record, Key::Result(Outcome::of(main).name())].map(hash));
             hashes.extend((author.kind != WhoKind::System).then_some(Key::NotAutomatic).map(hash));

@@ -6,6 +6,7 @@ use log_format::envelope::Envelope;
 use log_format::event::{Actor, Event, Kind, Rule, SettingChange, SettingsChanged};
 use log_format::ids::LogIndex;
 
+use super::carried::original;
 use super::change::{Change, changes};
 use crate::action::{Target, events, main_target};
 use crate::decide::Settings;
@@ -50,9 +51,10 @@ impl Values {
 
     /// Remembers what an entry sets. Entries may come in any order, and again.
     pub fn note(&mut self, index: LogIndex, envelope: &Envelope) {
+        let envelope = original(envelope);
         // A removal ends the quotas of a customer.
         let noted =
-            events(envelope).filter(|event| is_followed(event) || event.kind() == Kind::PartitionRemoved);
+            events(&envelope).filter(|event| is_followed(event) || event.kind() == Kind::PartitionRemoved);
         noted.for_each(|event| self.note_event(index, event));
     }
 
@@ -69,7 +71,7 @@ impl Values {
 
     /// Whether an entry's record needs all entries before it to be noted.
     pub(super) fn are_needed(envelope: &Envelope) -> bool {
-        events(envelope).any(is_followed)
+        events(&original(envelope)).any(is_followed)
     }
 
     /// An event's changes with the values before.

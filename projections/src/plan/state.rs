@@ -2,142 +2,178 @@
 //!
 //! The state has nothing that depends on the old hosts: no members, servers, images, sessions or
 //! pairings. Of a server it has only the settings, against which a manifest is checked.
+//!
+//! ```text
+//!  lost log ──Collector──> state ──fit, entries──> new log
+//! ```
 
-use std::collections::BTreeSet;
+mod kinds;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use ipnet::IpNet;
+use log_format::envelope::{Envelope, EnvelopeError, Recorded};
 use log_format::event::{
-    AccountEvent, ComputeEvent, DatasetDefined, DefaultsFollowed, DefaultsSet, Destination, Event, FeedEvent,
-    Kind, Pool, PoolRef, RepositoryDefined, RepositoryRemovalSet, ScheduleDefined, SettingsEvent,
+    AccountEvent, ComputeEvent, DatasetDefined, Destination, Event, FeedEvent, Kind, Pool, PoolRef,
+    ScheduleDefined, ScheduleRemoved, SettingsEvent,
 };
-use log_format::ids::HostId;
+use log_format::ids::{HostId, Salt};
+use log_format::time::Timestamp;
 
-use crate::decide::{Accounts, Compute, SITE_FEED_SCHEME};
+pub use self::kinds::{Keeping, keeping};
+use crate::audit::{Carried, kept_since};
+use crate::decide::{Accounts, CustomerStage, KeptCustomer, SITE_FEED_SCHEME};
+use crate::read::{HostsView, ReadModels};
 
 /// What a state does not have, in words.
-pub const LACKS: [&str; 8] = [
+pub const LACKS: [&str; 6] = [
     "the servers' data, which only their backups have",
     "hosts and their palisade.toml",
     "images",
-    "forwards",
     "pairings with sites",
-    "recorded usage",
+    "recorded calls, and the usage of the last day",
     "attacks and the blocks that end by themselves",
-    "the audit log",
 ];
 
-/// The kinds whose whole history is part of the state.
-const KEPT: [Kind; 45] = [
-    Kind::AddressDenied,
-    Kind::AddressAllowed,
-    Kind::AddressDelisted,
-    Kind::SettingsChanged,
-    Kind::GeoDatabaseChosen,
-    Kind::EndpointNamed,
-    Kind::EndpointUnnamed,
-    Kind::FeedSubscribed,
-    Kind::FeedUnsubscribed,
-    Kind::PartitionCreated,
-    Kind::PartitionRemoved,
-    Kind::PartitionSuspended,
-    Kind::PartitionResumed,
-    Kind::PartitionListed,
-    Kind::PartitionDelisted,
-    Kind::PartitionCountriesSet,
-    Kind::RoleDefined,
-    Kind::RoleRemoved,
-    Kind::UserCreated,
-    Kind::UserChanged,
-    Kind::UserRemoved,
-    Kind::PasswordLinkIssued,
-    Kind::PasswordSet,
-    Kind::TotpEnrolled,
-    Kind::TotpRemoved,
-    Kind::ApiTokenCreated,
-    Kind::ApiTokensRevoked,
-    Kind::AuditRetentionSet,
-    Kind::MailServerSet,
-    Kind::NotificationsSet,
-    Kind::MailChosen,
-    Kind::AlertMailsChosen,
-    Kind::LicenseApplied,
-    Kind::LicenseRemoved,
-    Kind::NetworkDefined,
-    Kind::NetworkRemoved,
-    Kind::NetworkServicesSet,
-    Kind::NetworkPolicySet,
-    Kind::NetworkRoutingSet,
-    Kind::NetworkFenceSet,
-    Kind::NetworkOffered,
-    Kind::QuotasSet,
-    Kind::OverbookingSet,
-    Kind::LimitsImposed,
-    Kind::BillingZoneSet,
-];
+/// Stands for any host of the lost cluster, whose ids the new one gives out again.
+pub const LOST_HOST: HostId = HostId::new(0);
+/// The most events in one record of a state, and in one entry of the new log.
+pub const EVENTS_AT_ONCE: usize = 64;
+/// The most bytes of audit records in a state. The oldest give way, so that a state stays possible.
+const MAX_AUDIT_BYTES: usize = 256 << 20;
 
-/// What an event of the log adds to the state. `accounts`, and the addresses of `servers`, are
-/// those at the end of that log.
-pub fn kept(mut event: Event, accounts: &Accounts, servers: &BTreeSet<IpNet>) -> Option<Event> {
-    // The name would keep the address from the server when that is restored.
-    if matches!(&event, Event::Settings(SettingsEvent::EndpointNamed(named)) if servers.contains(&named.network))
-    {
-        return None;
-    }
-    if let Event::Feed(FeedEvent::Subscribed(feed)) = &event
-        && feed.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes())
-    {
-        return None;
-    }
-    // A restored cluster must not go on to delete the backups that it is made for.
-    if let Event::Account(account) = &mut event
-        && let AccountEvent::PartitionSuspended(suspended) = &mut **account
-    {
-        suspended.is_removed = false;
-    }
-    // Sign-ins are left out, so the codes that they have spent must not come back.
-    if let Event::Account(account) = &mut event
-        && let AccountEvent::TotpEnrolled(enrolled) = &mut **account
-        && let Some(now) = accounts.user(enrolled.user.id).and_then(|user| user.totp.as_ref())
-        && now.seed == enrolled.seed
-    {
-        (enrolled.step, enrolled.recovery_codes) = (now.step, now.recovery_codes.clone());
-    }
-    // What expires in the log is taken from the state.
-    (has_history(event.kind()) && !event.expires() && !event.is_lost()).then_some(event)
+/// Makes a state of a log's entries. It holds no view, so a host goes on while its log is read.
+pub struct Collector {
+    saved_at: Timestamp,
+    accounts: Accounts,
+    hosts: HostsView,
+    server_addresses: BTreeSet<IpNet>,
+    partitions_in_removal: BTreeSet<String>,
+    removed_customers: BTreeMap<Timestamp, KeptCustomer>,
+    recovered_at: Timestamp,
+    present: Vec<Event>,
+    history: Vec<Recorded>,
+    /// The parts of each audit record, with their bytes.
+    records: VecDeque<(usize, Vec<Event>)>,
+    record_bytes: usize,
 }
 
-/// Whether events of this kind are part of the state.
-pub fn has_history(kind: Kind) -> bool {
-    KEPT.contains(&kind)
+impl Collector {
+    /// Begins a state. `views` are those at the end of the log.
+    pub fn new(views: &ReadModels, saved_at: Timestamp) -> Self {
+        let compute = &views.compute;
+        Self {
+            saved_at,
+            accounts: views.accounts.clone(),
+            hosts: views.hosts.clone(),
+            server_addresses: compute.servers_with_address().map(|(address, _)| address.into()).collect(),
+            partitions_in_removal: compute.partitions_in_removal().cloned().collect(),
+            removed_customers: compute.kept_customers().map(|kept| (kept.removed_at, kept.clone())).collect(),
+            recovered_at: compute.recovered_at(),
+            present: kinds::present_values(views),
+            history: Vec::new(),
+            records: VecDeque::new(),
+            record_bytes: 0,
+        }
+    }
+
+    /// Whether events of this kind have to be read for a state.
+    pub const fn needs(kind: Kind) -> bool {
+        !kind.is_routine()
+    }
+
+    /// Takes the next entry of the log.
+    pub fn take(&mut self, mut envelope: Envelope) -> Result<(), EnvelopeError> {
+        // What expires in the log must not last in a state.
+        envelope.events.retain(|old| !old.event.expires() && !matches!(old.event, Event::Erased(_)));
+        self.take_record(&envelope)?;
+        for old in envelope.events {
+            if old.event.kind() == Kind::PartitionKept {
+                self.take_removal(old.event, envelope.accepted_at);
+            } else if let Some(event) = self.kept(old.event) {
+                self.history.push(Recorded { event, ..old });
+            }
+        }
+        Ok(())
+    }
+
+    /// The events of the state.
+    pub fn finish(self) -> Vec<Recorded> {
+        let records = self.records.into_iter().flat_map(|(_, parts)| parts);
+        let made = self.present.into_iter().chain(records).map(|event| recorded(event, self.saved_at));
+        self.history.into_iter().chain(made).collect()
+    }
+
+    fn take_record(&mut self, envelope: &Envelope) -> Result<(), EnvelopeError> {
+        let Some(record) = Carried::for_state(envelope, &self.accounts, &self.hosts, self.recovered_at)
+        else {
+            return Ok(());
+        };
+        if record.envelope.accepted_at < kept_since(self.accounts.audit_days(), self.saved_at) {
+            return Ok(());
+        }
+        let parts = record.parts()?;
+        let bytes = parts.iter().map(|part| part.bytes.len()).sum();
+        self.records.push_back((bytes, parts.into_iter().map(Event::from).collect()));
+        self.record_bytes += bytes;
+        while MAX_AUDIT_BYTES < self.record_bytes
+            && let Some((bytes, _)) = self.records.pop_front()
+        {
+            self.record_bytes -= bytes;
+        }
+        Ok(())
+    }
+
+    /// Takes the event with which a customer's removal began. Its `observed_at` becomes the time by
+    /// which later events name that removal.
+    fn take_removal(&mut self, kept: Event, removed_at: Timestamp) {
+        let customer = self.removed_customers.get(&removed_at);
+        if customer.is_some_and(|customer| customer.stage == CustomerStage::Removing) {
+            return;
+        }
+        // Jobs have no history in a state, and the fold of this event has to find his.
+        let jobs = Vec::from_iter(customer.into_iter().flat_map(KeptCustomer::job_definitions));
+        let defined = jobs.iter().flat_map(|(_, events)| events.clone());
+        let removed = jobs.iter().map(|(name, _)| ScheduleRemoved { schedule: name.clone() }.into());
+        let events = defined.chain([kept]).chain(removed);
+        self.history.extend(events.map(|event| recorded(event, removed_at)));
+    }
+
+    /// What an event of the log adds to the history.
+    fn kept(&self, mut event: Event) -> Option<Event> {
+        // The name would keep the address from the server when that is restored.
+        if let Event::Settings(SettingsEvent::EndpointNamed(named)) = &event
+            && self.server_addresses.contains(&named.network)
+        {
+            return None;
+        }
+        if let Event::Feed(FeedEvent::Subscribed(feed)) = &event
+            && feed.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes())
+        {
+            return None;
+        }
+        // A restored cluster must not go on to delete the backups that it is made for.
+        if let Event::Account(account) = &mut event
+            && let AccountEvent::PartitionSuspended(suspended) = &mut **account
+            && self.partitions_in_removal.contains(&suspended.partition)
+        {
+            suspended.is_removed = false;
+        }
+        // Sign-ins are left out, so the codes that they have spent must not come back.
+        if let Event::Account(account) = &mut event
+            && let AccountEvent::TotpEnrolled(enrolled) = &mut **account
+            && let Some(now) = self.accounts.user(enrolled.user.id).and_then(|user| user.totp.as_ref())
+            && now.seed == enrolled.seed
+        {
+            enrolled.step = now.step;
+            enrolled.recovery_codes.clone_from(&now.recovery_codes);
+        }
+        kinds::has_history(event.kind()).then_some(event)
+    }
 }
 
-/// The events that define the datasets, jobs and descriptions as they are now, and what each server
-/// was granted.
-pub fn datasets_and_jobs(compute: &Compute) -> Vec<Event> {
-    let datasets = compute.datasets().map(|dataset| DatasetDefined { dataset: dataset.clone() }.into());
-    let repositories = compute.repositories().map(|(dataset, state)| {
-        RepositoryDefined { dataset: dataset.clone(), repository: state.repository.clone() }.into()
-    });
-    let protected = compute.repositories().filter(|(_, state)| state.never_deletes);
-    let protected = protected
-        .map(|(dataset, _)| RepositoryRemovalSet { dataset: dataset.clone(), never_deletes: true }.into());
-    let jobs = compute.plans().map(|plan| ScheduleDefined { schedule: plan.schedule.clone() }.into());
-    let defaults = compute.defaults().map(|defaults| DefaultsSet { defaults: defaults.clone() }.into());
-    let following = compute.plans().filter(|plan| plan.follows_defaults);
-    let following = following
-        .map(|plan| DefaultsFollowed { schedule: plan.schedule.name.clone(), is_following: true }.into());
-    datasets
-        .chain(repositories)
-        .chain(protected)
-        .chain(jobs)
-        .chain(defaults)
-        .chain(following)
-        .chain(compute.call_choices().map(Event::from))
-        .chain(compute.toll_choices().map(Event::from))
-        .chain(compute.descriptions().cloned().map(Event::from))
-        .chain(compute.grants())
-        .chain(compute.certificate_choices())
-        .collect()
+fn recorded(event: Event, observed_at: Timestamp) -> Recorded {
+    Recorded { observed_at, salt: Salt::default(), event }
 }
 
 /// Why an event of a state has no place in a new cluster.
@@ -149,8 +185,8 @@ pub enum Unfit {
     ToSite(String, String),
 }
 
-/// Fits an event of a state to the only host of a new cluster. Jobs that name their target are
-/// switched off: the old cluster may still run, and the new one has no other hosts yet.
+/// Fits an event of a state to the only host of a new cluster. Only jobs that copy to a named host
+/// are switched off. The others have nothing to copy or to erase until a server is restored.
 pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), Unfit> {
     let Event::Compute(event) = event else { return Ok(()) };
     if let ComputeEvent::DatasetDefined(DatasetDefined { dataset }) = &mut **event {
@@ -161,16 +197,60 @@ pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), Unfit>
         if let Destination::Site(site, _) = &schedule.destination {
             return Err(Unfit::ToSite(schedule.name.clone(), site.clone()));
         }
-        schedule.is_enabled &= matches!(schedule.destination, Destination::AnyHost(_));
+        schedule.is_enabled &= !matches!(schedule.destination, Destination::Host(..));
+    } else if let ComputeEvent::UsageRecorded(usage) = &mut **event {
+        usage.host = LOST_HOST;
+    } else if let ComputeEvent::OutageEnded(ended) = &mut **event {
+        ended.outage.host = LOST_HOST;
     }
     Ok(())
+}
+
+/// Divides events of a state into entries of the new log, each with its time from `first` on. A
+/// removal is known by the time of its entry, so the events that name one get its new time.
+pub fn entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<Recorded>)> {
+    let mut entries: Vec<(Timestamp, Vec<Recorded>)> = Vec::new();
+    let mut removals = BTreeMap::new();
+    for mut next in events {
+        if let Some(removed_at) = named_removal(&mut next.event) {
+            *removed_at = removals.get(removed_at).copied().unwrap_or(*removed_at);
+        }
+        if let Some((_, open)) = entries.last_mut().filter(|(_, open)| joins(open, &next.event)) {
+            open.push(next);
+            continue;
+        }
+        let at = Timestamp::from_nanos(first.nanos().saturating_add(entries.len() as u64));
+        if next.event.kind() == Kind::PartitionKept {
+            removals.insert(next.observed_at, at);
+        }
+        entries.push((at, vec![next]));
+    }
+    entries
+}
+
+/// Whether an event goes into the entry of those before it. An audit record has one to itself.
+fn joins(open: &[Recorded], event: &Event) -> bool {
+    if let Some(carried) = Carried::part_in(event) {
+        return carried.part != 0;
+    }
+    let is_record = open.first().is_some_and(|first| first.event.kind() == Kind::RecordCarried);
+    !is_record && open.len() < EVENTS_AT_ONCE && event.kind() != Kind::PartitionKept
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "few events name a removal")]
+fn named_removal(event: &mut Event) -> Option<&mut Timestamp> {
+    let Event::Compute(event) = event else { return None };
+    match &mut **event {
+        ComputeEvent::PartitionUndeleted(undeleted) => Some(&mut undeleted.removed_at),
+        ComputeEvent::PartitionPurged(purged) => Some(&mut purged.removed_at),
+        _ => None,
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use log_format::event::{Factor, PasswordSet, Person, Profile, Sealed, TotpEnrolled, UserCreated};
     use log_format::ids::{SecretId, UserId};
-    use log_format::time::Timestamp;
 
     use super::*;
 
@@ -190,9 +270,9 @@ mod tests {
             enrolled(vec![[3; 32], [4; 32]]).into(),
             PasswordSet { user: user.clone(), password: secret.clone(), link: None, factor }.into(),
         ];
-        let mut accounts = Accounts::default();
-        history.iter().for_each(|event| accounts.evolve(event, Timestamp::ZERO));
-        let saved = kept(enrolled(vec![[3; 32], [4; 32]]).into(), &accounts, &BTreeSet::new());
+        let mut views = ReadModels::default();
+        history.iter().for_each(|event| views.accounts.evolve(event, Timestamp::ZERO));
+        let saved = Collector::new(&views, Timestamp::ZERO).kept(enrolled(vec![[3; 32], [4; 32]]).into());
         assert_eq!(saved, Some(enrolled(vec![[4; 32]]).into()));
     }
 }

@@ -411,6 +411,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::StateBackedUp(done) => {
             format!("The cluster's state is backed up in {}.", named(&done.dataset))
         }
+        ComputeEvent::RecordCarried(_) => "The audit log has a record of the lost cluster.".to_owned(),
         ComputeEvent::StateRestored(restored) => {
             format!("The cluster has the users, settings, lists and jobs of cluster {}.", restored.previous)
         }

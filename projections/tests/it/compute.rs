@@ -29,6 +29,7 @@ mod quotas;
 mod reachability;
 mod readiness;
 mod reconciler;
+mod recovery;
 mod repositories;
 mod returns;
 mod routing;

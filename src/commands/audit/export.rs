@@ -97,6 +97,7 @@ fn read(data: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     let survey = Survey::of(&log)?;
     let mut query = arguments.search.query(LogIndex::new(arguments.from));
     query.keep_since(kept_since(survey.days, now()));
+    query.filter.recovered_at = survey.recovered_at;
     if arguments.has_proof() {
         let sealed = audit::prove(&log, &survey, &query, &mut BufWriter::new(Lines))?.sealed;
         if sealed < log.last().min(query.upto) {

@@ -75,7 +75,8 @@ fn range(log: &impl Log, query: &Query) -> Wanted {
     let end = |seal: Option<&Seal>| seal.map(|seal| seal.last.index).unwrap_or_default();
     let seals = log.seals().iter();
     let over = end(seals.clone().take_while(|seal| seal.last_accepted < query.filter.since).last());
-    let until = match query.filter.until {
+    // The records of a lost cluster lie in the entries before the recovery.
+    let until = match query.filter.until.map(|time| time.max(query.filter.recovered_at)) {
         Some(time) if seals.clone().any(|seal| time <= seal.last_accepted) => {
             end(seals.take_while(|seal| seal.first_accepted <= time).last())
         }

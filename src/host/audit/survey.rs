@@ -6,6 +6,7 @@ use log_format::disk::Disk;
 use log_format::event::{AccountEvent, ChapterEvent, Event, HostEvent, Kind};
 use log_format::ids::{ChapterNumber, HostId};
 use log_format::seal::hex;
+use log_format::time::Timestamp;
 use projections::read::{HostsView, ReadModels};
 
 use super::line::Line;
@@ -18,6 +19,8 @@ pub struct Survey {
     pub hosts: HostsView,
     /// How long audit records are kept; `None`: for ever.
     pub days: Option<u32>,
+    /// When the cluster got the state of a lost one; zero if it never did.
+    pub recovered_at: Timestamp,
     /// The hosts' newest keys.
     pub(super) keys: BTreeMap<HostId, [u8; 32]>,
     /// The signatures of each chapter's seal.
@@ -31,11 +34,18 @@ impl Survey {
         let is_needed = |kind| {
             matches!(
                 kind,
-                Kind::HostEnrolled | Kind::HostKeyAnnounced | Kind::SealWitnessed | Kind::AuditRetentionSet
+                Kind::HostEnrolled
+                    | Kind::HostKeyAnnounced
+                    | Kind::SealWitnessed
+                    | Kind::AuditRetentionSet
+                    | Kind::StateRestored
             )
         };
         log.each_of_kinds(is_needed, |index, mut envelope| {
             envelope.events.iter().for_each(|recorded| survey.note(&recorded.event));
+            if envelope.events.iter().any(|recorded| recorded.event.kind() == Kind::StateRestored) {
+                survey.recovered_at = envelope.accepted_at;
+            }
             envelope.events.retain(|recorded| recorded.event.kind() == Kind::HostEnrolled);
             if !envelope.events.is_empty() {
                 views.evolve(index, &envelope);

@@ -80,6 +80,8 @@ pub struct Forced {
     pub committed: LogIndex,
     /// The entry that records the recovery.
     pub written: LogIndex,
+    /// The entry up to which the attacks are gone, because the newest saved states were lost.
+    pub attacks_lost_upto: Option<LogIndex>,
     /// The hosts that were removed.
     pub removed: Vec<HostId>,
     /// The new data directory.
@@ -137,6 +139,7 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
         kept: found.last.index,
         committed: found.hard_state.commit,
         written,
+        attacks_lost_upto: past.attacks_lost_upto,
         removed,
         data: new.data,
         old_data: config.data,
@@ -182,6 +185,7 @@ impl Making<'_> {
         self.leave_to_chapters(&mut wal, found)?;
         copy_entries(old, &mut wal, (found, found.last.index))?;
         let said = self.write_down(&mut wal, found)?;
+        self.save_older_state(&wal)?;
         drop(wal);
         self.copy_spool()?;
         for name in OWN_FILES {
@@ -230,6 +234,16 @@ impl Making<'_> {
             link_or_copy(&header.name.path(self.old), &header.name.path(self.data))?;
         }
         Ok(StdDisk.sync_dir(&states)?)
+    }
+
+    /// Saves the state of the past from which the fold had to begin. A start would not take it: the
+    /// newest seal still names other voters.
+    fn save_older_state(&self, wal: &Wal<StdDisk>) -> anyhow::Result<()> {
+        let Some(upto) = self.past.attacks_lost_upto else { return Ok(()) };
+        let history = History::new(Arc::new(StdDisk), self.data, wal.reader());
+        let older = node::state::newest_of_the_past(&history, upto);
+        let (header, past) = older.context("the state of the past cannot be read again")?;
+        node::state::go_on_from(&history, &header, &past)
     }
 
     /// Links files that the log names, because no other host has them any more.

@@ -28,6 +28,8 @@ pub(super) struct Past {
     pub(super) model: Model,
     /// The members after the last entry.
     pub(super) members: ConfState,
+    /// The last entry of the state of the past from which the fold had to begin.
+    pub(super) attacks_lost_upto: Option<LogIndex>,
 }
 
 impl Past {
@@ -47,11 +49,20 @@ impl Past {
             "read the log; if another host has the damaged part, start this host to repair it",
         );
         let mut folded = state::ahead_of(&history, &Folded::default(), last, &[]).unwrap_or_default();
-        state::fold(&history, &mut folded, last, &mut |_| {}).context(advice)?;
+        let mut result = state::fold(&history, &mut folded, last, &mut |_| {});
+        let mut attacks_lost_upto = None;
+        if result.as_ref().err().and_then(state::expired_at).is_some()
+            && let Some((header, past)) = state::newest_of_the_past(&history, last)
+        {
+            folded = past;
+            attacks_lost_upto = Some(header.last);
+            result = state::fold(&history, &mut folded, last, &mut |_| {});
+        }
+        result.context(advice)?;
         for entry in history.iter(sealed.next(), last.next()) {
             members = members_after(members, &entry.context(advice)?);
         }
-        Ok(Self { model: folded.model, members })
+        Ok(Self { model: folded.model, members, attacks_lost_upto })
     }
 }
 

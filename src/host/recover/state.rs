@@ -1,16 +1,17 @@
-//! Gives a new cluster of one host the users, settings, lists and jobs that a lost one backed up.
+//! Gives a new cluster of one host the state that a lost one has backed up.
 //!
-//! Keys and files are stored first and the lists before the users, so an interrupted recovery can
-//! be run again.
+//! Keys and files are stored first and the lists and the audit log before the users, so an
+//! interrupted recovery can be run again.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use actuators::system;
 use config::Config;
 use log_format::disk::StdDisk;
-use log_format::envelope::Recorded;
-use log_format::event::{Event, OLDEST_LEVEL, StateRestored};
-use log_format::ids::{ClusterId, Level, Salt, Term};
+use log_format::envelope::{Envelope, Recorded};
+use log_format::event::{Event, Feature, Kind, StateRestored};
+use log_format::ids::{ClusterId, HostId, Level, Salt, Term};
 use log_format::time::Timestamp;
 use log_format::wal::{ConfState, LogPosition, Wal, WalIdentity};
 use projections::decide::Model;
@@ -18,14 +19,14 @@ use projections::plan::state::{self, Unfit};
 
 use super::alone::give_to_host;
 use super::past::{self, Past};
-use super::state_file::{EVENTS_AT_ONCE, State};
+use super::state_file::State;
 use super::{RecoverError, Refusal};
 use crate::runtime::secrets;
 use crate::runtime::storage::data_dir::DataDirectory;
 use crate::shared_files::SharedFiles;
 
-/// The most entries that are written at once. All but the lists usually fit into one batch.
-const ENTRIES_AT_ONCE: usize = 256;
+/// The bytes after which entries are written. Users, settings and jobs usually fit into one batch.
+const BYTES_AT_ONCE: usize = 4 << 20;
 
 /// The result of a recovery from a state.
 #[derive(Debug)]
@@ -36,8 +37,8 @@ pub struct Restored {
     pub saved_at: Timestamp,
     /// The number of users.
     pub users: usize,
-    /// The names of the jobs, which are all switched off.
-    pub jobs: Vec<String>,
+    /// The names of the jobs that are switched off.
+    pub jobs_off: Vec<String>,
     /// The jobs that were left out, each with its site.
     pub left_out: Vec<(String, String)>,
 }
@@ -54,7 +55,7 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
     let (host, cluster) = (config.host, config.cluster.id);
     let identity = WalIdentity { cluster, host, incarnation };
     let (mut wal, found) = Wal::open(Arc::new(StdDisk), &config.data, past::setup(identity))?;
-    let Past { mut model, members } = Past::fold(&config.data, &wal.reader())?;
+    let Past { mut model, members, .. } = Past::fold(&config.data, &wal.reader())?;
     check_is_new(&model, members == ConfState::new([host], [])).map_err(refused)?;
     let left_out = fit(&mut state.events, config, &model).map_err(refused)?;
     store_beside_log(config, &state)?;
@@ -62,25 +63,51 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
     let (previous, saved_at) = (state.cluster, state.saved_at);
     let (lists, others): (Vec<_>, Vec<_>) =
         state.events.into_iter().partition(|recorded| matches!(recorded.event, Event::Denylist(_)));
-    let event = StateRestored { previous, saved_at, by: past::operator() }.into();
-    let record = [Recorded { observed_at: system::now(), salt: Salt::default(), event }];
-    let lists = Vec::from_iter(lists.chunks(EVENTS_AT_ONCE));
-    let others = Vec::from_iter(others.chunks(EVENTS_AT_ONCE).chain([&record[..]]));
+    let (records, others): (Vec<_>, Vec<_>) =
+        others.into_iter().partition(|recorded| recorded.event.kind() == Kind::RecordCarried);
     let term = found.hard_state.term.max(found.last.term).max(Term::new(1));
-    let mut last = found.last.index;
-    for batch in lists.chunks(ENTRIES_AT_ONCE).chain(others.chunks(ENTRIES_AT_ONCE)) {
-        let mut entries = Vec::new();
-        for events in batch {
-            last = last.next();
-            let events = with_salts(events, model.level())?;
-            let envelope = past::envelope(host, model.last_accepted_at(), events)?;
-            model.evolve(last, &envelope);
-            entries.push(past::entry_of(LogPosition { term, index: last }, &envelope)?);
-        }
-        past::commit(&mut wal, (host, term), &entries, None)?;
+    for events in [records, lists] {
+        let entries = state::entries(events, model.next_accepted_at(system::now()));
+        append(&mut wal, &mut model, (host, term), entries)?;
     }
-    let jobs = model.compute().plans().map(|plan| plan.schedule.name.clone()).collect();
-    Ok(Restored { previous, saved_at, users: model.accounts().users().count(), jobs, left_out })
+    let mut entries = state::entries(others, model.next_accepted_at(system::now()));
+    let event = StateRestored { previous, saved_at, by: past::operator() }.into();
+    let last = entries.last().map_or(model.last_accepted_at(), |(at, _)| *at);
+    let at = last.after(Duration::from_nanos(1));
+    entries.push((at, vec![Recorded { observed_at: system::now(), salt: Salt::default(), event }]));
+    append(&mut wal, &mut model, (host, term), entries)?;
+
+    let off = model.compute().plans().filter(|plan| !plan.schedule.is_enabled);
+    let jobs_off = off.map(|plan| plan.schedule.name.clone()).collect();
+    Ok(Restored { previous, saved_at, users: model.accounts().users().count(), jobs_off, left_out })
+}
+
+/// Writes entries, each with its time, and folds them.
+fn append(
+    wal: &mut Wal<StdDisk>,
+    model: &mut Model,
+    (host, term): (HostId, Term),
+    entries: Vec<(Timestamp, Vec<Recorded>)>,
+) -> anyhow::Result<()> {
+    let mut index = wal.reader().last().index;
+    let mut batch = Vec::new();
+    let mut bytes = 0;
+    let mut entries = entries.into_iter().peekable();
+    while let Some((accepted_at, events)) = entries.next() {
+        index = index.next();
+        let events = with_salts(&events, model.level())?;
+        let envelope = Envelope { accepted_at, ..past::envelope(host, accepted_at, events)? };
+        model.evolve(index, &envelope);
+        let entry = past::entry_of(LogPosition { term, index }, &envelope)?;
+        bytes += entry.data.len();
+        batch.push(entry);
+        if BYTES_AT_ONCE <= bytes || entries.peek().is_none() {
+            past::commit(wal, (host, term), &batch, None)?;
+            batch.clear();
+            bytes = 0;
+        }
+    }
+    Ok(())
 }
 
 /// The events as a log of this level stores them, so that those expire that would in a running
@@ -106,7 +133,7 @@ fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
     if let Some((_, what)) = has.into_iter().find(|(has, _)| *has) {
         return Err(format!("this cluster has {what} already; a state goes into a new cluster of one host"));
     }
-    if model.level() < OLDEST_LEVEL {
+    if !Feature::WholeState.is_in(model.level()) {
         return Err(
             "this host has not run with this version yet: start it once, and stop it again".to_owned()
         );

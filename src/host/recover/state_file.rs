@@ -10,11 +10,10 @@ use log_format::envelope::{Envelope, Recorded};
 use log_format::event::SharedFile;
 use log_format::ids::{ClusterId, CommandId, HostId, Incarnation, Origin, OriginSequence, SecretId};
 use log_format::time::Timestamp;
+use projections::plan::state::EVENTS_AT_ONCE;
 
 /// The most bytes of a state. A million list entries take a tenth of it.
 pub const MAX_STATE_BYTES: usize = 1 << 30;
-/// The most events in one record, and in one entry of the new log.
-pub(super) const EVENTS_AT_ONCE: usize = 64;
 const HEADING: &str = "palisade state 1 ";
 const DIGEST_BYTES: usize = 32;
 /// A record with events, as an entry of the log. Its time is that of the backup.

@@ -4,12 +4,14 @@
 //! 2. the saved state of another voter;
 //! 3. the same as the first, with all chapters made whole;
 //! 4. for the only voter, a state of the past, which lacks the attack log.
+//!
+//! A forced recovery makes its host the only voter, and so takes the fourth too.
 
 use anyhow::Context;
 use log_format::disk::Disk;
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, LogIndex};
-use log_format::state::Name;
+use log_format::state::{Header, Name};
 use projections::projection::Folded;
 
 use super::{ahead_of, expired_at, newest, write};
@@ -55,15 +57,26 @@ pub fn restore<D: Disk, T>(
         return whole;
     }
     let is_alone = fetch::voters(history).len() <= 1;
-    let Some((header, past)) = newest(history, &[], |own| is_alone && own.name.is_past && own.last <= commit)
-    else {
+    let past = if is_alone { newest_of_the_past(history, commit) } else { None };
+    let Some((header, past)) = past else {
         return whole.context(
             "no saved state behind that entry is sound, here or on a host that answers: start again when the \
              others can be reached, or keep a copy of the directory, remove this host from the cluster and let \
-             it join as a new host",
+             it join as a new host. If no host can start, `palisade recover --force-new-cluster` lets one go on \
+             from an older state",
         );
     };
-    tracing::error!(state = %header.name, "the newest saved states are lost; the attacks before this one are gone");
-    write(history, &past, Name { is_past: false, ..header.name }, header.last)?;
+    go_on_from(history, &header, &past)?;
     from(past, Origin::Log)
+}
+
+/// The last resort of a host whose newer states are lost, and that has no other voter to ask.
+pub fn newest_of_the_past<D: Disk>(history: &History<D>, upto: LogIndex) -> Option<(Header, Folded)> {
+    newest(history, &[], |header| header.name.is_past && header.last <= upto)
+}
+
+/// Saves a state of the past as a whole one, so that every later fold can begin there.
+pub fn go_on_from<D: Disk>(history: &History<D>, header: &Header, past: &Folded) -> anyhow::Result<()> {
+    tracing::error!(state = %header.name, "the newest saved states are lost; the attacks before this one are gone");
+    write(history, past, Name { is_past: false, ..header.name }, header.last).map(drop)
 }

@@ -48,6 +48,7 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
         is_without_automatic: automatic == Some(false),
         since: kept_since(context.view(|views| views.accounts.audit_days()), context.now()),
         until: None,
+        recovered_at: context.view(|views| views.compute.recovered_at()),
     };
     let mut query = Query::onwards(LogIndex::new(1), filter);
     match since.map(|text| parse_at("since", &text)).transpose()? {

@@ -53,6 +53,13 @@ pub(super) fn events() -> Vec<Event> {
         CallHabitsLearned { subject: subject(), habits }.into(),
         PartitionTollsSet { partition: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),
         ServerRemembered { vps: subject().id, profile: restricted }.into(),
+        RecordCarried {
+            part: 0,
+            host_name: "host1".to_owned(),
+            is_of_present_customers: true,
+            bytes: vec![1, 2],
+        }
+        .into(),
     ];
     let purges = PurgeCause::ALL.map(|cause| VpsPurged { subject: subject(), cause }.into());
     let outages = OutageCause::ALL.map(|cause| {

@@ -355,6 +355,9 @@ pub struct Compute {
     /// Until when each host rests after a test boot.
     pub(super) rests_until: BTreeMap<HostId, Timestamp>,
     pub(super) routines: Routines,
+    /// When the cluster got the state of a lost one.
+    #[serde(default)]
+    pub(super) recovered_at: Timestamp,
     #[serde(skip)]
     derived: derived::Derived,
     /// The log's level, for the features that the fold asks for.

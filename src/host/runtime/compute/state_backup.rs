@@ -7,12 +7,10 @@ use anyhow::{Context, anyhow};
 use engine_protocol::RepositorySession;
 use engine_protocol::session::{Frame, MAX_BODY, SessionRequest};
 use log_format::disk::StdDisk;
-use log_format::envelope::Recorded;
-use log_format::event::{Event, Problem, ProblemCode};
-use log_format::ids::Salt;
+use log_format::event::{Problem, ProblemCode};
 use log_format::time::Timestamp;
 use projections::decide::RemoteReport;
-use projections::plan::state;
+use projections::plan::state::Collector;
 use tokio::time::timeout;
 
 use super::host::EngineHost;
@@ -108,33 +106,22 @@ impl StateBackupTask {
 
 /// Reads the state, without its keys, from the log as far as it is applied.
 fn read_state(host: &HostHandle, files: &SharedFiles) -> anyhow::Result<State> {
-    let (applied, accounts, servers, latest, countries) = {
-        let views = host.views();
-        let countries = views.settings.current().geo_database.as_ref().map(|chosen| chosen.file.digest);
-        let servers = views.compute.servers_with_address().map(|(address, _)| address.into()).collect();
-        let denials = views.denylist.automatic_denials().map(|own| Event::Denylist(own.into()));
-        (
-            views.applied(),
-            views.accounts.clone(),
-            servers,
-            Vec::from_iter(denials.chain(state::datasets_and_jobs(&views.compute))),
-            countries,
-        )
-    };
-    let (saved_at, history, mut events) = (host.clocks.now().wall, host.history(), Vec::new());
+    let saved_at = host.clocks.now().wall;
+    let views = host.views();
+    let applied = views.applied();
+    let countries = views.settings.current().geo_database.as_ref().map(|chosen| chosen.file.digest);
+    let mut collector = Collector::new(&views, saved_at);
+    drop(views);
+    let history = host.history();
     let log = StoredLog::applied(&StdDisk, &host.data, &history, host.identity.cluster, applied)?;
-    log.each_of_kinds(state::has_history, |_, envelope| {
-        events.extend(
-            envelope.events.into_iter().filter_map(|old| {
-                Some(Recorded { event: state::kept(old.event, &accounts, &servers)?, ..old })
-            }),
-        );
+    let mut taken = Ok(());
+    log.each_of_kinds(Collector::needs, |_, envelope| {
+        if taken.is_ok() {
+            taken = collector.take(envelope);
+        }
     })?;
-    events.extend(latest.into_iter().map(|event| Recorded {
-        observed_at: saved_at,
-        salt: Salt::default(),
-        event,
-    }));
+    taken.context("encode an audit record")?;
+    let events = collector.finish();
     let files = countries.into_iter().map(|digest| files.get(digest)).collect::<Result<_, _>>()?;
     Ok(State { cluster: host.identity.cluster, saved_at, events, keys: Vec::new(), files })
 }

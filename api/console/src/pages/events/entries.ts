@@ -154,6 +154,7 @@ export const KINDS = {
     'RepositoryCheckBegun',
     'RepositoryExamined',
     'StateRestored',
+    'RecordCarried',
     'VpsAdopted',
     'SiteDefined',
     'SiteRemoved',

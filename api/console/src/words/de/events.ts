@@ -358,6 +358,7 @@ export const events: Words['events'] = {
       `Eine Prüfung liest den Anteil ${of('share')} des Repositorys von „${of('name')}“.`,
     RepositoryExamined: ({ of }) =>
       `Das Repository von „${of('name')}“ ${of('integrity') === '' ? 'behält alle Sicherungen' : of('integrity') === 'whole' ? 'bestand seine Prüfung' : 'ist beschädigt'}.`,
+    RecordCarried: () => 'Das Audit-Protokoll hat einen Eintrag des verlorenen Clusters.',
     StateRestored: ({ of }) =>
       `Der Cluster hat die Benutzer, Einstellungen, Listen und Jobs des Clusters ${of('previous')}.`,
     VpsAdopted: ({ of }) => `${of('vps')} wurde mit seinen Daten aufgenommen.`,

@@ -10,6 +10,7 @@ mod points;
 mod proofs;
 pub(super) mod protection;
 pub(super) mod rate;
+mod recovery;
 pub(super) mod repositories;
 mod repository_checks;
 pub(super) mod retention;

@@ -192,8 +192,11 @@ impl Rules<'_> {
         restored: &Vps,
         of: VpsId,
     ) -> Vec<Event> {
-        let gone = self.compute.deleted.get(&of).filter(|_| self.compute.can_replace(restored, of));
-        let plans = gone.into_iter().flat_map(|gone| &gone.jobs).filter_map(|name| self.compute.plan(name));
+        if !self.compute.can_replace(restored, of) {
+            return Vec::new();
+        }
+        let names = self.compute.deleted.get(&of).into_iter().flat_map(|gone| &gone.jobs);
+        let plans = names.filter_map(|name| self.compute.plan(name)).chain(self.compute.jobs_awaiting(of));
         plans.flat_map(|plan| self.replace_in_schedule(plan, of, restored.id)).collect()
     }
 

@@ -121,7 +121,10 @@ impl<'a> Rules<'a> {
             Selection::Listed(servers) => {
                 servers.sort();
                 servers.dedup();
-                servers.iter().try_for_each(|id| self.vps(*id, Privilege::VpsRead).map(drop))?;
+                let is_awaited =
+                    |id| self.compute.jobs_awaiting(id).any(|plan| plan.schedule.name == schedule.name);
+                let mut present = servers.iter().filter(|id| !is_awaited(**id));
+                present.try_for_each(|id| self.vps(*id, Privilege::VpsRead).map(drop))?;
             }
         }
         Ok(schedule)

@@ -16,11 +16,6 @@ impl Compute {
         self.tolls.get(partition)
     }
 
-    /// The events that give a new cluster the same choices.
-    pub fn toll_choices(&self) -> impl Iterator<Item = PartitionTollsSet> {
-        self.tolls.values().cloned()
-    }
-
     /// The mode of the rule `account-fraud`: the server's, else its customer's, else the cluster's.
     pub fn fraud_mode(&self, spec: &VpsSpec, settings: &Settings) -> RuleMode {
         let own =

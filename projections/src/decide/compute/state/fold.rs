@@ -162,7 +162,11 @@ impl Compute {
                 state.mounted_at.extend(found.is_remote.then_some(found.host));
             }),
             ComputeEvent::RepositoryExamined(found) => self.apply_repository_examined(found, at),
-            ComputeEvent::StateRestored(_) => self.apply_state_restored(),
+            ComputeEvent::StateRestored(_) => {
+                self.apply_state_restored();
+                self.note_recovery(at);
+            }
+            ComputeEvent::RecordCarried(_) => {}
             ComputeEvent::VpsAdopted(adopted) => {
                 self.servers.entry(adopted.subject.id).and_modify(|vps| vps.epoch = adopted.epoch);
             }

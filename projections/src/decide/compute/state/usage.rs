@@ -11,6 +11,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::{Calendar, Day};
+use crate::plan::state::LOST_HOST;
 
 /// How long a month stays open after its end, for hosts that are late.
 const CLOSES_AFTER: Duration = Duration::from_secs(2 * 3_600);
@@ -172,6 +173,16 @@ impl UsageBook {
         }
     }
 
+    /// A recovered cluster learns only from their usage whose the lost one's servers were.
+    fn note_lost_server(&mut self, server: &Subject, month: Month) {
+        let Some(named) = self.customers.get_mut(&server.partition) else { return };
+        if named.iter().all(|customer| !customer.servers.contains_key(&server.id))
+            && let Some(customer) = named.last_mut()
+        {
+            customer.servers.insert(server.id, month);
+        }
+    }
+
     /// Drops a month, and the servers and removed customers that only it has needed.
     fn forget_first_month(&mut self) {
         let Some((gone, _)) = self.months.pop_first() else { return };
@@ -239,12 +250,19 @@ impl UsageBook {
         let rows = self.months.entry(Month(*month)).or_default();
         servers.iter().for_each(|row| add(rows, row.clone()));
         for ServerUsage { subject, .. } in servers {
+            if *host == LOST_HOST {
+                self.note_lost_server(subject, Month(*month));
+            }
             let named = self.customers.get_mut(&subject.partition).into_iter().flatten();
             let last = named.rev().find_map(|customer| customer.servers.get_mut(&subject.id));
             last.into_iter().for_each(|last| *last = Month(*month).max(*last));
         }
         if MAX_MONTHS < self.months.len() {
             self.forget_first_month();
+        }
+        // No month waits for the hosts of a lost cluster.
+        if *host == LOST_HOST {
+            return;
         }
         let progress = self.hosts.entry(*host).or_default();
         progress.next_day = day.saturating_add((*is_last).into());

@@ -1,0 +1,86 @@
+//! The records of a lost cluster in the log of a recovered one.
+//!
+//! Each old entry lies as bytes in an entry of its own. So it has a number and a seal like any
+//! other, and no fold meets its events.
+
+use std::borrow::Cow;
+
+use log_format::envelope::{Envelope, EnvelopeError};
+use log_format::event::{ComputeEvent, Event, RecordCarried};
+use log_format::time::Timestamp;
+
+use super::record::partitions;
+use super::who::Author;
+use crate::action::main_event;
+use crate::decide::Accounts;
+use crate::read::HostsView;
+
+/// An entry of a lost cluster that has a record.
+pub(crate) struct Carried {
+    pub(crate) envelope: Envelope,
+    pub(super) host_name: String,
+    is_of_present_customers: bool,
+}
+
+impl Carried {
+    /// The entry that this one holds, if any.
+    pub(super) fn within(outer: &Envelope) -> Option<Self> {
+        let first = Self::part_in(&outer.events.first()?.event)?;
+        let parts = outer.events.iter().filter_map(|recorded| Self::part_in(&recorded.event));
+        let bytes = Vec::from_iter(parts.flat_map(|part| part.bytes.iter().copied()));
+        Some(Self {
+            envelope: Envelope::decode(&bytes).ok()?,
+            host_name: first.host_name.clone(),
+            is_of_present_customers: first.is_of_present_customers,
+        })
+    }
+
+    /// What a state keeps of an entry; `None` if it has no record.
+    pub(crate) fn for_state(
+        entry: &Envelope,
+        accounts: &Accounts,
+        hosts: &HostsView,
+        recovered_at: Timestamp,
+    ) -> Option<Self> {
+        let mut carried = Self::within(entry).or_else(|| {
+            main_event(entry)?;
+            let host_name = hosts.get(entry.origin.host).map(|row| row.name.visible()).unwrap_or_default();
+            Some(Self { envelope: entry.clone(), host_name, is_of_present_customers: false })
+        })?;
+        let main = main_event(&carried.envelope)?;
+        let at = carried.time_for_readers(recovered_at);
+        let is_present = |name: &String| accounts.has_partition(name) && accounts.partition_since(name) <= at;
+        let named = partitions(main, &Author::of(&carried.envelope, main));
+        carried.is_of_present_customers = named.iter().all(is_present);
+        Some(carried)
+    }
+
+    /// A customer reads the record if he was there at this time. In a recovered cluster all
+    /// customers date from the recovery.
+    pub(super) const fn time_for_readers(&self, recovered_at: Timestamp) -> Timestamp {
+        if self.is_of_present_customers { recovered_at } else { self.envelope.accepted_at }
+    }
+
+    /// The events of the entry that holds it.
+    pub(crate) fn parts(&self) -> Result<Vec<RecordCarried>, EnvelopeError> {
+        let bytes = self.envelope.encode()?;
+        let parts = (0..).zip(bytes.chunks(RecordCarried::MAX_BYTES)).map(|(part, bytes)| RecordCarried {
+            part,
+            host_name: self.host_name.clone(),
+            is_of_present_customers: self.is_of_present_customers,
+            bytes: bytes.to_vec(),
+        });
+        Ok(parts.collect())
+    }
+
+    /// The event, if it is such a part.
+    pub(crate) fn part_in(event: &Event) -> Option<&RecordCarried> {
+        let Event::Compute(event) = event else { return None };
+        if let ComputeEvent::RecordCarried(part) = &**event { Some(part) } else { None }
+    }
+}
+
+/// The entry whose events make up the record: the one within, or else the entry itself.
+pub(super) fn original(entry: &Envelope) -> Cow<'_, Envelope> {
+    Carried::within(entry).map_or(Cow::Borrowed(entry), |carried| Cow::Owned(carried.envelope))
+}

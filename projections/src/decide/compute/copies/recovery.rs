@@ -1,0 +1,50 @@
+//! What a backup of the cluster's state needs to know, and what a recovered cluster waits for.
+
+use log_format::event::{DefaultsFollowed, Event, FailoverSet, Feature, ScheduleDefined, Selection};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+
+use crate::decide::compute::state::kept::KeptCustomer;
+use crate::decide::compute::state::{Compute, ScheduleState};
+
+impl Compute {
+    /// When the cluster got the state of a lost one; zero if it never did.
+    pub const fn recovered_at(&self) -> Timestamp {
+        self.recovered_at
+    }
+
+    pub(in crate::decide::compute) fn note_recovery(&mut self, at: Timestamp) {
+        if self.has(Feature::WholeState) {
+            self.recovered_at = at;
+        }
+    }
+
+    /// The jobs that list a server of the lost cluster, until a restored one takes its place. A
+    /// server that is deleted here leaves its jobs.
+    pub(super) fn jobs_awaiting(&self, id: VpsId) -> impl Iterator<Item = &ScheduleState> {
+        let is_absent = self.vps(id).is_none();
+        self.plans().filter(move |plan| {
+            is_absent && matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id))
+        })
+    }
+
+    /// The partitions that are being removed.
+    pub(crate) fn partitions_in_removal(&self) -> impl Iterator<Item = &String> {
+        self.removals.iter()
+    }
+}
+
+impl KeptCustomer {
+    /// The names of the jobs that he had, each with the events that define it.
+    pub(crate) fn job_definitions(&self) -> impl Iterator<Item = (String, [Event; 3])> {
+        self.jobs.iter().map(|job| {
+            let name = &job.schedule.name;
+            let events = [
+                ScheduleDefined { schedule: job.schedule.clone() }.into(),
+                FailoverSet { schedule: name.clone(), policy: job.failover }.into(),
+                DefaultsFollowed { schedule: name.clone(), is_following: job.follows_defaults }.into(),
+            ];
+            (name.clone(), events)
+        })
+    }
+}

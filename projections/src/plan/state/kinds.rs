@@ -1,0 +1,318 @@
+//! What a backup of the cluster's state keeps of each kind of event.
+
+use log_format::event::{
+    DatasetDefined, DefaultsFollowed, DefaultsSet, Event, FailoverSet, Kind, RepositoryDefined,
+    RepositoryRemovalSet, ScheduleDefined,
+};
+
+use crate::read::ReadModels;
+
+/// Makes the events that say what holds now. Those of other kinds among them are ignored.
+type PresentValue = fn(&ReadModels) -> Vec<Event>;
+
+/// What a state keeps of a kind. Apart from this, the audit log keeps its records.
+#[derive(Debug, Clone, Copy)]
+pub enum Keeping {
+    /// All its events that never expire, in the order of the log.
+    History,
+    /// Its present value. These follow the history, in the order of their kinds' codes.
+    Present(PresentValue),
+    /// Both.
+    HistoryAndPresent(PresentValue),
+    /// Nothing, for this reason.
+    Not(&'static str),
+}
+
+/// What a state keeps of a kind. There is no wildcard, so that each new kind has to answer.
+#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
+pub fn keeping(kind: Kind) -> Keeping {
+    match kind {
+        // Lists and settings.
+        Kind::AddressAllowed
+        | Kind::AddressDelisted
+        | Kind::SettingsChanged
+        | Kind::GeoDatabaseChosen
+        | Kind::EndpointNamed
+        | Kind::EndpointUnnamed
+        | Kind::FeedSubscribed
+        | Kind::FeedUnsubscribed
+        | Kind::AuditRetentionSet
+        | Kind::MailServerSet
+        | Kind::NotificationsSet
+        | Kind::MailChosen
+        | Kind::AlertMailsChosen
+        | Kind::LicenseApplied
+        | Kind::LicenseRemoved
+        | Kind::OverbookingSet
+        | Kind::BillingZoneSet => Keeping::History,
+        // Users and their rights.
+        Kind::RoleDefined
+        | Kind::RoleRemoved
+        | Kind::UserCreated
+        | Kind::UserChanged
+        | Kind::UserRemoved
+        | Kind::PasswordLinkIssued
+        | Kind::PasswordSet
+        | Kind::TotpEnrolled
+        | Kind::TotpRemoved
+        | Kind::ApiTokenCreated
+        | Kind::ApiTokensRevoked => Keeping::History,
+        // Customers. The fold of a removal keeps what they have at that point of the history.
+        Kind::PartitionCreated
+        | Kind::PartitionRemoved
+        | Kind::PartitionSuspended
+        | Kind::PartitionResumed
+        | Kind::PartitionKept
+        | Kind::PartitionUndeleted
+        | Kind::PartitionPurged
+        | Kind::PartitionListed
+        | Kind::PartitionDelisted
+        | Kind::PartitionCountriesSet
+        | Kind::PartitionTollsSet
+        | Kind::QuotasSet
+        | Kind::LimitsImposed => Keeping::History,
+        // Networks.
+        Kind::NetworkDefined
+        | Kind::NetworkRemoved
+        | Kind::NetworkServicesSet
+        | Kind::NetworkPolicySet
+        | Kind::NetworkRoutingSet
+        | Kind::NetworkFenceSet
+        | Kind::NetworkOffered => Keeping::History,
+        // What bills are made of.
+        Kind::UsageRecorded | Kind::OutageEnded => Keeping::History,
+        // The automatic ones expire in the log.
+        Kind::AddressDenied => Keeping::HistoryAndPresent(automatic_denials),
+        // An upgraded cluster records no calls until a person has chosen, which no event says.
+        Kind::CallRecordsSet => Keeping::HistoryAndPresent(call_choices),
+        Kind::DatasetDefined => Keeping::Present(datasets),
+        Kind::RepositoryDefined => Keeping::Present(repositories),
+        Kind::RepositoryRemovalSet => Keeping::Present(removal_choices),
+        Kind::ScheduleDefined => Keeping::Present(jobs),
+        Kind::FailoverSet => Keeping::Present(failover_policies),
+        Kind::DefaultsSet => Keeping::Present(defaults),
+        Kind::DefaultsFollowed => Keeping::Present(following_jobs),
+        Kind::PartitionDescribed => Keeping::Present(descriptions),
+        Kind::ServerRemembered => Keeping::Present(|views| views.compute.grants()),
+        Kind::AcmeSet | Kind::CertificateNamesGiven | Kind::CertificateChanged => {
+            Keeping::Present(|views| views.compute.certificate_choices().collect())
+        }
+        Kind::DatasetRemoved | Kind::ScheduleRemoved => {
+            Keeping::Not("the present values lack what was removed")
+        }
+        Kind::VpsAdded | Kind::VpsChanged | Kind::VpsRemoved | Kind::ForwardSet | Kind::ReachabilityLost => {
+            Keeping::Not("ServerRemembered has the settings, and a backup the data")
+        }
+        Kind::RecordCarried => Keeping::Not("it is carried on with the audit log"),
+        Kind::AttackObserved
+        | Kind::StrikesCounted
+        | Kind::NoteObserved
+        | Kind::StandingSeen
+        | Kind::PhonesSpared
+        | Kind::StandingRemoved
+        | Kind::AttackRolledUp => Keeping::Not("attack data must not outlast its erasure"),
+        Kind::AddressBlocked
+        | Kind::AddressReleased
+        | Kind::PartitionUnblocked
+        | Kind::UnblockEnded
+        | Kind::AlertSilenced
+        | Kind::SlotsReset => Keeping::Not("it ends by itself"),
+        Kind::HostEnrolled
+        | Kind::HostActive
+        | Kind::HostInactive
+        | Kind::HostRemoved
+        | Kind::HostKeyAnnounced
+        | Kind::SpoolDropped
+        | Kind::HostSwitched
+        | Kind::ProtectionTested
+        | Kind::HostModeSet
+        | Kind::HostVersionsReported
+        | Kind::HostRenumbered
+        | Kind::HostSurveyed
+        | Kind::HostReplaced
+        | Kind::JoinTokenIssued
+        | Kind::JoinTokenRevoked
+        | Kind::AuthorityAdded
+        | Kind::AuthorityRetired
+        | Kind::LeaseTermsSet
+        | Kind::LeasesWaived
+        | Kind::DrainSet
+        | Kind::FaultObserved
+        | Kind::FenceKeySet => Keeping::Not("it is about a lost host"),
+        Kind::ClusterForced
+        | Kind::TailLossAccepted
+        | Kind::LevelRaised
+        | Kind::LogRanAhead
+        | Kind::ChapterCut
+        | Kind::ChapterSealed
+        | Kind::SealWitnessed
+        | Kind::RetentionCut
+        | Kind::StateSaved
+        | Kind::OldEventsExpire
+        | Kind::StateBackedUp
+        | Kind::StateRestored => Keeping::Not("it is about the lost log"),
+        Kind::SignedIn
+        | Kind::SessionsEnded
+        | Kind::UserSignedIn
+        | Kind::SessionsUsed
+        | Kind::ApiTokensUsed
+        | Kind::SignInsFailed
+        | Kind::TotpFailed => Keeping::Not("sessions end with their cluster"),
+        Kind::ChangeRequested
+        | Kind::CallerIdentified
+        | Kind::RequestNoted
+        | Kind::VpsEntered
+        | Kind::CallsRead
+        | Kind::SnapshotRemoved => Keeping::Not("only the audit log needs it"),
+        Kind::LoginMailOrdered
+        | Kind::MessagesQueued
+        | Kind::MessageClaimed
+        | Kind::MessageSent
+        | Kind::MessageFailed
+        | Kind::MessagesRetried
+        | Kind::MessageDeferred
+        | Kind::AlertsRaised
+        | Kind::AlertsEnded
+        | Kind::AlertDismissed
+        | Kind::MailTested
+        | Kind::WebhookTested => {
+            Keeping::Not("the new cluster sends its own messages, and raises its own alerts")
+        }
+        Kind::FeedRefreshed
+        | Kind::FeedFailed
+        | Kind::LinkJudged
+        | Kind::BridgeObserved
+        | Kind::NetworkClassified
+        | Kind::CapacityMeasured
+        | Kind::PoolJudged
+        | Kind::PathProbed
+        | Kind::HookLimitFound
+        | Kind::RepositoryCheckBegun
+        | Kind::RepositoryExamined
+        | Kind::RepositoryLocated
+        | Kind::CertificateIssued
+        | Kind::CertificateFailed
+        | Kind::CertificateInstalled
+        | Kind::RenewalRescheduled => Keeping::Not("the new cluster finds it out again"),
+        Kind::VpsPowerSet
+        | Kind::VpsObserved
+        | Kind::VpsMoved
+        | Kind::VpsAdopted
+        | Kind::VpsImported
+        | Kind::VpsRanAlone
+        | Kind::PacketsFiltered
+        | Kind::SipAnswered
+        | Kind::VolumeMeasured
+        | Kind::AddressRouted
+        | Kind::FenceStageSet
+        | Kind::ServersAsked
+        | Kind::CallHabitsLearned => Keeping::Not("it is about a lost server, and a restored one is another"),
+        Kind::JobStarted
+        | Kind::JobStepDone
+        | Kind::JobStepFailed
+        | Kind::JobHandedOver
+        | Kind::JobEnded
+        | Kind::JobPlanned
+        | Kind::JobDeadlineSet
+        | Kind::JobCharged
+        | Kind::GuestSetupSealed
+        | Kind::PhonesCounted
+        | Kind::RunClaimed
+        | Kind::RoundClaimed
+        | Kind::RoutinesBegun
+        | Kind::RoutinesAdvanced
+        | Kind::BatchOrdered
+        | Kind::BatchAdvanced
+        | Kind::BatchCancelled
+        | Kind::UpdateDefined => Keeping::Not("it is about work on the lost hosts"),
+        Kind::LeftoversNoted
+        | Kind::LeftoverRemoved
+        | Kind::PointKept
+        | Kind::PointLost
+        | Kind::PointMeasured
+        | Kind::PointChecked
+        | Kind::SpentPointsRemoved
+        | Kind::ImageDefined
+        | Kind::ImageUnpacked
+        | Kind::ImageRemoved
+        | Kind::VpsKept
+        | Kind::VpsUndeleted
+        | Kind::VpsPurged => Keeping::Not("the pools are lost, and a repository lists its own backups"),
+        Kind::SiteDefined
+        | Kind::SiteRemoved
+        | Kind::SiteJudged
+        | Kind::SitePointExpected
+        | Kind::SitePointReceived
+        | Kind::SiteAllowlistSet
+        | Kind::WhereaboutsSet
+        | Kind::SourceServerSet
+        | Kind::PowerAtSiteSet => Keeping::Not("a site must not take two clusters for one source"),
+    }
+}
+
+pub(super) fn has_history(kind: Kind) -> bool {
+    matches!(keeping(kind), Keeping::History | Keeping::HistoryAndPresent(_))
+}
+
+/// The present values of all kinds that have one.
+pub(super) fn present_values(views: &ReadModels) -> Vec<Event> {
+    let mut events = Vec::new();
+    for kind in Kind::ALL {
+        if let Keeping::Present(value) | Keeping::HistoryAndPresent(value) = keeping(kind) {
+            events.extend(value(views).into_iter().filter(|event| event.kind() == kind));
+        }
+    }
+    events
+}
+
+fn automatic_denials(views: &ReadModels) -> Vec<Event> {
+    views.denylist.automatic_denials().map(|denied| Event::Denylist(denied.into())).collect()
+}
+
+fn call_choices(views: &ReadModels) -> Vec<Event> {
+    views.compute.call_choices().map(Event::from).collect()
+}
+
+fn datasets(views: &ReadModels) -> Vec<Event> {
+    views.compute.datasets().map(|dataset| DatasetDefined { dataset: dataset.clone() }.into()).collect()
+}
+
+fn repositories(views: &ReadModels) -> Vec<Event> {
+    let defined = views.compute.repositories().map(|(dataset, state)| {
+        RepositoryDefined { dataset: dataset.clone(), repository: state.repository.clone() }.into()
+    });
+    defined.collect()
+}
+
+fn removal_choices(views: &ReadModels) -> Vec<Event> {
+    let protected = views.compute.repositories().filter(|(_, state)| state.never_deletes);
+    protected
+        .map(|(dataset, _)| RepositoryRemovalSet { dataset: dataset.clone(), never_deletes: true }.into())
+        .collect()
+}
+
+fn jobs(views: &ReadModels) -> Vec<Event> {
+    views.compute.plans().map(|plan| ScheduleDefined { schedule: plan.schedule.clone() }.into()).collect()
+}
+
+fn failover_policies(views: &ReadModels) -> Vec<Event> {
+    let replicating = views.compute.plans().filter(|plan| plan.is_replication());
+    replicating
+        .map(|plan| FailoverSet { schedule: plan.schedule.name.clone(), policy: plan.failover }.into())
+        .collect()
+}
+
+fn defaults(views: &ReadModels) -> Vec<Event> {
+    Vec::from_iter(views.compute.defaults().map(|defaults| DefaultsSet { defaults: defaults.clone() }.into()))
+}
+
+fn following_jobs(views: &ReadModels) -> Vec<Event> {
+    let following = views.compute.plans().filter(|plan| plan.follows_defaults);
+    following
+        .map(|plan| DefaultsFollowed { schedule: plan.schedule.name.clone(), is_following: true }.into())
+        .collect()
+}
+
+fn descriptions(views: &ReadModels) -> Vec<Event> {
+    views.compute.descriptions().cloned().map(Event::from).collect()
+}

@@ -1,0 +1,444 @@
+//! A cluster that is recovered from a backup of its state equals the lost one.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+
+use log_format::envelope::{Envelope, Recorded};
+use log_format::seal::Seal;
+use projections::audit::{Entry, Filter, Index, Log, Query, Reader, Record, Span};
+use projections::plan::state::{self, Collector};
+
+use super::*;
+use crate::world::list;
+
+const DAY: u64 = 86_400;
+const SEEDS: std::ops::Range<u64> = 0..12;
+const STEPS: usize = 120;
+const CUSTOMERS: [&str; 2] = ["acme", "bolt"];
+
+/// The fields in which a recovered cluster may differ, each as the end of its path. All others are
+/// compared, also those that are added later.
+const LOST: &[&str] = &[
+    // The log itself, and its hosts.
+    "hosts",
+    "host",
+    "place",
+    "chapters",
+    "dedupe",
+    "edits",
+    "sessions",
+    "applied",
+    "revision",
+    "leases",
+    "first_unrecorded",
+    "index",
+    "log_time",
+    "capacities.hosts",
+    // Servers, their data, and the work on them.
+    "compute.servers",
+    "compute.deleted",
+    "compute.jobs",
+    "compute.open",
+    "compute.ended",
+    "compute.points",
+    "compute.facts",
+    "compute.leftovers",
+    "compute.retired",
+    "compute.holders",
+    "compute.routines",
+    "compute.derived",
+    "compute.endpoints",
+    "kept.servers",
+    "customers.servers",
+    "customers.owned",
+    "terms.remembered",
+    "terms.of_servers",
+    "outages.open",
+    "runs",
+    "copied_to",
+    "endpoints",
+    // What the new cluster finds out again.
+    "needs_tidying",
+    "tidied_at",
+    "state_due_at",
+    "checks",
+    // Personal data of a removed customer.
+    "customers.settings.description",
+];
+
+/// `SplitMix64`.
+struct Dice(u64);
+
+impl Dice {
+    fn below(&mut self, limit: u64) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        (mixed ^ (mixed >> 31)) % limit
+    }
+
+    fn pick<T: Clone>(&mut self, all: &[T]) -> T {
+        all[usize::try_from(self.below(all.len() as u64)).unwrap()].clone()
+    }
+
+    fn small(&mut self) -> u8 {
+        u8::try_from(self.below(3)).unwrap() + 1
+    }
+
+    fn network(&mut self) -> ipnet::IpNet {
+        format!("203.0.113.{}/32", self.small()).parse().unwrap()
+    }
+}
+
+fn about_customer(dice: &mut Dice, state: &Compute, name: &str) -> PartitionCommand {
+    let removal = state.kept_customers().rfind(|kept| kept.name == name).map(|kept| kept.removed_at);
+    match (dice.below(12), removal) {
+        (0..=2, Some(at)) => PartitionCommand::Undelete(at, None),
+        (3, Some(at)) => PartitionCommand::Purge(Some(at)),
+        (0 | 4, _) => PartitionCommand::Remove,
+        (1 | 5, _) => PartitionCommand::Suspend("toll fraud".to_owned()),
+        (2 | 6, _) => PartitionCommand::Resume,
+        (7, _) => PartitionCommand::SetLimits(vec![VpsOption::Processes(500 * u32::from(dice.small()))]),
+        (8, _) => PartitionCommand::Delist(AddressList::Deny, vec![dice.network()]),
+        (9, _) => PartitionCommand::Describe(DescriptionChange {
+            note: Some(format!("note {}", dice.small())),
+            ..DescriptionChange::default()
+        }),
+        _ => PartitionCommand::List {
+            list: AddressList::Deny,
+            networks: vec![dice.network()],
+            seconds: Some(900 * DAY),
+            note: Text::new(b"scanner"),
+        },
+    }
+}
+
+fn about_hosting(dice: &mut Dice, cluster: &Cluster, customer: String) -> ComputeCommand {
+    let number = dice.small();
+    let job = format!("job{number}");
+    let selection = dice.pick(&[
+        Selection::All,
+        Selection::Partition(customer.clone()),
+        Selection::Listed(vec![cluster.pbx]),
+    ]);
+    let schedule = Schedule { name: job.clone(), selection, is_enabled: number != 1, ..geo(2) };
+    let is_new = cluster.state().plan(&job).is_none();
+    let mode = dice.pick(&[FailoverMode::Manual, FailoverMode::Automatic, FailoverMode::Forced]);
+    match dice.below(14) {
+        0 | 1 => replication(
+            Schedule { destination: Destination::AnyHost(2), ..schedule },
+            is_new,
+            mode,
+            Some(90_000),
+        ),
+        2 => ComputeCommand::add_schedule(Schedule {
+            destination: Destination::Dataset("vault".to_owned()),
+            ..schedule
+        }),
+        3 => ComputeCommand::RemoveSchedule(job),
+        4 => ComputeCommand::Remote(repositories::vault_at(main_pool(THREE))),
+        5 => ComputeCommand::add_plain_network(network(
+            &format!("net{number}"),
+            &format!("10.2.{number}.0/24"),
+            SYSTEM,
+        )),
+        6 => ComputeCommand::RemoveNetwork(format!("net{number}")),
+        7 => ComputeCommand::SetQuotas(customer, vec![(Resource::Disk, Some(u64::from(number) << 40))]),
+        8 => ComputeCommand::SetOverbooking(100 + u32::from(number)),
+        9 => ComputeCommand::SetBillingZone(dice.pick(&["Europe/Berlin", "Asia/Tokyo"]).to_owned()),
+        10 => {
+            ComputeCommand::SetDefaults(DefaultsChange { failover: Some(mode), ..DefaultsChange::default() })
+        }
+        11 => ComputeCommand::KeepCalls(RetentionChange {
+            partition: Some(customer),
+            message_days: Some(number.into()),
+            ..RetentionChange::default()
+        }),
+        12 => ComputeCommand::SetTolls(PartitionTollsSet {
+            partition: customer,
+            mode: Some(RuleMode::Enforce),
+            always_call: AlwaysCalled(Vec::new()),
+        }),
+        _ => ComputeCommand::OfferNetwork(NetworkOffer(
+            "lan".to_owned(),
+            ImageOffer::Partitions(vec![customer]),
+        )),
+    }
+}
+
+fn random_command(dice: &mut Dice, cluster: &Cluster) -> CommandBody {
+    let customer = dice.pick(&CUSTOMERS).to_owned();
+    let number = dice.small();
+    let profile = Profile {
+        email: format!("user{number}@example.net"),
+        role: "partition-admin".to_owned(),
+        partitions: vec![customer.clone()],
+        ..Profile::default()
+    };
+    let user = UserId::new([number; 16]);
+    match dice.below(24) {
+        0 | 1 => CommandBody::account(PartitionCreated { partition: customer }),
+        2 => CommandBody::account(UserCreated { user, profile, password: None, link: None }),
+        3 => CommandBody::account(UserRemoved { user: profile.person(user) }),
+        4 => list(dice.pick(&[AddressList::Allow, AddressList::Deny]), dice.network(), None, b"office"),
+        5 => CommandBody::DelistNetworks { list: AddressList::Deny, networks: vec![dice.network()] },
+        6 => CommandBody::account(AuditRetentionSet { days: Some(1_000 + u32::from(number)), before: None }),
+        7..=14 => {
+            let command = about_customer(dice, cluster.state(), &customer);
+            CommandBody::compute(ComputeCommand::Partition(customer, command))
+        }
+        _ => CommandBody::compute(about_hosting(dice, cluster, customer)),
+    }
+}
+
+impl Cluster {
+    fn random(seed: u64) -> Self {
+        let mut dice = Dice(seed);
+        let mut cluster = Self::new();
+        for step in 0..STEPS {
+            let command = random_command(&mut dice, &cluster);
+            drop(cluster.world.submit(command)); // Many are refused.
+            cluster.settle_all_work();
+            if step % 40 == 0 {
+                cluster.record_a_day();
+            }
+        }
+        cluster
+    }
+
+    fn settle_all_work(&mut self) {
+        while let Some(job) = self.start_due().first() {
+            self.work_on(job.id, None);
+        }
+    }
+
+    fn record_a_day(&mut self) {
+        let Day(day) = self.state().usage().calendar().day_of(self.world.now);
+        let usage = Usage { running_millis: 1_000, ..Usage::default() };
+        let servers = vec![ServerUsage { subject: self.vps("pbx").subject(), until: self.world.now, usage }];
+        self.world.pass(DAY);
+        self.report(ONE, Report::Usage(UsageReport { host: ONE, day, skipped: 0, is_last: true, servers }));
+    }
+
+    fn saved_state(&self) -> Vec<Recorded> {
+        let mut collector = Collector::new(&self.world.views, self.world.now);
+        self.world.log.iter().for_each(|(_, envelope)| collector.take(envelope.clone()).unwrap());
+        collector.finish()
+    }
+
+    /// A new cluster of one host that has got these events of this cluster's state.
+    fn recovered_from(&self, mut events: Vec<Recorded>) -> Self {
+        let mut new = Self { world: World::new(), pbx: self.pbx, credential: None };
+        new.world.now = self.world.now;
+        new.world.pass(60);
+        // Ids are made of the numbers of commands.
+        new.world.commands.clone_from(&self.world.commands);
+        let addresses = vec![[10, 1, 0, 104].into()];
+        new.order(CommandBody::EnrolHost { host: ONE, name: Text::new(b"heir"), addresses, peer: None });
+        new.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+        new.report(ONE, Report::Survey(Some(survey()), 20));
+        new.world.pass(1);
+
+        events.retain_mut(|recorded| state::fit(&mut recorded.event, ONE, &survey().pools).is_ok());
+        let event =
+            StateRestored { previous: ClusterId::new([7; 16]), saved_at: self.world.now, by: Actor::System };
+        events.push(Recorded { observed_at: new.world.now, salt: Salt::default(), event: event.into() });
+        let (_, model_entry) = new.world.log[0].clone();
+        for (accepted_at, events) in state::entries(events, new.world.now) {
+            let written = Envelope { accepted_at, events, ..model_entry.clone() }.encode().unwrap();
+            let envelope = Envelope::decode(&written).unwrap();
+            let index = new.world.model.applied().next();
+            new.world.model.evolve(index, &envelope);
+            new.world.views.evolve(index, &envelope);
+            new.world.log.push((index, envelope));
+        }
+        new.world.pass(1);
+        new
+    }
+
+    fn recovered(&self) -> Self {
+        self.recovered_from(self.saved_state())
+    }
+
+    /// Each value of the state with its path. Of times, only the ends count.
+    fn facts(&self) -> BTreeSet<String> {
+        let mut facts = BTreeSet::new();
+        let text = format!("{:#?}", self.world.model);
+        // The line that has opened each level, the path of its fields, and whether it is lost.
+        let mut open: Vec<(&str, String, bool)> = Vec::new();
+        for line in text.lines() {
+            let content = line.trim_start();
+            open.truncate((line.len() - content.len()) / 4);
+            let (mut path, mut is_lost) =
+                open.last().map(|(_, path, is_lost)| (path.clone(), *is_lost)).unwrap_or_default();
+            if is_lost || content.starts_with([')', ']', '}']) {
+                open.push((content, String::new(), is_lost));
+                continue;
+            }
+            let name = content.split(':').next().unwrap();
+            if name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '_') {
+                path = format!("{path}.{name}");
+                is_lost =
+                    LOST.iter().any(|lost| path.strip_suffix(lost).is_some_and(|rest| rest.ends_with('.')));
+            }
+            let is_time = content.ends_with("Z,");
+            is_lost |= is_time && !path.ends_with(".until");
+            if !is_lost {
+                let keys = open.iter().filter_map(|(line, ..)| line.strip_prefix('"')?.split('"').next());
+                facts.insert(format!("{path} {:?} {content}", Vec::from_iter(keys)));
+            }
+            open.push((content, path, is_lost));
+        }
+        facts
+    }
+
+    /// The audit log, without what a record owes to its place in the log.
+    fn audit_records(&self, filter: Filter) -> Vec<Record> {
+        let filter = Filter { recovered_at: self.state().recovered_at(), ..filter };
+        let query = Query::onwards(LogIndex::new(1), filter);
+        let found = Index::default().find(&self.world, &query, &self.world.views.hosts).unwrap();
+        assert_eq!(found.next, None);
+        let plain = |record| Record { seq: LogIndex::default(), sentence: String::new(), ..record };
+        found.records.into_iter().map(plain).collect()
+    }
+
+    fn audit_records_until(&self, until: Timestamp) -> Vec<Record> {
+        self.audit_records(Filter { until: Some(until), ..Filter::default() })
+    }
+}
+
+impl Log for World {
+    type Error = Infallible;
+
+    fn seals(&self) -> &[Seal] {
+        &[]
+    }
+
+    fn last(&self) -> LogIndex {
+        self.model.applied()
+    }
+
+    fn read(&self, span: &Span<'_>) -> Result<Vec<Entry>, Infallible> {
+        Ok(self.log.iter().filter(|(index, _)| (span.first..=span.last).contains(index)).cloned().collect())
+    }
+}
+
+/// What only one of the two clusters has.
+fn differences(lost: &Cluster, recovered: &Cluster) -> Vec<String> {
+    let before = lost.facts();
+    let after = recovered.facts();
+    let mut found = Vec::from_iter(before.difference(&after).map(|fact| format!("lost {fact}")));
+    found.extend(after.difference(&before).map(|fact| format!("new {fact}")));
+    let end = lost.world.model.last_accepted_at();
+    let records = lost.audit_records_until(end);
+    let carried = recovered.audit_records_until(end);
+    if records != carried {
+        let first = records.iter().zip(&carried).find(|(old, new)| old != new);
+        found.push(format!(
+            "{} of {} audit records, first difference {first:?}",
+            carried.len(),
+            records.len()
+        ));
+    }
+    found
+}
+
+#[test]
+fn a_recovered_cluster_equals_the_lost_one_also_when_it_is_lost_again() {
+    let mut found = BTreeSet::new();
+    for seed in SEEDS {
+        let lost = Cluster::random(seed);
+        for recovered in [lost.recovered(), lost.recovered().recovered()] {
+            found.extend(
+                differences(&lost, &recovered).into_iter().map(|fact| format!("{fact} (seed {seed})")),
+            );
+        }
+    }
+    assert!(
+        found.is_empty(),
+        "keep these in a state, or name them in LOST:\n{}",
+        Vec::from_iter(found).join("\n")
+    );
+}
+
+#[test]
+fn the_comparison_notices_each_kind_that_is_left_out() {
+    let mut seen = BTreeSet::new();
+    let mut noticed = BTreeSet::new();
+    for seed in SEEDS {
+        let lost = Cluster::random(seed);
+        let saved = lost.saved_state();
+        seen.extend(saved.iter().map(|recorded| recorded.event.kind()));
+        for kind in &seen - &noticed {
+            let mut others = saved.clone();
+            others.retain(|recorded| recorded.event.kind() != kind);
+            if others.len() < saved.len() && !differences(&lost, &lost.recovered_from(others)).is_empty() {
+                noticed.insert(kind);
+            }
+        }
+    }
+    // Servers are not compared.
+    let unnoticed = [Kind::ServerRemembered];
+    assert_eq!(&seen - &noticed, BTreeSet::from(unnoticed));
+    for kind in [Kind::FailoverSet, Kind::UsageRecorded, Kind::PartitionUndeleted, Kind::RecordCarried] {
+        assert!(noticed.contains(&kind), "no cluster has {kind:?}");
+    }
+}
+
+#[test]
+fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
+    let mut lost = Cluster::new();
+    lost.complete(ComputeCommand::Remote(repositories::vault_at(main_pool(THREE))));
+    let nightly = Schedule {
+        name: "nightly".to_owned(),
+        destination: Destination::Dataset("vault".to_owned()),
+        selection: Selection::Listed(vec![lost.pbx]),
+        is_enabled: true,
+        ..geo(1)
+    };
+    lost.grant(ComputeCommand::add_schedule(nightly));
+    lost.grant(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..geo(2) }));
+
+    let mut new = lost.recovered();
+    assert!(!new.state().plan("geo").unwrap().schedule.is_enabled, "its target is lost");
+    let backups =
+        (1..=3).map(|point| FoundCopy { vps: lost.pbx, ..found(0, point, &lost.vps("pbx").profile) });
+    new.learn(RemoteReport::Found("vault".to_owned(), backups.collect())).unwrap();
+    for days in [1, 30, 400] {
+        new.world.pass(days * DAY);
+        new.settle_all_work();
+    }
+    assert_eq!(new.state().points().count(), 3);
+
+    let schedule = Schedule { limit_mbps: Some(9), ..new.state().plan("nightly").unwrap().schedule.clone() };
+    let change = ScheduleDefinition { schedule, is_new: false, awaits_start_time: false, failover: None };
+    new.grant(ComputeCommand::DefineSchedule(change));
+    new.complete(ComputeCommand::Restore {
+        point: PointId::new([3; 16]),
+        name: None,
+        card: None,
+        with_trunks: false,
+    });
+    let schedule = &new.state().plan("nightly").unwrap().schedule;
+    assert!(schedule.is_enabled);
+    assert_eq!(schedule.selection, Selection::Listed(vec![new.vps("pbx").id]));
+}
+
+#[test]
+fn a_customer_reads_his_old_records_and_none_of_an_earlier_one_of_his_name() {
+    let mut lost = Cluster::new();
+    lost.add_partition("acme");
+    lost.grant(ComputeCommand::Partition("acme".to_owned(), PartitionCommand::Remove));
+    lost.settle_all_work();
+    lost.add_partition("acme");
+    lost.act_as("partition-admin", &["acme"]);
+    let his_records = |cluster: &Cluster| {
+        let accounts = cluster.world.model.accounts();
+        let rights = accounts.rights_of(accounts.users().next().unwrap(), None);
+        let until = Some(lost.world.model.last_accepted_at());
+        cluster.audit_records(Filter { reader: Reader::of(&rights, accounts), until, ..Filter::default() })
+    };
+    assert_ne!(his_records(&lost), []);
+    assert_eq!(his_records(&lost.recovered()), his_records(&lost));
+    assert_eq!(his_records(&lost.recovered().recovered()), his_records(&lost));
+}
