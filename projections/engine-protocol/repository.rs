@@ -68,6 +68,25 @@ pub enum RepositoryRequest {
         /// The backup.
         point: PointId,
     },
+    /// Fails unless the repository has this backup, and the pool can take it. It changes nothing.
+    Find {
+        /// The server whose volume is to be replaced.
+        vps: VpsId,
+        /// The pool of that volume.
+        pool: String,
+        /// The backup.
+        point: PointId,
+    },
+    /// Replaces a stopped server's volume by a backup, as [`crate::EngineRequest::ReplaceVolume`]
+    /// does by a snapshot.
+    Replace {
+        /// The server and the epoch of its new volume.
+        fence: Fence,
+        /// The pool of the volume.
+        pool: String,
+        /// The backup.
+        point: PointId,
+    },
 }
 
 /// How a repository is tidied.

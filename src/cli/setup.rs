@@ -207,6 +207,9 @@ fn whole_host(
     }
     let is_first = config.host == HostId::new(1);
     let dialogue = if is_first { dialogue } else { Dialogue::Silent };
+    if is_first && Path::new(UNFINISHED).exists() {
+        first_host::take_time_zone(&host, outcome)?;
+    }
     first_host::Steps { given, dialogue, host: &host, outcome }.run(bridge.as_ref())?;
     let console = host.client()?.console_url().to_owned();
     println!("The console of {}: {console}", config.name);

@@ -41,6 +41,7 @@ mod wire;
 
 pub use client::{Client, UNKNOWN_REQUEST};
 pub use fence_agent::run_fence_agent;
+pub use guest::time_zone::of_host as host_time_zone;
 pub use network::bridges::{BridgeView, Interface, Uplink, inspect_bridge};
 pub use network::sockets::listening_ports;
 pub use process::{boot_id, since_boot};

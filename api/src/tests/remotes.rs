@@ -281,9 +281,10 @@ async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_s
     check_answer("DatasetList", &all);
     let cloud = &all["items"][0];
     assert_eq!(
-        json!([cloud["keep_last"], cloud["keep_daily"], cloud["repository"]["open"]]),
-        json!([7, 3, true])
+        json!([cloud["keep_recent"], cloud["keep_last"], cloud["keep_daily"], cloud["keep_weekly"]]),
+        json!([true, 0, 3, 8])
     );
+    assert_eq!(json!([cloud["repository"]["open"], cloud["repository"]["with_state"]]), json!([true, true]));
     assert!(!tenant.get("/api/v1/datasets").await.body.contains("cloud"));
 
     assert_eq!(alerts_of_kind(&host, "repository-failing"), 0);
@@ -291,6 +292,38 @@ async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_s
     let result = Err(Problem::new(ProblemCode::Invalid, "wrong password"));
     report(&host, Report::Step { job, step: Step::Tidy, failures: 0, result });
     assert_eq!(alerts_of_kind(&host, "repository-failing"), 1);
+}
+
+#[tokio::test]
+async fn a_chosen_retention_stays_as_it_is_and_the_state_can_be_left_out() {
+    let host = host().await;
+    let local = host.local();
+    for form in [
+        json!({ "name": "a", "keep_last": 65_535 }),
+        json!({ "name": "a", "keep_last": 2, "keep_recent": true }),
+    ] {
+        assert!(local.post("/api/v1/datasets", &form).await.status.is_client_error(), "{form}");
+    }
+    let form = json!({ "name": "cloud", "restic": "/srv/restic", "keep_daily": 3, "with_state": false });
+    local.post("/api/v1/datasets", &form).await.ok();
+    for (change, expected) in [
+        (json!({ "check": true }), json!([false, 0, 3, 0, false])),
+        (json!({ "keep_recent": true }), json!([true, 0, 3, 0, false])),
+        (json!({ "keep_last": 5 }), json!([false, 5, 3, 0, false])),
+    ] {
+        work(&host);
+        local.patch("/api/v1/datasets/cloud", &change).await.ok();
+        let all = local.get("/api/v1/datasets").await.ok();
+        let cloud = &all["items"][0];
+        let shown = [
+            &cloud["keep_recent"],
+            &cloud["keep_last"],
+            &cloud["keep_daily"],
+            &cloud["keep_weekly"],
+            &cloud["repository"]["with_state"],
+        ];
+        assert_eq!(json!(shown), expected);
+    }
 }
 
 #[tokio::test]

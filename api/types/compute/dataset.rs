@@ -8,7 +8,7 @@ use super::{VpsProblem, is_false};
 use crate::Time;
 use crate::cluster::HostName;
 
-/// A storage pool for backups, with the number of backups to keep of each server.
+/// A storage pool for backups, with the rule for which backups of each server stay.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -16,6 +16,8 @@ pub struct Dataset {
     pub name: String,
     pub host: HostName,
     pub pool: String,
+    /// Whether all backups of two days stay, in place of a number in `keep_last`.
+    pub keep_recent: bool,
     pub keep_last: u16,
     pub keep_daily: u16,
     pub keep_weekly: u16,
@@ -63,6 +65,8 @@ pub struct DatasetWritten {
     pub password: Option<String>,
 }
 
+/// Without any number to keep, all backups of two days stay, then 14 daily, 8 weekly and 6 monthly
+/// ones.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
@@ -72,6 +76,9 @@ pub struct PostDataset {
     pub host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pool: Option<String>,
+    /// Whether all backups of two days stay, in place of a number in `keep_last`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep_recent: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_last: Option<u16>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -94,8 +101,9 @@ pub struct PostDataset {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub variables: Option<BTreeMap<String, String>>,
     /// Whether the cluster's users, settings, lists and jobs are backed up in the repository too.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub with_state: bool,
+    /// By default they are, if the caller has the privilege `host.members`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub with_state: Option<bool>,
     /// Whether the cluster leaves the removal of the repository's backups to others.
     #[serde(default, skip_serializing_if = "is_false")]
     pub never_delete: bool,
@@ -110,6 +118,9 @@ pub struct PatchDataset {
     pub host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pool: Option<String>,
+    /// Whether all backups of two days stay, in place of a number in `keep_last`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep_recent: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_last: Option<u16>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -83,7 +83,7 @@ impl PointKept {
 /// earlier counts did not keep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
-    /// How many of the newest backups stay.
+    /// How many of the newest backups stay, or [`Self::RECENT`].
     pub last: u16,
     /// The number of days for which one backup, the day's newest, is kept.
     pub daily: u16,
@@ -91,6 +91,21 @@ pub struct Retention {
     pub weekly: u16,
     /// The number of months for which one backup, the month's newest, is kept.
     pub monthly: u16,
+}
+
+impl Retention {
+    /// In place of a number of newest backups: all backups of two days stay.
+    pub const RECENT: u16 = u16::MAX;
+
+    /// Whether all backups of two days stay.
+    pub const fn keeps_recent(self) -> bool {
+        self.last == Self::RECENT
+    }
+
+    /// How many of the newest backups stay, whatever their age.
+    pub const fn newest(self) -> u16 {
+        if self.keeps_recent() { 0 } else { self.last }
+    }
 }
 
 /// A backup destination: a pool with a retention rule.
@@ -118,7 +133,10 @@ impl DatasetDefined {
         let Dataset { name, place, retention, is_checked } = &self.dataset;
         out.string("name", name);
         place.list_fields(out);
-        out.word("keep_last", retention.last);
+        if retention.keeps_recent() {
+            out.word("keep_recent", true);
+        }
+        out.word("keep_last", retention.newest());
         out.word("keep_daily", retention.daily);
         out.word("keep_weekly", retention.weekly);
         out.word("keep_monthly", retention.monthly);

@@ -95,6 +95,14 @@ fn repository_request(manifests: Manifests<'_>, job: &Job) -> Option<RepositoryR
             manifest,
             limit_mbps: limit_of(job),
         })
+    } else if step == Step::CheckTarget {
+        Some(RepositoryRequest::Find { vps: job.vps()?, pool, point: job.source_point()? })
+    } else if step == Step::ReplaceVolume {
+        Some(RepositoryRequest::Replace {
+            fence: fence(compute, job.vps()?)?,
+            pool,
+            point: job.source_point()?,
+        })
     } else {
         let is_drill = matches!(job.work, JobKind::Drill { .. });
         let fence = if is_drill { drill_copy_fence(job) } else { fence(compute, job.vps()?)? };

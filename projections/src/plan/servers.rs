@@ -446,6 +446,9 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::Send | Step::SecondSend | Step::LastSend, _) => {
             return transfer_request(compute, job).map(Action::Transfer);
         }
+        (Step::CheckTarget | Step::ReplaceVolume, _) if job.repository.is_some() => {
+            return Some(Action::Remote(job.id));
+        }
         (Step::CheckTarget | Step::RecheckTarget, _) => {
             EngineRequest::Check(target_requirements(compute, job, vps()?))
         }

@@ -26,12 +26,13 @@ const TABLE: Table<Dataset, 6> = Table {
         ];
         let keeps =
             counts.iter().filter(|(count, _)| 0 < *count).map(|(count, name)| format!("{count} {name}"));
+        let recent = dataset.keep_recent.then(|| "all of 2 days".to_owned());
         [
             plain(&dataset.name),
             plain(&dataset.host.name),
             plain(&dataset.pool),
             dataset.backups.to_string(),
-            keeps.collect::<Vec<_>>().join(", "),
+            recent.into_iter().chain(keeps).collect::<Vec<_>>().join(", "),
             if dataset.check { "yes" } else { "no" }.to_owned(),
         ]
     },
@@ -84,7 +85,8 @@ const REPOSITORY_TABLE: Table<Dataset, 9> = Table {
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Add a dataset. Without --keep options it keeps the last 7 backups of each server
+    /// Add a dataset. Without --keep options it keeps all backups of two days, then 14 daily, 8
+    /// weekly and 6 monthly ones
     ///
     /// `palisade backup dataset add cloud --restic s3:https://s3.example.com/pbx --env-file
     /// keys.env` keeps the backups in a restic repository, which is created if needed. Its existing
@@ -111,9 +113,13 @@ pub enum Command {
         restic: Option<String>,
         #[command(flatten)]
         keys: Keys,
-        /// Also back up the cluster's users, settings, lists and jobs in the repository
+        /// Also back up the cluster's users, settings, lists and jobs in the repository. This is the
+        /// default for a caller with the privilege host.members
         #[arg(long, requires = "restic")]
         with_state: bool,
+        /// Leave the cluster's state out of the repository
+        #[arg(long, requires = "restic", conflicts_with = "with_state")]
+        without_state: bool,
         /// Never prune the repository; leave that to a machine with other keys
         #[arg(long, requires = "restic")]
         never_delete: bool,
@@ -163,6 +169,9 @@ pub enum Command {
 /// Which backups a dataset keeps.
 #[derive(Args)]
 pub struct Keep {
+    /// Keep all backups of two days, in place of a number of the newest
+    #[arg(long = "keep-recent", conflicts_with = "last")]
+    recent: bool,
     /// Keep the N newest backups of each server
     #[arg(long = "keep-last", visible_alias = "keep", value_name = "N")]
     last: Option<u16>,
@@ -192,6 +201,15 @@ pub struct Keys {
 }
 
 impl Keys {
+    fn need_repository(&self, repository: Option<&str>) -> Result<(), Failure> {
+        if repository.is_none() && (self.password_stdin || self.env_file.is_some()) {
+            return Err(Failure::Usage(
+                "a password and keys are for a repository; add --restic REPOSITORY".to_owned(),
+            ));
+        }
+        Ok(())
+    }
+
     /// The password and the variables.
     fn read(&self) -> Result<(Option<String>, Option<Variables>), Failure> {
         let mut variables = self.env_file.as_deref().map(env_file::read).transpose()?;
@@ -203,17 +221,25 @@ impl Keys {
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Add { dataset, on, pool, keep, check, restic, keys, with_state, never_delete } => {
-            if restic.is_none() && (keys.password_stdin || keys.env_file.is_some()) {
-                return Err(Failure::Usage(
-                    "a password and keys are for a repository; add --restic REPOSITORY".to_owned(),
-                ));
-            }
+        Command::Add {
+            dataset,
+            on,
+            pool,
+            keep,
+            check,
+            restic,
+            keys,
+            with_state,
+            without_state,
+            never_delete,
+        } => {
+            keys.need_repository(restic.as_deref())?;
             let (password, variables) = keys.read()?;
             let form = PostDataset {
                 name: dataset.name.clone(),
                 host: on.clone(),
                 pool: pool.clone(),
+                keep_recent: keep.recent.then_some(true),
                 keep_last: keep.last,
                 keep_daily: keep.daily,
                 keep_weekly: keep.weekly,
@@ -222,7 +248,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 restic: restic.clone(),
                 password,
                 variables,
-                with_state: *with_state,
+                with_state: (*with_state || *without_state).then_some(*with_state),
                 never_delete: *never_delete,
             };
             add(dataset, &form)?;
@@ -241,6 +267,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             let form = PatchDataset {
                 host: on.clone(),
                 pool: pool.clone(),
+                keep_recent: keep.recent.then_some(true),
                 keep_last: keep.last,
                 keep_daily: keep.daily,
                 keep_weekly: keep.weekly,
@@ -255,13 +282,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Check(dataset) => check(dataset)?,
         Command::List(List { format, host }) => list(host, *format)?,
-        Command::Show(NameArguments { name, host }) => {
-            print_problem(&REPOSITORY_TABLE.print_named(
-                get_items(host, "/datasets")?,
-                "backup dataset",
-                name,
-            )?);
-        }
+        Command::Show(dataset) => show(dataset)?,
         Command::Remove { dataset: NameArguments { name, host }, with_backups } => {
             let path = format!("{}?with_backups={with_backups}", resource_path("datasets", name));
             submit_empty(host, "DELETE", &path)?;
@@ -297,7 +318,11 @@ fn add(NameArguments { name, host }: &NameArguments, form: &PostDataset) -> Resu
             );
         }
     }
-    if form.with_state {
+    let all: Vec<Dataset> = get_items(host, "/datasets")?;
+    let repository =
+        all.into_iter().find(|dataset| dataset.name == *name).and_then(|dataset| dataset.repository);
+    if repository.is_some_and(|repository| repository.with_state) {
+        println!("the repository also gets the cluster's state, with the keys of all users' passwords");
         print_what_a_state_lacks();
     }
     println!("added the dataset {name}; `palisade backup job add JOB --dataset {name}` fills it");
@@ -352,6 +377,11 @@ fn list(host: &Host, format: Format) -> Result<(), Failure> {
     }
     REPOSITORY_TABLE.print(&all, format);
     all.iter().for_each(|dataset| print_problem(dataset));
+    Ok(())
+}
+
+fn show(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
+    print_problem(&REPOSITORY_TABLE.print_named(get_items(host, "/datasets")?, "backup dataset", name)?);
     Ok(())
 }
 

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 
 use anyhow::anyhow;
 use api_types::access::{OneTimePassword, PostUser, User, UserWritten};
-use api_types::cluster::{Encryption, PostMailTest, PutMailServer, Trial};
+use api_types::cluster::{Encryption, Notifications, PostMailTest, PutMailServer, PutNotifications, Trial};
 use api_types::compute::{
     Dataset, DatasetWritten, PostDataset, PostVpsNetwork, PutDefaults, Readiness, VpsNetwork,
 };
+use projections::decide::Calendar;
 use serde::de::IgnoredAny;
 
 use super::arguments::{Given, wanted};
@@ -235,7 +236,6 @@ impl Steps<'_> {
             restic: Some(location.to_owned()),
             password: env_file::take_password(&mut variables),
             variables: Some(variables),
-            with_state: true,
             ..PostDataset::default()
         };
         let written: DatasetWritten = send(self.host, "POST", "/datasets", &form)?;
@@ -250,6 +250,20 @@ impl Steps<'_> {
             },
         )
     }
+}
+
+/// Gives a new cluster the time zone of its first host, so that its backups run at night.
+pub(super) fn take_time_zone(host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
+    let Some(zone) = engines::host_time_zone().as_deref().and_then(Calendar::named) else { return Ok(()) };
+    let name = zone.name();
+    let utc = Calendar::UTC.name();
+    if name.ends_with(utc) || get::<Notifications>(host, "/notifications")?.time_zone != utc {
+        return Ok(());
+    }
+    let form = PutNotifications { time_zone: Some(name.to_owned()), ..PutNotifications::default() };
+    send::<IgnoredAny>(host, "PUT", "/notifications", &form)?;
+    outcome.changed(format!("set the cluster's time zone to {name}, that of this host"));
+    Ok(())
 }
 
 /// Prints a one-time password, unless an administrator can sign in or has just got a link.

@@ -33,7 +33,7 @@ pub(crate) fn is_valid_name(zone: &str) -> bool {
 }
 
 /// The name of the host's own zone.
-pub(super) fn of_host() -> Option<String> {
+pub fn of_host() -> Option<String> {
     let linked = fs::read_link(Path::new("/").join(RULES_FILE)).ok();
     let linked = linked.and_then(|target| Some(target.to_str()?.split_once("zoneinfo/")?.1.to_owned()));
     let named = || Some(fs::read_to_string(Path::new("/").join(NAME_FILE)).ok()?.trim().to_owned());

@@ -15,6 +15,7 @@ use crate::context::CallContext;
 use crate::engine::VolumeSource;
 use crate::problem::{invalid, quoted};
 use crate::restic::{Backup, Repository};
+use crate::stores::VolumeStore;
 
 impl Service {
     pub(super) fn execute_in(
@@ -39,6 +40,18 @@ impl Service {
             }
             RepositoryRequest::Restore { fence, pool, point } => {
                 self.restore(&repository, (fence, &pool), point, context).map(|()| EngineResponse::Done)
+            }
+            RepositoryRequest::Find { pool, point, .. } => {
+                self.replacing_backup(&repository, point, &pool).map(|_| EngineResponse::Done)
+            }
+            RepositoryRequest::Replace { fence, pool, point } => {
+                let find = || self.replacing_backup(&repository, point, &pool);
+                let fetch = |store: &dyn VolumeStore, backup: Backup| {
+                    let draft = store.draft(fence.vps, None, context)?;
+                    repository.restore(&backup, &draft).map(|()| draft)
+                };
+                self.replace_volume_by((fence, &pool, point), find, fetch, context)
+                    .map(|()| EngineResponse::Done)
             }
         }
     }
@@ -99,6 +112,23 @@ impl Service {
             cache: &self.places.directory.join(folder::CACHE),
         };
         self.make_volume((fence, pool), &draft, &source, context)
+    }
+
+    /// Finds a backup that is to replace a volume. It needs room beside the snapshot of the old data.
+    fn replacing_backup(
+        &self,
+        repository: &Repository<'_>,
+        point: PointId,
+        pool: &str,
+    ) -> Result<Backup, Problem> {
+        let backup = self.backup_for(repository, point, pool)?;
+        // The size of a machine's backup may count the holes in its disk.
+        let need = match backup.stored.manifest.engine {
+            EngineKind::Lxc => backup.stored.bytes.unwrap_or(0),
+            EngineKind::Qemu => 0,
+        };
+        self.pools.get(pool)?.capacity()?.admit("the backup", need)?;
+        Ok(backup)
     }
 
     /// Finds a backup, and refuses it if this pool cannot hold its kind of server.

@@ -1,7 +1,9 @@
-//! Replaces a server's volume by a copy of one of its snapshots.
+//! Replaces a server's volume by a copy of one of its snapshots, or by a backup.
 //!
 //! The old volume is wiped, the new epoch is recorded, and then the new volume is made. So a volume
 //! whose recorded epoch is the request's own is always the new one, wherever a service was killed.
+
+use std::path::{Path, PathBuf};
 
 use engine_protocol::{Contents, Fence, GuestSetup};
 use log_format::event::Problem;
@@ -22,10 +24,34 @@ impl Service {
         point: PointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
+        let vps = fence.vps;
+        let check = || {
+            self.check_point((vps, point), pool, self.free_bytes(pool)?, context)?;
+            let store = self.pools.get(pool)?;
+            store.read_snapshot(vps, point, &|folder| {
+                let unusable =
+                    |problem| invalid(format!("the snapshot {point} holds no usable server: {problem}"));
+                engine(store.kind().engine()).check_snapshot(folder).map_err(unusable)
+            })
+        };
+        let copy = |store: &dyn VolumeStore, ()| store.draft(vps, Some((vps, point)), context);
+        self.replace_volume_by((fence, pool, point), check, copy, context)
+    }
+
+    /// Replaces a volume by the data of `point`. `check` runs while the old volume is still there.
+    /// `draft` gets its result, and returns the folder with the new data.
+    pub(super) fn replace_volume_by<T>(
+        &self,
+        (fence, pool, point): (Fence, &str, PointId),
+        check: impl FnOnce() -> Result<T, Problem>,
+        draft: impl FnOnce(&dyn VolumeStore, T) -> Result<PathBuf, Problem>,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         let (vps, store) = (fence.vps, self.pools.get(pool)?);
         let _volume = self.lock(fence, LockKind::Volume, context)?;
         let _power = self.lock(fence, LockKind::Power, context)?;
-        let free = self.free_bytes(pool)?;
+        // A pool that cannot be read would seem to have no volume.
+        self.free_bytes(pool)?;
         if let Some((_, folder)) = self.find_volume(vps)? {
             let is_in_pool = store.volume(vps)?.is_some();
             match self.fences.admit(fence)?.volume.filter(|(recorded, _)| is_in_pool && recorded == pool) {
@@ -44,29 +70,28 @@ impl Service {
         if guest(&self.places.of(vps)).is_some() {
             return Err(invalid(format!("{vps} runs, so its volume cannot be replaced; stop it first")));
         }
-        self.check_point((vps, point), pool, free, context)?;
-        store.read_snapshot(vps, point, &|folder| {
-            let unusable =
-                |problem| invalid(format!("the snapshot {point} holds no usable server: {problem}"));
-            engine(store.kind().engine()).check_snapshot(folder).map_err(unusable)
-        })?;
+        let checked = check()?;
         context.check()?;
         self.fences.admit(fence)?;
         store.wipe(vps)?;
         self.fences.record_volume(fence, Some(pool))?;
         self.meters.forget(vps);
-        self.copy_snapshot_to_volume(fence, store.as_ref(), point, context).inspect_err(|_| {
+        let made = draft(store.as_ref(), checked)
+            .and_then(|folder| self.finish_replacement(fence, store.as_ref(), (point, &folder), context));
+        made.inspect_err(|_| {
             if let Err(problem) = store.wipe(vps) {
                 tracing::warn!(%vps, "cannot remove a draft: {problem}");
             }
+            // The old data comes back next, and a failed download may have filled the pool.
+            store.await_freed_space(context);
         })
     }
 
-    fn copy_snapshot_to_volume(
+    fn finish_replacement(
         &self,
         fence: Fence,
         store: &dyn VolumeStore,
-        point: PointId,
+        (point, draft): (PointId, &Path),
         context: &CallContext,
     ) -> Result<(), Problem> {
         let source = VolumeSource {
@@ -76,8 +101,7 @@ impl Service {
             reader: self.user,
             cache: &self.places.directory.join(folder::CACHE),
         };
-        let draft = store.draft(fence.vps, Some((fence.vps, point)), context)?;
-        engine(store.kind().engine()).fill(&draft, &source, context)?;
+        engine(store.kind().engine()).fill(draft, &source, context)?;
         self.fences.admit(fence)?;
         store.finish(fence.vps).map(drop)
     }

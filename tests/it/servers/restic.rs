@@ -18,8 +18,10 @@ use crate::upgrade::unpack;
 
 impl Lab {
     /// Adds the dataset `cloud` with these options and a job for it, and returns the password.
+    /// The repository gets no state unless they ask for it.
     pub(super) fn add_repository(&self, options: &str) -> String {
-        let said = self.run(&format!("backup dataset add cloud --host host2 --restic {options}"));
+        let state = if options.contains("--with-state") { "" } else { " --without-state" };
+        let said = self.run(&format!("backup dataset add cloud --host host2 --restic {options}{state}"));
         self.run("backup job add nightly --dataset cloud");
         self.run("backup job pause nightly");
         said.lines().next().unwrap().rsplit(' ').next().unwrap().to_owned()

@@ -39,8 +39,32 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::delete("/points/{point}", |call| Box::pin(remove_point(call))).may(Privilege::ReplicationEdit),
 ];
 
-/// How many backups of each server a dataset keeps if the request gives no number.
-const DEFAULT_BACKUPS_KEPT: u16 = 7;
+/// Which backups a dataset keeps if the request does not say.
+const DEFAULT_RETENTION: Retention = Retention { last: Retention::RECENT, daily: 14, weekly: 8, monthly: 6 };
+
+/// [`Retention::last`] after a request. `keep_recent` and a number in `keep_last` replace each other.
+pub(super) fn last_kept(before: Retention, recent: Option<bool>, last: Option<u16>) -> Result<u16, ApiError> {
+    match (recent, last) {
+        (_, Some(Retention::RECENT)) => {
+            Err(ApiError::invalid_field("keep_last", "use a number from 0 to 64"))
+        }
+        (Some(true), Some(1..)) => Err(ApiError::invalid_field(
+            "keep_last",
+            "keep either all backups of two days or a number of the newest",
+        )),
+        (Some(true), _) => Ok(Retention::RECENT),
+        (None, None | Some(0)) if before.keeps_recent() => Ok(Retention::RECENT),
+        (Some(false) | None, _) => Ok(last.unwrap_or(before.newest())),
+    }
+}
+
+fn retention_in(form: &PostDataset) -> Result<Retention, ApiError> {
+    let counts = [form.keep_last, form.keep_daily, form.keep_weekly, form.keep_monthly];
+    let [_, daily, weekly, monthly] = counts.map(Option::unwrap_or_default);
+    let asked =
+        if counts == [None; 4] { DEFAULT_RETENTION } else { Retention { last: 0, daily, weekly, monthly } };
+    Ok(Retention { last: last_kept(asked, form.keep_recent, form.keep_last)?, ..asked })
+}
 
 async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
@@ -70,13 +94,8 @@ async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
     let form: PostDataset = call.json().await?;
     call.catch_up_with_log().await;
     let host = named_or_local_host(&call.app, form.host.as_deref())?;
-    let counts = [form.keep_last, form.keep_daily, form.keep_weekly, form.keep_monthly];
-    let [last, daily, weekly, monthly] = counts.map(Option::unwrap_or_default);
-    let last = if counts == [None; 4] { DEFAULT_BACKUPS_KEPT } else { last };
-    let (place, retention) = (
-        PoolRef { host, pool: form.pool.unwrap_or_else(|| first_pool(&call.app, host)) },
-        Retention { last, daily, weekly, monthly },
-    );
+    let retention = retention_in(&form)?;
+    let place = PoolRef { host, pool: form.pool.unwrap_or_else(|| first_pool(&call.app, host)) };
     let dataset = Dataset { name: form.name, place, retention, is_checked: form.check };
     let PostDataset { restic, password, variables, with_state, never_delete, .. } = form;
     if let Some(location) = restic {
@@ -90,7 +109,7 @@ async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
         };
         return repositories::add(call, dataset, new).await;
     }
-    if password.is_some() || variables.is_some() || with_state || never_delete {
+    if password.is_some() || variables.is_some() || with_state == Some(true) || never_delete {
         return Err(ApiError::invalid_field(
             "restic",
             "a password, variables, the state and never_delete need a repository",

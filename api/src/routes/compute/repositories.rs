@@ -10,7 +10,7 @@ use log_format::event::{Dataset, PoolRef, Privilege, Repository, Retention, Seal
 use projections::decide::{ComputeCommand, Refused, RemoteCommand, check_repository_location, quoted};
 use warp::reply::Response;
 
-use super::backups::first_pool;
+use super::backups::{first_pool, last_kept};
 use super::entering::api_error;
 use super::{find_host, need_all_partitions, start_task};
 use crate::app::App;
@@ -36,7 +36,8 @@ pub(super) struct NewRepository {
     pub(super) location: String,
     pub(super) password: Option<String>,
     pub(super) variables: BTreeMap<String, String>,
-    pub(super) keeps_state: bool,
+    /// `None`: the repository gets the state if the caller may give it.
+    pub(super) keeps_state: Option<bool>,
     pub(super) never_deletes: bool,
 }
 
@@ -55,7 +56,8 @@ async fn check_rights(call: &mut Call, keeps_state: bool) -> Result<(), ApiError
 pub(super) async fn add(mut call: Call, dataset: Dataset, new: NewRepository) -> Result<Response, ApiError> {
     let NewRepository { location, password, variables, keeps_state, never_deletes } = new;
     call.hide_body()?;
-    check_rights(&mut call, keeps_state).await?;
+    check_rights(&mut call, keeps_state == Some(true)).await?;
+    let keeps_state = keeps_state.unwrap_or(call.rights()?.need(Privilege::HostMembers).is_ok());
     check_repository_location(&location)?;
     let (app, write) = (call.app.clone(), call.write()?);
     app.ports.engines.check_repository(location.clone()).await.map_err(api_error)?;
@@ -78,7 +80,7 @@ fn changed_dataset(form: &PatchDataset, app: &App, before: Dataset) -> Result<Da
     let host = host.unwrap_or(before.place.host);
     let usual_pool = if host == before.place.host { before.place.pool } else { first_pool(app, host) };
     let retention = Retention {
-        last: form.keep_last.unwrap_or(before.retention.last),
+        last: last_kept(before.retention, form.keep_recent, form.keep_last)?,
         daily: form.keep_daily.unwrap_or(before.retention.daily),
         weekly: form.keep_weekly.unwrap_or(before.retention.weekly),
         monthly: form.keep_monthly.unwrap_or(before.retention.monthly),

@@ -1,5 +1,10 @@
 //! Datasets whose backups are in a restic repository.
 
+use engine_protocol::RepositoryRequest;
+use log_format::ids::ClusterId;
+use projections::plan::manifests::Manifests;
+use projections::plan::remote::{RemoteStep, remote_step};
+
 use super::*;
 
 fn vault() -> RemoteCommand {
@@ -50,6 +55,76 @@ fn an_expired_backup_is_removed_by_a_task_of_its_own_and_is_not_found_again_mean
     assert_eq!(cluster.job().work, JobKind::Tidy("vault".to_owned()));
     assert!(cluster.state().repository("vault").unwrap().expired.is_empty());
     assert_eq!(cluster.state().points().count(), 1);
+}
+
+/// A cluster that has begun to replace `pbx` by its backup in the repository.
+fn replacing_from_repository() -> Cluster {
+    let mut cluster = with_repository();
+    cluster.run("nightly");
+    let backup = cluster.state().points().next().unwrap().id;
+    cluster.grant(ComputeCommand::Rollback(backup));
+    cluster
+}
+
+#[test]
+fn a_backup_in_a_repository_replaces_the_data_of_its_server_which_is_kept_first() {
+    let mut cluster = replacing_from_repository();
+    assert_eq!(
+        cluster.job().steps(),
+        [Step::CheckTarget, Step::Stop, Step::LastSnapshot, Step::ReplaceVolume]
+    );
+    cluster.work_until(Some(Step::ReplaceVolume));
+    assert!(cluster.state().labelled(cluster.pbx, "before-rollback-1").is_some());
+    let manifests = Manifests { compute: cluster.state(), cluster: ClusterId::new([7; 16]) };
+    let Some(RemoteStep::InRepository(_, RepositoryRequest::Replace { fence, .. })) =
+        remote_step(manifests, &cluster.job())
+    else {
+        panic!("the backup is not fetched");
+    };
+    assert_eq!(fence.epoch, cluster.job().epoch);
+    assert_eq!(cluster.job().host(), cluster.vps("pbx").place.host);
+    cluster.work_until(None);
+    assert_eq!((cluster.state().points().count(), cluster.state().leftovers().count()), (2, 0));
+}
+
+#[test]
+fn a_repository_that_fails_costs_a_server_no_data() {
+    for (step, words) in [
+        (Step::CheckTarget, "cannot restore pbx, so nothing was stopped"),
+        (Step::ReplaceVolume, "pbx goes on with the data that it had"),
+    ] {
+        let mut cluster = replacing_from_repository();
+        cluster.work_until(Some(step));
+        cluster.answer(trouble(ProblemCode::Invalid));
+        cluster.work_until(None);
+        assert!(cluster.why_failed().contains(words), "{}", cluster.why_failed());
+    }
+}
+
+#[test]
+fn the_backups_of_a_deleted_server_expire_unless_they_were_found_or_the_repository_never_deletes() {
+    for never_deletes in [false, true] {
+        let mut cluster = Cluster::new();
+        let RemoteCommand::AddRepository(mut dataset, repository) = vault() else { panic!() };
+        dataset.retention = Retention { daily: 14, ..last(Retention::RECENT) };
+        let define = RemoteCommand::DefineRepository { dataset, repository, is_new: true, never_deletes };
+        cluster.complete(ComputeCommand::Remote(define));
+        let [_, job] = backups(last(1), false);
+        cluster.grant(job);
+        cluster.run("nightly");
+        let spec = cluster.vps("pbx").profile.clone();
+        cluster.learn(RemoteReport::Found("vault".to_owned(), vec![found(9, 1, &spec)])).unwrap();
+        cluster.complete(ComputeCommand::Delete(cluster.pbx));
+        let counts = [15, 2].map(|days| {
+            cluster.world.pass(days * DAY);
+            for _ in 0..8 {
+                cluster.due();
+            }
+            let state = cluster.state();
+            state.points().filter(|point| state.repository_of(point).is_some()).count()
+        });
+        assert_eq!(counts, [2, if never_deletes { 2 } else { 1 }]);
+    }
 }
 
 #[test]

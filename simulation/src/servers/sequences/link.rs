@@ -166,6 +166,9 @@ impl World {
                     *self.repository.get(&point).ok_or_else(missing)?,
                 )?;
             }
+            RepositoryRequest::Find { point, .. } => _ = self.repository.get(&point).ok_or_else(missing)?,
+            // The sequences roll back only to labelled snapshots.
+            RepositoryRequest::Replace { .. } => return Err(problem(ProblemCode::Invalid)),
         }
         Ok(Output::Done)
     }

@@ -23,7 +23,12 @@ impl Service {
             Request::Check(needs) if needs.point.is_some() => (&mut needs.definition.pool, needs.vps),
             Request::MakeVolume { fence, pool, .. }
             | Request::ReplaceVolume { fence, pool, .. }
-            | Request::Repository(_, RepositoryRequest::Restore { fence, pool, .. }) => (pool, fence.vps),
+            | Request::Repository(
+                _,
+                RepositoryRequest::Restore { fence, pool, .. }
+                | RepositoryRequest::Replace { fence, pool, .. },
+            ) => (pool, fence.vps),
+            Request::Repository(_, RepositoryRequest::Find { vps, pool, .. }) => (pool, *vps),
             Request::Start(fence, own) | Request::Reconfigure(fence, own) | Request::TestBoot(fence, own) => {
                 (&mut own.pool, fence.vps)
             }

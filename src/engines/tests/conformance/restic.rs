@@ -14,7 +14,7 @@ use log_format::ids::ClusterId;
 use log_format::time::Timestamp;
 
 use crate::host::{
-    Host, POOL, fence, image, make, make_template, need_root, output_of, point, vps, wait_until,
+    Host, POOL, fence, fence_in, image, make, make_template, need_root, output_of, point, vps, wait_until,
 };
 use crate::machines;
 
@@ -155,6 +155,49 @@ fn a_container_returns_from_a_repository_with_its_owners_also_by_restic_alone() 
     assert_eq!(by_hand(&host, &format!("restic -q restore latest -t out >&2; cd out/rootfs; {LIST}")), files);
     assert!(fs::read_to_string(host.scratch.0.join("out/manifest.json")).unwrap().contains("\"pbx1\""));
     assert_eq!(host.session(download(&repository, 1, "/srv/link/a[1]"), b"").text(), "one\n");
+}
+
+#[test]
+#[ignore = "each call of restic takes a second: make test-sites"]
+fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
+    need_root!();
+    for kind in [StoreKind::Btrfs, StoreKind::Zfs] {
+        let host = with_container(kind);
+        let repository = folder(&host);
+        let ask = |request| EngineRequest::Repository(repository.clone(), request);
+        let find = |backup| {
+            ask(RepositoryRequest::Find { vps: vps(1), pool: POOL.to_owned(), point: point(backup) })
+        };
+        let replace = |backup| {
+            ask(RepositoryRequest::Replace {
+                fence: fence_in(1, 2),
+                pool: POOL.to_owned(),
+                point: point(backup),
+            })
+        };
+        let contents = || fs::read_to_string(host.volume(1).join("rootfs/srv/twin")).unwrap();
+        host.ok(tidy(&repository, &[], true));
+        host.ok(upload(&host, &repository, 1));
+        host.shell(1, "echo two >/srv/twin");
+        host.refuses(find(9), ProblemCode::Missing, "has no backup");
+        host.ok(find(1));
+        host.ok(EngineRequest::Stop(fence_in(1, 2), 0));
+        host.ok(EngineRequest::Snapshot(fence_in(1, 2), point(50)));
+        host.refuses(replace(9), ProblemCode::Missing, "has no backup");
+        assert_eq!(contents(), "two\n");
+        host.ok(replace(1));
+        host.ok(replace(1));
+        host.ok(EngineRequest::Start(fence_in(1, 3), host.definition(1)));
+        assert_eq!(host.shell(1, "cat /srv/twin"), "one\n");
+        host.ok(EngineRequest::Snapshot(fence_in(1, 3), point(51)));
+        host.ok(EngineRequest::Stop(fence_in(1, 4), 0));
+        host.ok(EngineRequest::ReplaceVolume {
+            fence: fence_in(1, 4),
+            pool: POOL.to_owned(),
+            point: point(50),
+        });
+        assert_eq!(contents(), "two\n");
+    }
 }
 
 #[test]

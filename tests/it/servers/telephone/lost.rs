@@ -132,7 +132,10 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
             drop(server);
             let server = RestServer::start(lab, "reader");
             lab.run_at(ELSEWHERE, "storage init --loop 3G");
-            let line = format!("backup dataset add cloud --password-stdin --restic {}", server.options);
+            let line = format!(
+                "backup dataset add cloud --password-stdin --without-state --restic {}",
+                server.options
+            );
             let (code, said) = lab.attempt_with(ELSEWHERE, &line, &password);
             assert!(code == 0 && said.contains("has 1 backup"), "{said}");
             lab.run_at(ELSEWHERE, "backup restore pbx --network SPARE");

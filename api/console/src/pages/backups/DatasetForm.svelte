@@ -24,6 +24,7 @@
   const { dataset, onclose }: { dataset: Dataset | null; onclose: () => void } = $props();
 
   const PERIODS = ['last', 'daily', 'weekly', 'monthly'] as const;
+  const USUAL = { last: 0, daily: 14, weekly: 8, monthly: 6 };
   const MOST = 64;
   const say = words.backups;
   const remote = words.repositories;
@@ -36,6 +37,7 @@
   const places = $derived(placesOf(storage.value?.items ?? []));
   const wish = $state(untrack(() => wishOf(dataset)));
   let keys = $state<Keys>({});
+  const periods = $derived(PERIODS.filter((period) => period !== 'last' || !wish.recent));
   const name = $derived(wish.name.trim());
   /** The password that the cluster has made. Another attempt sends it, since the failed one may have made the repository. */
   let made = $state<string | null>(null);
@@ -51,20 +53,21 @@
 
   function wishOf(old: Dataset | null) {
     const [last = '', daily = '', weekly = '', monthly = ''] = PERIODS.map((period) =>
-      String(old?.[`keep_${period}`] ?? (period === 'last' ? 7 : 0)),
+      String(old?.[`keep_${period}`] ?? USUAL[period]),
     );
     const kind = (old?.repository ? kindOf(old.repository.location) : 'pool') as Kind | 'pool';
     const secrets = {
       location: '',
       password: '',
       hasNewKeys: old === null,
-      withState: old?.repository?.with_state ?? false,
+      withState: old?.repository?.with_state ?? may('host.members'),
       neverDelete: old?.repository?.never_delete ?? false,
     };
     return {
       name: old?.name ?? '',
       kind,
       place: old === null ? '' : placeName(old.host.name, old.pool),
+      recent: old?.keep_recent ?? true,
       last,
       daily,
       weekly,
@@ -89,11 +92,17 @@
   function request() {
     const elsewhere = wish.kind !== 'pool' && repository(wish.kind);
     const place = places.get(wish.place) ?? refuse('pool', (elsewhere ? remote : say).poolMissing);
-    const counts = PERIODS.map((period) => [
+    const counts = periods.map((period) => [
       `keep_${period}`,
       whole(period, wish[period].trim() || '0', 0, MOST),
     ]);
-    return { ...place, ...Object.fromEntries(counts), check: wish.check, ...elsewhere };
+    return {
+      ...place,
+      keep_recent: wish.recent,
+      ...Object.fromEntries(counts),
+      check: wish.check,
+      ...elsewhere,
+    };
   }
 
   async function write(): Promise<void> {
@@ -184,9 +193,10 @@
       <option value="">{words.jobs.choose}</option>
       {#each places.keys() as place (place)}<option>{place}</option>{/each}
     </Select>
+    <Check label={say.keepRecent} bind:checked={wish.recent} />
     <p class="dim">{say.retentionMore}</p>
     <div>
-      {#each PERIODS as period (period)}<Field
+      {#each periods as period (period)}<Field
           name={period}
           inputmode="numeric"
           label={say.periods[period]}

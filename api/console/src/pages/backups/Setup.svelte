@@ -34,9 +34,10 @@
   function retention(dataset: Dataset): string {
     if (dataset.repository?.never_delete) return say.keepsAll;
     if (dataset.repository?.refuses_removal) return say.refusesRemoval;
-    return PERIODS.filter((period) => dataset[`keep_${period}`] > 0)
-      .map((period) => say.keeps[period](dataset[`keep_${period}`]))
-      .join(', ');
+    const counts = PERIODS.filter((period) => dataset[`keep_${period}`] > 0).map((period) =>
+      say.keeps[period](dataset[`keep_${period}`]),
+    );
+    return (dataset.keep_recent ? [say.keepsRecent, ...counts] : counts).join(', ');
   }
 
   async function verify({ name }: Dataset): Promise<void> {

@@ -12,6 +12,8 @@ export const backups: Words['backups'] = {
   poolMissing: 'Wählen Sie den Pool, der die Sicherungen bekommt.',
   retention: 'Behält',
   retentionMore: 'So viele Sicherungen jedes Servers bleiben:',
+  keepRecent: 'Alle Sicherungen von zwei Tagen behalten',
+  keepsRecent: 'Alle von 2 Tagen',
   periods: { last: 'Neueste', daily: 'Tägliche', weekly: 'Wöchentliche', monthly: 'Monatliche' },
   keeps: {
     last: (n) => `${n} neueste`,

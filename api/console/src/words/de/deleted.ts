@@ -19,7 +19,7 @@ export const deleted: Words['deleted'] = {
   erase: 'Vernichten',
   eraseNamed: (name) => `Die Daten von ${name} vernichten`,
   erases: {
-    servers: 'Danach lässt sich der Server nicht mehr zurückholen. Seine Sicherungen bleiben.',
+    servers: 'Danach lässt sich der Server nicht mehr zurückholen. Seine Sicherungen bleiben bis zum Ablauf.',
     customers: 'Danach lässt sich der Kunde nicht mehr zurückholen. Auch die Sicherungen werden vernichtet.',
   },
   erased: (name) => `Die Daten von ${name} werden vernichtet.`,

@@ -11,6 +11,8 @@ export const backups = {
   poolMissing: 'Choose the pool that gets the backups.',
   retention: 'Keeps',
   retentionMore: 'How many backups of each server stay:',
+  keepRecent: 'Keep all backups of two days',
+  keepsRecent: 'All of 2 days',
   periods: { last: 'Newest', daily: 'Daily', weekly: 'Weekly', monthly: 'Monthly' },
   keeps: {
     last: (n: number) => `${n} newest`,

@@ -18,7 +18,7 @@ export const deleted = {
   erase: 'Erase',
   eraseNamed: (name: string) => `Erase the data of ${name}`,
   erases: {
-    servers: 'After this the server cannot be brought back. Its backups stay.',
+    servers: 'After this the server cannot be brought back. Its backups stay until they expire.',
     customers: 'After this the customer cannot be brought back. The backups are erased too.',
   },
   erased: (name: string) => `The data of ${name} is being erased.`,

@@ -1,8 +1,11 @@
 //! Tracks which schedules replicate or back up a server, also across a restore, and finds servers
 //! that have lost that protection.
 
-use log_format::event::{BackupExclusion, Event, Point, Problem, Selection, SnapshotPurpose};
+use log_format::event::{
+    BackupExclusion, Event, Feature, JobKind, Point, Problem, Selection, SnapshotPurpose,
+};
 use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::copies::{Deleted, History};
@@ -162,7 +165,13 @@ impl Compute {
     /// Lets the backups of another cluster's server be found by its name, as if it were deleted.
     pub(super) fn remember_found(&mut self, point: &Point) {
         let history = History::new(point.vps);
-        let new = || Deleted { name: String::new(), jobs: Vec::new(), history, is_at_site: false };
+        let new = || Deleted {
+            name: String::new(),
+            jobs: Vec::new(),
+            history,
+            is_at_site: false,
+            deleted_at: None,
+        };
         self.deleted.entry(point.vps).or_insert_with(new).name.clone_from(&point.profile.name);
     }
 
@@ -180,8 +189,18 @@ impl Compute {
         }
         if self.points.contains_key(&id) && self.source_server(id).is_none() {
             let is_at_site = self.taken_over_by(id).is_some();
-            self.deleted.insert(id, Deleted { name, jobs, history, is_at_site });
+            let deleted_at = self.start_of_expiry(id);
+            self.deleted.insert(id, Deleted { name, jobs, history, is_at_site, deleted_at });
         }
+    }
+
+    /// From when the backups of a server that is being removed age. Only a deletion makes them
+    /// expire, or the failed attempt to undo one. That job has ended in the same log entry.
+    fn start_of_expiry(&self, id: VpsId) -> Option<Timestamp> {
+        let job = self.job(*self.ended.back()?)?;
+        let is_deletion = job.vps() == Some(id) && (job.work == JobKind::Delete || self.is_undelete(job));
+        let (ended_at, _) = job.end.as_ref()?;
+        (is_deletion && self.has(Feature::RetentionByTime)).then_some(*ended_at)
     }
 }
 

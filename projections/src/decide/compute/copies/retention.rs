@@ -1,11 +1,22 @@
 //! Which backups of one virtual server stay.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use log_format::event::Retention;
+use log_format::event::{Dataset, Event, Point, Retention};
+use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 
 use crate::decide::Calendar;
+use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
+
+const DAY: Duration = Duration::from_secs(86_400);
+/// For how long all backups stay under [`Retention::RECENT`].
+const RECENT_TIME: Duration = DAY.saturating_mul(2);
+/// The most backups of deleted servers that one log entry gives up.
+const MAX_EXPIRED_PER_ENTRY: usize = 256;
 
 /// The indices of the backups to keep, given their times from newest to oldest. The newest is
 /// always kept. A day, week or month that already has a kept backup is not counted again.
@@ -14,7 +25,13 @@ pub(in crate::decide::compute) fn indices_to_keep(
     retention: Retention,
     calendar: Calendar,
 ) -> BTreeSet<usize> {
-    let mut kept: BTreeSet<usize> = (0..usize::from(retention.last).min(times.len())).collect();
+    let mut kept: BTreeSet<usize> = (0..usize::from(retention.newest()).min(times.len())).collect();
+    if retention.keeps_recent()
+        && let Some(newest) = times.first()
+    {
+        let recent = times.iter().enumerate().filter(|(_, at)| newest.since(**at) < RECENT_TIME);
+        kept.extend(recent.map(|(place, _)| place));
+    }
     let day = |at| calendar.day_of(at);
     let counts: [(u16, &dyn Fn(Timestamp) -> u32); 3] = [
         (retention.daily, &|at| day(at).0),
@@ -31,11 +48,126 @@ pub(in crate::decide::compute) fn indices_to_keep(
     kept
 }
 
+/// The same for a server that was deleted `elapsed` ago. No new backup displaces the old ones, so
+/// each count stands for a span of time. The newest backup's age counts from the deletion, since it
+/// may have been old by then. A number of newest backups knows no time, so those stay.
+fn indices_to_keep_of_deleted(
+    times: &[Timestamp],
+    retention: Retention,
+    calendar: Calendar,
+    elapsed: Duration,
+) -> BTreeSet<usize> {
+    let Some(newest) = times.first() else { return BTreeSet::new() };
+    let mut horizon = if retention.keeps_recent() { RECENT_TIME } else { Duration::ZERO };
+    let younger_than = |limit: Duration| {
+        times.iter().enumerate().filter(move |(_, at)| newest.since(**at).saturating_add(elapsed) < limit)
+    };
+    let mut kept: BTreeSet<usize> = (0..usize::from(retention.newest()).min(times.len())).collect();
+    kept.extend(younger_than(horizon).map(|(place, _)| place));
+    let day = |at| calendar.day_of(at);
+    let spans: [(u32, &dyn Fn(Timestamp) -> u32); 3] = [
+        (u32::from(retention.daily), &|at| day(at).0),
+        (u32::from(retention.weekly) * 7, &|at| day(at).week()),
+        (u32::from(retention.monthly) * 31, &|at| day(at).month()),
+    ];
+    for (days, period) in spans {
+        horizon = horizon.saturating_add(DAY.saturating_mul(days));
+        let mut covered = BTreeSet::new();
+        let new = younger_than(horizon).filter(|(_, at)| 0 < days && covered.insert(period(**at)));
+        kept.extend(new.map(|(place, _)| place));
+    }
+    if horizon.is_zero() {
+        kept.insert(0);
+    }
+    kept
+}
+
+impl Compute {
+    /// The backups of deleted servers whose time is over. None expires while its server can be
+    /// undeleted.
+    pub(super) fn expired_backups(&self, now: Timestamp) -> impl Iterator<Item = &Point> {
+        let deleted = self.deleted.iter().filter_map(|(id, gone)| Some((*id, gone.deleted_at?)));
+        deleted.filter(|(id, _)| self.kept_server(*id).is_none()).flat_map(move |(id, at)| {
+            self.datasets().flat_map(move |dataset| self.expired_backups_in(dataset, id, now.since(at)))
+        })
+    }
+
+    fn expired_backups_in(&self, dataset: &Dataset, vps: VpsId, elapsed: Duration) -> Vec<&Point> {
+        let may_expire = |point: &&Point| {
+            self.dataset_of(point).is_some_and(|holder| holder.name == dataset.name)
+                && !self.is_left_to_others(point)
+                && self.facts(point).is_some_and(|facts| !facts.is_found)
+        };
+        let all = Vec::from_iter(self.points_of(vps).iter().rev().filter(may_expire));
+        let times = Vec::from_iter(all.iter().map(|point| point.taken_at));
+        let mut kept = indices_to_keep_of_deleted(&times, dataset.retention, self.calendar(), elapsed);
+        if !kept.is_empty() {
+            let newest = |wanted| all.iter().position(|point| self.has_passed(point) == wanted);
+            kept.extend(newest(Some(true)).or_else(|| newest(None)));
+        }
+        let expired = all.into_iter().enumerate().filter(|(place, _)| !kept.contains(place));
+        expired.map(|(_, point)| point).collect()
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn remove_expired_backups(&self) -> Option<Vec<Event>> {
+        let unused =
+            self.compute.expired_backups(self.now.clock).filter(|point| !self.is_used_by_open_job(point));
+        let events = self.mark_for_removal(None, unused.take(MAX_EXPIRED_PER_ENTRY).map(snapshot).collect());
+        (!events.is_empty()).then_some(events)
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
+
+    const BY_TIME: Retention = Retention { last: Retention::RECENT, daily: 14, weekly: 8, monthly: 6 };
+
+    fn only(times: &[Timestamp], kept: &BTreeSet<usize>) -> Vec<Timestamp> {
+        kept.iter().map(|place| times[*place]).collect()
+    }
+
+    /// What is left after a year of nightly backups.
+    fn after_a_year() -> Vec<Timestamp> {
+        let first = Timestamp::parse("2026-01-01T02:30:00Z").unwrap();
+        (0..365).fold(Vec::new(), |mut times, day| {
+            times.insert(0, first.after(DAY * day));
+            only(&times, &indices_to_keep(&times, BY_TIME, Calendar::UTC))
+        })
+    }
+
+    #[test]
+    fn backups_by_hand_displace_no_nightly_one() {
+        let nightly = after_a_year();
+        assert_eq!(nightly.len(), 2 + 14 + 8 + 6);
+        let by_hand = (1..=100).rev().map(|minutes| nightly[0].after(Duration::from_secs(60) * minutes));
+        let times = Vec::from_iter(by_hand.chain(nightly.iter().copied()));
+        assert_eq!(indices_to_keep(&times, BY_TIME, Calendar::UTC).len(), times.len());
+    }
+
+    #[test]
+    fn the_backups_of_a_deleted_server_thin_out_and_the_newest_goes_last() {
+        let mut times = after_a_year();
+        let newest = times[0];
+        let mut counts = Vec::new();
+        for day in 0..=258 {
+            assert_eq!(times[0], newest);
+            times = only(&times, &indices_to_keep_of_deleted(&times, BY_TIME, Calendar::UTC, DAY * day));
+            counts.push(times.len());
+        }
+        assert!(28 <= counts[0] && counts[100] <= 6 && counts[258] == 0, "{counts:?}");
+    }
+
+    #[test]
+    fn a_number_of_newest_backups_outlasts_a_deletion() {
+        let times = after_a_year();
+        for (last, count) in [(3, 3), (0, 1)] {
+            let retention = Retention { last, daily: 0, weekly: 0, monthly: 0 };
+            assert_eq!(indices_to_keep_of_deleted(&times, retention, Calendar::UTC, DAY * 999).len(), count);
+        }
+    }
 
     #[test]
     fn each_count_takes_what_the_ones_before_it_left() {

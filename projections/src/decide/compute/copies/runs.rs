@@ -60,6 +60,7 @@ impl Compute {
             || self.has_chores_of_defaults()
             || self.has_overdue_target(now)
             || !self.servers_for_round(now).is_empty()
+            || self.expired_backups(now).next().is_some()
     }
 
     /// The servers that the open runs of a schedule copy, or have yet to copy.

@@ -216,7 +216,8 @@ impl<'a> Rules<'a> {
 
     pub(super) fn check_dataset(&self, dataset: &Dataset) -> Result<(), Refused> {
         check_name("name", &dataset.name)?;
-        let Retention { last, daily, weekly, monthly } = dataset.retention;
+        let Retention { daily, weekly, monthly, .. } = dataset.retention;
+        let last = dataset.retention.newest();
         for (field, count) in
             [("keep_last", last), ("keep_daily", daily), ("keep_weekly", weekly), ("keep_monthly", monthly)]
         {

@@ -5,10 +5,13 @@
 //!                              │              │ fails
 //! kept as before-rollback-… ───┴──────────────┴─> make the volume from that
 //! ```
+//!
+//! A backup in a repository is not sent. It is looked up before the stop, and fetched into the new
+//! volume.
 
 use log_format::event::{
-    Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, Privilege, Problem,
-    ProblemCode, SnapshotPurpose, SnapshotRemoved, Step,
+    Event, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, Privilege,
+    Problem, ProblemCode, SnapshotPurpose, SnapshotRemoved, Step,
 };
 use log_format::ids::{PointId, VpsId};
 
@@ -84,12 +87,17 @@ impl Rules<'_> {
                 refused
             }
         })?;
-        if self.compute.repository_of(point).is_some() {
-            let detail = "a backup in a repository replaces no data; restore it as a new server".to_owned();
+        let is_in_repository = self.compute.repository_of(point).is_some();
+        if is_in_repository && !self.compute.has(Feature::RetentionByTime) {
+            let detail =
+                "a backup in a repository replaces data only once all hosts are upgraded; restore it \
+                          as a new server"
+                    .to_owned();
             return Err(Refused::Conflict("in_repository", detail));
         }
         // The server's own pool may still hold the same snapshot as the base of its next copy.
-        let from = &self.compute.point(vps.id, id, &vps.place).unwrap_or(point).place;
+        let nearest = self.compute.point(vps.id, id, &vps.place).unwrap_or(point);
+        let from = if is_in_repository { &vps.place } else { &nearest.place };
         self.need_active_host(vps.place.host)?;
         self.need_active_host(from.host)?;
         let label = self.label_for_replaced_data(vps, "before-rollback-")?;

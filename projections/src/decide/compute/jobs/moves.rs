@@ -168,9 +168,10 @@ impl Rules<'_> {
         let is_check = matches!(job.step(), Some(Step::CheckTarget | Step::RecheckTarget));
         let Some(subject) = job.subject.as_ref().filter(|_| is_check) else { return problem };
         let (host, name) = (self.host_name(job.host()), &subject.name);
+        let verb = if job.repository.is_some() { "restore" } else { "run" };
         Problem::new(
             problem.code,
-            format!("host {host} cannot run {name}, so nothing was stopped: {problem}"),
+            format!("host {host} cannot {verb} {name}, so nothing was stopped: {problem}"),
         )
     }
 }

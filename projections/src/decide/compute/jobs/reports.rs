@@ -78,6 +78,7 @@ impl Rules<'_> {
                 .or_else(|| self.advance_batches())
                 .or_else(|| self.remove_expired_snapshot())
                 .or_else(|| self.advance_runs())
+                .or_else(|| self.remove_expired_backups())
                 .or_else(|| self.tidy_repository())
                 .or_else(|| self.prove_backup()),
         }

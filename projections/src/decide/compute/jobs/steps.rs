@@ -73,12 +73,20 @@ impl Rules<'_> {
     /// The event that lists the steps of a new job, if they differ from [`default_steps`].
     pub(in crate::decide::compute) fn job_planned_event(
         &self,
-        JobStarted { job, work, at, .. }: &JobStarted,
+        JobStarted { job, subject, work, at, .. }: &JobStarted,
     ) -> Option<Event> {
         let is_upload =
             matches!(work, JobKind::Copy { keeper, .. } if self.compute.repository_for(keeper).is_some());
-        let steps =
-            if is_upload { vec![Step::Snapshot, Step::Upload] } else { self.compute.current_steps(work, at) };
+        let mut points = subject.iter().flat_map(|subject| self.compute.points_of(subject.id));
+        let is_download = matches!(work, JobKind::Rollback { point: id, .. }
+            if points.any(|point| point.id == *id && self.compute.repository_of(point).is_some()));
+        let steps = if is_upload {
+            vec![Step::Snapshot, Step::Upload]
+        } else if is_download {
+            vec![Step::CheckTarget, Step::Stop, Step::LastSnapshot, Step::ReplaceVolume]
+        } else {
+            self.compute.current_steps(work, at)
+        };
         (steps != default_steps(work, at)).then(|| JobPlanned { job: *job, steps, cause: None }.into())
     }
 }

@@ -84,6 +84,9 @@ pub(in crate::decide::compute) struct Deleted {
     pub(in crate::decide::compute) history: History,
     /// Whether a site had taken the server over, and so may still have it.
     pub(in crate::decide::compute) is_at_site: bool,
+    /// When it was deleted; `None`: its backups do not expire.
+    #[serde(default)]
+    pub(in crate::decide::compute) deleted_at: Option<Timestamp>,
 }
 
 /// A repository, and what the cluster knows of it.
