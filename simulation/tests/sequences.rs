@@ -82,6 +82,15 @@ fn a_target_that_returns_gets_only_the_changes() {
 }
 
 #[test]
+fn newer_data_outlasts_a_takeover_from_a_healthy_host_and_an_old_disk() {
+    for (kind, sign) in [("take_over_healthy", "takeover of"), ("old_disk", "gets an earlier disk")] {
+        let verdict = judge(&in_order(&["create", "set_defaults", "copy_now", kind, "run_jobs"], 2));
+        let lines = verdict.lines.join("\n");
+        assert!(verdict.findings.is_empty() && lines.contains(sign), "{lines}");
+    }
+}
+
+#[test]
 fn every_command_is_drawn_or_excused() {
     let (mut accepted, mut forecasts) = (BTreeSet::new(), 0);
     for steps in every_step() {

@@ -51,7 +51,8 @@ pub struct PostVpsTakeover {
     /// room comes first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// The id of the recovery point to start from. Defaults to the newest.
+    /// The id of the recovery point to start from. Without it, a host that answers sends the last
+    /// changes, and otherwise the newest point is used.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub point: Option<String>,
     /// Confirms that the server's current host is powered off, so the takeover does not wait for

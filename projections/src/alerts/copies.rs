@@ -72,14 +72,20 @@ pub(super) fn find(
 fn left_behind(shown: Hosting<'_>, point: &Point) -> Alert {
     let (subject, id) = (shown.compute.subject_of(point), format!("{:.8}", point.id.to_string()));
     let (name, host) = (&subject.name, shown.host_name(point.place.host));
-    let text = format!("{host} still has the old disk of {name}, which may hold its last writes there");
     let removal = match shown.compute.vps(point.vps) {
         Some(_) => format!("server points {name} --remove {id}"),
         None => format!("backup remove {id}"),
     };
-    let remedy = format!(
+    let mut text = format!("{host} still has the old disk of {name}, which may hold its last writes there");
+    let mut remedy = format!(
         "`palisade backup restore {id} --as {name}-old --isolated` lets you look at it, and `palisade {removal}` removes it"
     );
+    if shown.compute.is_newer_than_disk(point) && shown.compute.vps(point.vps).is_some() {
+        text = format!(
+            "the disk of {name} may have gone back in time, since it lacks the snapshot of its last copy; {host} keeps that copy"
+        );
+        remedy = format!("{remedy}. `palisade backup restore {id} --replace` gives {name} that data back");
+    }
     let alert = About::named(SubjectKind::Server, &subject.id.to_string(), name).alert(
         AlertKind::LeftBehind,
         &text,

@@ -9,7 +9,7 @@ use log_format::ids::VpsId;
 use super::leases::Situation;
 use super::reconciler::Effect;
 use super::servers::{Action, ActionKey, PlannedAction};
-use crate::decide::Job;
+use crate::decide::{Compute, Job};
 
 /// How long after its start a host waits for a majority. Then it starts the servers that need no
 /// lease from the state that it has.
@@ -80,9 +80,10 @@ impl Boot {
             (ActionKey::Step(job, ..), Action::StartLeased(_)) => {
                 at.compute.job(*job).and_then(Job::vps).is_some_and(|vps| self.awaits_site(vps, at, effects))
             }
-            // The snapshot of a copy would have outdated data and the present time.
+            // The snapshot of a copy would have outdated data and the present time. A host with an
+            // old disk would also repeat the copies in the log that it catches up with.
             (_, Action::Probed(vps, ..)) | (ActionKey::Look(vps, _) | ActionKey::Routine(vps, _), _) => {
-                self.awaits_site(*vps, at, effects)
+                self.awaits_site(*vps, at, effects) || !is_confirmed || is_over(&planned.name, at.compute)
             }
             _ => false,
         }
@@ -104,5 +105,16 @@ impl Boot {
                 true
             }
         })
+    }
+}
+
+/// Whether the log has gone past a part of a copy that was planned from an older state.
+fn is_over(name: &ActionKey, compute: &Compute) -> bool {
+    match name {
+        ActionKey::Step(job, step, _) => compute.job(*job).and_then(Job::step) != Some(*step),
+        ActionKey::Look(vps, run) | ActionKey::Routine(vps, run) => {
+            compute.routine_of(*vps).is_none_or(|routine| routine.run != *run)
+        }
+        ActionKey::Power(_) | ActionKey::Clear(_) | ActionKey::Spent(_) => false,
     }
 }

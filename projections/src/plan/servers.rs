@@ -166,6 +166,22 @@ impl PlannedAction {
         }
     }
 
+    /// The server that the action starts or takes a snapshot of. Its host first reports the
+    /// snapshots that its pool lacks, since the pool may have gone back in time.
+    pub const fn uses_volume_of(&self) -> Option<VpsId> {
+        if let Action::Routine(TransferRequest { fence, .. })
+        | Action::Request(EngineRequest::Snapshot(fence, _), _)
+        | Action::Probed(.., EngineRequest::Snapshot(fence, _))
+        | Action::Both(_, EngineRequest::Snapshot(fence, _)) = &self.action
+        {
+            Some(fence.vps)
+        } else if let (ActionKey::Power(vps), true) = (&self.name, self.is_start) {
+            Some(*vps)
+        } else {
+            None
+        }
+    }
+
     /// The report on the result of a step.
     pub fn report_step(&self, result: Result<Output, Problem>) -> Option<Report> {
         if let ActionKey::Routine(vps, run) = self.name {
@@ -280,15 +296,19 @@ pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest>
     }
     let (vps, to) =
         (job.vps()?, job.work.target().filter(|_| compute.host_with_blocking_leftover(job).is_none())?);
-    let (point, expected_base) = if job.step()? == Step::LastSend {
+    let common = || {
+        let mut there = compute.points_of(vps).iter().filter(|point| point.place == *to);
+        there.rfind(|point| compute.point(vps, point.id, &job.at).is_some()).map(|point| point.id)
+    };
+    let (point, expected_base) = if job.step()? == Step::LastSend && job.sends_last_changes() {
+        (job.last_point(), common())
+    } else if job.step()? == Step::LastSend {
         let is_third = job.output_of(Step::SecondSend).is_some();
         (job.last_point(), Some(if is_third { job.second_point() } else { job.point() }))
     } else if job.step()? == Step::SecondSend {
         (job.second_point(), Some(job.point()))
     } else {
-        let mut there = compute.points_of(vps).iter().filter(|point| point.place == *to);
-        let common = there.rfind(|point| compute.point(vps, point.id, &job.at).is_some());
-        (job.step().filter(|step| *step == Step::Send).map(|_| job.point())?, common.map(|point| point.id))
+        (job.step().filter(|step| *step == Step::Send).map(|_| job.point())?, common())
     };
     Some(TransferRequest {
         job: job.id,
@@ -442,6 +462,13 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             EngineRequest::Snapshot(fence(compute, job.reads()?)?, job.point())
         }
         (Step::SecondSnapshot, _) => EngineRequest::Snapshot(own()?, job.second_point()),
+        // The lease has ended before the stop did, so the server may still be shutting down.
+        (Step::LastSnapshot, JobKind::Takeover { .. })
+            if job.output_of(Step::Stop) == Some(&Output::Lapsed) =>
+        {
+            let stop = EngineRequest::Stop(own()?, grace_in(compute, job, vps()?));
+            return Some(Action::Both(stop, EngineRequest::Snapshot(own()?, job.last_point())));
+        }
         (Step::LastSnapshot, _) => EngineRequest::Snapshot(own()?, job.last_point()),
         (Step::Send | Step::SecondSend | Step::LastSend, _) => {
             return transfer_request(compute, job).map(Action::Transfer);
@@ -554,6 +581,7 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
         }
         JobKind::Clone { .. } => (fence, from(job.point()), None),
         JobKind::Move { .. } => (fence, from(job.last_point()), None),
+        JobKind::Takeover { .. } if job.has_sent_last_changes() => (fence, from(job.last_point()), None),
         JobKind::Restore { point, .. } | JobKind::Takeover { point, .. } => (fence, from(*point), None),
         JobKind::Drill { point } => (drill_copy_fence(job), from(*point), None),
         JobKind::MakePool { .. }

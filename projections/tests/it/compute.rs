@@ -22,6 +22,7 @@ mod live;
 mod moves;
 mod neighbours;
 mod newcomers;
+mod newer;
 mod outages;
 mod phones_back;
 mod points;
@@ -305,7 +306,16 @@ impl Cluster {
     }
 
     fn takeover(&self, is_forced: bool) -> ComputeCommand {
-        ComputeCommand::Takeover { vps: self.pbx, to: TWO, point: None, is_forced, reason: "test".to_owned() }
+        self.takeover_from(None, is_forced)
+    }
+
+    /// A takeover that names the newest recovery point, and so sends no last changes.
+    fn takeover_from_point(&self) -> ComputeCommand {
+        self.takeover_from(self.points(TWO).pop(), false)
+    }
+
+    fn takeover_from(&self, point: Option<PointId>, is_forced: bool) -> ComputeCommand {
+        ComputeCommand::Takeover { vps: self.pbx, to: TWO, point, is_forced, reason: "test".to_owned() }
     }
 }
 

@@ -44,7 +44,7 @@ pub enum Check {
     WriteLost,
     /// A server's newest write is left behind, and no alert says so.
     WriteUntold,
-    /// A server of a shared pool runs without its newest write.
+    /// A server runs without its newest write, although its pool is shared or its host answered.
     WriteMissed,
     /// A write arrives in a shared pool from a host that should be fenced.
     ForeignWrite,

@@ -269,6 +269,10 @@ impl Site {
         match effect {
             Effect::Observe => reconciler.observed(*at, engine.running().as_deref(), effects),
             Effect::Run(planned) => {
+                let vps = planned.uses_volume_of().and_then(|id| at.compute.vps(id));
+                if let Some(lost) = vps.and_then(|vps| engine.lost_snapshots(at.compute, vps)) {
+                    self.report(*host, lost);
+                }
                 shell.flights.insert(planned.name.clone(), self.launch(*host, *planned, at.now));
             }
             Effect::Abort(name) => {

@@ -50,8 +50,8 @@ pub enum Command {
         #[command(flatten)]
         idle: WhenIdle,
     },
-    /// Start a server on another host from a recovery point, even if its current host is down.
-    /// Later writes are left behind, except in a shared pool
+    /// Start a server on another host that has a recovery point, even if its current host is down.
+    /// A host that answers sends the last changes first
     Takeover {
         /// The name of the virtual server
         #[arg(value_parser = named, required_unless_present = "all_of")]
@@ -65,7 +65,7 @@ pub enum Command {
         /// newest]
         #[arg(long, value_name = "HOST")]
         to: Option<String>,
-        /// The recovery point [default: the newest]
+        /// Go on from this recovery point, and leave later writes behind [default: the newest data]
         #[arg(long, value_name = "ID")]
         point: Option<String>,
         /// A note for the audit log
@@ -215,6 +215,9 @@ fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Res
         return Ok(());
     }
     match text_or_empty(task.mac_held_by.as_ref()) {
+        _ if task.sync.is_some() => {
+            println!("it has every write, since its former host has sent the last changes")
+        }
         holder if !holder.is_empty() => {
             println!("its MAC address is new, since {holder} has the one of the recovery point")
         }

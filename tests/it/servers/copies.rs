@@ -68,7 +68,9 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
 
     set_mark(&lab, "not replicated");
     let mac = lab.vps("pbx1")["mac"].clone();
-    assert_eq!(lab.rows("vps takeover pbx1 --to host2")[0]["servers"][0]["host"]["name"], "host2");
+    let newest = lab.rows("vps points pbx1").into_iter().find(|point| point["kind"] == "replica").unwrap();
+    let takeover = format!("vps takeover pbx1 --to host2 --point {}", newest["id"].as_str().unwrap());
+    assert_eq!(lab.rows(&takeover)[0]["servers"][0]["host"]["name"], "host2");
     lab.register_at(ADDRESS);
     assert_eq!((mark(&lab, "pbx1"), &lab.vps("pbx1")["running_mac"]), ("three".to_owned(), &mac));
     assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [0, 1]);

@@ -32,7 +32,7 @@ const KILLS: [(&str, u64, Victim); 24] = [
     ("vps replicate pbx1", 1, Victim::Other),
     ("vps takeover pbx1 --to OTHER", 0, Victim::Other),
     ("vps takeover pbx1 --to OTHER", 1, Victim::Owner),
-    ("vps takeover pbx1 --to OTHER", 2, Victim::Other),
+    ("vps takeover pbx1 --to OTHER", 4, Victim::Other),
     ("vps drill pbx1 --on OTHER", 0, Victim::Other),
     ("vps drill pbx1 --on OTHER", 1, Victim::Other),
     ("backup restore POINT --as new", 0, Victim::Other),

@@ -103,9 +103,9 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
     // The host may also find the loss by itself before the command does.
     let (code, said) = lab.attempt(Host1, &format!("vps takeover pbx1 --to host2 --point {lost}"));
     assert!(code != 0 && lab.vps("pbx1")["since"] == since, "{said}");
-    assert_eq!(replicas(), [oldest]);
+    assert_eq!(replicas(), *std::slice::from_ref(&oldest));
     lab.run("replication pause offsite");
-    let said = lab.run("vps takeover pbx1 --to host2");
+    let said = lab.run(&format!("vps takeover pbx1 --to host2 --point {oldest}"));
     assert!(said.contains("it has no recovery point until the job offsite runs"), "{said}");
     let needs = attention(&lab);
     assert!(needs.contains("pbx1: it has no recovery point"), "{needs}");

@@ -196,7 +196,8 @@ fn relocate(lab: &Lab, customer: &mut Customer, line: &str, sync: &str) {
 
 fn take_over(lab: &Lab, customer: &mut Customer) {
     let point = customer.works_during(|| drop(copy(lab, "replication run offsite")));
-    act(lab, "vps takeover pbx --to host2");
+    let newest = lab.rows("vps points pbx").into_iter().find(|point| point["kind"] == "replica").unwrap();
+    act(lab, &format!("vps takeover pbx --to host2 --point {}", newest["id"].as_str().unwrap()));
     customer.continues_from(point);
     assert_eq!(lab.vps("pbx")["host"]["name"], "host2");
 }

@@ -139,7 +139,7 @@ fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
     cluster.lose_points(TWO, &cluster.points(TWO));
     assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
     cluster.run("geo");
-    cluster.complete(cluster.takeover(false));
+    cluster.complete(cluster.takeover_from_point());
     assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
     [ONE, THREE].into_iter().for_each(|host| cluster.lose(host));
     assert_eq!(cluster.exposure("pbx"), Some("on_target"));

@@ -159,7 +159,7 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
         if is_in_use {
             cluster.complete(with_card(NicRequest { mac: Some(then), ..NicRequest::default() }));
         }
-        cluster.grant(cluster.takeover(false));
+        cluster.grant(cluster.takeover_from_point());
         cluster.work_until(Some(Step::MakeVolume));
         let (subject, to) = (cluster.vps("pbx").subject(), PoolRef { host: TWO, pool: "main".to_owned() });
         let moved = VpsMoved { subject, to, mac_held_by: is_in_use.then(|| "other".to_owned()) };

@@ -2,8 +2,9 @@
 //! follows the product's `service/volumes.rs` and `service/fences.rs`.
 
 use engine_protocol::{Contents, Fence, VOLUME_IN_THE_WAY};
-use log_format::event::{Problem, ProblemCode};
+use log_format::event::{Point, Problem, ProblemCode};
 use log_format::ids::{Epoch, PointId, VpsId};
+use projections::decide::{Compute, Report, Vps};
 
 use super::store::Volume;
 use super::{Ceph, Engine, Flaw, Key, SHARED, problem};
@@ -215,6 +216,21 @@ impl Engine {
         }
         store.snapshots.entry(key).or_insert(writes);
         Ok(())
+    }
+
+    /// The report on the snapshots that the log names in a server's local pool, if any are missing.
+    pub(in crate::servers) fn lost_snapshots(&self, compute: &Compute, vps: &Vps) -> Option<Report> {
+        let pool = &vps.place.pool;
+        if vps.place.host != self.host || pool == SHARED || self.is_unmounted || !self.is_up() {
+            return None;
+        }
+        let is_lost = |point: &&Point| {
+            point.place == vps.place
+                && compute.repository_of(point).is_none()
+                && self.disk.snapshot(pool, vps.id, point.id).is_err()
+        };
+        let points = Vec::from_iter(compute.points_of(vps.id).iter().filter(is_lost).map(|point| point.id));
+        (!points.is_empty()).then(|| Report::Lost { vps: vps.id, pool: pool.clone(), points })
     }
 
     pub(super) fn drop_snapshot(&mut self, ceph: &mut Ceph, key: Key) -> Result<(), Problem> {

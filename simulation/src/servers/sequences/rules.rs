@@ -6,6 +6,7 @@ mod data;
 mod forecasts;
 mod full_copies;
 mod holders;
+mod newer;
 mod plain;
 mod power;
 mod reachability;

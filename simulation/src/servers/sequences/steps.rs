@@ -97,6 +97,10 @@ const SIZE_KINDS: &[(&str, u64, Play)] = &[
 /// The further kinds for the seeds that end in 40 to 79, 560 to 599, and 960 to 999.
 const UPDATE_KINDS: &[(&str, u64, Play)] = &[("update", 24, World::update)];
 
+/// The further kinds for the seeds that end in 100 to 199.
+const NEWER_KINDS: &[(&str, u64, Play)] =
+    &[("take_over_healthy", 12, World::take_over_healthy), ("old_disk", 12, World::old_disk)];
+
 /// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
 const SET_UP: [&str; 11] = [
     "create",
@@ -156,6 +160,7 @@ fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
         RETURN_KINDS,
         SIZE_KINDS,
         UPDATE_KINDS,
+        NEWER_KINDS,
         &[LAST_SHARED_KIND],
     ];
     all.into_iter().flatten().copied().find(|(own, ..)| *own == name)
@@ -171,6 +176,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let all = all.chain(RETURN_KINDS.iter().filter(|_| matches!(seed % 1_000, 100..300 | 500..600 | 900..)));
     let all = all.chain(SIZE_KINDS.iter().filter(|_| (200..300).contains(&(seed % 1_000))));
     let all = all.chain(UPDATE_KINDS.iter().filter(|_| matches!(seed % 1_000, 40..80 | 560..600 | 960..)));
+    let all = all.chain(NEWER_KINDS.iter().filter(|_| (100..200).contains(&(seed % 1_000))));
     let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance(650)));
     let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
     let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));

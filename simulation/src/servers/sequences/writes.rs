@@ -56,6 +56,13 @@ impl Writes {
         std::iter::successors(Some(last), parent).any(|own| own >> HALF == write >> HALF && write <= own)
     }
 
+    /// Forgets the writes between `kept` and `newest`, since their disk is gone. `None`: the two are
+    /// not of one branch.
+    pub(super) fn cut_back(&mut self, newest: Write, kept: Write) -> Option<()> {
+        let branch = self.branches.get_mut(Self::place_of(kept)?)?;
+        (branch.newest == newest).then(|| branch.newest = kept)
+    }
+
     /// The branches whose newest write must exist.
     pub(super) fn owed(&self) -> impl Iterator<Item = &Branch> {
         self.branches.iter().filter(|branch| !branch.is_released)

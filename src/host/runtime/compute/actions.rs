@@ -23,6 +23,8 @@ use crate::runtime::locks::lock;
 /// without a majority.
 const MAX_STATE_REPORT_ATTEMPTS: u32 = 5;
 const REPORT_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How long a start waits for the check of its server's snapshots.
+const LONGEST_CHECK_BEFORE_START: Duration = Duration::from_secs(2);
 /// For so long after its start, a host asks its standbys before it starts a server.
 const BOOT_LASTS: Duration = Duration::from_secs(300);
 /// How often the calls of a server are counted while a task waits for a moment without one.
@@ -69,7 +71,10 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         }
         Action::Both(first, second) => {
             drop(engines.client.order(first.clone()).await);
-            planned.report(engines.client.order(second.clone()).await)
+            match notice_older_disk(engines, planned).await {
+                Ok(()) => planned.report(engines.client.order(second.clone()).await),
+                Err(problem) => planned.report(Err(problem)),
+            }
         }
         Action::Probed(vps, ask, snapshot) => {
             let answers_sip = engines.ask(*vps, ask.clone()).await == Reply::Answered;
@@ -243,9 +248,11 @@ async fn send_engine_request(
     secret: Option<Sealed>,
 ) -> Result<EngineResponse, Problem> {
     add_secrets(engines, planned, &mut order, secret).await?;
-    if let Some(vps) = order.snapshot_owner() {
+    if planned.uses_volume_of().is_some() {
+        notice_older_disk(engines, planned).await?;
+    } else if let Some(vps) = order.snapshot_owner() {
         // Report lost snapshots first, which also fails any task that needs one of them.
-        engines.report_lost_snapshots(vps).await;
+        drop(engines.report_lost_snapshots(vps).await);
     }
     if let (EngineRequest::Start(fence, _), true) =
         (&order, planned.is_restart && engines.host.leader().is_some())
@@ -283,6 +290,24 @@ async fn send_engine_request(
         }
     }
     answer
+}
+
+/// Tells the cluster of lost snapshots before a volume is used. No copy is made until it has heard
+/// of them, since that could displace newer data. A start displaces nothing, so it goes on.
+async fn notice_older_disk(engines: &EngineHost, planned: &PlannedAction) -> Result<(), Problem> {
+    let Some(vps) = planned.uses_volume_of() else { return Ok(()) };
+    if !planned.is_start {
+        return engines.report_lost_snapshots(vps).await;
+    }
+    // An image in a shared pool is attached only by the start.
+    let is_local = {
+        let compute = &engines.host.views().compute;
+        compute.vps(vps).is_some_and(|vps| !compute.is_shared(&vps.place))
+    };
+    if is_local && engines.host.leader().is_some() {
+        drop(tokio::time::timeout(LONGEST_CHECK_BEFORE_START, engines.report_lost_snapshots(vps)).await);
+    }
+    Ok(())
 }
 
 /// Without it, phones on TCP only come back later, so the start or the stop goes on.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse};
+use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{PointId, VpsId};
 use projections::decide::Report;
 use tokio::time::{sleep, timeout};
@@ -40,7 +41,7 @@ impl BackgroundTask for LostSnapshotCheckTask {
                 .collect()
         };
         for vps in servers {
-            self.0.report_lost_snapshots(vps).await;
+            drop(self.0.report_lost_snapshots(vps).await);
             sleep(PAUSE_BETWEEN_SERVERS).await;
         }
         TaskOutcome::ok(Next::After(LOST_SNAPSHOT_CHECK_INTERVAL))
@@ -100,8 +101,8 @@ impl BackgroundTask for SnapshotSizeTask {
 impl EngineHost {
     /// Reports a server's snapshots that are in the log but missing from this host's pools. An
     /// unreadable pool reports nothing. The log is read before the pool, so a snapshot that has
-    /// just arrived is never reported as lost.
-    pub(super) async fn report_lost_snapshots(&self, vps: VpsId) {
+    /// just arrived is never reported as lost. Fails if the cluster has not taken the report.
+    pub(super) async fn report_lost_snapshots(&self, vps: VpsId) -> Result<(), Problem> {
         let mut named = BTreeMap::<String, Vec<PointId>>::new();
         {
             let compute = &self.host.views().compute;
@@ -120,8 +121,11 @@ impl EngineHost {
                 && let Err(problem) = self.report(Report::Lost { vps, pool, points }).await
             {
                 tracing::info!(%vps, problem, "cannot report lost points");
+                let detail = format!("the cluster has not heard of lost snapshots: {problem}");
+                return Err(Problem::new(ProblemCode::TargetUnreachable, detail));
             }
         }
+        Ok(())
     }
 
     /// Returns the snapshots in `points` that the pool lacks; none if the pool cannot be read.

@@ -6,7 +6,7 @@ export const failover: Words['failover'] = {
   takeOver: 'Übernehmen',
   takeOverOn: (name, host) => `${name} auf ${host} übernehmen`,
   takeOverMore: (host, time) =>
-    `Der Server verlässt ${host} und macht mit dem Stand von ${time} weiter. Spätere Änderungen kommen nicht mit; ein Umzug behält sie, falls jener Host noch antwortet.`,
+    `Der Server verlässt ${host}. Antwortet jener Host und ist kein Stand gewählt, sendet er zuerst die letzten Änderungen. Sonst macht der Server mit dem Stand von ${time} weiter, und spätere Änderungen kommen nicht mit.`,
   warnings: {
     parts_servers: (network) =>
       `Das Netz ${network} endet an jedem Host. Ein Server, der umzieht, ist von den übrigen getrennt.`,

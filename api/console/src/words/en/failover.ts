@@ -7,7 +7,7 @@ export const failover = {
   takeOver: 'Take over',
   takeOverOn: (name: string, host: string) => `Take over ${name} on ${host}`,
   takeOverMore: (host: string, time: string) =>
-    `The server leaves ${host} and goes on with the state of ${time}. Later changes are left behind; Move keeps them, if that host still answers.`,
+    `The server leaves ${host}. If that host answers and you have chosen no point, it sends the last changes first. Otherwise the server goes on with the state of ${time}, and later changes are left behind.`,
   warnings: {
     parts_servers: (network: string) =>
       `The network ${network} ends at each host. A server that leaves is cut off from those that stay.`,

@@ -4,6 +4,7 @@ mod checks;
 pub(super) mod defaults;
 mod following;
 mod left_behind;
+mod older_disks;
 mod on_request;
 mod outdated;
 mod points;

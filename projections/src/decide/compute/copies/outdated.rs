@@ -16,7 +16,8 @@ impl Compute {
     /// Applies a completed job that has made a volume from a snapshot.
     pub(in crate::decide::compute) fn note_use_of_point(&mut self, job: &Job) {
         let (Some(vps), Some(used)) = (job.vps(), job.source_point()) else { return };
-        if matches!(job.work, JobKind::Restore { .. } | JobKind::Rollback { .. }) {
+        let is_newer_than_disk = self.facts.get(&used).is_some_and(|facts| facts.is_newer_than_disk);
+        if is_newer_than_disk || matches!(job.work, JobKind::Restore { .. } | JobKind::Rollback { .. }) {
             self.note_seen(used);
         }
         if !job.has_own_epoch() {

@@ -119,7 +119,13 @@ impl Compute {
             is_before_update,
             ..PointFacts::default()
         };
-        self.facts.entry(point.id).or_insert(facts);
+        let is_newer_than_disk = point.keeper == SnapshotPurpose::Diverged
+            && self
+                .point(point.vps, point.id, &point.place)
+                .is_some_and(|known| known.keeper != point.keeper);
+        let facts = self.facts.entry(point.id).or_insert(facts);
+        facts.is_newer_than_disk |= is_newer_than_disk;
+        facts.is_unseen |= is_newer_than_disk;
         let (gives_new_purpose, points) =
             (self.has(Feature::PointAfterMove), self.points.entry(point.vps).or_default());
         match points
@@ -201,6 +207,7 @@ impl Rules<'_> {
             events
                 .push(PointLost { subject, point: point.id, place: place.clone(), keeper, taken_at }.into());
         }
+        events.extend(self.keep_newer_copy(vps, &lost));
         // End at most one job: each ending is computed from the state before this log entry, so
         // several could conflict.
         let wanted = |job: &Job| {

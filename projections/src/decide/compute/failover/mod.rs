@@ -6,6 +6,7 @@ pub(super) mod drain;
 pub(super) mod faults;
 pub(super) mod forecast;
 pub(super) mod gateway;
+pub(super) mod last_changes;
 mod leases;
 mod reinstalled;
 pub(super) mod removal;

@@ -81,6 +81,7 @@ impl<'a> Rules<'a> {
             self.rights.need(Privilege::VpsTakeoverForce)?;
         }
         self.need_another_host(vps, to)?;
+        let is_point_named = point.is_some();
         // A server in a shared pool goes back to a recovery point only if a person names that.
         let (needs, point) = if point.is_none() && self.compute.is_shared(&vps.place) {
             (self.compute.in_like_pool(vps, Needs::of(&vps.profile)), PointId::default())
@@ -123,6 +124,9 @@ impl<'a> Rules<'a> {
         let mut events = self.end_jobs_or_refuse(vps, gives_way)?;
         let work = JobKind::Takeover { to, point, is_forced, reason };
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
+        if !is_point_named {
+            events.extend(self.plan_last_changes(&vps.place));
+        }
         Ok(events)
     }
 

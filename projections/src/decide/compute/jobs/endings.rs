@@ -13,6 +13,7 @@ use log_format::ids::{Epoch, JobId, PointId};
 use super::moves::vps_moved_event;
 use crate::decide::compute::copies::retention;
 use crate::decide::compute::copies::snapshots::temporary_snapshots_of;
+use crate::decide::compute::failover::last_changes::last_snapshots_of;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -129,15 +130,20 @@ impl Rules<'_> {
             JobKind::Copy { to, keeper, .. } => self.keep_copy(job, (vps, to, keeper), events, leftovers),
             JobKind::Move { to } => self.complete_move(job, (vps, to), events, leftovers),
             JobKind::Takeover { to, point, .. } => {
-                events.extend(self.takeover_events(vps, to, *point));
+                if job.has_sent_last_changes() {
+                    self.complete_move(job, (vps, to), events, leftovers);
+                } else {
+                    events.extend(self.takeover_events(vps, to, *point));
+                    let diverged = LeftoverKind::Diverged(job.epoch, job.point());
+                    let remains = job.remains_without_data().unwrap_or(diverged);
+                    leftovers.push(leftover_in(&job.at, vps.id, remains));
+                }
                 // Administrators stop a server to prepare its takeover, so one that was stopped
                 // before is started again.
                 let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
                 let is_started =
                     !vps.is_on && !job.is_switched_off && self.compute.taken_over_by(vps.id).is_none();
                 events.extend(is_started.then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
-                let diverged = LeftoverKind::Diverged(job.epoch, job.point());
-                leftovers.push(leftover_in(&job.at, vps.id, job.remains_without_data().unwrap_or(diverged)));
             }
         }
     }
@@ -341,6 +347,7 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
                 })
                 .collect()
         }
+        JobKind::Takeover { .. } if job.sends_last_changes() => last_snapshots_of(job),
         JobKind::Drill { .. } => {
             vec![leftover_in(&job.at, job.drill_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
         }

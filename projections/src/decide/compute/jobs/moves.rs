@@ -45,7 +45,10 @@ impl Compute {
         if log_format::planted::is_on("move_leaves_no_point") {
             return None;
         }
-        let JobKind::Move { to } = &job.work else { return None };
+        if !matches!(job.work, JobKind::Move { .. }) && !job.has_sent_last_changes() {
+            return None;
+        }
+        let to = job.work.target()?;
         let vps = self.vps(job.vps()?).filter(|_| self.is_between_local_pools(job))?;
         let there = self.points_of(vps.id).iter().filter(|point| point.place.host == to.host);
         let of_jobs = there.filter_map(|point| {
@@ -110,7 +113,7 @@ impl Rules<'_> {
         vec![JobPlanned { job: job.id, steps, cause: Some(problem) }.into()]
     }
 
-    /// Adds what follows from a completed move.
+    /// Adds what follows from a completed move, or from a takeover that has sent the last changes.
     pub(super) fn complete_move(
         &self,
         job: &Job,

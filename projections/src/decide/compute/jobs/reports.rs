@@ -66,6 +66,7 @@ impl Rules<'_> {
                 .open_jobs()
                 .find_map(|job| {
                     self.cancel_needless_job(job)
+                        .or_else(|| self.go_on_without_source(job))
                         .or_else(|| self.hand_over_or_end_stuck_job(job))
                         .or_else(|| self.end_overdue_wait(job))
                 })
@@ -223,6 +224,9 @@ impl Rules<'_> {
     fn after_failed_step(&self, job: &Job, problem: Problem) -> Vec<Event> {
         if let Some(planned) = self.replan_rollback(job, &problem) {
             return vec![planned];
+        }
+        if let Some(events) = self.after_failed_sending(job, &problem) {
+            return events;
         }
         let ending = failed_rollback(job, Err(&problem));
         self.end(job, ending.unwrap_or_else(|| JobOutcome::Failed(self.explain_target_problem(job, problem))))

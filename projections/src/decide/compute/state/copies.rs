@@ -39,6 +39,9 @@ pub struct PointFacts {
     /// Whether an update has taken the snapshot, so that it expires.
     #[serde(default)]
     pub is_before_update: bool,
+    /// Whether it is kept because its server's disk may have gone back to a time before it.
+    #[serde(default)]
+    pub is_newer_than_disk: bool,
 }
 
 /// The server from which a server was restored, and whether it ever had schedules and copies.

@@ -160,7 +160,7 @@ impl Job {
         | JobKind::Drill { point }
         | JobKind::Rollback { point, .. } = self.work
         {
-            Some(point).filter(|_| !self.keeps_volume())
+            (!self.keeps_volume() && !self.has_sent_last_changes()).then_some(point)
         } else {
             None
         }

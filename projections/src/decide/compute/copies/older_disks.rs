@@ -1,0 +1,56 @@
+//! A pool that has gone back in time, as when a host gets an earlier image of its disk back.
+//!
+//! Each copy leaves its snapshot in the server's own pool too. If that pool lacks the newest one,
+//! the volume may be older than the copy. The copy is then kept as data left behind, which no later
+//! one displaces. A snapshot that was deleted by hand looks the same, so the server and its jobs go
+//! on, and a person chooses between the two states.
+
+use log_format::event::{Event, Feature, Point, PointKept, SnapshotPurpose};
+use log_format::ids::VpsId;
+
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
+
+impl Compute {
+    /// Whether a snapshot is kept because its server's disk may have gone back to a time before it.
+    pub fn is_newer_than_disk(&self, point: &Point) -> bool {
+        self.facts(point).is_some_and(|facts| facts.is_newer_than_disk)
+    }
+
+    /// The newest copy of a server from which its volume may not descend, if these snapshots are lost.
+    fn copy_ahead_of_volume(&self, id: VpsId, lost: &[&Point]) -> Option<&Point> {
+        let own_pool = &self.vps(id)?.place;
+        let order = |point: &Point| self.facts(point).map(|facts| facts.order);
+        let in_pools = || self.points_of(id).iter().filter(|point| self.repository_of(point).is_none());
+        let is_copy = |point: &&Point| {
+            matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_))
+                && point.place != *own_pool
+                && !self.is_outdated(point)
+                && lost.iter().any(|twin| twin.id == point.id && twin.place == *own_pool)
+        };
+        let copy = in_pools().filter(is_copy).max_by_key(|point| order(point))?;
+        // A pool that still has a later snapshot has not gone back that far.
+        let mut left = in_pools().filter(|point| point.place == *own_pool && !lost.contains(point));
+        left.all(|point| order(point) < order(copy)).then_some(copy)
+    }
+}
+
+impl Rules<'_> {
+    /// The events that keep what a server's volume may lack, now that these snapshots are lost.
+    pub(super) fn keep_newer_copy(&self, id: VpsId, lost: &[&Point]) -> Vec<Event> {
+        #[cfg(bug = "old_disk_unnoticed")]
+        if log_format::planted::is_on("old_disk_unnoticed") {
+            return Vec::new();
+        }
+        if !self.compute.has(Feature::NewerDataWins) {
+            return Vec::new();
+        }
+        let Some(copy) = self.compute.copy_ahead_of_volume(id, lost) else { return Vec::new() };
+        let point = Point { keeper: SnapshotPurpose::Diverged, ..copy.clone() };
+        let mut events = vec![PointKept { point }.into()];
+        // A takeover from this copy must not replace it with the older volume.
+        let takeover = self.compute.open_jobs().find(|job| job.source_point() == Some(copy.id));
+        events.extend(takeover.and_then(|job| self.skip_last_changes(job)).unwrap_or_default());
+        events
+    }
+}

@@ -1,0 +1,112 @@
+//! A takeover from a host that answers sends the server's last changes, unless a point is named.
+//!
+//! ```text
+//! check ─ stop ─ snapshot, send ─ volume from that snapshot
+//!                      │ the source is lost, or has no newer data
+//!                      └────────> volume from the recovery point
+//! ```
+//!
+//! If a source that works fails to send, the takeover fails, and the server stays with its data.
+
+use log_format::event::{
+    Event, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, PoolRef, Problem, ProblemCode,
+    Step,
+};
+
+use crate::decide::compute::leftovers::leftover_in;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::job::Job;
+
+const STEPS: [Step; 5] =
+    [Step::CheckTarget, Step::Stop, Step::LastSnapshot, Step::LastSend, Step::MakeVolume];
+
+impl Job {
+    /// Whether the job is a takeover whose steps include sending the last changes.
+    pub fn sends_last_changes(&self) -> bool {
+        matches!(self.work, JobKind::Takeover { .. }) && self.steps().contains(&Step::LastSend)
+    }
+
+    /// Whether the job is a takeover whose target has got the last changes.
+    pub fn has_sent_last_changes(&self) -> bool {
+        self.sends_last_changes() && self.result_of(Step::LastSend).is_some()
+    }
+
+    fn is_sending_last_changes(&self) -> bool {
+        self.sends_last_changes() && matches!(self.step(), Some(Step::LastSnapshot | Step::LastSend))
+    }
+}
+
+impl Rules<'_> {
+    fn can_send_from(&self, place: &PoolRef) -> bool {
+        self.silent_since(place.host).is_none()
+            && self.compute.down_since(place.host).is_none()
+            && self.compute.survey_of(place.host).is_ok()
+            && self.compute.pool_broken_since(place).is_none()
+    }
+
+    /// The steps of the takeover that starts in this log entry, if its source can send.
+    pub(super) fn plan_last_changes(&self, from: &PoolRef) -> Option<Event> {
+        #[cfg(bug = "takeover_drops_changes")]
+        if log_format::planted::is_on("takeover_drops_changes") {
+            return None;
+        }
+        let sends = self.compute.has(Feature::NewerDataWins)
+            && !self.compute.is_shared(from)
+            && self.can_send_from(from);
+        sends.then(|| JobPlanned { job: self.new_job_id(), steps: STEPS.to_vec(), cause: None }.into())
+    }
+
+    /// Lets a takeover go on from its recovery point. The source's volume is then left behind.
+    pub(in crate::decide::compute) fn skip_last_changes(&self, job: &Job) -> Option<Vec<Event>> {
+        if !job.sends_last_changes() || job.has_sent_last_changes() {
+            return None;
+        }
+        let is_kept = |step: &Step| {
+            job.result_of(*step).is_some() || !matches!(step, Step::LastSnapshot | Step::LastSend)
+        };
+        let steps = job.steps().iter().copied().filter(is_kept).collect();
+        let mut events = vec![JobPlanned { job: job.id, steps, cause: None }.into()];
+        if job.is_sending_last_changes() {
+            events.extend(self.mark_for_removal(Some(job.id), last_snapshots_of(job)));
+        }
+        Some(events)
+    }
+
+    /// Keeps a takeover from waiting for a source that has failed since it began.
+    pub(in crate::decide::compute) fn go_on_without_source(&self, job: &Job) -> Option<Vec<Event>> {
+        if !job.is_sending_last_changes() || self.can_send_from(&job.at) {
+            return None;
+        }
+        self.skip_last_changes(job)
+    }
+
+    /// What follows if the last changes could not be sent; `None`: another step has failed.
+    pub(in crate::decide::compute) fn after_failed_sending(
+        &self,
+        job: &Job,
+        problem: &Problem,
+    ) -> Option<Vec<Event>> {
+        if !job.is_sending_last_changes() {
+            return None;
+        }
+        let has_no_volume = job.step() == Some(Step::LastSnapshot) && problem.code == ProblemCode::Missing;
+        if has_no_volume || !self.can_send_from(&job.at) {
+            return self.skip_last_changes(job);
+        }
+        let name = &job.subject.as_ref()?.name;
+        let host = self.host_name(job.at.host);
+        let point = job.source_point()?.to_string();
+        let detail = format!(
+            "{host} could not send the last changes of {name}, so it stays there; to go on without them, \
+             repeat the takeover with --point {point:.8}. The cause: {problem}"
+        );
+        Some(self.end(job, JobOutcome::Failed(Problem::new(problem.code, detail))))
+    }
+}
+
+/// The snapshot with the last changes of a takeover, at its source and at its target.
+pub(in crate::decide::compute) fn last_snapshots_of(job: &Job) -> Vec<Leftover> {
+    let Some(vps) = job.vps() else { return Vec::new() };
+    let places = [&job.at].into_iter().chain(job.work.target());
+    places.map(|place| leftover_in(place, vps, LeftoverKind::Snapshot(job.last_point()))).collect()
+}
