@@ -221,7 +221,7 @@ fn a_start_that_fails_again_is_written_down_once() {
 fn a_former_host_keeps_the_lease_until_it_has_removed_the_volume() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.complete(cluster.takeover(false));
+    cluster.complete(cluster.takeover_from_point());
     while let Some(planned) = cluster.planned(ONE, &[]).pop() {
         assert_eq!(cluster.leases(ONE), (0, 0));
         cluster.report(ONE, planned.report(Ok(EngineResponse::Done)).unwrap());

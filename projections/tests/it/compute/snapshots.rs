@@ -157,7 +157,7 @@ fn a_former_host_sends_a_snapshot_back_only_after_it_has_removed_its_old_volume(
     let mut cluster = Cluster::new();
     let monday = cluster.snapshot("monday");
     cluster.replicate();
-    cluster.complete(cluster.takeover(false));
+    cluster.complete(cluster.takeover_from_point());
     cluster.grant(ComputeCommand::Rollback(monday));
     cluster.work_until(Some(Step::Send));
     let is_waiting =

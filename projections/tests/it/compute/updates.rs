@@ -146,6 +146,7 @@ fn a_failover_during_the_command_starts_a_copy_from_before_it() {
     cluster.grant(ComputeCommand::Replicate(cluster.pbx));
     cluster.start_due();
     assert_eq!(cluster.state().open_jobs().count(), 1, "no copy holds half an update");
+    cluster.refuse(cluster.takeover(false), "vps_busy", "is being updated");
     cluster.lose(ONE);
     cluster.complete(cluster.takeover(true));
     cluster.start_due();

@@ -1,6 +1,6 @@
 //! The rules for moves and takeovers of virtual servers, and for test boots of their snapshots.
 
-use log_format::event::{Feature, JobKind, Point, PoolRef, Privilege, SnapshotPurpose};
+use log_format::event::{Feature, JobKind, Kind, Point, PoolRef, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, PointId, VpsId};
 
 use crate::decide::Refused;
@@ -123,11 +123,24 @@ impl<'a> Rules<'a> {
         };
         let mut events = self.end_jobs_or_refuse(vps, gives_way)?;
         let work = JobKind::Takeover { to, point, is_forced, reason };
-        events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
-        if !is_point_named {
-            events.extend(self.plan_last_changes(&vps.place));
+        let mut started = self.start(Some(vps.subject()), vps.place.clone(), work)?;
+        if !is_point_named && let Some(planned) = self.plan_last_changes(&vps.place) {
+            self.refuse_half_an_update(vps)?;
+            started.retain(|event| event.kind() != Kind::JobPlanned);
+            started.push(planned);
         }
+        events.extend(started);
         Ok(events)
+    }
+
+    /// The last changes would hold a part of an update, which the new host could not roll back.
+    fn refuse_half_an_update(&self, vps: &Vps) -> Result<(), Refused> {
+        if !self.compute.is_in_update(vps.id) {
+            return Ok(());
+        }
+        let name = &vps.profile.name;
+        let detail = format!("{name} is being updated; wait for the end of that, or choose a --point");
+        Err(Refused::Conflict("vps_busy", detail))
     }
 
     pub(in crate::decide::compute) fn advice_to_force(&self, host: HostId, server: &str) -> String {
