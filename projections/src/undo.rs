@@ -231,6 +231,7 @@ impl Undo {
             | Kind::SiteAllowlistSet
             | Kind::WhereaboutsSet
             | Kind::StateRestored
+            | Kind::RecordCarried
             | Kind::SourceServerSet
             | Kind::PowerAtSiteSet
             | Kind::ServerRemembered
