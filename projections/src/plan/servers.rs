@@ -379,8 +379,11 @@ fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAc
             ..PlannedAction::new(name, Action::Report(lapsed))
         });
     }
-    let action = (job.host() == host && !shared::awaits_single_volume(compute, job, step))
-        .then(|| shared_step(compute, job, step).or_else(|| action_for_step(compute, job, step)))??;
+    let action = (job.host() == host && !shared::awaits_single_volume(compute, job, step)).then(|| {
+        repository_step(job, step)
+            .or_else(|| shared_step(compute, job, step))
+            .or_else(|| action_for_step(compute, job, step))
+    })??;
     let is_scheduled =
         |(plan, run): (&ScheduleState, &Run)| run.slot.is_some() && 60 <= plan.schedule.cycle_minutes;
     let is_patient = job.run().and_then(|run| compute.run(run)).is_some_and(is_scheduled);
@@ -402,6 +405,12 @@ fn would_delay_boot(compute: &Compute, job: &Job) -> bool {
             && job.started_at.since(vps.condition.1).as_secs() < HEAD_START_SECONDS
     };
     is_unasked && job.done.is_empty() && job.vps().and_then(|id| compute.vps(id)).is_some_and(boots)
+}
+
+/// The action of a rollback's step that reads a backup in a repository.
+fn repository_step(job: &Job, step: Step) -> Option<Action> {
+    let reads_backup = job.repository.is_some() && matches!(step, Step::CheckTarget | Step::ReplaceVolume);
+    reads_backup.then_some(Action::Remote(job.id))
 }
 
 /// The action of a step that only a shared pool has, or that differs there.
@@ -472,9 +481,6 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::LastSnapshot, _) => EngineRequest::Snapshot(own()?, job.last_point()),
         (Step::Send | Step::SecondSend | Step::LastSend, _) => {
             return transfer_request(compute, job).map(Action::Transfer);
-        }
-        (Step::CheckTarget | Step::ReplaceVolume, _) if job.repository.is_some() => {
-            return Some(Action::Remote(job.id));
         }
         (Step::CheckTarget | Step::RecheckTarget, _) => {
             EngineRequest::Check(target_requirements(compute, job, vps()?))

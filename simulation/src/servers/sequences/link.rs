@@ -167,7 +167,7 @@ impl World {
                 )?;
             }
             RepositoryRequest::Find { point, .. } => _ = self.repository.get(&point).ok_or_else(missing)?,
-            // The sequences roll back only to labelled snapshots.
+            // The sequences roll back only to snapshots in pools.
             RepositoryRequest::Replace { .. } => return Err(problem(ProblemCode::Invalid)),
         }
         Ok(Output::Done)

@@ -110,7 +110,9 @@ impl World {
     fn start_at_home(&mut self, vps: &Vps) -> Option<()> {
         let (server, name) = ((Side::Source, vps.id), &vps.profile.name);
         if self.volume(server, vps.place.host).is_none() {
-            let is_usable = |point: &&Point| self.source.follows(point.place.host);
+            let is_usable = |point: &&Point| {
+                self.source.follows(point.place.host) && self.source.state().repository_of(point).is_none()
+            };
             let point = self.source.state().points_of(vps.id).iter().rfind(is_usable)?.id;
             drop(self.ask(Side::Source, &format!("vps rollback {name}"), ComputeCommand::Rollback(point)));
         }
