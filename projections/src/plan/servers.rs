@@ -471,13 +471,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             EngineRequest::Snapshot(fence(compute, job.reads()?)?, job.point())
         }
         (Step::SecondSnapshot, _) => EngineRequest::Snapshot(own()?, job.second_point()),
-        // The lease has ended before the stop did, so the server may still be shutting down.
-        (Step::LastSnapshot, JobKind::Takeover { .. })
-            if job.output_of(Step::Stop) == Some(&Output::Lapsed) =>
-        {
-            let stop = EngineRequest::Stop(own()?, grace_in(compute, job, vps()?));
-            return Some(Action::Both(stop, EngineRequest::Snapshot(own()?, job.last_point())));
-        }
+        (Step::LastSnapshot, JobKind::Takeover { .. }) => return last_snapshot_of_takeover(compute, job),
         (Step::LastSnapshot, _) => EngineRequest::Snapshot(own()?, job.last_point()),
         (Step::Send | Step::SecondSend | Step::LastSend, _) => {
             return transfer_request(compute, job).map(Action::Transfer);
@@ -530,6 +524,17 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         | (Step::Fence | Step::Attach | Step::Detach, _) => return None,
     };
     Some(Action::Request(order, None))
+}
+
+fn last_snapshot_of_takeover(compute: &Compute, job: &Job) -> Option<Action> {
+    let vps = compute.vps(job.vps()?)?;
+    let fence = fence(compute, vps.id)?;
+    let snapshot = EngineRequest::Snapshot(fence, job.last_point());
+    // If the lease has ended before the stop did, the server may still be shutting down.
+    if job.output_of(Step::Stop) == Some(&Output::Lapsed) {
+        return Some(Action::Both(EngineRequest::Stop(fence, grace_in(compute, job, vps)), snapshot));
+    }
+    Some(Action::Request(snapshot, None))
 }
 
 /// The seconds that a job waits for its server to shut down. A stop that was asked for meanwhile

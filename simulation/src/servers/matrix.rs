@@ -318,13 +318,14 @@ fn replica_without_base(plain: &mut Plain, vps: VpsId) -> Result<PointId, Violat
 }
 
 /// Runs the simulation up to a moment of a job's step. Returns the host that carries the step out;
-/// `None`: the leader has ended the step before that moment.
+/// `None`: the leader has ended the step before that moment, or has left it out.
 fn reach(plain: &mut Plain, id: JobId, (step, moment): (Step, Moment)) -> Result<Option<HostId>, Violation> {
     let name = ActionKey::Step(id, step, 0);
     until(plain, |plain| {
         let doer = plain.site.shells.iter().find(|(_, shell)| shell.moment(&name) == Some(moment));
         let has_lapsed = plain.state().job(id)?.output_of(step) == Some(&Output::Lapsed);
-        (doer.is_some() || has_lapsed).then(|| doer.map(|(host, _)| *host))
+        let is_left_out = !plain.state().job(id)?.steps().contains(&step);
+        (doer.is_some() || has_lapsed || is_left_out).then(|| doer.map(|(host, _)| *host))
     })
 }
 

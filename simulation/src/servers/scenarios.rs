@@ -122,10 +122,12 @@ impl Scene {
         expect(found == host, &format!("the server is on the network at {host:?}, not at {found:?}"))
     }
 
-    /// Asks for a takeover. Returns whether it was accepted.
+    /// Asks for a takeover from the newest point at a host. Returns whether it was accepted.
     fn take_over(&mut self, to: HostId) -> Result<bool, Violation> {
         let (vps, reason) = (self.pbx, String::new());
-        let takeover = ComputeCommand::Takeover { vps, to, point: None, is_forced: false, reason };
+        let point = self.plain.state().replicas(self.vps()?).rfind(|point| point.place.host == to);
+        let point = point.map(|point| point.id);
+        let takeover = ComputeCommand::Takeover { vps, to, point, is_forced: false, reason };
         Ok(self.plain.ask(to, takeover)?.is_none())
     }
 
