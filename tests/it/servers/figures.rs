@@ -72,7 +72,7 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
     lab.run("vps move pbx --to host2");
     wait_until("the history has moved", || [files(&lab, Host1), files(&lab, Host2)] == [0, 1]);
     wait_until("the new host shows it", || used(&lab) == before);
-    lab.run("vps delete pbx");
+    lab.run("vps delete pbx --purge");
     wait_until("the history is removed", || files(&lab, Host2) == 0);
 }
 
