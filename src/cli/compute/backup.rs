@@ -9,8 +9,8 @@ use super::archives::Out;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, datasets, format_time, more_parameters, of_servers, resource_path, short_id, shown,
-    snapshots, submit, submit_empty, switch,
+    List, NameArguments, datasets, format_time, query_string, resource_path, short_id, shown, snapshots,
+    submit, submit_empty, switch,
 };
 use crate::ask::{send, send_empty};
 use crate::client::{escaped, named};
@@ -141,9 +141,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Job(Job::Other(command)) => schedule::run(command, &ScheduleKind::Backup)?,
         Command::List { dataset, vps, list: List { format, host } } => {
-            let filter = more_parameters(&[("dataset", dataset.as_deref())]);
-            let backups = of_servers(vps, |of| all_pages(host, "/backups", &format!("{filter}{of}")))?;
-            shown::POINT_TABLE.print(&backups, *format);
+            shown::POINT_TABLE.print_lists(host, &list_paths(dataset.as_deref(), vps), *format)?;
         }
         Command::Restore { backup, replace: true, yes, wait, .. } => {
             snapshots::confirm_rollback("the backup's server", "the backup", *yes)?;
@@ -243,4 +241,16 @@ impl Backup {
 
 fn has_check_state(point: &Point, state: &CheckState) -> bool {
     point.check.as_ref().is_some_and(|check| check.state == *state)
+}
+
+/// The lists with the backups of these servers, or the one with those of all.
+fn list_paths(dataset: Option<&str>, servers: &[String]) -> Vec<String> {
+    let path = |server: Option<&str>| {
+        let filter = query_string(&[("dataset", dataset), ("vps", server)]);
+        if filter.is_empty() { "/backups?".to_owned() } else { format!("/backups?{filter}&") }
+    };
+    if servers.is_empty() {
+        return vec![path(None)];
+    }
+    servers.iter().map(|name| path(Some(name))).collect()
 }
