@@ -69,13 +69,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         Action::StartLeased(order) => {
             planned.report(send_engine_request(engines, planned, order.clone(), None).await)
         }
-        Action::Both(first, second) => {
-            drop(engines.client.order(first.clone()).await);
-            match notice_older_disk(engines, planned).await {
-                Ok(()) => planned.report(engines.client.order(second.clone()).await),
-                Err(problem) => planned.report(Err(problem)),
-            }
-        }
+        Action::Both(first, second) => planned.report(send_both(engines, planned, first, second).await),
         Action::Probed(vps, ask, snapshot) => {
             let answers_sip = engines.ask(*vps, ask.clone()).await == Reply::Answered;
             let taken = send_engine_request(engines, planned, snapshot.clone(), None).await;
@@ -290,6 +284,17 @@ async fn send_engine_request(
         }
     }
     answer
+}
+
+async fn send_both(
+    engines: &EngineHost,
+    planned: &PlannedAction,
+    first: &EngineRequest,
+    second: &EngineRequest,
+) -> Result<EngineResponse, Problem> {
+    drop(engines.client.order(first.clone()).await);
+    notice_older_disk(engines, planned).await?;
+    engines.client.order(second.clone()).await
 }
 
 /// Tells the cluster of lost snapshots before a volume is used. No copy is made until it has heard

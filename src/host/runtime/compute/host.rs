@@ -259,7 +259,7 @@ impl EngineHost {
                 host.confirm().await.ok_or_else(unconfirmed)?;
                 // Report lost snapshots first, or the new recovery point could displace the only
                 // intact one.
-                engines.report_lost_snapshots(offered.fence.vps).await;
+                engines.report_lost_snapshots(offered.fence.vps).await?;
                 let views = host.views();
                 let wanted =
                     servers::expected_transfer(&views.compute, from, (offered.job, offered.fence.vps));

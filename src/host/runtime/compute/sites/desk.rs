@@ -326,7 +326,7 @@ impl SiteDesk {
         let copy =
             copy.ok_or_else(|| invalid("it cannot read the manifest; upgrade Palisade at the site"))?;
         let copy = FoundCopy { vps: site.other_id(copy.vps), ..copy };
-        self.engines.report_lost_snapshots(copy.vps).await;
+        drop(self.engines.report_lost_snapshots(copy.vps).await);
         let offered =
             RemoteReport::Offered { site: site.name.clone(), copy: Box::new(copy.clone()), store, keep };
         self.engines.report_remote(offered).await?;
