@@ -234,7 +234,9 @@ fn joins(open: &[Recorded], event: &Event) -> bool {
         return carried.part != 0;
     }
     let is_record = open.first().is_some_and(|first| first.event.kind() == Kind::RecordCarried);
-    !is_record && open.len() < EVENTS_AT_ONCE && event.kind() != Kind::PartitionKept
+    // Their times tell customers of one name apart.
+    let needs_new_time = matches!(event.kind(), Kind::PartitionCreated | Kind::PartitionKept);
+    !is_record && !needs_new_time && open.len() < EVENTS_AT_ONCE
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "few events name a removal")]

@@ -69,6 +69,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::PartitionDelisted
         | Kind::PartitionCountriesSet
         | Kind::PartitionTollsSet
+        | Kind::CertificateNamesGiven
         | Kind::QuotasSet
         | Kind::LimitsImposed => Keeping::History,
         // Networks.
@@ -94,7 +95,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         Kind::DefaultsFollowed => Keeping::Present(following_jobs),
         Kind::PartitionDescribed => Keeping::Present(descriptions),
         Kind::ServerRemembered => Keeping::Present(|views| views.compute.grants()),
-        Kind::AcmeSet | Kind::CertificateNamesGiven | Kind::CertificateChanged => {
+        Kind::AcmeSet | Kind::CertificateChanged => {
             Keeping::Present(|views| views.compute.certificate_choices().collect())
         }
         Kind::DatasetRemoved | Kind::ScheduleRemoved => {
