@@ -223,9 +223,11 @@ impl Compute {
         names.push(FormerName { name: partition.to_owned(), from, until: at });
         names.drain(..names.len().saturating_sub(MAX_REMEMBERED));
         let id = self.usage.customer_named(partition).map_or(0, |customer| customer.id);
-        let customer = self.kept.customers.iter_mut().find(|kept| {
-            kept.name == partition && kept.stage == CustomerStage::Removed && from <= kept.removed_at
-        });
+        let named = self.kept.customers.iter_mut().filter(|kept| kept.name == partition);
+        // Times alone do not tell namesakes apart: a recovery writes many events at one time.
+        let mut unclaimed =
+            named.filter(|kept| kept.stage == CustomerStage::Removed && kept.identity.is_none());
+        let customer = unclaimed.rfind(|kept| from <= kept.removed_at);
         let present = Tenant::Partition(partition.to_owned());
         if let Some(customer) = customer {
             customer.identity = Some(CustomerIdentity { id, names, namesakes: 0 });
