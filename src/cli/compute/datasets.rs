@@ -283,11 +283,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Check(dataset) => check(dataset)?,
         Command::List(List { format, host }) => list(host, *format)?,
         Command::Show(dataset) => show(dataset)?,
-        Command::Remove { dataset: NameArguments { name, host }, with_backups } => {
-            let path = format!("{}?with_backups={with_backups}", resource_path("datasets", name));
-            submit_empty(host, "DELETE", &path)?;
-            println!("removed the dataset {name}");
-        }
+        Command::Remove { dataset, with_backups } => remove(dataset, *with_backups)?,
     }
     Ok(())
 }
@@ -377,6 +373,13 @@ fn list(host: &Host, format: Format) -> Result<(), Failure> {
     }
     REPOSITORY_TABLE.print(&all, format);
     all.iter().for_each(|dataset| print_problem(dataset));
+    Ok(())
+}
+
+fn remove(NameArguments { name, host }: &NameArguments, with_backups: bool) -> Result<(), Failure> {
+    let path = format!("{}?with_backups={with_backups}", resource_path("datasets", name));
+    submit_empty(host, "DELETE", &path)?;
+    println!("removed the dataset {name}");
     Ok(())
 }
 

@@ -42,7 +42,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 /// Which backups a dataset keeps if the request does not say.
 const DEFAULT_RETENTION: Retention = Retention { last: Retention::RECENT, daily: 14, weekly: 8, monthly: 6 };
 
-/// [`Retention::last`] after a request. `keep_recent` and a number in `keep_last` replace each other.
+/// [`Retention::last`] after a request. `keep_recent` and `keep_last` replace each other.
 pub(super) fn last_kept(before: Retention, recent: Option<bool>, last: Option<u16>) -> Result<u16, ApiError> {
     match (recent, last) {
         (_, Some(Retention::RECENT)) => {
