@@ -347,7 +347,9 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
                 })
                 .collect()
         }
-        JobKind::Takeover { .. } if job.sends_last_changes() => last_snapshots_of(job),
+        JobKind::Takeover { .. } if job.sends_last_changes() && job.result_of(Step::Stop).is_some() => {
+            last_snapshots_of(job)
+        }
         JobKind::Drill { .. } => {
             vec![leftover_in(&job.at, job.drill_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
         }
