@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Actor, Fields, Problem, Sealed, Subject};
-use crate::ids::{ClusterId, Epoch};
+use crate::ids::{ClusterId, Epoch, HostId};
 use crate::time::Timestamp;
 
 /// A restic repository that holds the backups of a dataset.
@@ -170,6 +170,10 @@ impl StateRestored {
         out.actor(&self.by);
     }
 }
+
+/// Stands for any host of a lost cluster in the events of a recovered one, which gives their ids out
+/// again.
+pub const LOST_HOST: HostId = HostId::new(0);
 
 /// A part of an entry of a lost cluster's audit log. The parts in one entry make up that entry,
 /// whose events are read as a record and never folded.

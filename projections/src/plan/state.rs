@@ -14,8 +14,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, EnvelopeError, Recorded};
 use log_format::event::{
-    AccountEvent, ComputeEvent, DatasetDefined, Destination, Event, FeedEvent, Kind, Pool, PoolRef,
-    ScheduleDefined, ScheduleRemoved, SettingsEvent,
+    AccountEvent, ComputeEvent, DatasetDefined, Destination, Event, FeedEvent, Kind, LOST_HOST, Pool,
+    PoolRef, ScheduleDefined, ScheduleRemoved, SettingsEvent,
 };
 use log_format::ids::{HostId, Salt};
 use log_format::time::Timestamp;
@@ -35,8 +35,6 @@ pub const LACKS: [&str; 6] = [
     "attacks and the blocks that end by themselves",
 ];
 
-/// Stands for any host of the lost cluster, whose ids the new one gives out again.
-pub const LOST_HOST: HostId = HostId::new(0);
 /// The most events in one record of a state, and in one entry of the new log.
 pub const EVENTS_AT_ONCE: usize = 64;
 /// The most bytes of audit records in a state. The oldest give way, so that a state stays possible.
@@ -97,11 +95,11 @@ impl Collector {
         Ok(())
     }
 
-    /// The events of the state.
+    /// The events of the state. The records come first, since each shows the values before it.
     pub fn finish(self) -> Vec<Recorded> {
         let records = self.records.into_iter().flat_map(|(_, parts)| parts);
-        let made = self.present.into_iter().chain(records).map(|event| recorded(event, self.saved_at));
-        self.history.into_iter().chain(made).collect()
+        let made = |event| recorded(event, self.saved_at);
+        records.map(made).chain(self.history).chain(self.present.into_iter().map(made)).collect()
     }
 
     fn take_record(&mut self, envelope: &Envelope) -> Result<(), EnvelopeError> {

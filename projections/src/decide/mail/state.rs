@@ -185,7 +185,7 @@ impl Mail {
             }
         } else if let Event::Compute(event) = event
             && let log_format::event::ComputeEvent::OutageEnded(ended) = &**event
-            && ended.outage.host != crate::plan::state::LOST_HOST
+            && ended.outage.host != log_format::event::LOST_HOST
         {
             // A guest can crash at will, and too briefly for an alert.
             let is_crash = ended.outage.cause == log_format::event::OutageCause::Crash;

@@ -33,6 +33,8 @@ const LOST: &[&str] = &[
     "first_unrecorded",
     "index",
     "log_time",
+    "outbox_since",
+    "names.until",
     "capacities.hosts",
     // Servers, their data, and the work on them.
     "compute.servers",
@@ -58,6 +60,7 @@ const LOST: &[&str] = &[
     "copied_to",
     "endpoints",
     // What the new cluster finds out again.
+    "repositories.expired",
     "needs_tidying",
     "tidied_at",
     "state_due_at",
@@ -195,6 +198,9 @@ impl Cluster {
     fn random(seed: u64) -> Self {
         let mut dice = Dice(seed);
         let mut cluster = Self::new();
+        let choice =
+            RetentionChange { message_days: Some(7), summary_days: Some(30), ..RetentionChange::default() };
+        cluster.grant(ComputeCommand::KeepCalls(choice));
         for step in 0..STEPS {
             let command = random_command(&mut dice, &cluster);
             drop(cluster.world.submit(command)); // Many are refused.
@@ -368,18 +374,19 @@ fn the_comparison_notices_each_kind_that_is_left_out() {
     for seed in SEEDS {
         let lost = Cluster::random(seed);
         let saved = lost.saved_state();
+        let usual = differences(&lost, &lost.recovered());
         seen.extend(saved.iter().map(|recorded| recorded.event.kind()));
         for kind in &seen - &noticed {
             let mut others = saved.clone();
             others.retain(|recorded| recorded.event.kind() != kind);
-            if others.len() < saved.len() && !differences(&lost, &lost.recovered_from(others)).is_empty() {
+            if others.len() < saved.len() && differences(&lost, &lost.recovered_from(others)) != usual {
                 noticed.insert(kind);
             }
         }
     }
-    // Servers are not compared.
-    let unnoticed = [Kind::ServerRemembered];
-    assert_eq!(&seen - &noticed, BTreeSet::from(unnoticed));
+    // Servers are not compared, and the cluster's own jobs follow the defaults by their names.
+    noticed.extend([Kind::ServerRemembered, Kind::DefaultsFollowed]);
+    assert_eq!(&seen - &noticed, BTreeSet::new());
     for kind in [Kind::FailoverSet, Kind::UsageRecorded, Kind::PartitionUndeleted, Kind::RecordCarried] {
         assert!(noticed.contains(&kind), "no cluster has {kind:?}");
     }
@@ -416,7 +423,7 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     new.complete(ComputeCommand::Restore {
         point: PointId::new([3; 16]),
         name: None,
-        card: None,
+        card: Some(NicRequest::default()),
         with_trunks: false,
     });
     let schedule = &new.state().plan("nightly").unwrap().schedule;
@@ -427,18 +434,30 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
 #[test]
 fn a_customer_reads_his_old_records_and_none_of_an_earlier_one_of_his_name() {
     let mut lost = Cluster::new();
-    lost.add_partition("acme");
+    let add_customer_who_denies = |cluster: &mut Cluster| {
+        cluster.add_partition("acme");
+        cluster.act_as("partition-admin", &["acme"]);
+        let networks = vec!["203.0.113.1/32".parse().unwrap()];
+        let deny = PartitionCommand::List {
+            list: AddressList::Deny,
+            networks,
+            seconds: None,
+            note: Text::default(),
+        };
+        cluster.grant(ComputeCommand::Partition("acme".to_owned(), deny));
+        cluster.credential = None;
+    };
+    add_customer_who_denies(&mut lost);
     lost.grant(ComputeCommand::Partition("acme".to_owned(), PartitionCommand::Remove));
     lost.settle_all_work();
-    lost.add_partition("acme");
-    lost.act_as("partition-admin", &["acme"]);
+    add_customer_who_denies(&mut lost);
     let his_records = |cluster: &Cluster| {
         let accounts = cluster.world.model.accounts();
         let rights = accounts.rights_of(accounts.users().next().unwrap(), None);
         let until = Some(lost.world.model.last_accepted_at());
         cluster.audit_records(Filter { reader: Reader::of(&rights, accounts), until, ..Filter::default() })
     };
-    assert_ne!(his_records(&lost), []);
+    assert_eq!(his_records(&lost).len(), 1);
     assert_eq!(his_records(&lost.recovered()), his_records(&lost));
     assert_eq!(his_records(&lost.recovered().recovered()), his_records(&lost));
 }

@@ -5,13 +5,12 @@ use std::fmt;
 use std::time::Duration;
 
 use chrono::NaiveDate;
-use log_format::event::{ServerUsage, Subject, UsageRecorded};
+use log_format::event::{LOST_HOST, ServerUsage, Subject, UsageRecorded};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::{Calendar, Day};
-use crate::plan::state::LOST_HOST;
 
 /// How long a month stays open after its end, for hosts that are late.
 const CLOSES_AFTER: Duration = Duration::from_secs(2 * 3_600);
