@@ -14,7 +14,7 @@ pub enum Undo {
     Repeated,
     /// The removal leaves them alone, and the customer who comes back is their owner again.
     Remains,
-    /// The hosts find or make them anew.
+    /// The hosts find or make them again.
     Renewed,
     /// They do not come back, for this reason. `docs/undelete.md` names them.
     Lost(&'static str),
@@ -38,7 +38,6 @@ impl Undo {
             | Kind::SipAnswered
             | Kind::CertificateNamesGiven
             | Kind::PartitionListed
-            | Kind::PartitionUnblocked
             | Kind::PartitionCountriesSet
             | Kind::NetworkOffered
             | Kind::ImageDefined => Self::Restored,
@@ -130,6 +129,7 @@ impl Undo {
             | Kind::ApiTokensUsed
             | Kind::SessionsUsed
             | Kind::SessionsEnded => Self::Lost("a removal destroys the secrets of its users"),
+            Kind::PartitionUnblocked => Self::Lost("the address may have attacked again while he was away"),
             Kind::MailChosen | Kind::AlertMailsChosen => {
                 Self::Lost("a user who comes back is a new one, and chooses his mails again")
             }

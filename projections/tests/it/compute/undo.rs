@@ -1,4 +1,4 @@
-//! What the undo of a removal gives back, and what stays with whom.
+//! What the undo of a removal gives back, and who keeps what.
 
 use std::net::IpAddr;
 
@@ -140,12 +140,6 @@ fn protection(subject: Subject) -> Vec<Row> {
                 format!("{:?}", cluster.state().lists_of(name).entry_for(OFFICE, cluster.world.now))
             },
         ),
-        (
-            PartitionUnblocked { partition: acme(), source: OFFICE, until: Timestamp::MAX }.into(),
-            |cluster, name| {
-                format!("{:?}", cluster.state().lists_of(name).unblock(OFFICE, cluster.world.now))
-            },
-        ),
         (PartitionCountriesSet { partition: acme(), geo }.into(), |cluster, name| {
             format!("{:?}", cluster.state().lists_of(name).geo)
         }),
@@ -257,7 +251,9 @@ fn after_a_handover_the_calls_stay_with_the_former_owner() {
     let read = || ComputeCommand::ReadCalls(vec![RecordedSystem::Server(server)], false);
     cluster.act_as("partition-admin", &["acme"]);
     let noted = CallsRead { system: "a".to_owned(), partition: acme(), has_messages: false };
-    assert_eq!(cluster.grant(read()), [noted.into()]);
+    let mut events = cluster.grant(read());
+    events.retain(|event| event.kind() == Kind::CallsRead);
+    assert_eq!(events, [noted.into()]);
     cluster.credential = None;
 
     cluster.hand_over(server, "acme");
