@@ -63,7 +63,12 @@ async fn the_settings_of_a_handover_are_decided_before_it() {
     let refused = host.local().patch("/api/v1/vps/bank1", &handover(301)).await;
     assert!(refused.status.is_client_error(), "{}", refused.body);
     assert_eq!(changes_since(&host, before), []);
+    let former_owner = host.user("al@bank.net", "partition-admin", &["bank"]).await;
     host.local().patch("/api/v1/vps/bank1", &handover(300)).await.ok();
+    for path in ["audit", "audit/export"] {
+        let seen = former_owner.get(&format!("/api/v1/{path}")).await.body;
+        assert!(!seen.contains("shop"), "{seen}");
+    }
     let server = host.local().get("/api/v1/vps/bank1").await.ok();
     assert_eq!((&server["partition"], &server["memory_bytes"]), (&json!("shop"), &json!(300 << 20)));
 }
@@ -140,7 +145,7 @@ fn good_members(method: &str, route: &str) -> Option<Value> {
             "name": "acme",
             "quota": { "servers": 2 },
             "admin": { "email": "ana@acme.net" },
-            "server": { "template": "asterisk" },
+            "server": { "template": "asterisk", "network": "LAN" },
         }),
         _ => return None,
     })

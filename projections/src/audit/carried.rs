@@ -50,7 +50,7 @@ impl Carried {
         let main = main_event(&carried.envelope)?;
         let at = carried.time_for_readers(recovered_at);
         let is_present = |name: &String| accounts.has_partition(name) && accounts.partition_since(name) <= at;
-        let named = partitions(main, &Author::of(&carried.envelope, main));
+        let named = partitions(&carried.envelope, main, &Author::of(&carried.envelope, main));
         carried.is_of_present_customers = named.iter().all(is_present);
         Some(carried)
     }

@@ -109,7 +109,7 @@ impl Filter {
             };
             // They may be handed to him, and he does not learn that the provider keeps a note.
             let mut named = customers(main).peekable();
-            partitions(main, &author) == [name.as_str()]
+            partitions(envelope, main, &author) == [name.as_str()]
                 || (main.kind() != Kind::PartitionDescribed
                     && named.peek().is_some()
                     && named.all(|own| own == name))
@@ -120,7 +120,7 @@ impl Filter {
             && self
                 .reader
                 .as_ref()
-                .is_none_or(|reader| reader.sees(&partitions(main, &author), time_for_readers))
+                .is_none_or(|reader| reader.sees(&partitions(envelope, main, &author), time_for_readers))
             && self.result.is_none_or(|result| result == Outcome::of(main))
             && self.user.as_ref().is_none_or(|user| names(author.who()).any(|name| name == *user))
     }

@@ -149,7 +149,7 @@ impl Record {
             actor: author.who(),
             source: author.source.map(|source| source.to_string()),
             request: author.caller.and_then(|caller| caller.request.as_deref()).map(Request::of),
-            partitions: partitions(main, &author),
+            partitions: partitions(envelope, main, &author),
             targets: targets.collect(),
             changes: Vec::new(),
             result: Outcome::of(main),
@@ -238,8 +238,28 @@ fn changes(seq: LogIndex, told: &[&Event], values: &Values) -> Vec<Change> {
     named.collect()
 }
 
+/// The partitions of an entry's record, which tells of all its changes.
+pub(super) fn partitions(envelope: &Envelope, main: &Event, author: &Author<'_>) -> Vec<String> {
+    let is_request = events(envelope).any(|event| event.kind() == Kind::ChangeRequested);
+    if is_request && tells_more_than_main(envelope) { Vec::new() } else { partitions_of(main, author) }
+}
+
+/// Whether a request has a part that the customer of its main change must not read: the provider's
+/// texts about him, or the next owner of the server whose settings it has changed.
+fn tells_more_than_main(envelope: &Envelope) -> bool {
+    let mut changed_servers = BTreeSet::new();
+    events(envelope).any(|event| {
+        let Event::Compute(event) = event else { return false };
+        if let log_format::event::ComputeEvent::VpsChanged(changed) = &**event {
+            let was_changed = !changed_servers.insert(changed.vps);
+            return was_changed && changed.before.partition != changed.after.partition;
+        }
+        event.kind() == Kind::PartitionDescribed
+    })
+}
+
 /// The partitions of what was changed. A request that changed nothing belongs to its user's.
-pub(super) fn partitions(main: &Event, author: &Author<'_>) -> Vec<String> {
+fn partitions_of(main: &Event, author: &Author<'_>) -> Vec<String> {
     let of_author = || author.user.map(|user| user.partitions.clone()).unwrap_or_default();
     let both = |one: &[String], other: &[String]| match one.is_empty() || other.is_empty() {
         true => Vec::new(),

@@ -55,7 +55,7 @@ impl Summary {
             hashes.extend((author.kind != WhoKind::System).then_some(Key::NotAutomatic).map(hash));
             hashes.extend(names(author.who()).map(|name| hash(Key::User(&name))));
             // A reader needs all partitions of a record, so the first one is enough.
-            hashes.extend(partitions(main, &author).first().map(|name| hash(Key::Partition(name))));
+            hashes.extend(partitions(envelope, main, &author).first().map(|name| hash(Key::Partition(name))));
             for network in networks(envelope, &author) {
                 lengths.insert(network.prefix_len());
                 hashes.insert(hash(Key::Network(network.trunc())));
