@@ -92,6 +92,16 @@ pub enum Feature {
     WholeUndo,
     /// A customer's new server has a disk limit, and kept data stays until its date.
     ReservedRoom,
+    /// Jobs only add protection, and only a server that fails over by itself has a lease.
+    JobsOnlyAdd,
+    /// Lists spare working phones, and a harmful change waits for a confirmation.
+    HarmNamed,
+    /// Hosts ask the wire before a server claims an address.
+    AddressProbes,
+    /// Restarts and moves wait for a gap between calls, and a cancelled failover changes nothing.
+    CallsSpared,
+    /// The log records who chose a setting, and an upgrade applies the defaults to the others.
+    ChosenSettings,
 }
 
 impl Feature {
@@ -126,7 +136,12 @@ impl Feature {
             | Self::RetentionByTime
             | Self::WholeState
             | Self::WholeUndo
-            | Self::ReservedRoom => 18,
+            | Self::ReservedRoom
+            | Self::JobsOnlyAdd
+            | Self::HarmNamed
+            | Self::AddressProbes
+            | Self::CallsSpared
+            | Self::ChosenSettings => 18,
         };
         Level::new(first) <= level
     }
