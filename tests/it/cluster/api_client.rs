@@ -86,5 +86,10 @@ fn parse(bytes: &[u8]) -> Option<Answer> {
     let mut lengths = fields.filter(|(name, _)| name.eq_ignore_ascii_case("content-length"));
     let length: usize = lengths.next()?.1.parse().ok()?;
     let body = bytes.get(end + 4..).filter(|body| body.len() == length)?;
-    Some(Answer { status, body: serde_json::from_slice(body).unwrap_or(Value::Null), behind: None })
+    Some(Answer {
+        status,
+        body: serde_json::from_slice(body).unwrap_or(Value::Null),
+        behind: None,
+        tag: None,
+    })
 }
