@@ -3,6 +3,7 @@
 mod bridges;
 pub(crate) mod calls;
 pub(crate) mod coverage;
+pub(crate) mod gaps;
 pub(crate) mod guest_reports;
 pub(crate) mod guests;
 pub(crate) mod hep;

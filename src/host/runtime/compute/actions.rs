@@ -9,7 +9,7 @@ use engine_protocol::{
     Contents, EngineRequest, EngineResponse, Password, Progress, Reply, SharedRequest, image_pool,
 };
 use futures_util::FutureExt;
-use log_format::event::{Condition, JobKind, Output, PoolRef, Problem, ProblemCode, Sealed, Step};
+use log_format::event::{Condition, Output, PoolRef, Problem, ProblemCode, Sealed, Step};
 use log_format::ids::VpsId;
 use projections::decide::{Report, Vps};
 use projections::plan::resets;
@@ -17,7 +17,8 @@ use projections::plan::servers::{Action, ActionKey, PlannedAction};
 use tokio::time::sleep;
 
 use super::host::EngineHost;
-use crate::runtime::locks::lock;
+use crate::runtime::sensing::gaps::Calls;
+use crate::runtime::sensing::sensor::SensorState;
 
 /// How many times a server's state is reported before giving up. The limit lets a server start
 /// without a majority.
@@ -32,9 +33,6 @@ const CALL_COUNT_INTERVAL: Duration = Duration::from_millis(100);
 /// How many counts in a row must find no call. The sensors tell of calls twice a second, so a
 /// shorter gap may be over already.
 const IDLE_COUNTS: u32 = 10;
-/// A call with the thinnest codec sends more than so many bytes within this time.
-const QUIET_BYTES: u64 = 600;
-const QUIET_TIME: Duration = Duration::from_millis(400);
 
 /// Runs an action, and submits the report that it returns, unless the reconciler does.
 pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option<Report> {
@@ -80,7 +78,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         Action::Migrate(machine) => planned
             .report(engines.migrate(machine, |progress| note_progress(engines, planned, progress)).await),
         Action::AwaitIdle(vps) => {
-            await_idle(engines, *vps, is_update(engines, planned)).await;
+            await_idle(engines, *vps).await;
             if let ActionKey::Step(job, Step::AwaitIdleAgain, _) = planned.name {
                 engines.allow_command(job);
             }
@@ -132,72 +130,37 @@ fn note_progress(engines: &EngineHost, planned: &PlannedAction, progress: Progre
     }
 }
 
-fn is_update(engines: &EngineHost, planned: &PlannedAction) -> bool {
-    let ActionKey::Step(job, ..) = planned.name else { return false };
-    engines.host.views().compute.job(job).is_some_and(|job| matches!(job.work, JobKind::Update { .. }))
-}
-
 /// Waits until a server has had no call for a second. The job's deadline aborts the wait.
-///
-/// Other jobs go on at their deadline, but an update is then left out. So it goes by the audio
-/// while the calls are unknown, as they are for an hour after a gap, and always with TLS.
-async fn await_idle(engines: &EngineHost, vps: VpsId, is_update: bool) {
+async fn await_idle(engines: &EngineHost, vps: VpsId) {
     let mut idle_counts = 0;
     while idle_counts < IDLE_COUNTS {
-        let is_idle = match calls_of(engines, vps) {
-            Calls::None => true,
-            Calls::Some => false,
-            Calls::Unknown => is_update && sends_no_audio(engines, vps).await,
-            Calls::NeverSeen => sends_no_audio(engines, vps).await,
+        let is_idle = match engines.sensors.get() {
+            Some(sensors) => {
+                let calls = calls_of(engines, sensors, vps);
+                sensors.gaps.is_idle(&engines.client, vps, calls).await
+            }
+            None => false,
         };
         idle_counts = if is_idle { idle_counts + 1 } else { 0 };
         sleep(CALL_COUNT_INTERVAL).await;
     }
 }
 
-enum Calls {
-    None,
-    Some,
-    Unknown,
-    /// The server is a telephone system that this host has not seen answer any request, as after a
-    /// move.
-    NeverSeen,
-}
-
-fn calls_of(engines: &EngineHost, id: VpsId) -> Calls {
+fn calls_of(engines: &EngineHost, sensors: &SensorState, id: VpsId) -> Calls {
     let (addresses, is_telephone_system) = {
         let compute = &engines.host.views().compute;
         let Some(vps) = compute.vps(id) else { return Calls::None };
         let addresses: Vec<IpAddr> = vps.profile.addresses().map(|own| own.address).collect();
         (addresses, compute.required_check(vps).is_some())
     };
-    let Some(sensors) = engines.sensors.get() else { return Calls::Unknown };
     let summary = sensors.summary(&addresses, engines.host.clocks.now().wall);
     match (summary.calls, summary.served) {
-        (None, None) if is_telephone_system && !addresses.is_empty() => Calls::NeverSeen,
+        // This host has not seen it answer any request, as after a move.
+        (None, None) if is_telephone_system && !addresses.is_empty() => Calls::Unknown,
         (Some(0), _) | (None, None) => Calls::None,
         (Some(_), _) => Calls::Some,
         (None, Some(_)) => Calls::Unknown,
     }
-}
-
-/// Whether a server has no RTP stream. Where those are not counted, it must send less for a moment
-/// than the audio of a single call, which one with many phones seldom does.
-async fn sends_no_audio(engines: &EngineHost, vps: VpsId) -> bool {
-    if engines.sensors.get().is_some_and(|sensors| lock(&sensors.without_rtp).contains(&vps)) {
-        return true;
-    }
-    let sent = async || {
-        let answer = engines.query(EngineRequest::Counters(vec![vps])).await;
-        if let Ok(EngineResponse::Counters(counters)) = answer {
-            counters.first()?.1.sent_bytes
-        } else {
-            None
-        }
-    };
-    let before = sent().await;
-    sleep(QUIET_TIME).await;
-    before.zip(sent().await).is_some_and(|(before, after)| after.abs_diff(before) < QUIET_BYTES)
 }
 
 /// Puts root's password, and the keys, variables and accounts of a new guest, into the request that

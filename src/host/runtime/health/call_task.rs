@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use calls::Folder;
 use config::Config;
-use engine_protocol::audio::{ServerAudio, StreamCounts};
+use engine_protocol::audio::ServerAudio;
 use engine_protocol::{EngineRequest, EngineResponse};
 use engines::Client;
 use log_format::event::CallRetention;
@@ -22,7 +22,6 @@ use tokio::time::timeout;
 use super::monitor::has_come_live;
 use super::tolls::{self, TollWork};
 use crate::runtime::handle::HostHandle;
-use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::calls::{Step, Terms};
 use crate::runtime::sensing::sensor::SensorState;
@@ -38,8 +37,6 @@ const UPKEEP: Duration = Duration::from_secs(60);
 const CATCHING_UP: Duration = Duration::from_secs(5);
 /// The store takes at most one part in so many of the room on its disk, which the log needs too.
 const PARTS_OF_THE_DISK: u64 = 4;
-/// A stream that has announced no silence is over after so long without a packet.
-const STREAM_ENDS_MICROS: u64 = 1_000_000;
 
 pub(crate) struct CallTask {
     host: Arc<HostHandle>,
@@ -71,8 +68,7 @@ impl BackgroundTask for CallTask {
         let mut step = self.gather();
         if self.next_reading <= now {
             step.audio = self.audio(&step).await;
-            let silent = step.audio.iter().filter(|own| has_no_rtp(own));
-            *lock(&self.sensors.without_rtp) = silent.map(|own| own.vps).collect();
+            self.sensors.gaps.note_audio(with_addresses(&step));
             let streams = u32::try_from(step.audio.iter().map(|own| own.streams.len()).sum::<usize>())
                 .unwrap_or(u32::MAX);
             self.next_reading = now + (STEP * streams / STREAMS_OF_A_SECOND).min(LONGEST_PAUSE);
@@ -190,10 +186,12 @@ impl CallTask {
     }
 }
 
-fn has_no_rtp(audio: &ServerAudio) -> bool {
-    let is_over =
-        |counts: &StreamCounts| !counts.is_in_silence && counts.last + STREAM_ENDS_MICROS < audio.now;
-    !audio.is_partial && audio.streams.iter().all(|(_, counts)| is_over(counts))
+/// The audio of each server, with that server's addresses.
+fn with_addresses(step: &Step) -> impl Iterator<Item = (&ServerAudio, &[IpAddr])> {
+    step.audio.iter().filter_map(|audio| {
+        let terms = step.systems.get(&RecordedSystem::Server(audio.vps))?;
+        Some((audio, terms.addresses.as_slice()))
+    })
 }
 
 fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {

@@ -155,6 +155,7 @@ impl BackgroundTask for ServiceMonitor {
                 || log_since.keys().any(|id| self.shared.knowledge().awaits(*id));
         let interval = if is_starting { LOOK_INTERVAL_WHILE_STARTING } else { LOOK_INTERVAL };
         self.looked = (revision, began + interval);
+        self.sensors.gaps.note_failing_checks(failing_checks(&look.facts.servers));
         self.act_on(look);
         TaskOutcome::ok(Next::OnLogOrAfter(interval))
     }
@@ -483,6 +484,13 @@ impl ServiceMonitor {
             }));
         }
     }
+}
+
+fn failing_checks(servers: &[ServerFacts]) -> BTreeSet<VpsId> {
+    let fails = |facts: &&ServerFacts| {
+        matches!(facts.condition, Some(ServerCondition::Silent | ServerCondition::Paused))
+    };
+    servers.iter().filter(fails).map(|facts| facts.id).collect()
 }
 
 /// Whether a server that a site has taken over, and that has no chosen check, may still boot.

@@ -17,6 +17,7 @@ use sensors::{Coverage, Policy};
 
 use super::calls::CallRecords;
 use super::coverage::Clues;
+use super::gaps::Gaps;
 use super::guest_reports::GuestReportQueues;
 use super::service::ServiceState;
 use crate::runtime::handle::HostHandle;
@@ -38,8 +39,8 @@ pub(crate) struct SensorState {
     pub(crate) service: Arc<ServiceState>,
     /// The records of their calls.
     pub(crate) calls: CallRecords,
-    /// The servers that had no RTP stream at the last reading of the kernel's counters.
-    pub(crate) without_rtp: Mutex<BTreeSet<VpsId>>,
+    /// Which servers send RTP, and which fail their checks.
+    pub(crate) gaps: Gaps,
 }
 
 impl SensorState {
@@ -53,7 +54,7 @@ impl SensorState {
             guest_reports: GuestReportQueues::default(),
             service: Arc::default(),
             calls: CallRecords::default(),
-            without_rtp: Mutex::default(),
+            gaps: Gaps::default(),
         }
     }
 

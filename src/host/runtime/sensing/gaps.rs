@@ -1,0 +1,161 @@
+//! Whether a server is between calls. The count of its dialogs alone does not tell: it may be
+//! unknown, and a PBX that has died ends none of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use engine_protocol::audio::{ServerAudio, StreamCounts};
+use engine_protocol::{EngineRequest, EngineResponse};
+use engines::Client;
+use log_format::ids::VpsId;
+use tokio::time::{sleep, timeout};
+
+use crate::runtime::locks::lock;
+
+/// A stream that has announced no silence is over after so long without a packet.
+const STREAM_ENDS_MICROS: u64 = 1_000_000;
+/// The same for one that has, since its sender may have died during the silence.
+const SILENCE_ENDS_MICROS: u64 = 60_000_000;
+/// A call with the thinnest codec sends more than so many bytes within this time.
+const QUIET_BYTES: u64 = 600;
+const QUIET_TIME: Duration = Duration::from_millis(400);
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// What the sensors know of a server's dialogs.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Calls {
+    None,
+    Some,
+    /// As for an hour after a gap in the watch, and always with TLS.
+    Unknown,
+}
+
+/// What other tasks have last seen of this host's servers.
+#[derive(Default)]
+pub(crate) struct Gaps {
+    /// Whether a server sends RTP. It lacks the servers whose streams are not all counted.
+    sends_rtp: Mutex<BTreeMap<VpsId, bool>>,
+    failing_checks: Mutex<BTreeSet<VpsId>>,
+}
+
+impl Gaps {
+    /// Takes a reading of the kernel's counters, with the addresses of each server.
+    pub(crate) fn note_audio<'a>(&self, readings: impl Iterator<Item = (&'a ServerAudio, &'a [IpAddr])>) {
+        let known = readings.filter_map(|(audio, addresses)| Some((audio.vps, sends_rtp(audio, addresses)?)));
+        *lock(&self.sends_rtp) = known.collect();
+    }
+
+    pub(crate) fn note_failing_checks(&self, servers: BTreeSet<VpsId>) {
+        *lock(&self.failing_checks) = servers;
+    }
+
+    /// Whether a server could stop now without cutting a call.
+    pub(crate) async fn is_idle(&self, engines: &Client, vps: VpsId, calls: Calls) -> bool {
+        let fails_check = lock(&self.failing_checks).contains(&vps);
+        match calls {
+            Calls::None if !fails_check => true,
+            Calls::Some if !fails_check => false,
+            Calls::None | Calls::Some | Calls::Unknown => self.sends_no_audio(engines, vps).await,
+        }
+    }
+
+    /// Where streams are not counted, a server must send less for a moment than the audio of a
+    /// single call, which one with many phones seldom does.
+    async fn sends_no_audio(&self, engines: &Client, vps: VpsId) -> bool {
+        let counted = lock(&self.sends_rtp).get(&vps).copied();
+        if let Some(sends) = counted {
+            return !sends;
+        }
+        let Some(before) = sent_bytes(engines, vps).await else { return false };
+        sleep(QUIET_TIME).await;
+        sent_bytes(engines, vps).await.is_some_and(|after| after.abs_diff(before) < QUIET_BYTES)
+    }
+}
+
+/// `None` if the engine service does not answer. A server without a network card has sent nothing.
+async fn sent_bytes(engines: &Client, vps: VpsId) -> Option<u64> {
+    let answer = timeout(ENGINE_TIMEOUT, engines.order(EngineRequest::Counters(vec![vps]))).await;
+    let Ok(Ok(EngineResponse::Counters(all))) = answer else { return None };
+    all.first().map(|(_, counters)| counters.sent_bytes.unwrap_or_default())
+}
+
+/// `None` if its stream could be among those that are missing. What a server receives says nothing,
+/// since phones go on sending to one that is dead.
+fn sends_rtp(audio: &ServerAudio, addresses: &[IpAddr]) -> Option<bool> {
+    let lasts = |counts: &StreamCounts| {
+        let pause = if counts.is_in_silence { SILENCE_ENDS_MICROS } else { STREAM_ENDS_MICROS };
+        audio.now <= counts.last + pause
+    };
+    let sends =
+        audio.streams.iter().any(|(id, counts)| !addresses.contains(&id.destination.ip()) && lasts(counts));
+    (sends || !audio.is_partial).then_some(sends)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{Ipv4Addr, SocketAddr};
+    use std::path::PathBuf;
+
+    use engine_protocol::audio::StreamId;
+
+    use super::*;
+
+    const PBX: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 1, 0, 2));
+    const PHONE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 7));
+    const NOW: u64 = 100_000_000;
+
+    fn stream(from: IpAddr, to: IpAddr, seconds_ago: u64, is_in_silence: bool) -> ServerAudio {
+        let id = StreamId {
+            source: SocketAddr::new(from, 4_000),
+            destination: SocketAddr::new(to, 4_000),
+            ssrc: 1,
+        };
+        let counts =
+            StreamCounts { last: NOW - seconds_ago * 1_000_000, is_in_silence, ..StreamCounts::default() };
+        ServerAudio { now: NOW, streams: vec![(id, counts)], ..ServerAudio::default() }
+    }
+
+    fn seen(audio: &ServerAudio, fails_check: bool) -> Gaps {
+        let gaps = Gaps::default();
+        gaps.note_audio([(audio, [PBX].as_slice())].into_iter());
+        gaps.note_failing_checks(fails_check.then_some(audio.vps).into_iter().collect());
+        gaps
+    }
+
+    fn absent_engines() -> Client {
+        Client::at(PathBuf::from("/nonexistent"))
+    }
+
+    async fn is_idle(audio: &ServerAudio, fails_check: bool, calls: Calls) -> bool {
+        seen(audio, fails_check).is_idle(&absent_engines(), audio.vps, calls).await
+    }
+
+    #[tokio::test]
+    async fn a_dead_server_is_idle_although_a_phone_still_sends_to_it() {
+        let received = stream(PHONE, PBX, 0, false);
+        assert!(is_idle(&received, true, Calls::Some).await);
+        assert!(!is_idle(&received, false, Calls::Some).await, "one that passes its check has that call");
+    }
+
+    #[tokio::test]
+    async fn a_check_that_is_wrong_makes_no_gap_while_rtp_flows() {
+        for calls in [Calls::None, Calls::Some, Calls::Unknown] {
+            assert!(!is_idle(&stream(PBX, PHONE, 0, false), true, calls).await, "{calls:?}");
+            assert!(is_idle(&stream(PBX, PHONE, 2, false), true, calls).await, "{calls:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_announced_silence_is_a_call_but_not_for_ever() {
+        assert!(!is_idle(&stream(PBX, PHONE, 30, true), false, Calls::Unknown).await);
+        assert!(is_idle(&stream(PBX, PHONE, 61, true), false, Calls::Unknown).await);
+    }
+
+    #[tokio::test]
+    async fn a_server_whose_audio_nobody_can_tell_is_not_idle() {
+        let partial = ServerAudio { is_partial: true, ..stream(PBX, PHONE, 2, false) };
+        assert!(!is_idle(&partial, true, Calls::Some).await);
+    }
+}
