@@ -3,6 +3,7 @@
 mod addresses;
 mod alerts;
 mod attackers;
+mod blips;
 mod bridges;
 mod capacity;
 mod ceph_files;

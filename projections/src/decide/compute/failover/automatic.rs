@@ -33,7 +33,7 @@ const AT_ONCE: Duration = Duration::from_secs(60);
 /// The shortest and the longest age that can be set for the recovery point of a failover.
 const MAX_AGE_SECONDS: (u32, u32) = (60, 31 * 86_400);
 /// The reason that the takeover of a failover has in the log.
-const FAILOVER_REASON: &str = "automatic failover";
+pub(super) const FAILOVER_REASON: &str = "automatic failover";
 
 /// Why a server whose host is down waits for a person, although its failover is automatic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

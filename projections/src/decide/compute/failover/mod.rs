@@ -11,3 +11,4 @@ mod leases;
 mod reinstalled;
 pub(super) mod removal;
 mod switch;
+mod waiting;

@@ -1,8 +1,9 @@
 //! The rules for moves and takeovers of virtual servers, and for test boots of their snapshots.
 
-use log_format::event::{Feature, JobKind, Kind, Point, PoolRef, Privilege, SnapshotPurpose};
+use log_format::event::{Actor, Feature, JobKind, Kind, Point, PoolRef, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, PointId, VpsId};
 
+use super::automatic::FAILOVER_REASON;
 use crate::decide::Refused;
 use crate::decide::access::values::check_text;
 use crate::decide::compute::leftovers::snapshot;
@@ -97,11 +98,26 @@ impl<'a> Rules<'a> {
             let detail = self.advice_to_force(vps.place.host, &vps.profile.name);
             return Err(Refused::Conflict("host_inactive", detail));
         }
+        let is_suspicion =
+            self.actor() == Actor::System && reason == FAILOVER_REASON && self.keeps_jobs_in_failover(vps);
+        let mut events = if is_suspicion { Vec::new() } else { self.end_jobs_for_takeover(vps, is_forced)? };
+        let work = JobKind::Takeover { to, point, is_forced, reason };
+        let mut started = self.start(Some(vps.subject()), vps.place.clone(), work)?;
+        if !is_point_named && let Some(planned) = self.plan_last_changes(&vps.place) {
+            self.refuse_half_an_update(vps)?;
+            started.retain(|event| event.kind() != Kind::JobPlanned);
+            started.push(planned);
+        }
+        events.extend(started);
+        Ok(events)
+    }
+
+    fn end_jobs_for_takeover(&self, vps: &Vps, is_forced: bool) -> Decided {
         // A forced takeover replaces a takeover that is still waiting for the source's lease to
         // expire.
         let gives_way = |job: &Job| match job.work {
             JobKind::Takeover { .. } => is_forced,
-            JobKind::Clone { original } => original == id,
+            JobKind::Clone { original } => original == vps.id,
             // Wait for a rollback on a host that answers, or the server could be left without a
             // volume.
             JobKind::Rollback { .. } => {
@@ -121,16 +137,7 @@ impl<'a> Rules<'a> {
             | JobKind::Delete
             | JobKind::Drill { .. } => false,
         };
-        let mut events = self.end_jobs_or_refuse(vps, gives_way)?;
-        let work = JobKind::Takeover { to, point, is_forced, reason };
-        let mut started = self.start(Some(vps.subject()), vps.place.clone(), work)?;
-        if !is_point_named && let Some(planned) = self.plan_last_changes(&vps.place) {
-            self.refuse_half_an_update(vps)?;
-            started.retain(|event| event.kind() != Kind::JobPlanned);
-            started.push(planned);
-        }
-        events.extend(started);
-        Ok(events)
+        self.end_jobs_or_refuse(vps, gives_way)
     }
 
     /// The last changes would hold a part of an update, which the new host could not roll back.

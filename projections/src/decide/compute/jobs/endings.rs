@@ -228,6 +228,8 @@ impl Rules<'_> {
                     places.map(|place| leftover_in(place, vps.id, LeftoverKind::Snapshot(job.point()))),
                 );
             }
+            // It has made no volume, and a wipe in its epoch could hit that of the failover.
+            JobKind::Move { .. } if self.compute.waits_for_failover(job) => {}
             JobKind::Move { to } | JobKind::Takeover { to, .. } => {
                 events.extend(job.has_switched().then(|| vps_moved_event(vps, &job.at)));
                 // While the target still has an older volume to remove, this job has created no

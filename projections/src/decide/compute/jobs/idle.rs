@@ -84,6 +84,9 @@ impl Rules<'_> {
 
     /// Lets a job go on whose deadline has come while its server still has calls.
     pub(super) fn end_overdue_wait(&self, job: &Job) -> Option<Vec<Event>> {
+        if self.compute.waits_for_failover(job) {
+            return None;
+        }
         let is_overdue = job.awaits_idle() && job.deadline.is_some_and(|deadline| deadline <= self.now.log);
         #[cfg(bug = "idle_not_awaited")]
         let is_overdue = is_overdue || (job.awaits_idle() && log_format::planted::is_on("idle_not_awaited"));

@@ -123,6 +123,10 @@ impl Rules<'_> {
         if let Some(cancelled) = self.cancel_needless_job(job) {
             return Some(cancelled);
         }
+        // Its host repeats the step after the failover. A command cannot be repeated.
+        if self.compute.waits_for_failover(job) && step != Step::RunCommand {
+            return None;
+        }
         if job.may_have_arrived() {
             return self.record_live_step(job, step, result);
         }
@@ -148,7 +152,8 @@ impl Rules<'_> {
             Ok(output) => self.step_done_events(job, step, output),
             Err(Problem { code, detail }) => {
                 let problem = Problem::new(code, detail);
-                match job.failures < RETRIES && is_transient(code) && step != Step::RunCommand {
+                let may_pass = is_transient(code) || self.compute.is_overtaken_by_failover(job, code);
+                match job.failures < RETRIES && may_pass && step != Step::RunCommand {
                     true => vec![JobStepFailed { job: job.id, step, problem }.into()],
                     // The server's data is partly deleted, so the deletion cannot be rolled back.
                     false if step == Step::Wipe => self.end(job, JobOutcome::Completed),
@@ -210,6 +215,7 @@ impl Rules<'_> {
         let size = self.size_event(job, &output);
         let mut events = vec![JobStepDone { job: job.id, step, output }.into()];
         events.extend(self.keep_labelled_snapshot(job, step).into_iter().chain(size));
+        events.extend(self.end_waiting_jobs(job, step));
         match self.outcome_after_step(&done, step) {
             Some(ending) => events.extend(self.end(&done, ending)),
             None => events.extend(

@@ -405,7 +405,7 @@ impl<'a> Rules<'a> {
     }
 
     /// The open jobs that use a server's volume.
-    fn jobs_on(&self, vps: VpsId) -> impl Iterator<Item = &'a Job> {
+    pub(in crate::decide::compute) fn jobs_on(&self, vps: VpsId) -> impl Iterator<Item = &'a Job> {
         let uses_volume = move |job: &&Job| match job.work {
             JobKind::Drill { .. } => false,
             JobKind::Clone { original } if original == vps => true,

@@ -156,10 +156,15 @@ impl Compute {
         self.ended.push_back(*id);
         self.forget_ended_job();
         let Some(vps) = job.vps() else { return };
-        if job.has_own_epoch() {
+        if job.has_own_epoch() && !self.waits_for_failover(&job) {
             // Raise the epoch again: the job's own epoch is used up by the clean-up on the host
             // that does not keep the server.
             self.change_desired_state(vps, |vps| vps.epoch = job.epoch.next());
+            // A move that has waited for this job needs a later one still.
+            let waiting = self.open_jobs().find(|other| other.vps() == Some(vps) && other.has_own_epoch());
+            if let Some(id) = waiting.map(|other| other.id) {
+                self.jobs.entry(id).and_modify(|other| other.epoch = job.epoch.next().next());
+            }
         }
         if matches!(ending, JobOutcome::Cancelled(_)) && job.changes_host() && self.knows_fencing() {
             // A failover that has given way to its source has cost nothing.

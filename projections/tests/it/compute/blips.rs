@@ -1,0 +1,118 @@
+//! What becomes of a server's tasks while its failover is uncertain.
+
+use super::*;
+
+impl Cluster {
+    /// Begins the failover of `pbx`, and brings it to the wait for the lease.
+    fn suspect_its_host(&mut self) -> JobId {
+        self.order(CommandBody::MarkHostInactive { host: ONE, last_heard: self.world.now });
+        self.world.pass(5);
+        assert_ne!(self.report(THREE, Report::FailOver(self.pbx)), []);
+        self.work_until(Some(Step::Stop));
+        self.job().id
+    }
+
+    fn hear_its_host_again(&mut self) {
+        self.order(CommandBody::MarkHostActive { host: ONE });
+        self.due();
+        self.clean(TWO);
+        assert!(self.state().takeover_of(self.vps("pbx")).is_none());
+    }
+
+    fn outcome_of(&self, job: JobId) -> Option<&str> {
+        self.state().job(job).unwrap().end.as_ref().map(|(_, outcome)| outcome.name())
+    }
+}
+
+fn running() -> Cluster {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.observe("pbx", Condition::Running(None));
+    cluster
+}
+
+/// A cluster for each kind of task, with that task at work.
+fn with_each_task() -> impl Iterator<Item = (Cluster, JobId)> {
+    let commands: [fn(VpsId) -> ComputeCommand; 6] = [
+        ComputeCommand::Replicate,
+        ComputeCommand::Restart,
+        |vps| ComputeCommand::Snapshot(vps, "before".to_owned()),
+        |vps| clone_of(vps, "twin"),
+        |vps| ComputeCommand::WhenIdle(vps, IdleWork::Stop(None), 600),
+        |vps| ComputeCommand::WhenIdle(vps, IdleWork::Move(Some(TWO)), 600),
+    ];
+    commands.into_iter().map(|command| {
+        let mut cluster = running();
+        cluster.grant(command(cluster.pbx));
+        let task = cluster.start_due()[0].id;
+        (cluster, task)
+    })
+}
+
+#[test]
+fn a_task_stands_still_during_a_failover_and_goes_on_if_that_is_cancelled() {
+    for (mut cluster, task) in with_each_task() {
+        cluster.suspect_its_host();
+        assert_eq!(cluster.answer_for(task, Ok(Output::Done)), []);
+        cluster.hear_its_host_again();
+        cluster.work_on(task, None);
+        assert_eq!(cluster.outcome_of(task), Some("completed"), "{:?}", cluster.state().job(task));
+    }
+}
+
+#[test]
+fn a_task_ends_when_the_failover_is_certain_and_leaves_its_epoch_and_volume_alone() {
+    for (mut cluster, task) in with_each_task() {
+        let failover = cluster.suspect_its_host();
+        let epoch = cluster.vps("pbx").epoch;
+        cluster.report(THREE, Report::Lapsed(failover));
+        assert_eq!(cluster.outcome_of(task), Some("cancelled"));
+        assert_eq!(cluster.vps("pbx").epoch, epoch);
+        assert_eq!(cluster.state().host_with_blocking_leftover(cluster.state().job(failover).unwrap()), None);
+        cluster.work_on(failover, None);
+        assert_eq!(cluster.vps("pbx").place.host, TWO);
+    }
+}
+
+#[test]
+fn a_move_keeps_its_deadline_for_later_and_stops_in_a_new_epoch() {
+    let mut cluster = running();
+    cluster.grant(ComputeCommand::WhenIdle(cluster.pbx, IdleWork::Move(Some(TWO)), 1));
+    cluster.work_until(Some(Step::AwaitIdle));
+    let task = cluster.job().id;
+    cluster.suspect_its_host();
+    assert_eq!(cluster.start_due()[0].step(), Some(Step::AwaitIdle));
+    cluster.hear_its_host_again();
+    let epoch = cluster.vps("pbx").epoch;
+    cluster.work_on(task, Some(Step::Stop));
+    assert!(epoch < cluster.vps("pbx").epoch);
+}
+
+#[test]
+fn an_update_keeps_the_result_of_its_command_and_is_not_rolled_back() {
+    let mut cluster = running();
+    cluster.update(0);
+    cluster.work_until(Some(Step::RunCommand));
+    let task = cluster.job().id;
+    cluster.suspect_its_host();
+    let run = CommandRun { exit_code: Some(0), output: None, before: Serving::default(), silent_at: None };
+    assert_ne!(cluster.answer_for(task, Ok(Output::Ran(Box::new(run)))), []);
+    cluster.hear_its_host_again();
+    cluster.work_on(task, None);
+    assert!(cluster.start_due().iter().all(|job| job.run().is_some()));
+    assert_eq!(cluster.outcome_of(task), Some("completed"));
+}
+
+#[test]
+fn a_step_is_repeated_that_was_sent_in_the_epoch_before_the_failover() {
+    for (has_failover, outcome) in [(true, None), (false, Some("failed"))] {
+        let mut cluster = running();
+        cluster.grant(ComputeCommand::Snapshot(cluster.pbx, "before".to_owned()));
+        let task = cluster.job().id;
+        if has_failover {
+            cluster.suspect_its_host();
+            cluster.hear_its_host_again();
+        }
+        cluster.answer_for(task, trouble(ProblemCode::Fenced));
+        assert_eq!(cluster.outcome_of(task), outcome);
+    }
+}
