@@ -86,7 +86,7 @@ def deaths(rack: Rack, rounds: int, prepare: Callable[[int], object]) -> Iterato
     for turn in range(rounds):
         if turn:
             rack.heal()
-            rack.when_free("vps failback --all-of h1")
+            rack.when_free("vps failback --all-of h1 --now")
         rack.lead(rack.hosts[turn % 2 * 2])
         prepare(turn)
         rack.copy_routinely()
@@ -124,7 +124,7 @@ def move(rack: Rack, options: argparse.Namespace) -> Row:
         target = rack.hosts[0].standby_of(REFERENCE)
         began = time.monotonic()
         board.dialler.dial([own.line for own in board.extensions], math.inf)
-        rack.when_free(f"vps move {REFERENCE} --to {target}")
+        rack.when_free(f"vps move {REFERENCE} --to {target} --now")
         board.await_rings(board.extensions, time.monotonic())
         rings = {own.phone.kind: [at for at in own.line.rings if began < at] for own in board.extensions}
         rings["all"] = [at for times in rings.values() for at in times]

@@ -251,7 +251,7 @@ class Trial:
         wait("h1 stops its old servers", lambda: not self.source.processes("registrar"))
         self.rack.settle()
         self.watcher.judge()
-        self.rack.when_free("vps failback --all-of h1")
+        self.rack.when_free("vps failback --all-of h1 --now")
         self.await_home()
         self.watcher.judge()
 

@@ -144,7 +144,7 @@ class Trial:
         if len(alarms) != 1 or dead.name not in alarms[0]:
             raise Failure("not one mail has told of it")
         dead.power_on()
-        other.once_ready(f"vps failback --all-of {dead.name}")
+        other.once_ready(f"vps failback --all-of {dead.name} --now")
         self.ring(time.monotonic())
 
     def shut_down(self, host: Host, other: Host) -> None:

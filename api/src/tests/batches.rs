@@ -95,8 +95,11 @@ async fn a_later_order_overrules_a_turn_that_waits() {
 #[tokio::test]
 async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
     let site = Site::start().await;
-    let batch =
-        site.order(json!({ "action": "move", "vps": ["busy", "slow", "bare", "off", "bank2"] })).await;
+    let batch = site
+        .order(
+            json!({ "action": "move", "when_idle": false, "vps": ["busy", "slow", "bare", "off", "bank2"] }),
+        )
+        .await;
     assert_eq!(
         site.progress(&batch).await,
         "running: busy running, slow running, bare running, off running, bank2 waiting"
@@ -109,7 +112,9 @@ async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
     );
     let host_of = |name| site.host.world.views().compute.named(name).unwrap().place.host;
     assert_eq!(["busy", "off", "bank2"].map(host_of), [A, A, B]);
-    let again = site.order(json!({ "action": "move", "to": "pbx-a", "vps": ["busy", "bank2"] })).await;
+    let again = site
+        .order(json!({ "action": "move", "to": "pbx-a", "when_idle": false, "vps": ["busy", "bank2"] }))
+        .await;
     site.finish();
     assert_eq!(site.progress(&again).await, "completed: busy done, bank2 done");
     assert_eq!(["busy", "bank2"].map(host_of), [A, A]);
@@ -118,10 +123,7 @@ async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
 #[tokio::test]
 async fn a_move_that_waits_for_a_call_holds_up_no_other() {
     let site = Site::start().await;
-    site.order(
-        json!({ "action": "move", "when_idle": true, "vps": ["busy", "slow", "bare", "off", "bank2"] }),
-    )
-    .await;
+    site.order(json!({ "action": "move", "vps": ["busy", "slow", "bare", "off", "bank2"] })).await;
     site.finish();
     assert_eq!(site.host.world.views().compute.open_jobs().filter(|job| job.awaits_idle()).count(), 5);
 }

@@ -242,11 +242,32 @@ async fn a_task_that_waits_for_calls_shows_them_and_whether_its_deadline_came_fi
     }
     let stopped = site.host.local().post("/api/v1/vps/off/stop", &json!({ "when_idle": true })).await;
     assert_eq!(stopped.status, StatusCode::OK);
-    assert!(site.refusal("vps/slow/restart", json!({ "deadline_seconds": 5 })).await.contains("when_idle"));
+    let needless = json!({ "when_idle": false, "deadline_seconds": 5 });
+    assert!(site.refusal("vps/slow/restart", needless).await.contains("when_idle"));
     let late = json!({ "to": "pbx-a", "when_idle": true, "deadline_seconds": 90_000 });
     assert!(site.refusal("vps/slow/move", late).await.contains("86400"));
     let without_body = site.host.local().send(Method::POST, "/api/v1/vps/slow/restart", "").await;
     assert_eq!(without_body.status, StatusCode::ACCEPTED);
+}
+
+#[tokio::test]
+async fn a_restart_and_a_move_of_a_server_that_never_has_a_gap_wait_for_half_an_hour_unless_told_not_to() {
+    for (path, mut form) in [("vps/busy/restart", json!({})), ("vps/busy/move", json!({ "to": "pbx-a" }))] {
+        let site = Site::start().await;
+        let waiting = site.post(path, form.clone()).await;
+        site.work();
+        assert_eq!(site.task(&waiting).await["idle"]["calls"], 2, "{path}");
+        site.host.world.advance(Duration::from_secs(1_801));
+        site.work();
+        let task = site.task(&waiting).await;
+        assert_eq!(json!([task["state"], task["overdue"]]), json!(["completed", true]), "{path}");
+
+        let site = Site::start().await;
+        form["when_idle"] = json!(false);
+        let at_once = site.post(path, form).await;
+        site.work();
+        assert_eq!(site.task(&at_once).await["state"], "completed", "{path}");
+    }
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{TaskKind, TaskState, TaskStep, VpsName, VpsProblem, is_false};
+use super::{TaskKind, TaskState, TaskStep, VpsName, VpsProblem};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -16,9 +16,10 @@ pub struct PostVpsBatch {
     /// The target of a move. Without it the cluster chooses another host for each server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// Whether each move, stop or restart waits for a moment without a call.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub when_idle: bool,
+    /// Whether each move, stop or restart waits for a moment without a call. Defaults to true for a
+    /// move and a restart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub when_idle: Option<bool>,
     /// The seconds after which each goes on even if its server has calls. An update always waits, and
     /// leaves such a server out. Defaults to 1800.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -32,13 +32,14 @@ pub struct PostVpsMove {
     /// The target pool. Defaults to one like the server's present pool.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pool: Option<String>,
-    /// Whether a virtual machine runs on while it moves, so that its calls go on.
+    /// Whether a virtual machine has to run on while it moves. If it cannot, the move fails.
     #[serde(default, skip_serializing_if = "is_false")]
     pub live: bool,
-    /// Whether the server stops only at a moment without a call, or at the deadline.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub when_idle: bool,
-    /// With when_idle: the longest wait in seconds, up to 86400. Defaults to 1800.
+    /// Whether calls are spared, which is the default: a virtual machine moves live if it can, and
+    /// any other server waits for a moment without a call. With false it stops at once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub when_idle: Option<bool>,
+    /// The longest wait in seconds, up to 86400. Defaults to 1800.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deadline_seconds: Option<u32>,
 }

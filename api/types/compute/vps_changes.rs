@@ -310,9 +310,10 @@ pub struct PutVpsAddress {
 #[serde(deny_unknown_fields)]
 pub struct PostWhenIdle {
     /// Whether a server stops only at a moment without a call, or at the deadline.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub when_idle: bool,
-    /// With when_idle: the longest wait in seconds, up to 86400. Defaults to 1800.
+    /// Defaults to true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub when_idle: Option<bool>,
+    /// The longest wait in seconds, up to 86400. Defaults to 1800.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deadline_seconds: Option<u32>,
 }

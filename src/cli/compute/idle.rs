@@ -21,16 +21,32 @@ pub struct WhenIdle {
     /// Stop the server only between calls, or at the deadline. `palisade tasks cancel` ends the
     /// wait
     #[arg(long)]
-    when_idle: bool,
+    pub(super) when_idle: bool,
     /// With --when-idle: stop the server after this time even if it has calls, up to 24h [default:
     /// 30m]
     #[arg(long, value_name = "TIME", requires = "when_idle", value_parser = parse_deadline, allow_hyphen_values = true)]
+    pub(super) deadline: Option<u32>,
+}
+
+/// Whether a restart or a move waits for a gap between calls, as it does by default.
+#[derive(Args, Clone, Copy)]
+pub struct Gap {
+    /// Stop the server at once, and cut its calls
+    #[arg(long, conflicts_with_all = ["when_idle", "deadline"])]
+    now: bool,
+    /// Stop the server only between calls, or at the deadline, which is the default.
+    /// `palisade tasks cancel` ends the wait
+    #[arg(long)]
+    when_idle: bool,
+    /// Stop the server after this time even if it has calls, up to 24h [default: 30m]
+    #[arg(long, value_name = "TIME", value_parser = parse_deadline, allow_hyphen_values = true)]
     deadline: Option<u32>,
 }
 
-impl WhenIdle {
+impl Gap {
+    /// It names the choice, since a host of an older version has another default.
     pub(super) const fn form(self) -> PostWhenIdle {
-        PostWhenIdle { when_idle: self.when_idle, deadline_seconds: self.deadline }
+        PostWhenIdle { when_idle: Some(!self.now), deadline_seconds: self.deadline }
     }
 
     /// An older host ignores the body of a restart and of a failback, and would cut the calls.

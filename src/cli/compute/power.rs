@@ -1,8 +1,8 @@
 //! `palisade server start`, `stop` and `restart`.
 
-use api_types::compute::{PostVpsStop, PostWhenIdle, ServerState, VpsTaskStarted};
+use api_types::compute::{PostVpsStop, ServerState, VpsTaskStarted};
 
-use super::idle::{self, WhenIdle};
+use super::idle::{self, Gap, WhenIdle};
 use super::vps::VpsWaitArguments;
 use super::{NameArguments, resource_path, shown, submit_empty};
 use crate::Failure;
@@ -15,8 +15,8 @@ pub(super) fn start(target: &VpsWaitArguments) -> Result<(), Failure> {
 
 /// Only a stop that waits for calls has a task.
 pub(super) fn stop(target: &VpsWaitArguments, grace: Option<u32>, idle: WhenIdle) -> Result<(), Failure> {
-    let PostWhenIdle { when_idle, deadline_seconds } = idle.form();
-    let form = PostVpsStop { grace_seconds: grace, when_idle, deadline_seconds };
+    let form =
+        PostVpsStop { grace_seconds: grace, when_idle: idle.when_idle, deadline_seconds: idle.deadline };
     let answer: VpsTaskStarted = send(&target.vps.host, "POST", &target.path("stop"), &form)?;
     if answer.task.is_none() {
         return wait_for_start_or_stop(target, "stop");
@@ -28,7 +28,7 @@ pub(super) fn stop(target: &VpsWaitArguments, grace: Option<u32>, idle: WhenIdle
 }
 
 /// A server that is switched off is only started, which needs no task.
-pub(super) fn restart(target: &VpsWaitArguments, idle: WhenIdle) -> Result<(), Failure> {
+pub(super) fn restart(target: &VpsWaitArguments, idle: Gap) -> Result<(), Failure> {
     let NameArguments { name, host } = &target.vps;
     idle.need_support(host, &resource_path("vps", name))?;
     let answer: VpsTaskStarted = send(host, "POST", &target.path("restart"), &idle.form())?;

@@ -8,7 +8,7 @@ use api_types::compute::{
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
-use super::idle::{self, WhenIdle};
+use super::idle::{self, Gap};
 use super::several::Servers;
 use super::tasks::Wait;
 use super::vps::VpsWaitArguments;
@@ -33,8 +33,8 @@ pub enum Command {
         #[command(flatten)]
         list: List,
     },
-    /// Move virtual servers to another host or pool with all their data. Each is stopped only while
-    /// the last changes are copied
+    /// Move virtual servers to another host or pool with all their data. A VM moves live if it can.
+    /// Any other server stops between calls, while the last changes are copied
     Move {
         #[command(flatten)]
         servers: Servers,
@@ -44,11 +44,11 @@ pub enum Command {
         /// The pool to move the server to [default: one like its present pool]
         #[arg(long, conflicts_with = "live")]
         pool: Option<String>,
-        /// Use live migration, so that a VM's calls continue
-        #[arg(long, conflicts_with = "when_idle")]
+        /// Move a VM live or not at all
+        #[arg(long, conflicts_with_all = ["now", "when_idle", "deadline"])]
         live: bool,
         #[command(flatten)]
-        idle: WhenIdle,
+        idle: Gap,
     },
     /// Start a server on another host that has a recovery point, even if its current host is down.
     /// A host that answers sends the last changes first
@@ -96,7 +96,7 @@ pub enum Command {
         #[arg(long, value_name = "HOST", value_parser = named, conflicts_with = "name")]
         all_of: Option<String>,
         #[command(flatten)]
-        idle: WhenIdle,
+        idle: Gap,
         #[command(flatten)]
         caller: Caller,
     },
@@ -134,7 +134,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 to: to.clone().unwrap_or_default(),
                 pool: pool.clone(),
                 live: *live,
-                when_idle,
+                when_idle: if *live { None } else { when_idle },
                 deadline_seconds,
             };
             servers.each(|VpsWaitArguments { vps, wait }| {

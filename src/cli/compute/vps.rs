@@ -11,7 +11,7 @@ use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::{AllowedAddress, Cpus};
 use serde::Serialize;
 
-use super::idle::WhenIdle;
+use super::idle::{Gap, WhenIdle};
 use super::limits::{self, Limits};
 use super::safety::{self, Safety};
 use super::service::{self, Checks};
@@ -56,10 +56,10 @@ pub enum Command {
         #[command(flatten)]
         servers: Servers,
     },
-    /// Stop virtual servers and start them again
+    /// Stop virtual servers between calls, and start them again
     Restart {
         #[command(flatten)]
-        idle: WhenIdle,
+        idle: Gap,
         #[command(flatten)]
         servers: Servers,
     },

@@ -186,7 +186,7 @@ fn after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted() {
     lab.run("vps set pbx --check sip");
     lab.run("vps restart pbx");
     lab.with_phone_at(ADDRESS, || {
-        for (line, kind) in [("cluster drain host1", "move"), ("vps restart pbx --when-idle", "restart")] {
+        for (line, kind) in [("cluster drain host1", "move"), ("vps restart pbx", "restart")] {
             let mut phone = thread_in(&lab.cluster.network, Office, idle_connection).join().unwrap();
             wait_until("the phone is known", || {
                 lab.vps("pbx")["service"]["longest_registration_seconds"].is_u64()

@@ -113,9 +113,9 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
             let mut customer = Customer::arrive();
             replicate(&lab, &mut customer);
             let backup = back_up(&lab, &mut customer);
-            relocate(&lab, &mut customer, "vps move pbx --to host3", "full");
+            relocate(&lab, &mut customer, "vps move pbx --to host3 --now", "full");
             take_over(&lab, &mut customer);
-            relocate(&lab, &mut customer, "vps failback pbx", "incremental");
+            relocate(&lab, &mut customer, "vps failback pbx --now", "incremental");
             act(&lab, "vps delete pbx");
             act(&lab, "backup restore pbx");
             customer.continues_from(backup);

@@ -146,7 +146,7 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     lab.run("vps start pbx");
     work(&lab, month, minutes);
 
-    lab.run("vps move pbx --to host1");
+    lab.run("vps move pbx --to host1 --now");
     lab.wait_until_it_is_safe("pbx");
     work(&lab, month, minutes);
     lab.cut_power(Host1);

@@ -69,7 +69,8 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
     }
     call.catch_up_with_log().await;
     let action = parse_choice("action", form.action.as_str(), &BatchAction::ALL, BatchAction::name)?;
-    let when_idle = form.when_idle || action == BatchAction::Update;
+    let waits_by_default = matches!(action, BatchAction::Move | BatchAction::Restart);
+    let when_idle = Some(form.when_idle.unwrap_or(waits_by_default) || action == BatchAction::Update);
     let to = form.to.take().filter(|typed| !is_auto(&call.app, typed));
     let work = BatchWork {
         action,

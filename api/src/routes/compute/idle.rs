@@ -12,14 +12,14 @@ use crate::app::App;
 use crate::error::ApiError;
 use crate::ports::HostHealth;
 
-/// The seconds for which the work may wait; `None`: it does not wait.
+/// The seconds for which the work may wait; `None`: it was asked not to.
 pub(super) fn idle_deadline(form: PostWhenIdle) -> Result<Option<u32>, ApiError> {
-    match (form.when_idle, form.deadline_seconds) {
+    match (form.when_idle.unwrap_or(true), form.deadline_seconds) {
         (true, seconds) => Ok(Some(seconds.unwrap_or(DEFAULT_DEADLINE_SECONDS))),
         (false, None) => Ok(None),
         (false, Some(seconds)) => Err(ApiError::invalid_field(
             "deadline_seconds",
-            format!("{seconds} limits a wait that is not asked for; add \"when_idle\": true"),
+            format!("{seconds} limits a wait that is not asked for; set \"when_idle\": true"),
         )),
     }
 }

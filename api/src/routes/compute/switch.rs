@@ -60,6 +60,7 @@ async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
     let to = own
         .filter(|_| to.is_empty() && pool.is_some())
         .map_or_else(|| find_host(&call.app, "to", &to), Ok)?;
+    let when_idle = when_idle.or(Some(!live));
     let deadline = idle_deadline(PostWhenIdle { when_idle, deadline_seconds })?;
     let command = match (live, deadline) {
         (true, _) if pool.is_some() => {

@@ -326,7 +326,7 @@ async fn start_vps(mut call: Call) -> Result<Response, ApiError> {
 async fn stop_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PostVpsStop { grace_seconds, when_idle, deadline_seconds } = call.json().await?;
-    let deadline = idle_deadline(PostWhenIdle { when_idle, deadline_seconds })?;
+    let deadline = idle_deadline(PostWhenIdle { when_idle: Some(when_idle), deadline_seconds })?;
     if deadline.is_none() {
         return call.submit_power(vps, ComputeCommand::Stop(vps, grace_seconds)).await;
     }

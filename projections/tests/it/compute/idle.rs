@@ -109,10 +109,13 @@ fn a_second_wait_for_the_same_server_and_a_bad_deadline_are_refused() {
 }
 
 #[test]
-fn a_restart_cancels_a_stop_that_waits() {
-    let mut cluster = Cluster::awaiting(IdleWork::Stop(None));
-    cluster.grant(ComputeCommand::Restart(cluster.pbx));
-    assert_eq!(Vec::from_iter(cluster.state().open_jobs().map(|job| &job.work)), [&JobKind::Restart]);
+fn a_restart_cancels_a_stop_or_a_restart_that_waits() {
+    for work in [IdleWork::Stop(None), IdleWork::Restart] {
+        let mut cluster = Cluster::awaiting(work);
+        cluster.grant(ComputeCommand::Restart(cluster.pbx));
+        assert_eq!(Vec::from_iter(cluster.state().open_jobs().map(|job| &job.work)), [&JobKind::Restart]);
+        assert_eq!(cluster.job().deadline, None);
+    }
 }
 
 #[test]

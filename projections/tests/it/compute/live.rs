@@ -92,6 +92,17 @@ fn a_drain_moves_a_machine_that_does_not_fit_at_a_moment_without_a_call() {
 }
 
 #[test]
+fn a_move_that_spares_calls_is_live_for_a_machine_and_waits_if_the_target_does_not_fit() {
+    let (mut cluster, vps) = with_machine();
+    cluster.grant(ComputeCommand::WhenIdle(vps, IdleWork::Move(Some(TWO)), 600));
+    assert!(cluster.job().is_live());
+    cluster.work_until(Some(Step::CheckHardware));
+    cluster.answer(misfit());
+    cluster.work_until(Some(Step::AwaitIdle));
+    assert!(cluster.job().awaits_idle());
+}
+
+#[test]
 fn a_cancelled_move_ends_as_its_target_says() {
     for (answer, host, outcome) in [(Output::Done, ONE, "cancelled"), (Output::Arrived(30), TWO, "completed")]
     {

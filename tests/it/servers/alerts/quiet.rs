@@ -43,7 +43,7 @@ fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
 /// Returns the number of its steps.
 fn round(site: &mut Site) -> usize {
     let steps: [&dyn Fn(&mut Site); 7] = [
-        &|site| drop(site.run("vps restart pbx")),
+        &|site| drop(site.run("vps restart pbx --now")),
         &|site| drop(site.run("vps move pbx2 --to host2")),
         &|site| site.lab.cluster.restart_with(Host1, &[]),
         &|site| ["vps stop pbx", "vps start pbx"].into_iter().for_each(|line| drop(site.run(line))),

@@ -11,7 +11,8 @@ test('a written time is read as the same', () => {
   expect(all.map(writeSpan).map(readSpan)).toEqual(all);
 });
 
-test('a request names the wait only if it is chosen, and refuses a deadline over a day', () => {
-  expect([whenIdle(null), whenIdle('5m')]).toEqual([{}, { when_idle: true, deadline_seconds: 300 }]);
+test('a request says whether it waits, and refuses a deadline over a day', () => {
+  expect(whenIdle(null)).toEqual({ when_idle: false });
+  expect(whenIdle('5m')).toEqual({ when_idle: true, deadline_seconds: 300 });
   expect(() => whenIdle('25h')).toThrow('“25h” is not a time from 0 to 1d, such as 30m or 2h.');
 });

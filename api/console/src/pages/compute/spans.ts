@@ -35,6 +35,6 @@ export function span(field: string, text: string, least: number, most: number): 
 
 export const deadlineOf = (text: string): number => span('deadline_seconds', text, 0, SECONDS.d);
 
-/** The members of a request that waits for a moment without a call; none if `deadline` is null. */
+/** The members of a request that waits for a moment without a call, unless `deadline` is null. */
 export const whenIdle = (deadline: string | null) =>
-  deadline === null ? {} : { when_idle: true, deadline_seconds: deadlineOf(deadline) };
+  deadline === null ? { when_idle: false } : { when_idle: true, deadline_seconds: deadlineOf(deadline) };

@@ -1,5 +1,6 @@
 <!-- Starts one action for many servers, and opens its progress. -->
 <script lang="ts">
+  import { untrack } from 'svelte';
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { isHeard } from '../../lib/cluster';
@@ -12,7 +13,7 @@
   import Select from '../../components/Select.svelte';
   import type { Batch, Vps, VpsName } from '../compute/dto';
   import { given } from '../compute/fields';
-  import { whenIdle } from '../compute/spans';
+  import { DEFAULT_DEADLINE, whenIdle } from '../compute/spans';
   import WhenIdle from '../compute/WhenIdle.svelte';
   import Warnings from '../failover/Warnings.svelte';
 
@@ -31,7 +32,8 @@
   const say = words.batches;
   const sending = new Sending();
   let to = $state('');
-  let deadline = $state<string | null>(null);
+  const waits = untrack(() => action === 'move' || action === 'restart');
+  let deadline = $state<string | null>(waits ? DEFAULT_DEADLINE : null);
   let line = $state('');
   let atOnce = $state('4');
 

@@ -15,7 +15,7 @@
   import type { HostStorage, Started, Vps } from '../compute/dto';
   import { canReceive, poolsToMoveTo } from '../compute/readiness';
   import Remark from '../compute/Remark.svelte';
-  import { whenIdle } from '../compute/spans';
+  import { DEFAULT_DEADLINE, whenIdle } from '../compute/spans';
   import WhenIdle from '../compute/WhenIdle.svelte';
   import { began } from '../compute/writes';
   import Warnings from '../failover/Warnings.svelte';
@@ -49,10 +49,9 @@
   const staysOnHost = $derived(to === vps.host.name);
   let chosen = $state('');
   const pool = $derived(pools.includes(chosen) ? chosen : staysOnHost ? (pools[0] ?? '') : '');
-  let deadline = $state<string | null>(null);
-  let wantsLive = $state(true);
-  const canBeLive = $derived(!isBack && pool === '' && vps.engine === 'qemu' && vps.booted);
-  const isLive = $derived(canBeLive && wantsLive);
+  let deadline = $state<string | null>(DEFAULT_DEADLINE);
+  const canBeLive = $derived(pool === '' && vps.engine === 'qemu' && vps.booted);
+  const isLive = $derived(canBeLive && deadline !== null);
   const kind = $derived(kindOfMove(vps, to, pool));
 
   $effect(() => {
@@ -64,7 +63,7 @@
       api.write<Started>('POST', `/vps/${vps.id}/${verb}`, {
         ...(!isBack && { to: to.trim() }),
         ...(pool !== '' && { pool }),
-        ...(isLive ? { live: true } : whenIdle(deadline)),
+        ...whenIdle(deadline),
       }),
     );
     if (started === null) return;
@@ -103,6 +102,13 @@
     <!-- Not every user may list the hosts. -->
     <Field name="to" autocapitalize="off" label={words.compute.toHost} {sending} bind:value={to} />
   {/if}
-  {#if canBeLive}<Check label={words.guest.live} bind:checked={wantsLive} />{/if}
-  {#if mayHaveCalls(vps) && !isLive}<WhenIdle {sending} calls={vps.service.calls} bind:deadline />{/if}
+  {#if canBeLive}
+    <Check
+      label={words.guest.live}
+      bind:checked={() => isLive, (live) => (deadline = live ? DEFAULT_DEADLINE : null)}
+    />
+    <p class="dim small">{isLive ? words.guest.liveOrWaits : words.guest.notLiveCuts}</p>
+  {:else if mayHaveCalls(vps)}
+    <WhenIdle {sending} calls={vps.service.calls} bind:deadline />
+  {/if}
 </DialogForm>

@@ -8,7 +8,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Started, Vps } from '../compute/dto';
-  import { whenIdle } from '../compute/spans';
+  import { DEFAULT_DEADLINE, whenIdle } from '../compute/spans';
   import WhenIdle from '../compute/WhenIdle.svelte';
   import { whole } from '../compute/fields';
   import { began, done } from '../compute/writes';
@@ -21,7 +21,7 @@
   const form = words.serverForms;
   const sending = new Sending();
   let grace = $state(untrack(() => String(vps.grace_seconds)));
-  let deadline = $state<string | null>(null);
+  let deadline = $state<string | null>(untrack(() => (verb === 'restart' ? DEFAULT_DEADLINE : null)));
 
   async function request(): Promise<void> {
     const body = {

@@ -35,6 +35,8 @@ export const guest: Words['guest'] = {
   },
   needsAgent: 'Eine virtuelle Maschine braucht dafür das Paket qemu-guest-agent.',
   live: 'Live-Migration nutzen, sodass die Gespräche weiterlaufen',
+  liveOrWaits: 'Geht das nicht, wartet sie bis zu 30 Minuten auf einen Moment ohne Gespräch.',
+  notLiveCuts: 'Sie wartet nicht, und laufende Gespräche brechen ab.',
   nowhereToMove:
     'Kein anderer Host kann diesen Server jetzt aufnehmen. Nötig ist einer, der antwortet, nicht geräumt wird, den Server betreiben kann und einen Pool derselben Art hat.',
   liveMore:

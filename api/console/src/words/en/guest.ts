@@ -34,6 +34,8 @@ export const guest = {
   },
   needsAgent: 'A virtual machine needs the package qemu-guest-agent for this.',
   live: 'Use live migration, so that its calls go on',
+  liveOrWaits: 'If that is not possible, it waits up to 30 minutes for a moment without a call.',
+  notLiveCuts: 'It does not wait, and calls in progress are cut.',
   nowhereToMove:
     'No other host can take this server now. It needs one that answers, is not drained, can run the server and has a pool of the same kind.',
   liveMore:

@@ -207,7 +207,7 @@ impl Rules<'_> {
                 u32::try_from(drain.deadline.since(self.now.log).as_secs()).unwrap_or(MAX_DEADLINE_SECONDS);
             queued.find_map(|(vps, _)| {
                 let to = self.compute.drain_target(*host, vps, &Loads::of(self.compute))?;
-                self.move_for_drain(vps, to, seconds).ok()
+                self.move_sparing_calls(vps, to, seconds).ok()
             })
         })
     }

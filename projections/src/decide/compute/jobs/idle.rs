@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use log_format::event::{
-    ComputeEvent, Event, JobDeadlineSet, JobKind, JobPlanned, Output, PoolRef, Privilege, Step,
+    ComputeEvent, Event, Feature, JobDeadlineSet, JobKind, JobPlanned, Output, PoolRef, Privilege, Step,
 };
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
@@ -30,7 +30,16 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn when_idle(&self, id: VpsId, work: IdleWork, seconds: u32) -> Decided {
         check_range("deadline_seconds", seconds, 0, MAX_DEADLINE_SECONDS)?;
         let events = match work {
-            IdleWork::Move(to) => self.move_vps(id, to)?,
+            IdleWork::Move(to) => {
+                let vps = self.vps(id, Privilege::VpsTakeover)?;
+                let former = vps.former_place.as_ref().map(|place| place.host);
+                match to.or(former) {
+                    Some(to) if self.compute.has(Feature::CallsSpared) => {
+                        return self.move_sparing_calls(vps, to, seconds);
+                    }
+                    Some(_) | None => self.move_vps(id, to)?,
+                }
+            }
             IdleWork::Stop(grace) => self.start_stop_job(id, grace)?,
             IdleWork::Restart => {
                 self.refuse_if_busy(self.vps(id, Privilege::VpsOperate)?, Job::awaits_idle)?;

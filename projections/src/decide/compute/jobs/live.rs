@@ -64,8 +64,8 @@ impl Compute {
             && !here.any(|point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of.host == to))
     }
 
-    /// Whether a drain tries to move a server live. Where its address comes late or changes, the
-    /// calls would end all the same.
+    /// Whether a server moves live without being asked to. Where its address comes late or changes,
+    /// the calls would end all the same.
     fn suits_live_move(&self, vps: &Vps, to: HostId) -> bool {
         let last_move = self.last_move_of(vps.id);
         self.move_warnings(vps).is_empty()
@@ -100,8 +100,13 @@ impl Rules<'_> {
         Ok(events)
     }
 
-    /// Starts the move of a drain: live if it can be, or else at a moment without a call.
-    pub(in crate::decide::compute) fn move_for_drain(&self, vps: &Vps, to: HostId, seconds: u32) -> Decided {
+    /// Starts a move that is live if it can be, or else waits for a moment without a call.
+    pub(in crate::decide::compute) fn move_sparing_calls(
+        &self,
+        vps: &Vps,
+        to: HostId,
+        seconds: u32,
+    ) -> Decided {
         match self.move_live(vps.id, to).ok().filter(|_| self.compute.suits_live_move(vps, to)) {
             Some(events) => {
                 Ok([events, vec![JobDeadlineSet { job: self.new_job_id(), seconds }.into()]].concat())
@@ -112,7 +117,7 @@ impl Rules<'_> {
 
     /// Handles a target whose QEMU, processor or pool does not fit the machine.
     pub(super) fn after_misfit(&self, job: &Job, problem: &Problem) -> Vec<Event> {
-        // Only the live move of a drain has a deadline.
+        // A move that was asked to be live has no deadline.
         if job.deadline.is_some() {
             let with_wait =
                 |step: &Step| (*step == Step::Stop).then_some(Step::AwaitIdle).into_iter().chain([*step]);

@@ -396,7 +396,10 @@ impl<'a> Rules<'a> {
             return Err(Refused::Conflict("host_not_ready", detail));
         }
         let started = self.start(Some(vps.subject()), vps.place.clone(), JobKind::Restart)?;
-        Ok([self.cancel_waiting_stop(id), started].concat())
+        // A restart that still waits for a gap would be a second one.
+        let waiting = self.jobs_on(id).filter(|job| job.work == JobKind::Restart && job.awaits_idle());
+        let replaced = waiting.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))).collect();
+        Ok([self.cancel_waiting_stop(id), replaced, started].concat())
     }
 
     /// Whether a job ends only when its silent host comes back.
