@@ -70,6 +70,7 @@ pub(super) struct Checks {
     #[arg(long, value_name = "CHECK")]
     check: Option<ServiceCheck>,
     /// Whether a server that keeps failing its health check is restarted, three times a day at most
+    /// and never while it sends RTP. It is on for a new telephone system from a template
     #[arg(long, value_name = "on|off", value_parser = ["on", "off"], hide_possible_values = true)]
     restart_when_silent: Option<String>,
 }

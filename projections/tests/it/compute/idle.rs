@@ -146,3 +146,21 @@ fn a_move_that_waits_does_not_hold_up_the_copies_of_other_servers() {
         cluster.grant(ComputeCommand::Run("geo".to_owned()));
     }
 }
+
+#[test]
+fn a_telephone_system_from_a_template_is_restarted_when_it_hangs_unless_that_was_declined() {
+    let declined = vec![VpsOption::RestartWhenSilent(false)];
+    for (template, options, restarts) in
+        [("asterisk", Vec::new(), true), ("asterisk", declined, false), ("busybox", Vec::new(), false)]
+    {
+        let mut cluster = Cluster::new();
+        let mut offer = survey();
+        offer.templates[0].name = template.to_owned();
+        cluster.report(ONE, Report::Survey(Some(offer), 20));
+        let new = NewVps::named("hung", Source::Template(template.to_owned()));
+        cluster.complete(ComputeCommand::Create(new, options, None));
+        cluster.observe("hung", Condition::Running(None));
+        let silent = Report::Silent(cluster.vps("hung").id, cluster.vps("hung").condition.1);
+        assert_eq!(!cluster.report(ONE, silent).is_empty(), restarts, "{template}");
+    }
+}

@@ -474,9 +474,16 @@ impl ServiceMonitor {
         let changes = self.tracker.changes(&findings, &host.views().mail.alerts, host.clocks.now().wall);
         let is_idle = reports.is_empty() && changes.raised.is_empty() && changes.ended.is_empty();
         if !is_idle && self.recording.as_ref().is_none_or(JoinHandle::is_finished) {
+            let sensors = Arc::clone(&self.sensors);
+            let engines = self.engines.clone();
             self.recording = Some(tokio::spawn(async move {
                 record(&host, changes).await;
                 for report in reports {
+                    if let Report::Silent(vps, _) = report
+                        && !sensors.gaps.stays_quiet(&engines, vps).await
+                    {
+                        continue;
+                    }
                     // A report that is lost comes again with a later look or question.
                     let body = CommandBody::compute(ComputeCommand::Report(report));
                     drop(host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);

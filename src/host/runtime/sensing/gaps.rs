@@ -21,6 +21,8 @@ const SILENCE_ENDS_MICROS: u64 = 60_000_000;
 /// A call with the thinnest codec sends more than so many bytes within this time.
 const QUIET_BYTES: u64 = 600;
 const QUIET_TIME: Duration = Duration::from_millis(400);
+/// So many such times in a row are more than a pause between two words.
+const QUIET_LOOKS: u32 = 5;
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// What the sensors know of a server's dialogs.
@@ -59,6 +61,17 @@ impl Gaps {
             Calls::Some if !fails_check => false,
             Calls::None | Calls::Some | Calls::Unknown => self.sends_no_audio(engines, vps).await,
         }
+    }
+
+    /// Whether a server that fails its check may be restarted. If it sends audio, the check is
+    /// wrong, or calls have outlived the part that hangs.
+    pub(crate) async fn stays_quiet(&self, engines: &Client, vps: VpsId) -> bool {
+        for _ in 0..QUIET_LOOKS {
+            if !self.sends_no_audio(engines, vps).await {
+                return false;
+            }
+        }
+        true
     }
 
     /// Where streams are not counted, a server must send less for a moment than the audio of a
@@ -144,6 +157,15 @@ mod tests {
         for calls in [Calls::None, Calls::Some, Calls::Unknown] {
             assert!(!is_idle(&stream(PBX, PHONE, 0, false), true, calls).await, "{calls:?}");
             assert!(is_idle(&stream(PBX, PHONE, 2, false), true, calls).await, "{calls:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_server_that_sends_rtp_is_not_restarted() {
+        for (audio, may_restart) in
+            [(stream(PBX, PHONE, 0, false), false), (stream(PHONE, PBX, 0, false), true)]
+        {
+            assert_eq!(seen(&audio, true).stays_quiet(&absent_engines(), audio.vps).await, may_restart);
         }
     }
 

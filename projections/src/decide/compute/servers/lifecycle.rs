@@ -58,6 +58,7 @@ impl<'a> Rules<'a> {
         if self.compute.is_made_from_server(&new.source) {
             profile.set(VpsOption::Trunks(Trunks::Off));
         }
+        self.compute.restart_template_when_silent(&mut profile);
         let iso = self.iso_option(&new.source, &profile, &options)?;
         let imposed =
             self.limits_imposed_event((self.new_id(), &profile.partition), &options, new.grace_seconds);

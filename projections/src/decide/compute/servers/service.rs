@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use engine_protocol::TELEPHONE_TEMPLATES;
 use log_format::event::{
-    Actor, DEFAULT_SIP_PORT, EngineKind, Event, JobKind, JobStarted, ServiceCheck, SipAnswered, VpsOption,
+    Actor, DEFAULT_SIP_PORT, EngineKind, Event, Feature, JobKind, JobStarted, ServiceCheck, SipAnswered,
+    VpsOption, VpsSpec,
 };
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
@@ -27,6 +28,14 @@ impl Vps {
 }
 
 impl Compute {
+    /// Has a new telephone system from a template restarted when it hangs. Its check is known to
+    /// fit it.
+    pub(super) fn restart_template_when_silent(&self, profile: &mut VpsSpec) {
+        if self.has(Feature::CallsSpared) && TELEPHONE_TEMPLATES.contains(&profile.origin.as_str()) {
+            profile.set(VpsOption::RestartWhenSilent(true));
+        }
+    }
+
     /// The check that a server has to pass; `None`: its silence is no fault.
     pub fn required_check(&self, vps: &Vps) -> Option<ServiceCheck> {
         match VpsOption::check(&vps.profile.options).cloned().unwrap_or_default() {
