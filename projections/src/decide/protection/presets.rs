@@ -1,6 +1,6 @@
 //! Named sets of settings.
 
-use log_format::event::{BlockScope, EnforcementMode, PortRange, Rule, RuleMode, SettingChange, Text};
+use log_format::event::{EnforcementMode, Rule, RuleMode, SettingChange, Text};
 
 use super::settings::Settings;
 
@@ -9,9 +9,9 @@ use super::settings::Settings;
 pub enum Preset {
     /// The settings of a new cluster.
     Standard,
-    /// The behaviour of sipPROT: port 5060, ten bad registrations a minute, flat blocks of an hour
-    /// that close everything, the fourth one permanent, three blocked user agents. Its own rules
-    /// are enforced; the others are observed, so that their attacks stay visible.
+    /// The behaviour of sipPROT: ten bad registrations a minute, flat blocks of an hour, the fourth
+    /// one permanent, three blocked user agents. Its own rules are enforced; the others are
+    /// observed, so that their attacks stay visible.
     SipprotCompat,
 }
 
@@ -35,21 +35,17 @@ impl Preset {
         Self::ALL.into_iter().find(|preset| preset.name() == name)
     }
 
-    /// The preset that matches these settings, if there is one. The mode (blocking or watching) is
-    /// not part of it.
+    /// The preset that matches these settings, if there is one. The mode (blocking or watching),
+    /// the SIP ports and what a block closes are not part of it.
     pub fn of(settings: &Settings) -> Option<Self> {
         Self::ALL.into_iter().find(|preset| preset.changes(settings).is_empty())
     }
 
     /// The changes from these settings to the preset. The mode stays, so that choosing a preset
-    /// while watching does not start to block.
+    /// while watching does not start to block. So do the ports, which depend on the systems.
     pub fn changes(self, from: &Settings) -> Vec<SettingChange> {
         let to = self.settings(from.mode);
-        // New clusters have this beside the standard.
-        let scope =
-            if from.block_scope == BlockScope::Servers { BlockScope::Signalling } else { from.block_scope };
         let differing = [
-            (from.sip_ports != to.sip_ports).then_some(SettingChange::SipPorts(to.sip_ports)),
             (from.bad_registrations_per_minute != to.bad_registrations_per_minute)
                 .then_some(SettingChange::BadRegistrationsPerMinute(to.bad_registrations_per_minute)),
             (from.block_seconds != to.block_seconds).then_some(SettingChange::BlockSeconds(to.block_seconds)),
@@ -57,7 +53,6 @@ impl Preset {
                 .then_some(SettingChange::BlockThreshold(to.block_threshold)),
             (from.blocked_user_agents != to.blocked_user_agents)
                 .then_some(SettingChange::BlockedUserAgents(to.blocked_user_agents)),
-            (scope != to.block_scope).then_some(SettingChange::BlockScope(to.block_scope)),
         ];
         let rules = Rule::ALL.into_iter().map(|rule| (rule, self.mode_of(rule)));
         let rules = rules.filter(|(rule, mode)| from.mode_of(*rule) != *mode);
@@ -70,14 +65,12 @@ impl Preset {
         match self {
             Self::Standard => standard,
             Self::SipprotCompat => Settings {
-                sip_ports: vec![PortRange { first: 5060, last: 5060 }],
                 bad_registrations_per_minute: 10,
                 block_seconds: vec![3_600],
                 block_threshold: 3,
                 blocked_user_agents: ["friendly-scanner", "sipsak", "Elite"]
                     .map(|name| Text::new(name.as_bytes()))
                     .into(),
-                block_scope: BlockScope::Everything,
                 ..standard
             },
         }
@@ -93,7 +86,7 @@ impl Preset {
 
 #[cfg(test)]
 mod tests {
-    use log_format::event::{Actor, SettingsChanged, SettingsEvent};
+    use log_format::event::{Actor, BlockScope, PortRange, SettingsChanged, SettingsEvent};
 
     use super::*;
 
@@ -124,5 +117,20 @@ mod tests {
         assert!(settings.is_flat());
         let enforced = Rule::ALL.into_iter().filter(|rule| settings.mode_of(*rule) == RuleMode::Enforce);
         assert_eq!(enforced.collect::<Vec<_>>(), CLASSIC);
+    }
+
+    #[test]
+    fn a_preset_leaves_the_ports_and_what_a_block_closes_alone() {
+        let ports = vec![PortRange { first: 5060, last: 5060 }, PortRange { first: 5080, last: 5080 }];
+        for scope in [BlockScope::Signalling, BlockScope::Servers, BlockScope::Everything] {
+            let mut settings =
+                Settings { sip_ports: ports.clone(), block_scope: scope, ..Settings::default() };
+            for preset in [Preset::SipprotCompat, Preset::Standard] {
+                let changes = preset.changes(&settings);
+                changed(&mut settings, changes);
+                assert_eq!(Preset::of(&settings), Some(preset));
+                assert_eq!((&settings.sip_ports, settings.block_scope), (&ports, scope));
+            }
+        }
     }
 }

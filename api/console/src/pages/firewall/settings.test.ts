@@ -6,6 +6,8 @@ import { PRESETS, presetOf, rebase, type Settings } from './settings';
 const STANDARD: Settings = {
   ...PRESETS.standard,
   mode: 'block',
+  sip_ports: [{ first: 5060, last: 5060 }],
+  block_scope: 'signalling',
   geo: { enabled: true, policy: 'deny', countries: ['CN', 'RU'], confirm_until: null, confirm_seconds: null },
   feed_quorum: 1,
   webhook: '',
@@ -41,6 +43,7 @@ test('changes are told in words, and rules that change alike are counted', () =>
   const now: Settings = {
     ...STANDARD,
     ...PRESETS['sipprot-compat'],
+    block_scope: 'everything',
     geo: { ...STANDARD.geo, countries: ['CN', 'PL'] },
   };
   expect(changesBetween(STANDARD, now).map(({ text }) => text)).toEqual([
@@ -54,7 +57,9 @@ test('changes are told in words, and rules that change alike are counted', () =>
   ).toEqual([]);
 });
 
-test('a preset is known by its values, whatever the mode', () => {
+test('a preset is known by its values, whatever the mode and the ports', () => {
+  const sip_ports = [{ first: 5080, last: 5080 }];
+  expect(presetOf({ ...STANDARD, sip_ports, block_scope: 'everything' })).toBe('standard');
   expect(presetOf({ ...STANDARD, mode: 'watch' })).toBe('standard');
   expect(presetOf({ ...STANDARD, ...PRESETS['sipprot-compat'] })).toBe('sipprot-compat');
   expect(presetOf({ ...STANDARD, block_threshold: 4 })).toBeNull();

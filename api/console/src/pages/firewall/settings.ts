@@ -15,7 +15,7 @@ export interface Settings extends Omit<Required<Answer>, 'rules'> {
 }
 
 type Values = Omit<Settings, 'version' | 'preset'>;
-type PresetValues = Omit<Values, 'mode' | 'geo' | 'feed_quorum' | 'webhook'>;
+type PresetValues = Omit<Values, 'mode' | 'sip_ports' | 'block_scope' | 'geo' | 'feed_quorum' | 'webhook'>;
 
 export const RULE_MODES: readonly RuleMode[] = ['off', 'observe', 'enforce'];
 
@@ -47,12 +47,10 @@ const QUIET: readonly Rule[] = ['account-fraud', 'not-sip', 'tls-sessions'];
 const CLASSIC: readonly Rule[] = ['bad-registrations', 'blocked-user-agent', 'tftp', 'dns'];
 
 const STANDARD: PresetValues = {
-  sip_ports: [{ first: 5060, last: 5060 }],
   bad_registrations_per_minute: 10,
   block_seconds: [3600, 14_400, 86_400],
   block_threshold: 3,
   blocked_user_agents: ['friendly-scanner', 'sipsak', 'Elite'],
-  block_scope: 'signalling',
   rules: rules((rule) => (QUIET.includes(rule) ? 'observe' : 'enforce')),
 };
 
@@ -62,15 +60,12 @@ export const PRESETS: Record<Preset, PresetValues> = {
   'sipprot-compat': {
     ...STANDARD,
     block_seconds: [3600],
-    block_scope: 'everything',
     rules: rules((rule) => (CLASSIC.includes(rule) ? 'enforce' : 'observe')),
   },
 };
 
 export function presetOf(settings: Settings): Preset | null {
-  // New clusters have this scope beside the standard.
-  const own = settings.block_scope === 'servers' ? { ...settings, block_scope: 'signalling' } : settings;
-  const equals = (preset: Preset) => same({ ...own, ...PRESETS[preset] }, own);
+  const equals = (preset: Preset) => same({ ...settings, ...PRESETS[preset] }, settings);
   return (Object.keys(PRESETS) as Preset[]).find(equals) ?? null;
 }
 

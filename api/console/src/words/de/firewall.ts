@@ -30,7 +30,7 @@ export const firewall: Words['firewall'] = {
   about: {
     mode: 'Angriffe werden in beiden Betriebsarten erkannt und angezeigt.',
     preset:
-      'Stellt Ports, Grenzen, Sperrzeiten, User-Agents und Regeln zusammen ein. Bis Sie speichern, ändert sich nichts.',
+      'Stellt Grenzen, Sperrzeiten, User-Agents und Regeln zusammen ein. Bis Sie speichern, ändert sich nichts.',
     sipPorts: 'Wo Ihre Telefonanlagen SIP erwarten, über UDP und TCP.',
     badRegistrations:
       'So viele Authentifizierungsfehler einer Adresse innerhalb einer Minute gelten als Angriff.',
@@ -65,7 +65,7 @@ export const firewall: Words['firewall'] = {
     },
     'sipprot-compat': {
       name: 'Wie sipPROT',
-      about: 'Dessen vier Regeln; Sperren von einer Stunde, die alles schließen, die vierte dauerhaft.',
+      about: 'Dessen vier Regeln; Sperren von einer Stunde, die vierte dauerhaft.',
     },
   },
   ownPreset: 'Ihre Einstellungen entsprechen keiner von beiden.',

@@ -28,8 +28,7 @@ export const firewall = {
 
   about: {
     mode: 'Attacks are found and shown in both modes.',
-    preset:
-      'Sets ports, limits, block times, user agents and rules together. Nothing changes until you save.',
+    preset: 'Sets limits, block times, user agents and rules together. Nothing changes until you save.',
     sipPorts: 'Where your telephone systems expect SIP, over UDP and TCP.',
     badRegistrations: 'This many failed authentications from one address within a minute count as an attack.',
     blockTime: 'How long an attacker is blocked: the first time, the second, and so on.',
@@ -60,7 +59,7 @@ export const firewall = {
     standard: { name: 'Standard', about: 'All rules, and longer blocks for attackers who return.' },
     'sipprot-compat': {
       name: 'Like sipPROT',
-      about: 'Its four rules; blocks of one hour that close everything, the fourth for good.',
+      about: 'Its four rules; blocks of one hour, the fourth for good.',
     },
   },
   ownPreset: 'Your settings are like neither of them.',
