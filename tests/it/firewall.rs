@@ -294,6 +294,7 @@ fn a_confirmed_block_replaces_the_provisional_one() {
 fn everything() -> Desired {
     Desired {
         partitions: Vec::new(),
+        spared: BTreeSet::new(),
         blocked: until(&["10.77.0.2", "fd77::2"], NOW.after(HOUR)),
         soft_blocked: until(&["10.77.0.3"], NOW.after(HOUR)),
         narrow: BTreeMap::new(),

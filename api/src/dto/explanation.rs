@@ -39,7 +39,7 @@ fn passed_step(step: Step, why: &Passed) -> PassedStep {
         Passed::NotPermanent => (PassedCode::NotPermanent, None),
         Passed::OnNoFeed => (PassedCode::OnNoFeed, None),
         Passed::OpenCountry => (PassedCode::OpenCountry, None),
-        Passed::LocalFacts => (PassedCode::KnownSource, None),
+        Passed::LocalFacts | Passed::Spared => (PassedCode::KnownSource, None),
     };
     PassedStep { step: step.name().into(), reason: why.to_string(), reason_code, ports }
 }

@@ -14,6 +14,7 @@ use api_types::protection::{Imported, LeftOutKind};
 use http::StatusCode;
 use log_format::event::{AddressList, Privilege, Text};
 use log_format::time::Timestamp;
+use projections::decide::precedence::names_one_address;
 use projections::decide::{CommandBody, Expiry, ListItem, MAX_BLOCK_SECONDS, MAX_LISTED};
 use projections::read::ReadModels;
 use serde::Deserialize;
@@ -211,6 +212,11 @@ fn effect(entry: &FileEntry, (views, list): (&ReadModels, AddressList), now: Tim
     if list == AddressList::Deny {
         if let Some(why) = views.never_within(&network) {
             let reason = format!("{network} is or holds {why}, which is never blocked");
+            return Effect::LeftOut(LeftOutKind::NeverBlock, reason);
+        }
+        if names_one_address(&network) && views.standing.has(network.addr(), now) {
+            let reason =
+                format!("phones or a trunk work from {}; to cut them off, deny it by itself", network.addr());
             return Effect::LeftOut(LeftOutKind::NeverBlock, reason);
         }
         if views.denylist.place(AddressList::Allow, network, now).is_some() {

@@ -154,10 +154,13 @@ fn locks_out(app: &App, (remote, confirm): (IpAddr, bool), geo: &GeoProtection) 
     let sources = app.auth.sources(app.clock());
     let sessions =
         sources.into_iter().filter(|source| *source != remote && blocked(*source).is_some()).count();
-    let registered =
-        cluster.hosts.into_iter().filter_map(|host| host.status).flat_map(|status| status.geo.registered);
-    let registered = registered.filter(|(country, _)| geo.drops(*country));
-    let registered = registered.fold(0_u32, |sum, (_, count)| sum.saturating_add(count));
+    // Every host knows the sources of all, so the one that has heard of most has the number.
+    let statuses = cluster.hosts.into_iter().filter_map(|host| host.status);
+    let counts = statuses.map(|status| {
+        let dropped = status.geo.registered.into_iter().filter(|(country, _)| geo.drops(*country));
+        dropped.fold(0_u32, |sum, (_, count)| sum.saturating_add(count))
+    });
+    let registered = counts.max().unwrap_or_default();
     if country.is_none() && sessions == 0 && registered == 0 {
         return Ok(false);
     }

@@ -153,3 +153,21 @@ async fn says(client: &Client, address: &str, part: &str) {
     let explained = get(client, &format!("ip/{address}")).await;
     assert!(explained["sentence"].as_str().unwrap().contains(part), "{}", explained["sentence"]);
 }
+
+#[tokio::test]
+async fn an_import_leaves_known_sources_out_even_if_it_is_confirmed() {
+    let host = Host::start();
+    report(&host);
+    let client = host.signed_in().await;
+    let file = client.clone().with("content-type", "text/plain");
+    let path = "/api/v1/lists/deny/import?dry_run=false&confirm=true";
+    let imported =
+        file.send(Method::POST, path, "192.0.2.31\n192.0.2.32\n192.0.2.66\n192.0.2.0/25").await.ok();
+    assert_eq!([&imported["new"], &imported["never_block"]], [2, 2]);
+    let now = host.world.now();
+    let drops = |last: u8| {
+        let held = host.world.views().held([192, 0, 2, last].into(), None, now);
+        projections::decide::precedence::verdict(&held).drops()
+    };
+    assert_eq!([31, 32, 33, 34, 66].map(drops), [false, false, false, true, true]);
+}

@@ -306,9 +306,9 @@ async fn countries_that_lock_out_known_addresses_need_two_confirmations() {
     let refused = at(0).put(SETTINGS, &with(true, "deny", json!(["DE", "PL"]))).await;
     assert_eq!((refused.status, refused.code().as_str()), (StatusCode::CONFLICT, "would_lock_out"));
     let facts = refused.json();
-    assert_eq!((&facts["address"], &facts["registered_sources"]), (&json!("127.0.0.1"), &json!(34)));
+    assert_eq!((&facts["address"], &facts["registered_sources"]), (&json!("127.0.0.1"), &json!(17)));
     assert!(
-        facts["detail"].as_str().unwrap().contains("your own address 127.0.0.1 (DE), 34 phones"),
+        facts["detail"].as_str().unwrap().contains("your own address 127.0.0.1 (DE), 17 phones"),
         "{facts}"
     );
     let phones = at(0).put(SETTINGS, &with(true, "allow", json!(["DE"]))).await;

@@ -42,7 +42,7 @@ pub struct Imported {
     pub repeated: usize,
     /// Networks that are too wide for the list.
     pub too_wide: usize,
-    /// Networks with an address that is never blocked.
+    /// Networks with an address that is never blocked, and addresses of working phones or a trunk.
     pub never_block: usize,
     /// Networks that are also on the allowlist, which wins.
     pub allowlisted: usize,

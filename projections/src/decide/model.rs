@@ -263,6 +263,8 @@ impl Model {
             permanent: self.addresses.denial(address, DeniedBy::Threshold, now).map(|(network, _)| network),
             feeds: None,
             border: Border::Open,
+            has_standing: self.standing.has(address, now),
+            is_known_here: false,
         }
     }
 

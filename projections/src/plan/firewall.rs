@@ -7,7 +7,7 @@
 //! The actuator decides in the order of [`crate::decide::Verdict`]: never-block first; of allowed
 //! and denied networks the longest prefix, of equals the allowed one; then blocks, then soft
 //! blocks. Denials by the threshold and temporary blocks of networks yield to every allowance, so
-//! the plan leaves them out where one applies.
+//! the plan leaves them out where one applies. Denied networks spare the known sources in them.
 
 mod at_systems;
 mod pairs;
@@ -29,6 +29,7 @@ pub use self::at_systems::{AtSystem, Sparing, SystemBlocks};
 pub use self::pairs::MAX_PAIRS;
 use super::partitions::{self, PartitionRules, PartitionsChange};
 use crate::block_table::{network_of, networks_from};
+use crate::decide::precedence::names_one_address;
 use crate::decide::{DeniedBy, Exclusion, Model, Pair, Verdict};
 
 /// The wanted state of the kernel.
@@ -48,6 +49,8 @@ pub struct FirewallPlan {
     pub blocked_nets: BTreeSet<IpNet>,
     /// Blocked until the plan removes them.
     pub denied: BTreeSet<IpNet>,
+    /// Known sources that the denied networks around them do not drop.
+    pub spared: BTreeSet<IpAddr>,
     /// Never blocked, unless a longer prefix is denied.
     pub allowed: BTreeSet<IpNet>,
     /// Never blocked: the cluster's own hosts.
@@ -147,6 +150,9 @@ pub struct FirewallChange {
     pub blocked_nets: BTreeMap<IpNet, Membership>,
     /// Networks to add to the denied ones or remove from them.
     pub denied: BTreeMap<IpNet, Membership>,
+    /// All spared sources, if a denial concerns one. Other changes of them wait for the next whole
+    /// plan.
+    pub spared: Option<BTreeSet<IpAddr>>,
     /// Networks to add to the allowed ones or remove from them.
     pub allowed: BTreeMap<IpNet, Membership>,
     /// The whole never-block list, if it changed.
@@ -173,6 +179,7 @@ impl FirewallChange {
             pairs,
             blocked_nets,
             denied,
+            spared,
             allowed,
             never_block,
             partitions,
@@ -186,6 +193,7 @@ impl FirewallChange {
         self.pairs = pairs.or_else(|| self.pairs.take());
         self.blocked_nets.extend(blocked_nets);
         self.denied.extend(denied);
+        self.spared = spared.or_else(|| self.spared.take());
         self.allowed.extend(allowed);
         self.never_block = never_block.or_else(|| self.never_block.take());
         self.terms = terms.or_else(|| self.terms.take());
@@ -203,6 +211,7 @@ impl FirewallPlan {
             pairs,
             blocked_nets,
             denied,
+            spared,
             allowed,
             never_block,
             partitions: _,
@@ -233,6 +242,9 @@ impl FirewallPlan {
         }
         apply_list(&mut self.blocked_nets, blocked_nets);
         apply_list(&mut self.denied, denied);
+        if let Some(spared) = spared {
+            self.spared.clone_from(spared);
+        }
         apply_list(&mut self.allowed, allowed);
         if let Some(never_block) = never_block {
             self.never_block.clone_from(never_block);
@@ -273,9 +285,10 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
             .filter(|(network, denial)| is_in_force(model, *network, denial.by, now))
             .map(|(network, _)| network)
             .collect(),
+        spared: spared_sources(model, now),
         allowed: model.addresses.allowed.iter(now).map(|(network, _)| network).collect(),
         never_block: never_block(model),
-        partitions: partitions::rules(model.owners(), now),
+        partitions: partitions::rules(model.owners(), &model.standing, now),
         terms: Terms::of(model, host),
     };
     for address in model.addresses.blocks.addresses() {
@@ -325,6 +338,7 @@ pub fn difference(from: &FirewallPlan, to: &FirewallPlan) -> FirewallChange {
         pairs: (from.pairs != to.pairs).then(|| to.pairs.clone()),
         blocked_nets: list_difference(&from.blocked_nets, &to.blocked_nets),
         denied,
+        spared: (from.spared != to.spared).then(|| to.spared.clone()),
         allowed: list_difference(&from.allowed, &to.allowed),
         never_block: (from.never_block != to.never_block).then(|| to.never_block.clone()),
         partitions: PartitionsChange { is_outdated: from.partitions != to.partitions, ..Default::default() },
@@ -418,6 +432,7 @@ impl FirewallChange {
             DenylistEvent::AddressDenied(AddressDenied { network, .. }) => {
                 self.note_within(*network, model, now);
                 self.note_denied(*network, model, now);
+                self.note_spared(*network, model, now);
             }
             DenylistEvent::AddressAllowed(AddressAllowed { network, .. }) => {
                 self.note_allowed(*network, model, now);
@@ -427,6 +442,7 @@ impl FirewallChange {
                 AddressList::Deny => {
                     self.note_within(*network, model, now);
                     self.note_denied(*network, model, now);
+                    self.note_spared(*network, model, now);
                     let is_blockable = networks_from(network.network()).any(|other| other == *network);
                     if is_blockable {
                         self.note_blocked(*network, model, now);
@@ -485,6 +501,13 @@ impl FirewallChange {
         self.denied.insert(network, Membership::of(is_listed));
     }
 
+    /// The model has folded the whole entry, so one walk through the sources serves all of it.
+    fn note_spared(&mut self, network: IpNet, model: &Model, now: Timestamp) {
+        if self.spared.is_none() && model.standing.within(network, now).next().is_some() {
+            self.spared = Some(spared_sources(model, now));
+        }
+    }
+
     fn note_blocked(&mut self, network: IpNet, model: &Model, now: Timestamp) {
         self.blocked_nets.insert(network, Membership::of(is_blocked(model, &network, now)));
     }
@@ -541,6 +564,15 @@ fn is_in_force(model: &Model, network: IpNet, by: DeniedBy, now: Timestamp) -> b
         DeniedBy::Person => true,
         DeniedBy::Threshold => model.addresses.allowance(network.addr(), now).is_none(),
     }
+}
+
+/// The known sources that a denied network holds, and that no entry names.
+fn spared_sources(model: &Model, now: Timestamp) -> BTreeSet<IpAddr> {
+    let is_in_denied_network = |source: &IpAddr| {
+        let denial = model.addresses.denial(*source, DeniedBy::Person, now);
+        denial.is_some_and(|(network, _)| !names_one_address(&network))
+    };
+    model.standing.pairs(now).map(|pair| pair.source).filter(is_in_denied_network).collect()
 }
 
 fn never_block(model: &Model) -> BTreeSet<IpNet> {

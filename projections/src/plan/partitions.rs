@@ -8,7 +8,8 @@ use log_format::event::{AccountEvent, AddressList, ComputeEvent, Event, GeoProte
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::{Compute, Owners, PartitionLists};
+use crate::decide::precedence::names_one_address;
+use crate::decide::{Compute, Owners, PartitionLists, Standings};
 use crate::spans::{AddressRange, flatten};
 
 /// The rules for the packets to one partition's systems. No two ranges of sources overlap.
@@ -29,12 +30,22 @@ pub struct PartitionRules {
 }
 
 impl PartitionRules {
-    fn new(partition: &str, systems: Vec<AddressRange>, lists: &PartitionLists, now: Timestamp) -> Self {
-        let entries: BTreeMap<IpNet, AddressList> =
-            lists.entries(now).map(|(network, entry)| (network, entry.list)).collect();
-        let ranges = flatten(&entries);
-        let of =
-            |wanted| ranges.iter().filter(|(_, list)| *list == wanted).map(|(range, _)| *range).collect();
+    fn new(
+        partition: &str,
+        systems: Vec<AddressRange>,
+        lists: &PartitionLists,
+        standing: &Standings,
+        now: Timestamp,
+    ) -> Self {
+        let mut entries: BTreeMap<IpNet, Option<AddressList>> =
+            lists.entries(now).map(|(network, entry)| (network, Some(entry.list))).collect();
+        entries
+            .extend(spared(&systems, lists, standing, now).into_iter().map(|source| (source.into(), None)));
+        let mut ranges = flatten(&entries);
+        ranges.retain(|(_, list)| list.is_some());
+        let of = |wanted| {
+            ranges.iter().filter(|(_, list)| *list == Some(wanted)).map(|(range, _)| *range).collect()
+        };
         let is_unlisted = |address: &IpAddr| ranges.iter().all(|(range, _)| !range.contains(*address));
         Self {
             partition: partition.to_owned(),
@@ -57,15 +68,38 @@ impl PartitionRules {
     }
 }
 
+/// The known sources of these systems that a denied network holds.
+fn spared(
+    systems: &[AddressRange],
+    lists: &PartitionLists,
+    standing: &Standings,
+    now: Timestamp,
+) -> BTreeSet<IpAddr> {
+    let mut spared = BTreeSet::new();
+    for (network, entry) in lists.entries(now) {
+        if entry.list == AddressList::Allow || names_one_address(&network) {
+            continue;
+        }
+        for pair in standing.within(network, now) {
+            let is_of_systems = systems.iter().any(|range| range.contains(pair.system));
+            let deciding = || lists.entry_for(pair.source, now).map(|(deciding, _)| deciding);
+            if is_of_systems && deciding() == Some(network) {
+                spared.insert(pair.source);
+            }
+        }
+    }
+    spared
+}
+
 /// The rules of all partitions that have any, and systems for which they hold.
-pub fn rules(owners: Owners<'_>, now: Timestamp) -> Vec<PartitionRules> {
+pub fn rules(owners: Owners<'_>, standing: &Standings, now: Timestamp) -> Vec<PartitionRules> {
     if !owners.compute.has_partition_lists() {
         return Vec::new();
     }
     let mut systems: BTreeMap<&str, Vec<AddressRange>> = BTreeMap::new();
     owners.all().for_each(|(range, (partition, _))| systems.entry(partition).or_default().push(range));
     let rules = owners.compute.partition_lists().filter_map(|(partition, lists)| {
-        Some(PartitionRules::new(partition, systems.remove(partition)?, lists, now))
+        Some(PartitionRules::new(partition, systems.remove(partition)?, lists, standing, now))
     });
     rules.filter(|rules| !rules.is_empty()).collect()
 }

@@ -263,7 +263,10 @@ impl ReadModels {
         let never = special(address).or_else(|| self.hosts.owner(address).map(NeverBlocked::Host));
         match never {
             Some(_) => Held { never, ..Held::default() },
-            None => self.denylist.held(address, port, now),
+            None => Held {
+                has_standing: self.standing.has(address, now),
+                ..self.denylist.held(address, port, now)
+            },
         }
     }
 

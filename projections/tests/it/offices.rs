@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use ipnet::IpNet;
 use log_format::event::*;
 use log_format::ids::Level;
-use projections::decide::{Channel, CommandBody, MAX_SPARED};
+use projections::decide::{Channel, CommandBody, Expiry, ListItem, MAX_SPARED};
 use projections::mail_text::{RenderContext, Writer};
 use projections::plan::firewall::{AtSystem, changes_of, desired};
 use projections::read::{LocalFacts, PartitionView};
@@ -312,4 +312,26 @@ fn a_full_list_of_phones_is_mailed_once_a_day() {
         let mails = world.mails_after(3_600);
         assert!(mails.len() == 1 && mails[0].contains("10.1.35.1 holds most of it"), "{mails:?}");
     }
+}
+
+#[test]
+fn a_denied_network_spares_an_office_until_its_address_is_denied() {
+    let mut world = world();
+    world.works(OFFICE, PBX1);
+    let deny = |world: &mut World, network: &str| {
+        let item =
+            ListItem { network: network.parse().unwrap(), expiry: Expiry::Never, note: Text::default() };
+        world.submit(CommandBody::ListNetworks { list: AddressList::Deny, items: vec![item] }).unwrap();
+        assert_eq!(world.plan.spared, desired(&world.model, THIS, world.now).spared);
+    };
+    deny(&mut world, "203.0.113.0/24");
+    assert_eq!(world.plan.spared, [ip(OFFICE)].into());
+    assert!(!world.model.drops(ip(OFFICE)));
+    assert!(world.model.drops(ip("203.0.113.8")));
+    let sentence = world.views.explain(ip(OFFICE), None, world.now).sentence();
+    assert!(sentence.contains("spares it"), "{sentence}");
+
+    deny(&mut world, "203.0.113.7/32");
+    assert!(world.plan.spared.is_empty());
+    assert!(world.model.drops(ip(OFFICE)));
 }

@@ -43,6 +43,8 @@ pub struct Desired {
     pub blocked_nets: BTreeSet<IpNet>,
     /// Dropped, unless a more specific or equal network is in `allowed`.
     pub denied: BTreeSet<IpNet>,
+    /// Addresses for which the networks in `denied` do not hold. An entry for the address does.
+    pub spared: BTreeSet<IpAddr>,
     /// Not dropped, unless a more specific network is in `denied`.
     pub allowed: BTreeSet<IpNet>,
     /// Not dropped, whatever the other lists say: own addresses, peers, gateways.
@@ -51,7 +53,7 @@ pub struct Desired {
     pub partitions: Vec<projections::plan::partitions::PartitionRules>,
     /// Flooded protected addresses, and until when unknown sources are rationed there.
     pub flooded: BTreeMap<IpAddr, Timestamp>,
-    /// Addresses of blocklist feeds, dropped unless another list contains them; `None`: the kernel
+    /// Addresses of blocklist feeds, dropped unless they are exempt or allowed; `None`: the kernel
     /// keeps what it has. They are many and rarely change, so they are not encoded with the rest.
     #[serde(skip)]
     pub feeds: Option<Arc<Dropped>>,
@@ -127,7 +129,7 @@ pub enum Change {
         /// The system.
         system: IpAddr,
     },
-    /// Do not drop an address for its country, from now on, for so long.
+    /// Do not drop an address for its country or for a feed, from now on, for so long.
     ExemptRegistered {
         /// The address.
         address: IpAddr,
@@ -191,6 +193,8 @@ pub(super) struct Lists {
     blocked: BTreeSet<IpNet>,
     /// Single addresses and networks to drop.
     denied: BTreeSet<IpNet>,
+    /// Left out of the denied networks.
+    spared: BTreeSet<IpAddr>,
     /// To let through.
     allowed: BTreeSet<IpNet>,
     /// To let through in any case.
@@ -204,6 +208,7 @@ impl Lists {
         Self {
             blocked: spelled(&desired.blocked_nets),
             denied: spelled(&desired.denied),
+            spared: desired.spared.iter().map(IpAddr::to_canonical).collect(),
             allowed: spelled(&desired.allowed),
             never_block: spelled(&desired.never_block),
         }
@@ -256,9 +261,17 @@ impl Lists {
         self.denied.iter().filter_map(single).filter(move |address| Family::of(*address) == of)
     }
 
-    /// The networks to drop.
+    /// The networks to drop, without the spared addresses.
     pub(super) fn denied_nets(&self, of: Family) -> Ranges {
-        ranges(self.denied.iter().filter(|net| single(net).is_none()), of)
+        let mut denied = ranges(self.denied.iter().filter(|net| single(net).is_none()), of);
+        self.spared_addresses(of).for_each(|address| denied.remove(&address));
+        denied
+    }
+
+    /// The spared addresses that no entry of their own denies.
+    fn spared_addresses(&self, of: Family) -> impl Iterator<Item = IpNet> {
+        let spared = self.spared.iter().map(|address| IpNet::from(*address));
+        spared.filter(move |net| family(net) == of && !self.denied.contains(net))
     }
 
     /// The networks to drop for a time.
@@ -287,6 +300,11 @@ impl Lists {
             match verdict {
                 Verdict::Drop => ranges.remove(net),
                 Verdict::Pass => ranges.insert(net),
+            }
+        }
+        for address in self.spared_addresses(of) {
+            if self.allowed.iter().any(|net| net.contains(&address)) {
+                ranges.insert(&address);
             }
         }
         for net in built_in_never_block().iter().chain(&self.never_block) {
@@ -388,5 +406,20 @@ mod tests {
         assert_eq!(lists.denied_nets(Family::V4).iter().count(), 1);
         assert_eq!(lists.denied_addresses(Family::V6).count(), 1);
         assert_eq!(lists.denied_nets(Family::V6), Ranges::default());
+    }
+
+    #[test]
+    fn a_spared_address_is_in_no_denied_network_until_an_entry_names_it() {
+        let office: IpAddr = "10.1.0.7".parse().unwrap();
+        let neighbour: IpAddr = "10.1.0.8".parse().unwrap();
+        let mut lists = Lists { spared: [office].into(), ..lists("10.1.0.0/24", "", "") };
+        assert!(!lists.denied_nets(Family::V4).hold(office));
+        assert!(lists.denied_nets(Family::V4).hold(neighbour));
+        assert!(!passes(&lists, "10.1.0.7"), "blocks still hold for it");
+        lists.allow("10.0.0.0/8".parse().unwrap());
+        assert!(passes(&lists, "10.1.0.7"));
+        assert!(!passes(&lists, "10.1.0.8"));
+        lists.deny(office.into());
+        assert!(!passes(&lists, "10.1.0.7"));
     }
 }

@@ -16,7 +16,7 @@
 //!     5. drop    soft, to SIP ports over UDP and TCP
 //!        drop    pairs, soft_pairs, narrow_pairs: as 2, 5 and 4, at one destination
 //!        drop    system_ports, and around_phones unless spared_phones: SIP at one destination
-//!     6. drop    feeds, feed_nets, to the ports that blocks close
+//!     6. drop    feeds, feed_nets, to the ports that blocks close, unless home holds the source
 //!     7. drop    countries, unless home holds the source
 //!        accept  on bridges and VLAN devices: their ports have counted it
 //!     8. drop    tftp, dns: what exceeds the rate of its source
@@ -148,12 +148,14 @@ fn rule(set: SetId, (sip, block): (&str, &str)) -> Option<Rule> {
             Rule { comment: format!("accept {name}"), statement: format!("{protocol} saddr @{name} accept") }
         }
         List::Denied | List::DeniedNets => drop_rule(name, &format!("{protocol} saddr @{name}"), ""),
-        List::Blocked
-        | List::Provisional
-        | List::PartlyBlocked
-        | List::BlockedNets
-        | List::Feeds
-        | List::FeedNets => drop_rule(name, &format!("{protocol} saddr @{name}"), block),
+        List::Blocked | List::Provisional | List::PartlyBlocked | List::BlockedNets => {
+            drop_rule(name, &format!("{protocol} saddr @{name}"), block)
+        }
+        // A rule is recognised by its comment, so a table whose rule spares nobody gets this one.
+        List::Feeds | List::FeedNets => {
+            let Rule { comment, statement } = drop_unless_home(set, block);
+            Rule { comment: format!("{comment} -home"), statement }
+        }
         // Before connection tracking a later fragment has no port: it is no narrow block's.
         List::PortBlocks => {
             let source = format!("meta l4proto {{ tcp, udp }} {protocol} saddr . th sport @{name}");
@@ -171,11 +173,16 @@ fn rule(set: SetId, (sip, block): (&str, &str)) -> Option<Rule> {
         }
         List::Home | List::Flooded | List::OfCountry(_) => return None,
         List::SystemPorts | List::AroundPhones | List::SparedPhones => return None,
-        List::Countries => {
-            let home = SetId::new(List::Home, set.family).name();
-            drop_rule(name, &format!("{protocol} saddr @{name} {protocol} saddr != @{home}"), block)
-        }
+        List::Countries => drop_unless_home(set, block),
     })
+}
+
+/// Drops the sources in a set, except for the phones and carriers that the host knows.
+fn drop_unless_home(set: SetId, ports: &str) -> Rule {
+    let name = set.name();
+    let protocol = protocol(set.family);
+    let home = SetId::new(List::Home, set.family).name();
+    drop_rule(name, &format!("{protocol} saddr @{name} {protocol} saddr != @{home}"), ports)
 }
 
 /// The rule of a set of blocks at one system. Its own set comes first, so that any other packet
@@ -517,10 +524,10 @@ mod tests {
                 "drop system_ports6 to 5060-5061,5080",
                 "drop around_phones4 to 5060-5061,5080",
                 "drop around_phones6 to 5060-5061,5080",
-                "drop feeds4",
-                "drop feeds6",
-                "drop feed_nets4",
-                "drop feed_nets6",
+                "drop feeds4 -home",
+                "drop feeds6 -home",
+                "drop feed_nets4 -home",
+                "drop feed_nets6 -home",
                 "drop countries4",
                 "drop countries6",
                 "limit strangers4 20+100 to 5060-5061,5080",

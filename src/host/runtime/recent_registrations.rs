@@ -1,6 +1,6 @@
-//! Addresses of phones that registered recently at this host's telephone systems, and of business
-//! partners such as carriers. Country blocks do not drop them, and a change of countries shows how
-//! many it would affect.
+//! Addresses of phones that registered recently at the cluster's telephone systems, and of business
+//! partners such as carriers. Feeds and country blocks do not drop them, and a change of countries
+//! shows how many it would affect.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -8,6 +8,9 @@
 //! the firewall's plan follows that verdict. An explanation uses it for the read models and also
 //! shows the skipped steps. The first step that decides wins, except that a soft block and a
 //! block of one port yield to a permanent one.
+//!
+//! No list cuts off working phones or a trunk: denied networks, feeds and countries spare them.
+//! Only an entry for their very address drops them, see [`names_one_address`].
 
 use std::fmt;
 
@@ -88,6 +91,23 @@ pub struct Held {
     pub feeds: Option<IpNet>,
     /// Whether its country is blocked. This is not in the log either.
     pub border: Border,
+    /// Whether the log knows it as a source of working phones, a trunk or a business partner.
+    pub has_standing: bool,
+    /// Whether the answering host knows it as one. The host remembers a source for a day after its
+    /// standing has ended.
+    pub is_known_here: bool,
+}
+
+/// Whether an entry of a denylist is about one address. Any other one spares known sources.
+pub fn names_one_address(network: &IpNet) -> bool {
+    network.prefix_len() == network.max_prefix_len()
+}
+
+impl Held {
+    /// Whether a denied network holds the address and spares it.
+    pub fn is_spared_by_denial(&self) -> bool {
+        self.has_standing && self.denied.is_some_and(|(network, _)| !names_one_address(&network))
+    }
 }
 
 /// Whether an address may connect because of its country.
@@ -127,6 +147,8 @@ pub enum Passed {
     OpenCountry,
     /// Its country is blocked, except for phones and carriers that the host knows.
     LocalFacts,
+    /// A denied network or a feed has it, and spares it as a phone or a carrier.
+    Spared,
 }
 
 impl fmt::Display for Passed {
@@ -143,6 +165,7 @@ impl fmt::Display for Passed {
             Self::NotPermanent => f.write_str("it has no permanent block"),
             Self::OnNoFeed => f.write_str("no feed blocks it"),
             Self::OpenCountry => f.write_str("its country is not blocked, or not known"),
+            Self::Spared => f.write_str("it is listed, but known as a phone or a carrier"),
             Self::LocalFacts => {
                 f.write_str("its country is blocked, but this host knows it as a phone or a carrier")
             }
@@ -186,6 +209,9 @@ fn walk(held: &Held, mut pass: impl FnMut(Step, Passed)) -> (Step, Verdict) {
 fn weigh(step: Step, held: &Held) -> Result<Verdict, Passed> {
     match step {
         Step::NeverBlock => held.never.map(Verdict::NeverBlocked).ok_or(Passed::NotProtected),
+        Step::Lists if held.is_spared_by_denial() => {
+            lists(&Held { denied: None, ..*held }).ok_or(Passed::Spared)
+        }
         Step::Lists => lists(held).ok_or(Passed::OnNoList),
         Step::PortBlock => match held.ports {
             HeldPorts { asked: Some(_), others: _ } if held.permanent.is_some() => {
@@ -205,6 +231,7 @@ fn weigh(step: Step, held: &Held) -> Result<Verdict, Passed> {
         Step::Permanent => {
             held.permanent.map(|network| Verdict::Denied { network, until: None }).ok_or(Passed::NotPermanent)
         }
+        Step::Feeds if held.feeds.is_some() && held.is_known_here => Err(Passed::Spared),
         Step::Feeds => {
             held.feeds.map(|network| Verdict::Denied { network, until: None }).ok_or(Passed::OnNoFeed)
         }
@@ -274,7 +301,7 @@ mod tests {
             let ports = HeldPorts { asked, others };
             let lists = [allowed, denied].map(|network| network.map(|network| (network, None)));
             let [allowed, denied] = lists;
-            Held { never, allowed, denied, ports, block, permanent, feeds, border }
+            Held { never, allowed, denied, ports, block, permanent, feeds, border, ..Held::default() }
         }
     }
 
@@ -288,6 +315,23 @@ mod tests {
             (ruling.step, ruling.verdict),
             (Step::Permanent, Verdict::Denied { network, until: None })
         );
+    }
+
+    #[test]
+    fn only_an_entry_for_its_very_address_drops_a_known_source() {
+        let address: IpNet = "192.0.2.1/32".parse().unwrap();
+        let network: IpNet = "192.0.2.0/24".parse().unwrap();
+        for (listed, is_spared) in [
+            (Held { denied: Some((network, None)), ..Held::default() }, true),
+            (Held { feeds: Some(network), ..Held::default() }, true),
+            (Held { feeds: Some(address), ..Held::default() }, true),
+            (Held { denied: Some((address, None)), ..Held::default() }, false),
+        ] {
+            assert!(drops(verdict(&listed)), "a stranger passes: {listed:?}");
+            let known = ruling(&Held { has_standing: true, is_known_here: true, ..listed });
+            assert_eq!(drops(known.verdict), !is_spared, "{listed:?}");
+            assert_eq!(known.passed.iter().any(|(_, why)| *why == Passed::Spared), is_spared);
+        }
     }
 
     proptest! {

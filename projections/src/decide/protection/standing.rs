@@ -111,6 +111,11 @@ impl Standings {
         self.pairs_of(source..=source, now)
     }
 
+    /// Whether a source has standing at any system at `now`.
+    pub fn has(&self, source: IpAddr, now: Timestamp) -> bool {
+        self.of(source, now).next().is_some()
+    }
+
     /// The standing of all addresses of a network at `now`.
     pub(crate) fn within(&self, network: IpNet, now: Timestamp) -> impl Iterator<Item = PairStanding> {
         self.pairs_of(network.network()..=network.broadcast(), now)

@@ -16,7 +16,7 @@ use super::order::{BlockKey, RowOrder};
 use super::search::{BlockSearch, page_of};
 use crate::block_table::{Block, BlockTable, network_of};
 use crate::decide::DeniedBy;
-use crate::decide::precedence::{Border, Held};
+use crate::decide::precedence::Held;
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::networks::{Listed, NetworkList};
 use crate::read::{Found, Page, TextFilter};
@@ -364,8 +364,7 @@ impl DenylistView {
             ports: self.blocks.held_ports(address, port, now),
             block: self.blocks.held(address, now),
             permanent: denied(DeniedBy::Threshold).map(|(network, _)| network),
-            feeds: None,
-            border: Border::Open,
+            ..Held::default()
         }
     }
 

@@ -27,7 +27,7 @@ pub struct LocalFacts {
     pub feeds: Option<IpNet>,
     /// Its country.
     pub country: Option<Country>,
-    /// Whether it is a phone or a carrier of this host, which may connect from any country.
+    /// Whether it is a phone or a carrier of this host, which feeds and countries spare.
     pub is_partner: bool,
     /// An operator's order at the host's own shell to stop blocking.
     pub opened: Option<PanicOpened>,
@@ -109,7 +109,12 @@ impl ReadModels {
             Some(_) => Border::Closed(IpNet::from(address)),
         };
         let blocks = Vec::from_iter(self.denylist.rows_of(address, now));
-        let held = Held { feeds: here.feeds, border, ..self.held(address, port, now) };
+        let held = Held {
+            feeds: here.feeds,
+            border,
+            is_known_here: here.is_partner,
+            ..self.held(address, port, now)
+        };
         let ruling = self.ruling_with(held, &blocks, port.map(|port| SocketAddr::new(address, port)));
         let allowed = match ruling.verdict {
             Verdict::Allowed { network, .. } => self.denylist.allowance_of(network, now),

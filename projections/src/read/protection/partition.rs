@@ -13,8 +13,8 @@ use super::denylist::{DenylistRow, Reason};
 use super::explain::LocalFacts;
 use super::sentence::describe_attack;
 use crate::address::{canonical, shown};
-use crate::decide::precedence::verdict;
-use crate::decide::{PartitionLists, Systems, Verdict};
+use crate::decide::precedence::{names_one_address, verdict};
+use crate::decide::{PairStanding, PartitionLists, Systems, Verdict};
 use crate::moment::moment;
 use crate::read::ReadModels;
 
@@ -248,6 +248,12 @@ impl<'a> PartitionView<'a> {
         Ruling { address, outcome: self.outcome(address, &rows, here), cause }
     }
 
+    /// What an address has at the partition's systems.
+    pub fn standing_of(&self, address: IpAddr) -> Vec<PairStanding> {
+        let pairs = self.views.standing.of(address, self.now);
+        pairs.filter(|pair| self.systems().had(pair.system, pair.seen_at)).collect()
+    }
+
     /// The addresses from which phones or a trunk of the partition have worked.
     pub fn offices(&self) -> BTreeSet<IpAddr> {
         let pairs =
@@ -316,11 +322,12 @@ impl<'a> PartitionView<'a> {
             Verdict::Blocked { .. } | Verdict::SoftBlocked { .. } | Verdict::Free => {}
         }
         if let Some((network, entry)) = self.lists.entry_for(address, self.now) {
-            return if entry.list == AddressList::Allow {
-                Outcome::Allowed(network)
-            } else {
-                Outcome::Denied(network)
-            };
+            if entry.list == AddressList::Allow {
+                return Outcome::Allowed(network);
+            }
+            if names_one_address(&network) || self.standing_of(address).is_empty() {
+                return Outcome::Denied(network);
+            }
         }
         let end = |is_meant: fn(Scope) -> bool| {
             let timed = rows.iter().filter(|row| row.sanction != Sanction::Permanent);
@@ -332,7 +339,7 @@ impl<'a> PartitionView<'a> {
             self.lists.unblock(address, self.now).map(|unblock| Outcome::Unblocked(unblock.until)),
             end(Scope::is_whole).map(Outcome::Blocked),
             country.filter(|country| self.lists.geo.drops(*country)).map(Outcome::CountryDenied),
-            here.feeds.map(|_| Outcome::OnBlocklist),
+            (here.feeds.is_some() && !here.is_partner).then_some(Outcome::OnBlocklist),
             country.filter(|country| of_provider.drops(*country)).map(Outcome::CountryDeniedByProvider),
             end(|scope| scope == Scope::AroundPhones).map(Outcome::AroundPhones),
             end(|scope| scope.port().is_some()).map(Outcome::PortsBlocked),

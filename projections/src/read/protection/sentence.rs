@@ -11,7 +11,7 @@ use super::denylist::{AttackReason, DenylistRow, Reason};
 use super::explain::{Explanation, PanicOpened};
 use super::standing::StandingRow;
 use crate::address::NeverBlocked;
-use crate::decide::precedence::{Border, Step};
+use crate::decide::precedence::{Border, Passed, Step};
 use crate::decide::{Exclusion, SYSTEM, Verdict};
 use crate::incidents::is_unblocked_guessing;
 use crate::moment::moment;
@@ -40,6 +40,9 @@ impl Explanation<'_> {
                 text.push_str(" Its country is blocked, but this host knows it as a phone or a carrier.");
             }
             (Border::Closed(_) | Border::Exempt, _) => {}
+        }
+        if self.ruling.passed.iter().any(|(_, why)| *why == Passed::Spared) {
+            text.push_str(" A denied network or a feed has it, but spares it as a phone or a carrier.");
         }
         if self.notes.iter().any(|row| row.noted.kind == NoteKind::SpoofSuspected) {
             text.push_str(" Other senders seem to forge packets with this address.");

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use actuators::firewall::{Change, Refused, Shaped, Traffic};
+use ipnet::IpNet;
 use log_format::event::{BlockScope, EnforcementMode, PortRange};
 use log_format::time::Timestamp;
 use projections::plan::firewall::{AddressPlan, FirewallChange, Membership, Terms};
@@ -41,9 +42,15 @@ pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Cha
         Membership::Listed => Change::BlockNet(network),
         Membership::Absent => Change::UnblockNet(network),
     }));
-    changes.extend(change.denied.iter().map(|(&network, membership)| match membership {
-        Membership::Listed => Change::Deny(network),
-        Membership::Absent => Change::Undeny(network),
+    let holds_spared = |network: IpNet| {
+        let addresses = network.network()..=network.broadcast();
+        change.spared.as_ref().is_some_and(|spared| spared.range(addresses).next().is_some())
+    };
+    changes.extend(change.denied.iter().filter_map(|(&network, membership)| match membership {
+        // It comes with the whole plan, which has the spared sources: they are never dropped.
+        Membership::Listed if holds_spared(network) => None,
+        Membership::Listed => Some(Change::Deny(network)),
+        Membership::Absent => Some(Change::Undeny(network)),
     }));
     changes.extend(change.allowed.iter().map(|(&network, membership)| match membership {
         Membership::Listed => Change::Allow(network),
@@ -139,5 +146,17 @@ mod tests {
         let mapped =
             Change::Provisional { address: "::ffff:192.0.2.1".parse().unwrap(), lasts: Duration::MAX };
         assert_eq!(without_refused(&[mapped], &[spared]), []);
+    }
+
+    #[test]
+    fn a_denied_network_with_a_spared_source_waits_for_the_whole_plan() {
+        let with_office: IpNet = "192.0.2.0/24".parse().unwrap();
+        let without: IpNet = "198.51.100.0/24".parse().unwrap();
+        let change = FirewallChange {
+            denied: [(with_office, Membership::Listed), (without, Membership::Listed)].into(),
+            spared: Some([IpAddr::from([192, 0, 2, 7])].into()),
+            ..FirewallChange::default()
+        };
+        assert_eq!(kernel_changes(&change, Timestamp::ZERO), [Change::Deny(without)]);
     }
 }

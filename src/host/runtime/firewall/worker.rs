@@ -92,8 +92,8 @@ struct FirewallWorker {
     countries: Box<Networks>,
     /// Networks of the countries that partitions name.
     partition_countries: actuators::firewall::CountryNetworks,
-    /// Whether the rules of partitions wait for the next plan.
-    awaits_partitions: bool,
+    /// Whether the rules of partitions, or a denial that spares sources, wait for the next plan.
+    awaits_plan: bool,
     /// Since when they are being loaded into the kernel; `None`: all are there.
     loads_countries_since: Option<Duration>,
     /// Addresses that the log has released: sensors must treat them as new sources.
@@ -155,7 +155,7 @@ pub(crate) fn start(
         rations: Rations::default(),
         countries: Box::default(),
         partition_countries: BTreeMap::new(),
-        awaits_partitions: false,
+        awaits_plan: false,
         loads_countries_since: None,
         released: Vec::new(),
         upto: LogIndex::new(0),
@@ -440,9 +440,10 @@ impl FirewallWorker {
             self.provisional.lift_ports(address);
         }
         self.released.extend(&change.partitions.forgotten);
-        self.awaits_partitions |= change.partitions.is_outdated;
+        let needs_plan = change.partitions.is_outdated || change.spared.is_some();
+        self.awaits_plan |= needs_plan;
         // These are rare and affect everything: the whole plan is simpler.
-        if change.never_block.is_some() || change.terms.is_some() || change.partitions.is_outdated {
+        if change.never_block.is_some() || change.terms.is_some() || needs_plan {
             self.ask_for_plan();
         }
     }
@@ -470,7 +471,7 @@ impl FirewallWorker {
     }
 
     fn converge(&mut self, plan: &FirewallPlan, upto: LogIndex, now: Timestamp) {
-        (self.is_plan_asked, self.awaits_partitions) = (false, false);
+        (self.is_plan_asked, self.awaits_plan) = (false, false);
         self.next_converge = self.host.clocks.now().monotonic + CONVERGE_EVERY;
         self.counters.next = Duration::ZERO;
         let watching = why_watching(&plan.terms, self.host.identity.host);
@@ -594,6 +595,7 @@ impl FirewallWorker {
             provisional: BTreeMap::new(),
             blocked_nets: plan.blocked_nets.clone(),
             denied: plan.denied.clone(),
+            spared: plan.spared.clone(),
             allowed: plan.allowed.clone(),
             never_block: plan.never_block.union(&self.never_block).copied().collect(),
             flooded: self.rations.current(now),
@@ -646,7 +648,7 @@ impl FirewallWorker {
     }
 
     fn note_enforced(&self) {
-        if self.failure.is_none() && !self.awaits_partitions {
+        if self.failure.is_none() && !self.awaits_plan {
             self.shared.enforce(self.upto);
         }
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use log_format::time::Timestamp;
 use node::Now;
 use projections::read::ReadModels;
 
@@ -21,6 +22,8 @@ pub(crate) struct Partners {
     /// Each system with each of its partners.
     known: BTreeSet<(IpAddr, IpAddr)>,
     removed: Vec<IpAddr>,
+    /// The time of the newest report that the firewall has heard of.
+    welcomed_upto: Timestamp,
     next_look: Duration,
     next_reminder: Duration,
 }
@@ -28,28 +31,44 @@ pub(crate) struct Partners {
 impl Partners {
     pub(crate) fn new(registered: RecentRegistrations) -> Self {
         let (next_look, next_reminder) = (Duration::ZERO, Duration::ZERO);
-        Self { registered, known: BTreeSet::new(), removed: Vec::new(), next_look, next_reminder }
+        Self {
+            registered,
+            known: BTreeSet::new(),
+            removed: Vec::new(),
+            welcomed_upto: Timestamp::ZERO,
+            next_look,
+            next_reminder,
+        }
     }
 
-    /// Reads the log's standings if that is due, and exempts new partners from country blocks.
-    /// After a start, so are the phones that have worked before it.
+    /// Reads the log's standings if that is due, and exempts their sources from feeds and country
+    /// blocks. That includes the phones of other hosts' servers, which may come here at any time.
     pub(crate) fn look(&mut self, views: &ReadModels, orders: &FirewallHandle, now: Now) {
         self.removed = views.standing.removals(now.wall).map(|removal| removal.source).collect();
         if now.monotonic < self.next_look {
             return;
         }
-        let is_start = std::mem::replace(&mut self.next_look, now.monotonic + LOOK_EVERY).is_zero();
-        let partners = views.standing.pairs(now.wall).filter(|pair| pair.is_partner);
-        let known: BTreeSet<(IpAddr, IpAddr)> = partners.map(|pair| (pair.system, pair.source)).collect();
-        if self.next_reminder <= now.monotonic || !known.is_subset(&self.known) {
-            let welcome = views.standing.pairs(now.wall).filter(|pair| pair.is_partner || is_start);
-            let mut all: Vec<IpAddr> = welcome.map(|pair| pair.source).collect();
-            all.dedup();
-            if !all.is_empty() {
-                self.registered.note(&all, now.wall);
-                orders.welcome(all);
-            }
+        self.next_look = now.monotonic + LOOK_EVERY;
+        let is_reminder = self.next_reminder <= now.monotonic;
+        if is_reminder {
             self.next_reminder = now.monotonic + REMIND_EVERY;
+        }
+        let welcomed_upto = self.welcomed_upto;
+        let mut known = BTreeSet::new();
+        let mut welcome = Vec::new();
+        for pair in views.standing.pairs(now.wall) {
+            if pair.is_partner {
+                known.insert((pair.system, pair.source));
+            }
+            if welcomed_upto < pair.seen_at || (pair.is_partner && is_reminder) {
+                welcome.push(pair.source);
+            }
+            self.welcomed_upto = self.welcomed_upto.max(pair.seen_at);
+        }
+        welcome.dedup();
+        if !welcome.is_empty() {
+            self.registered.note(&welcome, now.wall);
+            orders.welcome(welcome);
         }
         self.known = known;
     }

@@ -96,7 +96,7 @@ export const ip: Words['ip'] = {
     not_permanent: () => 'sie ist nicht dauerhaft gesperrt',
     on_no_feed: () => 'kein Feed sperrt sie',
     open_country: () => 'ihr Land ist nicht gesperrt oder nicht bekannt',
-    known_source: () => 'ihr Land ist gesperrt, aber dieser Host kennt sie als Telefon oder Provider',
+    known_source: () => 'sie wäre betroffen, ist aber als Telefon oder Provider bekannt',
   },
   unknown: 'Über diese Adresse ist nichts bekannt: Kein Host hat einen Angriff von ihr gesehen.',
   behind: 'Dieser Host ist nicht auf dem Stand des Clusters: Was er sagt, kann veraltet sein.',
