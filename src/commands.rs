@@ -276,6 +276,9 @@ fn parse() -> Result<Command, Failure> {
     let ordered = line.ordered();
     let matches = program.get_matches_from(name.into_iter().chain(ordered));
     output::begin(options::chosen_format(&matches));
+    if options::is_confirmed(&matches) {
+        cli::ask::confirm_harm();
+    }
     Ok(Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command)
 }
 

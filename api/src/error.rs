@@ -101,6 +101,8 @@ codes! {
     UnknownHost = "unknown_host", MISDIRECTED_REQUEST, "This server has another name";
     /// It would lock out the caller; `confirm=true` does it anyway.
     WouldLockOut = "would_lock_out", CONFLICT, "That would lock you out";
+    /// It would do more than it says; `confirm=true` does it anyway.
+    WouldHarm = "would_harm", CONFLICT, "That would do more than it says";
     /// A rule of the cluster refuses it; the problem has the rule's own code.
     Refused = "refused", CONFLICT, "The cluster refuses that";
     /// The host's configuration names no licence server.
@@ -277,6 +279,11 @@ impl ApiError {
     /// What went wrong, for people.
     pub(crate) fn detail(&self) -> &str {
         &self.0.problem.detail
+    }
+
+    /// What the change would do, if a confirmation lets it through.
+    pub(crate) fn harm(&self) -> Option<&str> {
+        self.0.problem.harm.as_deref()
     }
 
     /// The answer on the wire.

@@ -26,7 +26,7 @@ pub struct Block {
     /// Reason, shown with the block
     #[arg(long, default_value = "", hide_default_value = true)]
     note: String,
-    /// Block an address even if it is your own or that of a virtual server
+    /// Block an address even if it is your own, or that of a virtual server, an office or a trunk
     #[arg(long)]
     confirm: bool,
     #[command(flatten)]

@@ -1,6 +1,7 @@
 //! Requests to a host's API, with the types of `api-types`. An error becomes the right failure.
 
 use std::ops::Deref;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use api_types::access::{Problem, ProblemCode};
@@ -12,6 +13,9 @@ use crate::{Answer, Failure, Host, output, print};
 
 /// How often a change is tried while others change the same thing.
 const MAX_DRAFTS: u32 = 64;
+
+/// Whether the command was given `--confirm`.
+static IS_CONFIRMED: AtomicBool = AtomicBool::new(false);
 
 /// An answer, or a part of one, that is printed as JSON too. It reads as a `T`, and is written as
 /// the host sent it, with the members that this version does not know.
@@ -53,6 +57,22 @@ pub fn get<T: DeserializeOwned>(host: &Host, path: &str) -> Result<T, Failure> {
     read(block_on(host.client()?.ask("GET", path, None))?)
 }
 
+/// Lets this command's changes through although the host names a harm.
+pub fn confirm_harm() {
+    IS_CONFIRMED.store(true, Ordering::Relaxed);
+}
+
+/// Sends a change. With `--confirm` it is repeated if the host names a harm, so only routes that
+/// know the parameter get it.
+fn confirming(path: &str, ask: impl Fn(&str) -> Result<Answer, Failure>) -> Result<Answer, Failure> {
+    let answer = ask(path)?;
+    if !IS_CONFIRMED.load(Ordering::Relaxed) || answer.body.get("harm").is_none() {
+        return Ok(answer);
+    }
+    let separator = if path.contains('?') { '&' } else { '?' };
+    ask(&format!("{path}{separator}confirm=true"))
+}
+
 /// Sends a change. Its answer becomes a part of the command's result; with `IgnoredAny` as `T` it
 /// is not read.
 pub fn send<T: DeserializeOwned>(
@@ -61,25 +81,29 @@ pub fn send<T: DeserializeOwned>(
     path: &str,
     body: &impl Serialize,
 ) -> Result<T, Failure> {
-    read_change(block_on(host.client()?.ask(method, path, Some(&request(body)?)))?)
+    let body = request(body)?;
+    read_change(confirming(path, |path| block_on(host.client()?.ask(method, path, Some(&body))))?)
 }
 
 /// The same for a change without a body.
 pub fn send_empty<T: DeserializeOwned>(host: &Host, method: &str, path: &str) -> Result<T, Failure> {
-    read_change(block_on(host.client()?.ask(method, path, None))?)
+    read_change(confirming(path, |path| block_on(host.client()?.ask(method, path, None)))?)
 }
 
 /// The same for a change that is refused if the version has changed since it was read. `draft`
 /// reads that version and makes the body, and is asked again if another change has come between.
 pub fn send_if_unchanged<T: DeserializeOwned, B: Serialize>(
     host: &Host,
-    target: (&str, &str),
+    (method, path): (&str, &str),
     draft: impl Fn() -> Result<(B, u64), Failure>,
 ) -> Result<T, Failure> {
     let mut left = MAX_DRAFTS;
     loop {
         let (body, version) = draft()?;
-        let answer = block_on(host.client()?.ask_if_unchanged(target, &request(&body)?, version))?;
+        let body = request(&body)?;
+        let answer = confirming(path, |path| {
+            block_on(host.client()?.ask_if_unchanged((method, path), &body, version))
+        })?;
         left -= 1;
         if answer.status != 412 || left == 0 {
             return read_change(answer);
@@ -160,6 +184,7 @@ pub fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
         (status, code) if code == ProblemCode::default() => Err(Failure::Failed(anyhow::anyhow!(
             "the server answered {status}, but not as Palisade does; is this the address of a console?"
         ))),
+        (_, ProblemCode::WouldHarm) => Err(Failure::Refused(format!("{detail} (--confirm)"))),
         (400 | 422, _) => Err(Failure::Usage(detail)),
         (403 | 404 | 409 | 412, _) => Err(Failure::Refused(detail)),
         (_, ProblemCode::SiteUnreachable) => Err(Failure::Failed(anyhow::anyhow!(print::plain(&detail)))),

@@ -44,7 +44,7 @@ struct Add {
     /// Reason, shown on the list; up to 256 characters
     #[arg(long, default_value = "", hide_default_value = true)]
     note: String,
-    /// Deny a network even if it contains your own address or that of a virtual server
+    /// Deny it even if that cuts off you, a virtual server, an office or a trunk
     #[arg(long)]
     confirm: bool,
     #[command(flatten)]

@@ -21,6 +21,9 @@ pub(super) const WITHOUT_RESULT: [(&str, &str); 10] = [
     ("complete", "prints words for that script"),
 ];
 
+/// The commands that may be refused for their harm, beside those with a `--confirm` of their own.
+const NAMING_HARM: [&str; 4] = ["settings set", "customer suspend", "backup dataset set", "server failback"];
+
 /// The options with a value that may stand in front of a command.
 const MOVABLE: [&str; 5] = ["--config", "--format", "--server", "--ca", "--token-file"];
 const YES: &str = "--yes";
@@ -41,7 +44,12 @@ pub(super) fn add_missing(command: Command, path: &str) -> Command {
         return command;
     }
     let has_result = WITHOUT_RESULT.iter().all(|(without, _)| *without != path);
-    let wanted = [Some(config().hide(true)), Some(yes().hide(true)), has_result.then(format)];
+    let wanted = [
+        Some(config().hide(true)),
+        Some(yes().hide(true)),
+        has_result.then(format),
+        NAMING_HARM.contains(&path).then(confirm),
+    ];
     let is_missing = |new: &Arg| find(&command, new.get_id().as_str()).is_none();
     let missing = Vec::from_iter(wanted.into_iter().flatten().filter(is_missing));
     command.args(missing)
@@ -59,6 +67,11 @@ fn config() -> Arg {
 
 fn yes() -> Arg {
     Arg::new("yes").long("yes").action(ArgAction::SetTrue)
+}
+
+fn confirm() -> Arg {
+    let option = Arg::new("confirm").long("confirm").action(ArgAction::SetTrue);
+    option.help("Do it even if the host says that it would do further harm")
 }
 
 fn format() -> Arg {
@@ -143,5 +156,13 @@ pub(super) fn chosen_format(matches: &ArgMatches) -> &str {
             let value = matches.try_get_raw("format").ok().flatten().and_then(|mut values| values.next());
             value.and_then(|value| value.to_str()).unwrap_or_default()
         }
+    }
+}
+
+/// Whether the command was given `--confirm`.
+pub(super) fn is_confirmed(matches: &ArgMatches) -> bool {
+    match matches.subcommand() {
+        Some((_, below)) => is_confirmed(below),
+        None => matches!(matches.try_get_one::<bool>("confirm"), Ok(Some(true))),
     }
 }

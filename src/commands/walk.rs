@@ -5,7 +5,7 @@ use std::ffi::OsString;
 
 use clap::{ArgMatches, Command, FromArgMatches as _};
 
-use super::options::{Line, WITHOUT_RESULT, chosen_format};
+use super::options::{Line, WITHOUT_RESULT, chosen_format, is_confirmed};
 use super::{Arguments, help, program};
 
 #[test]
@@ -64,6 +64,24 @@ fn every_command_takes_yes_and_config_in_front_of_its_name_and_behind_it() {
 fn yes_does_not_confirm_a_change_that_would_lock_out() {
     let (_, matches) = parse(&mut program(), &words("palisade --yes block 192.0.2.7"));
     assert!(!matches.subcommand_matches("block").unwrap().get_flag("confirm"));
+}
+
+#[test]
+fn only_confirm_accepts_the_harm_that_a_host_names() {
+    let mut program = program();
+    for line in [
+        "palisade block 192.0.2.7",
+        "palisade deny 192.0.2.7 --customer acme",
+        "palisade settings set sip_ports 5080",
+        "palisade customer suspend acme",
+        "palisade backup dataset set vault --keep-weekly 4",
+        "palisade server failback --all-of host1",
+    ] {
+        for (option, is_accepted) in [("--yes", false), ("--confirm", true)] {
+            let (_, matches) = parse(&mut program, &words(&format!("{line} {option}")));
+            assert_eq!(is_confirmed(&matches), is_accepted, "{line} {option}");
+        }
+    }
 }
 
 #[test]

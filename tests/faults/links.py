@@ -406,17 +406,17 @@ class Lab:
         self.carrier.refusals = {}
 
     def denylist(self) -> Iterator[None]:
-        self.do(f"deny {OFFICE}")
+        self.do(f"deny {OFFICE} --confirm")
         yield
         self.do(f"deny remove {OFFICE}")
 
     def block(self) -> Iterator[None]:
-        self.do(f"block {OFFICE} --for 1h")
+        self.do(f"block {OFFICE} --for 1h --confirm")
         yield
         self.do(f"unblock {OFFICE}")
 
     def customers_denylist(self) -> Iterator[None]:
-        self.do(f"deny {OFFICE} --partition {CUSTOMER}")
+        self.do(f"deny {OFFICE} --partition {CUSTOMER} --confirm")
         yield
         self.do(f"deny remove {OFFICE} --partition {CUSTOMER}")
 

@@ -314,7 +314,7 @@ class Month:
             self.do(self.silent.pop(customer.name))
             return line
         is_suspended = customer.name in self.at_site or self.choose({"suspend": True, "stop": False})
-        lines = (f"partition suspend {customer.name} --reason unpaid", f"partition resume {customer.name}")
+        lines = (f"partition suspend {customer.name} --reason unpaid --confirm", f"partition resume {customer.name}")
         line, self.silent[customer.name] = lines if is_suspended else (f"vps stop {customer.server}", f"vps start {customer.server}")
         self.do(line)
         owner = self.site if customer.name in self.at_site else self.host

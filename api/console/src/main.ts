@@ -21,6 +21,7 @@ api.connect({
   onPastTime: (at, time) => past.learn(at, time),
   onProgress: (share) => (past.progress = share),
   onSignedOut: () => sessions.ended(),
+  acceptsHarm: async (harm) => (await import('./state/harm')).acceptsHarm(harm),
 });
 
 document.documentElement.lang = words.locale;

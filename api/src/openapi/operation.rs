@@ -92,6 +92,7 @@ impl Described {
         implied.extend(route.is_by_partition.then_some("OnlyPartition"));
         implied.extend(route.can_wait.then_some("Wait"));
         implied.extend(route.is_paged.then_some("AsOf"));
+        implied.extend(route.names_harm.then_some("ConfirmHarm"));
         implied.extend(route.takes_if_match().then_some("IfUnchanged"));
         implied.retain(|name| !self.without_parameters.iter().any(|ignored| ignored == name));
         in_path.chain(own).chain(implied.into_iter().map(|name| reference("parameters", name))).collect()

@@ -18,24 +18,26 @@ use warp::reply::Response;
 
 use super::call::Call;
 use super::route::Route;
-use super::{consistency, lock_out, past, respond};
+use super::{consistency, harm, lock_out, past, respond};
 use crate::app::App;
 use crate::dto::list_entry::parse_network;
 use crate::error::ApiError;
 use crate::ports::{At, EntryQuery, Reads, Tail};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::post("/blocks", |call| Box::pin(block(call))).may(Privilege::SipBlock),
-    Route::post("/blocks/batch", |call| Box::pin(block_all(call))).may(Privilege::SipBlock),
+    Route::post("/blocks", |call| Box::pin(block(call))).may(Privilege::SipBlock).names_harm(),
+    Route::post("/blocks/batch", |call| Box::pin(block_all(call))).may(Privilege::SipBlock).names_harm(),
     Route::post("/blocks/remove", |call| Box::pin(unblock_all(call))).may(Privilege::SipBlock),
     Route::delete("/blocks/{address}", |call| Box::pin(unblock(call))).may(Privilege::SipBlock),
 ];
 
 async fn block(mut call: Call) -> Result<Response, ApiError> {
-    let posted = call.json().await?;
+    let mut posted: PostBlock = call.json().await?;
+    posted.confirm |= call.is_confirmed;
     let own = own_address(&call.app, call.request.address());
-    let BlockItem { source, seconds, note } =
-        block_item("", posted, own, |source| server_at(&call.app, source))?;
+    let harm = harm_of(&call.app, std::slice::from_ref(&posted));
+    let item = block_item("", posted, own, |source| server_at(&call.app, source));
+    let BlockItem { source, seconds, note } = harm::check_with_lock_out(harm, call.is_confirmed, item)?;
     let write = call.write()?;
     let command = CommandBody::BlockAddress { source, seconds, note };
     let index = write.submit(&call.app.ports, command).await?;
@@ -44,19 +46,31 @@ async fn block(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn block_all(mut call: Call) -> Result<Response, ApiError> {
-    let PostBatch { items } = call.json().await?;
+    let PostBatch { mut items } = call.json().await?;
+    items.iter_mut().for_each(|posted| posted.confirm |= call.is_confirmed);
+    let harm = harm_of(&call.app, &items);
     let own = own_address(&call.app, call.request.address());
     let places = 0..u16::try_from(items.len()).unwrap_or(u16::MAX);
     let posted = places.clone().zip(items);
     let items = posted.map(|(place, posted)| {
         block_item(&format!("items[{place}]."), posted, own, |source| server_at(&call.app, source))
     });
-    let items = items.collect::<Result<Vec<BlockItem>, ApiError>>()?;
+    let items = items.collect::<Result<Vec<BlockItem>, ApiError>>();
+    let items = harm::check_with_lock_out(harm, call.is_confirmed, items)?;
     let write = call.write()?;
     let command = CommandBody::BlockAddresses { items };
     let index = write.submit(&call.app.ports, command).await?;
     let block_ids = places.map(|place| block_id(write.id, place).to_string()).collect();
     respond::json(StatusCode::CREATED, &BatchBlocked { block_ids, log_index: index.get() })
+}
+
+/// What the blocks that are not confirmed would do to working phones.
+fn harm_of(app: &App, posted: &[PostBlock]) -> Option<String> {
+    let unconfirmed = posted.iter().filter(|posted| !posted.confirm);
+    let addresses = unconfirmed.filter_map(|posted| parse_address("address", &posted.address).ok());
+    let entries = Vec::from_iter(addresses.map(IpNet::from));
+    let now = app.ports.reads.now();
+    harm::of_dropping(&app.ports.reads.views(), &entries, now)
 }
 
 /// The caller's address, if a block of it would lock him out; `None` if the rules never block it.

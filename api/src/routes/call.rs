@@ -40,6 +40,8 @@ pub(crate) struct Call {
     pub(super) pages: Pages,
     /// The entry that its `If-Match` names.
     read_at: Option<LogIndex>,
+    /// Whether the caller accepts the harm that the change would do.
+    pub(super) is_confirmed: bool,
 }
 
 impl Call {
@@ -61,6 +63,7 @@ impl Call {
             wait: None,
             pages: Pages::default(),
             read_at: None,
+            is_confirmed: false,
         }
     }
 
@@ -70,7 +73,11 @@ impl Call {
         let app = Arc::clone(&self.app);
         let asked = Arc::clone(&self.asked);
         let call = Self::new(app, request, self.caller.clone(), self.path_values.clone(), asked);
-        Self { read_at: Some(self.app.ports.reads.views().applied()), ..call }
+        Self {
+            read_at: Some(self.app.ports.reads.views().applied()),
+            is_confirmed: self.is_confirmed,
+            ..call
+        }
     }
 
     /// Who is calling; an error on a route that let the caller in without credentials.
@@ -183,6 +190,10 @@ impl Call {
         }
         if let Some(typed) = route.can_wait.then(|| self.take_parameter("wait")).flatten() {
             self.wait = Some((super::waiting::parse(&typed)?, self.stream_place()?));
+        }
+        if let Some(typed) = route.names_harm.then(|| self.take_parameter("confirm")).flatten() {
+            self.is_confirmed =
+                typed.parse().map_err(|_| ApiError::invalid_parameter("confirm", "use true or false"))?;
         }
         if let Some(typed) = route.is_by_partition.then(|| self.take_parameter("partition")).flatten() {
             let name = projections::decide::short_name(&typed);

@@ -16,10 +16,9 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
-use super::lock_out;
 use super::read_context::ReadContext;
-use super::respond;
 use super::route::Route;
+use super::{harm, lock_out, respond};
 use crate::app::App;
 use crate::dto::list_entry::{is_same_end, listed, parse_network, posted_item, put_item};
 use crate::dto::page::{self, List};
@@ -27,8 +26,10 @@ use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/lists/{list}", |call| Box::pin(show(call))).may(Privilege::SipRead),
-    Route::post("/lists/{list}", |call| Box::pin(add(call))).may(Privilege::SipLists),
-    Route::put("/lists/{list}/{network}", |call| Box::pin(change(call))).may(Privilege::SipLists),
+    Route::post("/lists/{list}", |call| Box::pin(add(call))).may(Privilege::SipLists).names_harm(),
+    Route::put("/lists/{list}/{network}", |call| Box::pin(change(call)))
+        .may(Privilege::SipLists)
+        .names_harm(),
     Route::delete("/lists/{list}/{network}", |call| Box::pin(remove(call))).may(Privilege::SipLists),
     Route::post("/lists/{list}/remove", |call| Box::pin(remove_several(call))).may(Privilege::SipLists),
 ];
@@ -92,7 +93,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     keep_notes(&call.app.clone(), list, &mut items).await;
     if !confirm && list == AddressList::Deny {
         let networks: Vec<IpNet> = items.iter().map(|item| item.network).collect();
-        check_lock_out(&call.app, call.request.address(), list, &networks)?;
+        check_denial(&call, &networks)?;
     }
     let command = CommandBody::ListNetworks { list, items };
     respond::written(StatusCode::CREATED, call.submit(command).await?)
@@ -129,7 +130,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         return respond::written(StatusCode::OK, index);
     }
     if !put.confirm && list == AddressList::Deny {
-        check_lock_out(&call.app, call.request.address(), list, &[network])?;
+        check_denial(&call, &[network])?;
     }
     let command = CommandBody::ListNetworks { list, items: vec![item] };
     respond::written(StatusCode::OK, call.submit(command).await?)
@@ -183,6 +184,17 @@ fn check_length(length: usize, instead: &str) -> Result<(), ApiError> {
     }
     let reason = format!("{length} entries are more than {MAX_BATCH}; {instead}");
     Err(ApiError::invalid_field("items", reason))
+}
+
+/// Refuses denials that would cut off the caller, a virtual server, working phones or a trunk.
+fn check_denial(call: &Call, networks: &[IpNet]) -> Result<(), ApiError> {
+    if call.is_confirmed {
+        return Ok(());
+    }
+    let now = call.app.ports.reads.now();
+    let harm = harm::of_dropping(&call.app.ports.reads.views(), networks, now);
+    let checked = check_lock_out(&call.app, call.request.address(), AddressList::Deny, networks);
+    harm::check_with_lock_out(harm, call.is_confirmed, checked)
 }
 
 /// Refuses a change that would block the caller's own address or a virtual server: these networks

@@ -34,7 +34,9 @@ pub(super) fn check(
 ) -> Result<(), ApiError> {
     let refusal = |address: String, harm: String| {
         let advice = format!("{harm}; repeat with confirm to {action}");
-        ApiError::new(Code::WouldLockOut, advice).with(|problem| problem.address = Some(address))
+        ApiError::new(Code::WouldLockOut, advice)
+            .with(|problem| problem.address = Some(address))
+            .with(|problem| problem.harm = Some(harm))
     };
     let cut_off = |OwnServer { name, address }: &OwnServer| {
         format!("cut off this cluster's virtual server {name} at {address} from its phones")

@@ -21,6 +21,7 @@ mod events;
 mod explain;
 mod feeds;
 mod geo;
+mod harm;
 mod hosts;
 mod import;
 mod license;

@@ -41,6 +41,8 @@ pub(crate) struct Route {
     pub(crate) is_paged: bool,
     /// Whether the handler completes the request from the present state; see [`super::merging`].
     pub(crate) merges: bool,
+    /// Whether `?confirm=true` lets a change through that names its harm; see [`super::harm`].
+    pub(crate) names_harm: bool,
 }
 
 /// Every constructor admits only the host's command line, until [`Route::may`] or [`Route::needs`].
@@ -76,6 +78,7 @@ impl Route {
             handler,
             is_by_partition: false,
             merges: false,
+            names_harm: false,
             can_wait: false,
             is_paged: false,
         }
@@ -108,6 +111,11 @@ impl Route {
 
     pub(super) const fn merges(mut self) -> Self {
         self.merges = true;
+        self
+    }
+
+    pub(super) const fn names_harm(mut self) -> Self {
+        self.names_harm = true;
         self
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use api_types::protection::{PutFirewallSettings, SettingsChanged};
 use http::header::{ETAG, HeaderValue, IF_MATCH};
 use http::{HeaderMap, StatusCode};
-use log_format::event::{GeoProtection, Privilege, SettingChange};
+use log_format::event::{GeoProtection, PortRange, Privilege, SettingChange};
 use projections::decide::{CommandBody, NO_TRIAL_NEEDED, Settings};
 use projections::{not_a_country, read_country};
 use serde::Deserialize;
@@ -16,8 +16,8 @@ use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::respond;
 use super::route::Route;
+use super::{harm, respond};
 use crate::app::App;
 use crate::dto::settings::{Wanted, check_version, firewall_settings, parse_preset, patched};
 use crate::error::{ApiError, Code};
@@ -77,15 +77,17 @@ async fn patch(mut call: Call) -> Result<Response, ApiError> {
 
 fn changes(
     app: &App,
-    caller: (IpAddr, bool),
+    (remote, confirm): (IpAddr, bool),
     wanted: Wanted,
     current: &Settings,
 ) -> Result<Vec<SettingChange>, ApiError> {
     let mut changes = wanted.changes(current);
     check_countries_exist(&changes, current)?;
-    if let Some(geo) = geo_of(&changes)
-        && !locks_out(app, caller, geo)?
-    {
+    let needs_trial = geo_of(&changes).map(|geo| locks_out(app, (remote, confirm), geo)).transpose();
+    let now = app.ports.reads.now();
+    let harm =
+        sip_ports_of(&changes).and_then(|ports| harm::of_sip_ports(&app.ports.reads.views(), ports, now));
+    if harm::check_with_lock_out(harm, confirm, needs_trial)? == Some(false) {
         changes.iter_mut().for_each(without_trial);
     }
     Ok(changes)
@@ -116,6 +118,12 @@ fn without_trial(change: &mut SettingChange) {
     if let SettingChange::Geo(geo) = change {
         *change = SettingChange::GeoTrial { geo: geo.clone(), until: NO_TRIAL_NEEDED };
     }
+}
+
+fn sip_ports_of(changes: &[SettingChange]) -> Option<&[PortRange]> {
+    changes.iter().find_map(|change| {
+        if let SettingChange::SipPorts(ports) = change { Some(ports.as_slice()) } else { None }
+    })
 }
 
 fn geo_of(changes: &[SettingChange]) -> Option<&GeoProtection> {
@@ -171,11 +179,12 @@ fn locks_out(app: &App, (remote, confirm): (IpAddr, bool), geo: &GeoProtection) 
     let others = (sessions != 0).then(|| format!("{sessions} other addresses with open sessions"));
     let phones = (registered != 0).then(|| format!("{registered} phones and carriers seen within a day"));
     let affected = [own, others, phones].into_iter().flatten().collect::<Vec<_>>().join(", ");
-    let advice =
-        format!("these countries would lock out {affected}; repeat with confirm to try them for two minutes");
+    let harm = format!("these countries would lock out {affected}");
+    let advice = format!("{harm}; repeat with confirm to try them for two minutes");
     let refusal =
         ApiError::new(Code::WouldLockOut, advice).with(|problem| problem.address = Some(remote.to_string()));
     Err(refusal
+        .with(|problem| problem.harm = Some(harm))
         .with(|problem| problem.sessions = Some(sessions))
         .with(|problem| problem.registered_sources = Some(registered)))
 }

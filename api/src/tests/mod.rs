@@ -23,6 +23,7 @@ mod files;
 mod geo;
 mod guarantees;
 mod guests;
+mod harm;
 mod host;
 mod hostile;
 mod import;

@@ -37,7 +37,7 @@ test('an account leads to its server, whose blocked office is unblocked there', 
   await expect(service(page)).toContainText(/Answers\.\s+3 phones at 1 address, 0 calls\./);
   await expect(page.getByRole('region', { name: 'History' })).toBeVisible();
 
-  await write(page, 'POST', '/blocks', { address: office, seconds: 3600 });
+  await write(page, 'POST', '/blocks', { address: office, seconds: 3600, confirm: true });
   const trouble = page.getByRole('listitem').filter({ hasText: `${office} is blocked, with 3 phones.` });
   await expect(service(page)).toContainText('1 address is blocked.');
   await expect(trouble.getByRole('link', { name: 'Why?' })).toHaveAttribute('href', `/ip/${office}`);

@@ -108,7 +108,7 @@ test('an office can be unblocked with one click, and an attacker only after a wa
 test('the customer unblocks the office on a phone, for the own systems only', async ({ watch, baseURL }) => {
   watch.expectError(/status of 401/);
   const provider = await watch.open('/partitions');
-  await write(provider, 'POST', '/blocks', { address: OFFICE, seconds: 3600 });
+  await write(provider, 'POST', '/blocks', { address: OFFICE, seconds: 3600, confirm: true });
   const page = await watch.open(link, {
     baseURL: await fromTheOffice(baseURL),
     storageState: { cookies: [], origins: [] },

@@ -66,7 +66,7 @@ fn own_countries_and_lists_hold_at_the_own_server(lab: &Lab) {
     for (line, is_open) in [
         ("partition countries bank --allow DE".to_owned(), false),
         ("partition countries bank --off".to_owned(), true),
-        (format!("deny {} --partition bank", office()), false),
+        (format!("deny {} --partition bank --confirm", office()), false),
         (format!("allow {} --partition bank", office()), true),
     ] {
         lab.run(&line);

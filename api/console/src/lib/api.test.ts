@@ -46,3 +46,20 @@ test('no change leaves the browser while it shows the past, but the user can sig
   await signOut();
   expect(fetch).toHaveBeenCalledOnce();
 });
+
+test('a change whose harm the host names is repeated only if the user accepts that', async () => {
+  const harm = 'that would cut off 2 working phones';
+  const fetch = vi.fn((url: string) =>
+    Promise.resolve(
+      url.endsWith('?confirm=true')
+        ? Response.json({ log_index: 7 })
+        : Response.json({ code: 'would_harm', detail: harm, harm }, { status: 409 }),
+    ),
+  );
+  vi.stubGlobal('fetch', fetch);
+  connect({ acceptsHarm: () => Promise.resolve(false) });
+  await expect(write('POST', '/blocks', {})).rejects.toThrow('Nothing was changed');
+  expect(fetch).toHaveBeenCalledOnce();
+  connect({ acceptsHarm: (named) => Promise.resolve(named === harm) });
+  expect(await write('POST', '/blocks', {})).toEqual({ log_index: 7 });
+});

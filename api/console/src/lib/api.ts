@@ -30,6 +30,8 @@ interface Hooks {
   /** Gets the share of its log that the host has read, and null when the wait is over. */
   onProgress: (share: number | null) => void;
   onSignedOut: () => void;
+  /** Asks the user whether to make a change although the host has named this harm. */
+  acceptsHarm: (harm: string) => Promise<boolean>;
 }
 
 let hooks: Hooks = {
@@ -40,6 +42,7 @@ let hooks: Hooks = {
   onPastTime: () => {},
   onProgress: () => {},
   onSignedOut: () => {},
+  acceptsHarm: () => Promise.resolve(false),
 };
 
 /** Connects the client with session and clock, once at start. */
@@ -168,9 +171,21 @@ async function request(
   return response;
 }
 
+/** The same, but a change whose harm the host names is repeated if the user accepts that. */
+async function confirming(method: string, path: string, options: Send): Promise<Response> {
+  try {
+    return await request(method, path, options);
+  } catch (problem) {
+    if (!(problem instanceof Problem) || problem.code !== 'would_harm') throw problem;
+    if (!(await hooks.acceptsHarm(String(problem.members['harm']))))
+      throw new Problem(0, 'declined', words.harm.declined);
+  }
+  return request(method, `${path}${path.includes('?') ? '&' : '?'}confirm=true`, options);
+}
+
 async function send<Answer>(method: string, path: string, options: Send = {}): Promise<Answer> {
   const sentAt = Date.now();
-  const response = await request(method, path, options);
+  const response = await confirming(method, path, options);
   if (response.status === 204) return undefined as Answer;
   // The connection can also break between the headers and the end of the body.
   const answer = (await response.json().catch(unreachable(options.signal))) as Answer;

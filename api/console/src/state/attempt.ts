@@ -43,6 +43,6 @@ export function serverWarning({ members: { server, address } }: Problem): string
 }
 
 function complain(about: string, problem: Problem): null {
-  toasts.complain(about, words.blocks.didNotWork(visible(problem.message)));
+  if (problem.code !== 'declined') toasts.complain(about, words.blocks.didNotWork(visible(problem.message)));
   return null;
 }

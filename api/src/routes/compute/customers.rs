@@ -3,7 +3,7 @@
 use api_types::compute::{PartitionChanged, PostSuspension};
 use http::StatusCode;
 use log_format::event::{PartitionRemoved, Privilege};
-use projections::decide::{CommandBody, ComputeCommand, PartitionCommand, Vps, VpsState, short_name};
+use projections::decide::{CommandBody, ComputeCommand, PartitionCommand, SYSTEM, Vps, VpsState, short_name};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -12,6 +12,7 @@ use super::is_settled;
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
+use crate::routes::harm;
 use crate::routes::respond;
 use crate::routes::route::Route;
 use crate::routes::waiting;
@@ -19,6 +20,7 @@ use crate::routes::waiting;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/partitions/{partition}/suspend", |call| Box::pin(suspend(call)))
         .may(Privilege::PartitionEdit)
+        .names_harm()
         .waits(),
     Route::post("/partitions/{partition}/resume", |call| Box::pin(change(call, PartitionCommand::Resume)))
         .may(Privilege::PartitionEdit)
@@ -30,6 +32,13 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 
 async fn suspend(mut call: Call) -> Result<Response, ApiError> {
     let PostSuspension { reason } = call.optional_json().await?;
+    let name = short_name(call.path_value("partition"));
+    // The rules refuse the other ones, and the caller must learn nothing of their phones.
+    if name != SYSTEM && call.rights()?.reaches(&name) {
+        let now = call.app.ports.reads.now();
+        let harm = harm::of_suspension(&call.app.ports.reads.views(), &name, now);
+        harm::check(harm, call.is_confirmed)?;
+    }
     change(call, PartitionCommand::Suspend(reason.trim().to_owned())).await
 }
 

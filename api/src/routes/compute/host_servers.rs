@@ -16,6 +16,7 @@ use super::{find_host, quoted, request_missing_bridge_reports};
 use crate::dto::compute::{ComputeView, has_left};
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
+use crate::routes::harm;
 use crate::routes::respond;
 use crate::routes::route::Route;
 use crate::routes::users::present;
@@ -27,7 +28,9 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/hosts/{host}/undrain", |call| Box::pin(set_drain(call, ComputeCommand::Undrain)))
         .may(Privilege::VpsTakeover),
     Route::post("/hosts/{host}/takeover", |call| Box::pin(take_over(call))).may(Privilege::VpsTakeover),
-    Route::post("/hosts/{host}/failback", |call| Box::pin(fail_back(call))).may(Privilege::VpsTakeover),
+    Route::post("/hosts/{host}/failback", |call| Box::pin(fail_back(call)))
+        .may(Privilege::VpsTakeover)
+        .names_harm(),
 ];
 
 fn host_from_path(call: &Call) -> Result<HostId, ApiError> {
@@ -112,6 +115,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let host = host_from_path(&call)?;
     let deadline = idle_deadline(call.optional_json().await?)?;
+    check_failback(&call, host)?;
     let is_chosen = |vps: &Vps| has_left(vps, host);
     start_for_each(call, is_chosen, |shown, vps| {
         let is_on_its_way = |job: &&Job| {
@@ -121,6 +125,25 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         Ok(shown.compute.open_jobs().find(is_on_its_way).map_or_else(command, |job| Next::Follow(job.id)))
     })
     .await
+}
+
+/// Refuses a failback that would undo a person's move. A server that is on its way does not count,
+/// so a request can be repeated.
+fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
+    let rights = call.rights()?;
+    let views = call.app.ports.reads.views();
+    let is_on_its_way = |vps: &Vps| {
+        let mut jobs = views.compute.open_jobs();
+        jobs.any(|job| {
+            job.vps() == Some(vps.id)
+                && job.work.target().is_some_and(|to| to.host == host)
+                && job.changes_host()
+        })
+    };
+    let away =
+        views.compute.servers().filter(|vps| has_left(vps, host) && rights.reaches(&vps.profile.partition));
+    let harm = harm::of_failback(&views, away.filter(|vps| !is_on_its_way(vps)));
+    harm::check(harm, call.is_confirmed)
 }
 
 /// Starts a task for each chosen server in the caller's partitions, the highest priority first.

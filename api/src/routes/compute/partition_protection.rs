@@ -19,6 +19,7 @@ use crate::dto::page;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
 use crate::routes::explain::local_facts;
+use crate::routes::harm;
 use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
@@ -37,7 +38,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .paged()
         .may_in_own(Privilege::SipRead),
     Route::post("/partitions/{partition}/lists/{list}", |call| Box::pin(add_entries(call)))
-        .may_in_own(Privilege::SipLists),
+        .may_in_own(Privilege::SipLists)
+        .names_harm(),
     Route::post("/partitions/{partition}/lists/{list}/remove", |call| Box::pin(remove_entries(call)))
         .may_in_own(Privilege::SipLists),
     Route::get("/partitions/{partition}/countries", |call| Box::pin(show_countries(call)))
@@ -176,12 +178,17 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
     if Text::MAX_LENGTH < note.len() {
         return Err(ApiError::invalid_field("note", format!("use at most {} bytes", Text::MAX_LENGTH)));
     }
-    let listed = PartitionCommand::List {
-        list,
-        networks: parse_networks(&networks)?,
-        seconds,
-        note: Text::new(note.as_bytes()),
-    };
+    let networks = parse_networks(&networks)?;
+    if list == AddressList::Deny {
+        let now = call.app.ports.reads.now();
+        let views = call.app.ports.reads.views();
+        let protection = PartitionView::new(&views, &partition, now);
+        harm::check(
+            harm::of_dropping_at(&networks, |address| protection.standing_of(address)),
+            call.is_confirmed,
+        )?;
+    }
+    let listed = PartitionCommand::List { list, networks, seconds, note: Text::new(note.as_bytes()) };
     call.submit_compute(StatusCode::CREATED, ComputeCommand::Partition(partition, listed)).await
 }
 

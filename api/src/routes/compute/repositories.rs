@@ -18,12 +18,14 @@ use crate::auth;
 use crate::error::{ApiError, Code};
 use crate::ports::REPOSITORY_SECRETS;
 use crate::routes::call::Call;
+use crate::routes::harm;
 use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::patch("/datasets/{dataset}", |call| Box::pin(change(call)))
         .may(Privilege::ReplicationEdit)
+        .names_harm()
         .merges(),
     Route::post("/datasets/{dataset}/check", |call| Box::pin(check(call))).may(Privilege::ReplicationEdit),
 ];
@@ -102,6 +104,11 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         (dataset.clone(), state.repository.clone())
     };
     let dataset = changed_dataset(&form, &app, before)?;
+    if form.never_delete != Some(true) {
+        let now = app.ports.reads.now();
+        let harm = harm::of_retention(&app.ports.reads.views(), &dataset, now);
+        harm::check(harm, call.is_confirmed)?;
+    }
     repository.keeps_state = form.with_state.unwrap_or(repository.keeps_state);
     let password = form.password.map(checked_password).transpose()?;
     let secrets = match (password, form.variables.map(checked_variables).transpose()?) {

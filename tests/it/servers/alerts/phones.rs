@@ -85,7 +85,7 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
     let _phones = Phones::register_at(&site, "10.77.0.20");
     wait_for(DEADLINES, "its phones are known", || site.lab.items("/vps/pbx/phones").len() == 3);
 
-    site.run(&format!("block {office}"));
+    site.run(&format!("block {office} --confirm"));
     let troubles = [("phones-blocked", "pbx"), ("trunk-unregistered", "pbx")];
     assert!(site.tells_of(&troubles)["text"].as_str().unwrap().contains("10.77.0.21 refuses it with 40"));
     let phones = site.lab.rows("vps phones pbx");

@@ -255,6 +255,12 @@ export const common: typeof english = {
     type: (name) => `Geben Sie zur Bestätigung ${name} ein`,
   },
 
+  harm: {
+    title: 'Das hat weitere Folgen',
+    text: 'Noch ist nichts geändert. Der Host warnt:',
+    declined: 'Es wurde nichts geändert.',
+  },
+
   lockOut: {
     title: 'Das könnte Sie aussperren',
     serverTitle: 'Das trennt einen Ihrer Server',

@@ -56,6 +56,7 @@ export const errors: Words['errors'] = {
     'body_too_large too_large': 'Das ist zu groß.',
     unknown_host: 'Diesen Host kennt der Cluster nicht.',
     would_lock_out: 'Das würde Sie oder einen Server aussperren.',
+    would_harm: 'Das hätte weitere Folgen.',
     'never_blocked holds_never_blocked': 'Diese Adresse wird nie gesperrt.',
     allowlisted: 'Diese Adresse steht auf der Erlaubnisliste.',
     already_blocked: 'Diese Adresse ist schon gesperrt.',

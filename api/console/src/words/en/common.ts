@@ -255,6 +255,12 @@ export const common = {
     type: (name: string) => `Type ${name} to go on`,
   },
 
+  harm: {
+    title: 'This does more than it says',
+    text: 'Nothing has changed yet. The host warns:',
+    declined: 'Nothing was changed.',
+  },
+
   lockOut: {
     title: 'This could lock you out',
     serverTitle: 'This cuts off one of your servers',

@@ -92,6 +92,35 @@ impl Compute {
         })
     }
 
+    /// The backups that a dataset keeps, and that it would give up with these settings.
+    pub fn backups_lost_with(&self, wanted: &Dataset, now: Timestamp) -> Vec<&Point> {
+        let Some(current) = self.dataset(&wanted.name) else { return Vec::new() };
+        let mut lost = Vec::new();
+        for vps in BTreeSet::from_iter(self.points().map(|point| point.vps)) {
+            let lost_anyway = self.backups_not_kept(current, vps, now);
+            let not_kept = self.backups_not_kept(wanted, vps, now).into_iter();
+            lost.extend(not_kept.filter(|point| lost_anyway.iter().all(|other| other.id != point.id)));
+        }
+        lost
+    }
+
+    fn backups_not_kept(&self, dataset: &Dataset, vps: VpsId, now: Timestamp) -> Vec<&Point> {
+        if let Some(deleted_at) = self.deleted.get(&vps).and_then(|gone| gone.deleted_at) {
+            return self.expired_backups_in(dataset, vps, now.since(deleted_at));
+        }
+        let may_go = |point: &&Point| {
+            self.dataset_of(point).is_some_and(|holder| holder.name == dataset.name)
+                && !self.is_left_to_others(point)
+        };
+        let all = Vec::from_iter(self.points_of(vps).iter().rev().filter(may_go));
+        let times = Vec::from_iter(all.iter().map(|point| point.taken_at));
+        let mut kept = indices_to_keep(&times, dataset.retention, self.calendar());
+        let newest = |wanted| all.iter().position(|point| self.has_passed(point) == wanted);
+        kept.extend(newest(Some(true)).or_else(|| newest(None)));
+        let surplus = all.into_iter().enumerate().filter(|(place, _)| !kept.contains(place));
+        surplus.map(|(_, point)| point).collect()
+    }
+
     fn expired_backups_in(&self, dataset: &Dataset, vps: VpsId, elapsed: Duration) -> Vec<&Point> {
         let may_expire = |point: &&Point| {
             self.dataset_of(point).is_some_and(|holder| holder.name == dataset.name)

@@ -8,6 +8,7 @@ pub(super) mod forecast;
 pub(super) mod gateway;
 pub(super) mod last_changes;
 mod leases;
+mod purpose;
 mod reinstalled;
 pub(super) mod removal;
 mod switch;

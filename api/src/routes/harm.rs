@@ -1,0 +1,151 @@
+//! The guard against harm: a change that would do more than it says is refused with what it would
+//! do, until the caller confirms it. Each function here says what one kind of change would do.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::{AddressList, Dataset, PortRange, ServiceCheck, Standing};
+use log_format::time::Timestamp;
+use projections::decide::precedence::names_one_address;
+use projections::decide::{PairStanding, Vps};
+use projections::read::ReadModels;
+
+use crate::error::{ApiError, Code};
+
+/// The most things that a refusal names; it counts the rest.
+const MOST_NAMED: usize = 8;
+
+/// Refuses a change with this harm, unless it is confirmed.
+pub(super) fn check(harm: Option<String>, is_confirmed: bool) -> Result<(), ApiError> {
+    check_with_lock_out(harm, is_confirmed, Ok(()))
+}
+
+/// The same after the check for a lock-out. One confirmation covers both, so it names both.
+pub(super) fn check_with_lock_out<T>(
+    harm: Option<String>,
+    is_confirmed: bool,
+    checked: Result<T, ApiError>,
+) -> Result<T, ApiError> {
+    if is_confirmed {
+        return checked;
+    }
+    let Some(harm) = harm else { return checked };
+    let mut harm = format!("that would {harm}");
+    if let Err(error) = checked {
+        let Some(lock_out) = error.harm() else { return Err(error) };
+        harm = format!("{harm}, and {lock_out}");
+    }
+    let advice = format!("{harm}; repeat with confirm to do it");
+    Err(ApiError::new(Code::WouldHarm, advice).with(|problem| problem.harm = Some(harm)))
+}
+
+/// What the provider's block or denial of these entries would do.
+pub(super) fn of_dropping(views: &ReadModels, entries: &[IpNet], now: Timestamp) -> Option<String> {
+    of_dropping_at(entries, |address| {
+        let is_denied = views.denylist.place(AddressList::Deny, address.into(), now).is_some();
+        if is_denied { Vec::new() } else { views.standing.of(address, now).collect() }
+    })
+}
+
+/// The same where an address has this standing. A network spares its known sources. To name just
+/// one address with one account is to name that account, which may be a stolen one: no harm.
+pub(super) fn of_dropping_at(
+    entries: &[IpNet],
+    standing_of: impl Fn(IpAddr) -> Vec<PairStanding>,
+) -> Option<String> {
+    let mut named = Vec::new();
+    for address in entries.iter().copied().filter(names_one_address).map(|entry| entry.addr()) {
+        let pairs = standing_of(address);
+        let accounts = accounts_of(&pairs);
+        if pairs.iter().any(|pair| pair.is_trunk || (pair.is_partner && pair.accounts == 0)) {
+            let phones = if accounts == 0 { String::new() } else { format!(" and {}", phones(&pairs)) };
+            named.push(format!("a trunk{phones} at {address}"));
+        } else if 1 < accounts || (accounts == 1 && 1 < entries.len()) {
+            named.push(format!("{} at {address}", phones(&pairs)));
+        }
+    }
+    Some(format!("cut off {}, emergency calls included", listed(&named)?))
+}
+
+/// What a customer's suspension would do to the phones of his servers.
+pub(super) fn of_suspension(views: &ReadModels, partition: &str, now: Timestamp) -> Option<String> {
+    let servers: BTreeMap<IpAddr, &Vps> = views
+        .compute
+        .servers_with_address()
+        .filter(|(_, vps)| vps.is_on && vps.profile.partition == partition)
+        .collect();
+    let mut by_server: BTreeMap<&str, Vec<PairStanding>> = BTreeMap::new();
+    for pair in views.standing.pairs(now).filter(|pair| 0 < pair.accounts) {
+        if let Some(vps) = servers.get(&pair.system) {
+            by_server.entry(vps.profile.name.as_str()).or_default().push(pair);
+        }
+    }
+    let named = Vec::from_iter(by_server.iter().map(|(name, pairs)| format!("{} of {name}", phones(pairs))));
+    Some(format!("cut off {}, emergency calls included", listed(&named)?))
+}
+
+/// What other SIP ports would do to the systems that serve on the present ones.
+pub(super) fn of_sip_ports(views: &ReadModels, wanted: &[PortRange], now: Timestamp) -> Option<String> {
+    let current = &views.settings.current().sip_ports;
+    let has = |ranges: &[PortRange], port: u16| {
+        ranges.iter().any(|range| (range.first..=range.last).contains(&port))
+    };
+    let mut named = Vec::new();
+    for vps in views.compute.servers() {
+        let port = match views.compute.required_check(vps) {
+            Some(ServiceCheck::Sip(port)) => Some(port),
+            Some(ServiceCheck::Auto | ServiceCheck::Off | ServiceCheck::Command(_)) | None => {
+                views.compute.sip_port(vps.id)
+            }
+        };
+        if let Some(port) = port.filter(|port| has(current, *port) && !has(wanted, *port)) {
+            named.push(format!("{} on port {port}", vps.profile.name));
+        }
+    }
+    // The log has no port of other systems, but their phones were seen on one of the present ports.
+    let overlaps = |old: &PortRange| wanted.iter().any(|new| new.first <= old.last && old.first <= new.last);
+    if named.is_empty() && !wanted.is_empty() && !current.iter().any(overlaps) {
+        let systems = BTreeSet::from_iter(views.standing.pairs(now).map(|pair| pair.system));
+        named.extend(systems.iter().map(|system| format!("the system at {system}")));
+    }
+    Some(format!("leave {} without protection, and without records of calls", listed(&named)?))
+}
+
+/// What these settings of a dataset would do to its backups.
+pub(super) fn of_retention(views: &ReadModels, wanted: &Dataset, now: Timestamp) -> Option<String> {
+    let lost = views.compute.backups_lost_with(wanted, now);
+    let servers = BTreeSet::from_iter(lost.iter().map(|point| point.profile.name.clone()));
+    let noun = if lost.len() == 1 { "backup" } else { "backups" };
+    let servers = listed(&Vec::from_iter(servers))?;
+    Some(format!("erase {} {noun} of {servers}", lost.len()))
+}
+
+/// What a failback of these servers would do to those that have not fled from their former host.
+pub(super) fn of_failback<'a>(views: &ReadModels, servers: impl Iterator<Item = &'a Vps>) -> Option<String> {
+    let placed = servers.filter(|vps| views.compute.was_moved_on_purpose(vps));
+    let names = listed(&Vec::from_iter(placed.map(|vps| vps.profile.name.clone())))?;
+    Some(format!("also move {names} back, although no recent takeover or drain has moved them away"))
+}
+
+fn accounts_of(pairs: &[PairStanding]) -> usize {
+    pairs.iter().map(|pair| usize::from(pair.accounts)).sum()
+}
+
+fn phones(pairs: &[PairStanding]) -> String {
+    let is_capped = pairs.iter().any(|pair| Standing::MAX_ACCOUNTS <= pair.accounts);
+    match accounts_of(pairs) {
+        1 => "1 working phone".to_owned(),
+        count if is_capped => format!("{count} or more working phones"),
+        count => format!("{count} working phones"),
+    }
+}
+
+/// `None` if there is nothing to name.
+fn listed(all: &[String]) -> Option<String> {
+    let first = Vec::from_iter(all.iter().take(MOST_NAMED).map(String::as_str)).join(", ");
+    match all.len().saturating_sub(MOST_NAMED) {
+        0 => (!all.is_empty()).then_some(first),
+        more => Some(format!("{first} and {more} more")),
+    }
+}
