@@ -69,7 +69,9 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
             json!({ "day": day, "host": host, "type": count.attack.name(), "count": count.count })
         })),
         "hosts" => list(views.hosts.rows().map(host)),
-        "settings" => serde_json::to_value(firewall_settings(views.settings.current(), now)),
+        "settings" => {
+            serde_json::to_value(firewall_settings(views.settings.current(), views.settings.is_chosen(), now))
+        }
         "endpoints" => list(views.endpoints.iter().map(endpoint)),
         "join-tokens" => list(views.join_tokens.open(now).map(|(token, open)| join_token(token, open))),
         _ => return hosting::view(name, views, now),

@@ -325,6 +325,7 @@ fn text(settings: &FirewallSettings) -> Vec<String> {
         webhook,
         rules,
         preset,
+        chosen: _,
         version,
     } = settings;
     let mut lines = vec![

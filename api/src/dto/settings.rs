@@ -41,7 +41,7 @@ pub(crate) struct Wanted {
 }
 
 /// The settings as JSON, at this time.
-pub(crate) fn firewall_settings(settings: &Settings, now: Timestamp) -> FirewallSettings {
+pub(crate) fn firewall_settings(settings: &Settings, is_chosen: bool, now: Timestamp) -> FirewallSettings {
     let Settings {
         version,
         sip_ports,
@@ -83,6 +83,7 @@ pub(crate) fn firewall_settings(settings: &Settings, now: Timestamp) -> Firewall
             .map(|rule| (rule.name().into(), settings.mode_of(rule).name().into()))
             .collect(),
         preset: Preset::of(settings).map(|preset| preset.name().into()),
+        chosen: is_chosen,
         version: *version,
     }
 }
@@ -129,6 +130,7 @@ impl TryFrom<PutFirewallSettings> for Wanted {
             webhook,
             rules,
             preset: _,
+            chosen: _,
             version: _,
         } = put;
         Ok(Self {
@@ -284,7 +286,8 @@ mod tests {
     use super::*;
 
     fn put() -> PutFirewallSettings {
-        let shown = serde_json::to_value(firewall_settings(&Settings::default(), Timestamp::ZERO)).unwrap();
+        let shown =
+            serde_json::to_value(firewall_settings(&Settings::default(), false, Timestamp::ZERO)).unwrap();
         serde_json::from_value(shown).unwrap()
     }
 
@@ -310,7 +313,7 @@ mod tests {
     #[test]
     fn a_request_that_keeps_the_settings_changes_nothing() {
         let settings = Settings { feed_quorum: 3, block_threshold: 7, ..Settings::default() };
-        let kept = PutFirewallSettings::keeping(&firewall_settings(&settings, Timestamp::ZERO));
+        let kept = PutFirewallSettings::keeping(&firewall_settings(&settings, false, Timestamp::ZERO));
         assert_eq!(Wanted::try_from(kept).unwrap().changes(&settings), vec![]);
     }
 
@@ -323,7 +326,7 @@ mod tests {
             ..Default::default()
         };
         let members = serde_json::from_value(serde_json::to_value(patch).unwrap()).unwrap();
-        let put = patched(&firewall_settings(&settings, Timestamp::ZERO), members).unwrap();
+        let put = patched(&firewall_settings(&settings, false, Timestamp::ZERO), members).unwrap();
         assert_eq!(Wanted::try_from(put).unwrap().changes(&settings), [SettingChange::FeedQuorum(3)]);
     }
 

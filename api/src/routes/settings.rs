@@ -35,7 +35,8 @@ pub(super) const ROUTES: &[Route] = &[
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
     let now = context.now();
-    let settings = context.view(|views| firewall_settings(views.settings.current(), now));
+    let settings =
+        context.view(|views| firewall_settings(views.settings.current(), views.settings.is_chosen(), now));
     tagged(context.json(&settings)?, settings.version)
 }
 
@@ -67,8 +68,9 @@ async fn patch(mut call: Call) -> Result<Response, ApiError> {
     } else {
         app.ports.reads.views().settings.current().version
     };
+    let is_chosen = app.ports.reads.views().settings.is_chosen();
     submit(&app, &write, expected, |current| {
-        let put = patched(&firewall_settings(current, app.ports.reads.now()), patch)?;
+        let put = patched(&firewall_settings(current, is_chosen, app.ports.reads.now()), patch)?;
         check_version(&put, expected)?;
         changes(&app, (remote, confirm), Wanted::try_from(put)?, current)
     })
@@ -104,10 +106,11 @@ async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {
 async fn confirm(call: Call) -> Result<Response, ApiError> {
     let (app, write) = (Arc::clone(&call.app), call.write()?);
     let version = app.ports.reads.views().settings.current().version;
+    let is_chosen = app.ports.reads.views().settings.is_chosen();
     submit(&app, &write, version, |current| {
         let on_trial = current.geo_trial.as_ref().map(|_| SettingChange::Geo(current.geo.clone()));
-        // The console offers its first run until there is a further version.
-        let defaults = current.is_unchosen().then_some(SettingChange::Mode(current.mode));
+        // The console offers its first run until a person is the author of a change.
+        let defaults = (!is_chosen).then_some(SettingChange::Mode(current.mode));
         Ok(on_trial.or(defaults).into_iter().collect())
     })
     .await

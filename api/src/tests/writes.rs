@@ -357,6 +357,8 @@ async fn a_patch_changes_only_what_it_names() {
     expected["rules"]["sweep"] = json!("observe");
     expected["geo"]["countries"] = json!(["PL"]);
     (expected["version"], expected["preset"]) = (json!(1), Value::Null);
+    assert_eq!(expected["chosen"], false);
+    expected["chosen"] = json!(true);
     for (wrong, code) in [
         (json!([]), "invalid_json"),
         (json!({ "treshold": 5 }), "invalid_json"),

@@ -75,6 +75,8 @@ pub struct FirewallSettings {
     pub rules: BTreeMap<String, RuleMode>,
     /// The preset that equals these settings. Ignored in a change.
     pub preset: Option<Preset>,
+    /// Whether a person has changed or confirmed the settings. Ignored in a change.
+    pub chosen: bool,
     /// Grows by one with every change; also the ETag.
     pub version: u64,
 }
@@ -151,6 +153,9 @@ pub struct PutFirewallSettings {
     /// Ignored: accepted so that settings can be sent back as they were read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preset: Option<Preset>,
+    /// Ignored, like `preset`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chosen: Option<bool>,
     /// Must equal `If-Match` if present.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u64>,

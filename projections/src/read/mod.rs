@@ -148,6 +148,13 @@ impl ReadModels {
         self.last_accepted_at = self.last_accepted_at.max(at);
     }
 
+    fn raise_level(&mut self, level: Level) {
+        self.level = level;
+        if Feature::ChosenSettings.is_in(level) {
+            self.settings.begin_to_record_choices();
+        }
+    }
+
     fn evolve_event(&mut self, position: Position, envelope: &Envelope, recorded: &Recorded) {
         let (index, at) = (position.index, envelope.accepted_at);
         let Recorded { observed_at, salt: _, event } = recorded;
@@ -199,7 +206,7 @@ impl ReadModels {
                 self.join_tokens.evolve(event, at);
                 self.log_time.evolve(event, at);
                 if let MembershipEvent::LevelRaised(raised) = event {
-                    self.level = raised.level;
+                    self.raise_level(raised.level);
                 }
                 if let MembershipEvent::ClusterForced(forced) = event {
                     self.hosts.promote(forced.host);

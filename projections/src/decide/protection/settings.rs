@@ -158,12 +158,6 @@ impl Settings {
         }
     }
 
-    /// Whether nobody has chosen settings yet. A new cluster makes the first change by itself: it
-    /// widens the scope of blocks.
-    pub fn is_unchosen(&self) -> bool {
-        self.version == 0 || self.version == 1 && self.block_scope == BlockScope::Servers
-    }
-
     /// The change that ends an expired trial of countries.
     pub fn geo_to_restore(&self, at: Timestamp) -> Option<SettingChange> {
         let over = self.geo_trial.as_ref().filter(|trial| trial.until <= at);

@@ -26,6 +26,9 @@ pub struct SettingsView {
     last_change: Option<LastChange>,
     /// The change since which the cluster blocks nothing.
     watching: Option<LastChange>,
+    /// Whether a person is the author of any change; `None` until the log's level records that.
+    #[serde(default)]
+    is_chosen: Option<bool>,
 }
 
 impl SettingsView {
@@ -44,6 +47,23 @@ impl SettingsView {
         self.watching.as_ref()
     }
 
+    /// Whether a person has changed or confirmed the settings, and not only the cluster itself.
+    pub fn is_chosen(&self) -> bool {
+        self.is_chosen.unwrap_or_else(|| self.was_chosen_below_level_18())
+    }
+
+    /// The saved states of that time have only the last author. But the cluster made at most one
+    /// change of its own before a person's first.
+    fn was_chosen_below_level_18(&self) -> bool {
+        let is_by_person = self.last_change.as_ref().is_some_and(|change| change.by != Actor::System);
+        is_by_person || 1 < self.current.version
+    }
+
+    /// Begins with what every host knows, also one that has started from an older saved state.
+    pub(in crate::read) fn begin_to_record_choices(&mut self) {
+        self.is_chosen = Some(self.is_chosen());
+    }
+
     pub(in crate::read) fn evolve(&mut self, log_index: LogIndex, at: Timestamp, event: &SettingsEvent) {
         let before = self.current.mode;
         self.current.evolve(event);
@@ -56,6 +76,9 @@ impl SettingsView {
                 (_, EnforcementMode::Block) => self.watching = None,
             }
             self.last_change = Some(change);
+            if let Some(is_chosen) = &mut self.is_chosen {
+                *is_chosen |= *by != Actor::System;
+            }
         }
     }
 }
@@ -71,9 +94,59 @@ impl Canonical for LastChange {
 
 impl Canonical for SettingsView {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { current, last_change, watching } = self;
+        let Self { current, last_change, watching, is_chosen } = self;
         current.put(out);
         last_change.put(out);
         watching.put(out);
+        is_chosen.put(out);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use log_format::event::{BlockScope, SettingChange, Text};
+
+    use super::*;
+
+    fn ada() -> Actor {
+        Actor::Administrator(Text::new(b"ada"))
+    }
+
+    fn widen_scope(view: &mut SettingsView, by: Actor) {
+        let changes = vec![SettingChange::BlockScope(BlockScope::Servers)];
+        let event = SettingsEvent::Changed(SettingsChanged { by, changes });
+        view.evolve(LogIndex::new(1), Timestamp::ZERO, &event);
+    }
+
+    #[test]
+    fn only_a_person_chooses_and_a_later_change_by_the_cluster_does_not_hide_that() {
+        let mut view = SettingsView::default();
+        view.begin_to_record_choices();
+        widen_scope(&mut view, Actor::System);
+        widen_scope(&mut view, Actor::System);
+        assert!(!view.is_chosen());
+        widen_scope(&mut view, ada());
+        widen_scope(&mut view, Actor::System);
+        assert!(view.is_chosen());
+    }
+
+    #[test]
+    fn older_entries_fold_to_a_state_without_the_record_and_their_choices_are_taken_over() {
+        for (authors, is_chosen) in [
+            (vec![], false),
+            (vec![Actor::System], false),
+            (vec![ada()], true),
+            (vec![ada(), Actor::System], true),
+        ] {
+            let mut view = SettingsView::default();
+            for by in &authors {
+                widen_scope(&mut view, by.clone());
+            }
+            assert_eq!(view.is_chosen, None, "a saved state of 0.3.0 has none either");
+            assert_eq!(view.is_chosen(), is_chosen, "{authors:?}");
+            view.begin_to_record_choices();
+            widen_scope(&mut view, Actor::System);
+            assert_eq!(view.is_chosen(), is_chosen, "{authors:?}");
+        }
     }
 }

@@ -12,6 +12,7 @@ const STANDARD: Settings = {
   feed_quorum: 1,
   webhook: '',
   preset: 'standard',
+  chosen: true,
   version: 4,
 };
 

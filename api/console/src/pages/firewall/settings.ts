@@ -14,7 +14,7 @@ export interface Settings extends Omit<Required<Answer>, 'rules'> {
   rules: Record<Rule, RuleMode>;
 }
 
-type Values = Omit<Settings, 'version' | 'preset'>;
+type Values = Omit<Settings, 'version' | 'preset' | 'chosen'>;
 type PresetValues = Omit<Values, 'mode' | 'sip_ports' | 'block_scope' | 'geo' | 'feed_quorum' | 'webhook'>;
 
 export const RULE_MODES: readonly RuleMode[] = ['off', 'observe', 'enforce'];
@@ -84,7 +84,12 @@ function geoValues({ enabled, policy, countries }: Geo): Omit<Geo, 'confirm_unti
 }
 
 /** The part of the settings that people change. */
-export function valuesOf({ version: _version, preset: _preset, ...values }: Settings): Values {
+export function valuesOf({
+  version: _version,
+  preset: _preset,
+  chosen: _chosen,
+  ...values
+}: Settings): Values {
   return { ...values, geo: geoValues(values.geo) };
 }
 

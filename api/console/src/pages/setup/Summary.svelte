@@ -9,7 +9,6 @@
   import Message from '../../components/Message.svelte';
   import { formatPorts } from '../firewall/fields';
   import { same, valuesOf, type Settings } from '../firewall/settings';
-  import { isUnchosen } from './needs';
   import { allowed, type Answers, type Step } from './plan';
 
   interface Props {
@@ -54,8 +53,8 @@
         await api.write('PUT', '/settings/firewall', valuesOf(wanted), {
           'if-match': `"${settings.version}"`,
         });
-      } else if (isUnchosen(settings)) {
-        // Every browser invites until there is a further version.
+      } else if (!settings.chosen) {
+        // Every browser invites until somebody has chosen.
         await api.write('POST', '/settings/firewall/confirm', {});
       }
       ondone();

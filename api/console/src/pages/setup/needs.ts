@@ -12,14 +12,9 @@ function isSkipped(): boolean {
   }
 }
 
-/** Whether nobody has chosen settings yet. A new cluster makes the first change by itself: it widens the scope of blocks. */
-export function isUnchosen({ version, block_scope }: Settings): boolean {
-  return version === 0 || (version === 1 && block_scope === 'servers');
-}
-
 /** Until somebody has chosen settings, or this browser has skipped it. */
 export function needsSetup(settings: Settings): boolean {
-  return isUnchosen(settings) && !isSkipped();
+  return !settings.chosen && !isSkipped();
 }
 
 export function skipSetup(): void {
