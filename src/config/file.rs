@@ -47,8 +47,7 @@ pub(super) struct HostSection {
 pub(super) struct ClusterSection {
     pub(super) id: Spanned<String>,
     pub(super) listen: Option<SocketAddr>,
-    #[serde(default)]
-    pub(super) further_addresses: FurtherAddresses,
+    pub(super) further_addresses: Option<FurtherAddresses>,
     pub(super) ca: PathBuf,
     pub(super) certificate: PathBuf,
     pub(super) key: PathBuf,

@@ -197,11 +197,10 @@ impl ClusterConfig {
 }
 
 /// Which other addresses of its machine a host uses while its configured one does not work.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FurtherAddresses {
     /// None.
-    #[default]
     Off,
     /// Those of RFC 1918 and RFC 4193.
     Private,
@@ -210,6 +209,12 @@ pub enum FurtherAddresses {
 }
 
 impl FurtherAddresses {
+    /// Those of a host at this address whose configuration names none. A cluster on loopback
+    /// addresses is meant to stay inside its machine.
+    const fn usual_at(address: IpAddr) -> Self {
+        if address.is_loopback() { Self::Off } else { Self::Private }
+    }
+
     /// Whether the host may listen at this address.
     pub const fn allows(self, address: IpAddr) -> bool {
         match (self, address) {

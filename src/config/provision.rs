@@ -456,8 +456,6 @@ fn configuration_text(joined: &Joined, host: &NewHost) -> String {
         let (voters, learners) = (ids(&first.voters), ids(&first.learners));
         format!("first_voters = [{voters}]\nfirst_learners = [{learners}]\n")
     });
-    // A cluster on loopback addresses is meant to stay inside its machine.
-    let further = if host.address.ip().is_loopback() { "" } else { "further_addresses = \"private\"\n" };
     let plain = if host.plain_console { "plain = true\n" } else { "" };
     let devices = format!("devices = {:?}\n", host.devices);
     let firewall = match host.firewall {
@@ -471,7 +469,7 @@ fn configuration_text(joined: &Joined, host: &NewHost) -> String {
     format!(
         "# Start-up configuration of host {name}. Paths are relative to this file.\n\n\
          [host]\nid = {id}\ndata = \"data\"\n\n\
-         [cluster]\nid = \"{cluster}\"\nca = \"ca.pem\"\ncertificate = \"host.pem\"\nkey = \"host.key\"\n{further}{first}hosts = [\n{hosts}]\n\n\
+         [cluster]\nid = \"{cluster}\"\nca = \"ca.pem\"\ncertificate = \"host.pem\"\nkey = \"host.key\"\n{first}hosts = [\n{hosts}]\n\n\
          [console]\nlisten = \"{console}\"\n{plain}\n\
          [sensor]\n{sensor}\n\
          [firewall]\n{firewall}",
@@ -528,15 +526,19 @@ mod tests {
     }
 
     #[test]
-    fn a_new_host_uses_its_private_addresses_and_an_upgraded_one_none() {
-        let new = NewHost { address: SocketAddr::from(([10, 0, 0, 1], 7_100)), ..host(1) };
-        let (cluster, id) = (ClusterId::new([7; 16]), HostId::new(1));
-        let members = vec![(id, new.name.clone(), new.address)];
-        let text = configuration_text(&Joined { cluster, host: id, members, first_members: None }, &new);
-        let read =
-            |text: &str| crate::parse(Path::new(CONFIGURATION), text).unwrap().cluster.further_addresses;
-        assert_eq!(read(&text), crate::FurtherAddresses::Private);
-        assert_eq!(read(&text.replace("further_addresses", "# ")), crate::FurtherAddresses::Off);
+    fn a_host_uses_its_private_addresses_unless_it_is_told_not_to_or_is_on_loopback() {
+        let further = |address: [u8; 4], line: &str| {
+            let new = NewHost { address: SocketAddr::from((address, 7_100)), ..host(1) };
+            let id = HostId::new(1);
+            let members = vec![(id, new.name.clone(), new.address)];
+            let joined = Joined { cluster: ClusterId::new([7; 16]), host: id, members, first_members: None };
+            let text =
+                configuration_text(&joined, &new).replace("[cluster]\n", &format!("[cluster]\n{line}\n"));
+            crate::parse(Path::new(CONFIGURATION), &text).unwrap().cluster.further_addresses
+        };
+        assert_eq!(further([10, 0, 0, 1], ""), crate::FurtherAddresses::Private);
+        assert_eq!(further([10, 0, 0, 1], "further_addresses = 'off'"), crate::FurtherAddresses::Off);
+        assert_eq!(further([127, 0, 0, 1], ""), crate::FurtherAddresses::Off);
     }
 
     #[test]

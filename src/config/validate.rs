@@ -26,9 +26,9 @@ use super::file::{
     SyslogSection,
 };
 use super::{
-    ClusterConfig, Config, ConfigError, ConsoleConfig, ConsoleSecurity, FirewallConfig, HepConfig,
-    HostConfig, MAX_NAME_LENGTH, OnStop, SelfTestConfig, SensorConfig, SharedKey, Surroundings, SyslogConfig,
-    is_device, is_name,
+    ClusterConfig, Config, ConfigError, ConsoleConfig, ConsoleSecurity, FirewallConfig, FurtherAddresses,
+    HepConfig, HostConfig, MAX_NAME_LENGTH, OnStop, SelfTestConfig, SensorConfig, SharedKey, Surroundings,
+    SyslogConfig, is_device, is_name,
 };
 use crate::never_block;
 
@@ -227,7 +227,9 @@ impl Context<'_> {
         Ok(ClusterConfig {
             id,
             listen: section.listen.unwrap_or(own.address),
-            further_addresses: section.further_addresses,
+            further_addresses: section
+                .further_addresses
+                .unwrap_or(FurtherAddresses::usual_at(own.address.ip())),
             ca: self.resolve(&section.ca),
             certificate: self.resolve(&section.certificate),
             key: self.resolve(&section.key),

@@ -142,7 +142,7 @@ pub struct ReadinessGap {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct SafetyDefaults {
-    /// False in an upgraded cluster, until a person sets them.
+    /// False while the cluster has none, which ends once all hosts are upgraded.
     pub chosen: bool,
     /// The time between two copies to another host, such as 5m, or off.
     pub copy_every: String,
@@ -153,7 +153,7 @@ pub struct SafetyDefaults {
     pub prove_every: String,
 }
 
-/// New defaults. Those that are left out stay; in an upgraded cluster they stay off.
+/// New defaults. Those that are left out stay.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]

@@ -44,6 +44,7 @@ mod tenants;
 mod tolls;
 mod undo;
 mod updates;
+mod upgrades;
 mod usage;
 
 use copies::expect;

@@ -89,6 +89,7 @@ use super::storage::log_search::LogSearch;
 use super::storage::{chapters, checkpoints, disk_space, history, spool};
 use super::tasks::addresses::AddressReporter;
 use super::tasks::alerts::AlertTask;
+use super::tasks::block_scope::DefaultBlockScope;
 use super::tasks::country_blocks::CountryBlocks;
 use super::tasks::feed_downloads::FeedDownloadTask;
 use super::tasks::feeds::FeedTask;
@@ -543,6 +544,7 @@ impl Startup<'_> {
             self.start_task(AddressReporter::new(host(), own.clone()));
         }
         self.start_task(LogUpkeep { host: host() });
+        self.start_task(DefaultBlockScope::new(host()));
         self.start_task(SupportNotes { host: host() });
         self.start_task(SignInTask { host: host(), reporter: server.sign_in_reporter() });
         self.start_task(AlertTask {

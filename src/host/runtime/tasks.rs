@@ -2,6 +2,7 @@
 
 pub(crate) mod addresses;
 pub(crate) mod alerts;
+pub(crate) mod block_scope;
 pub(crate) mod country_blocks;
 pub(crate) mod feed_downloads;
 pub(crate) mod feeds;

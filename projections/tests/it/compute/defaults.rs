@@ -4,16 +4,22 @@ use projections::plan::servers::transfer_request;
 
 use super::*;
 
+/// A cluster's first defaults, with all off. What they do not name would get the safe value.
+pub(super) fn all_off() -> DefaultsChange {
+    DefaultsChange {
+        copy_every: Some(CopyEvery::Off),
+        failover: Some(FailoverMode::Manual),
+        backup: None,
+        prove_every: Some(CopyEvery::Off),
+    }
+}
+
 impl Cluster {
-    /// Sets the defaults of a new cluster, and makes the first copies.
+    /// Sets the copies and the failover of a new cluster, and makes the first copies.
     pub(super) fn choose_safe_defaults(&mut self) {
         [ONE, TWO, THREE].into_iter().for_each(|host| drop(self.promise(host, None)));
         let (copy_every, failover) = (Some(CopyEvery::Default), Some(FailoverMode::Automatic));
-        self.grant(ComputeCommand::SetDefaults(DefaultsChange {
-            copy_every,
-            failover,
-            ..DefaultsChange::default()
-        }));
+        self.grant(ComputeCommand::SetDefaults(DefaultsChange { copy_every, failover, ..all_off() }));
         self.settle_copies();
     }
 
@@ -49,16 +55,6 @@ impl Cluster {
     fn replicas_of(&self, name: &str) -> Vec<Point> {
         self.state().replicas(self.vps(name)).cloned().collect()
     }
-}
-
-#[test]
-fn an_upgraded_cluster_copies_nothing_until_a_person_chooses_defaults() {
-    let mut cluster = Cluster::new();
-    assert_eq!(cluster.report(ONE, Report::FirstDefaults), []);
-    cluster.settle_copies();
-    assert_eq!((cluster.replicas_of("pbx").len(), cluster.state().plans().count()), (0, 0));
-    cluster.choose_safe_defaults();
-    assert_eq!(cluster.replicas_of("pbx").len(), 1);
 }
 
 #[test]

@@ -150,7 +150,7 @@ fn about_hosting(dice: &mut Dice, cluster: &Cluster, customer: String) -> Comput
         8 => ComputeCommand::SetOverbooking(100 + u32::from(number)),
         9 => ComputeCommand::SetBillingZone(dice.pick(&["Europe/Berlin", "Asia/Tokyo"]).to_owned()),
         10 => {
-            ComputeCommand::SetDefaults(DefaultsChange { failover: Some(mode), ..DefaultsChange::default() })
+            ComputeCommand::SetDefaults(DefaultsChange { failover: Some(mode), ..super::defaults::all_off() })
         }
         11 => ComputeCommand::KeepCalls(RetentionChange {
             partition: Some(customer),

@@ -181,7 +181,8 @@ impl Cluster {
         cluster.run("nightly");
 
         let prove_every = CopyEvery::parse("7d");
-        cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { prove_every, ..Default::default() }));
+        cluster
+            .grant(ComputeCommand::SetDefaults(DefaultsChange { prove_every, ..super::defaults::all_off() }));
         cluster
     }
 
@@ -248,7 +249,7 @@ fn backups_and_the_tidying_follow_the_time_zone_of_the_cluster() {
     let mut cluster = Cluster::new();
     cluster.complete(ComputeCommand::Remote(vault()));
     let backup = Some(BackupTo::Dataset("vault".to_owned()));
-    cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { backup, ..Default::default() }));
+    cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { backup, ..super::defaults::all_off() }));
     cluster.settle_copies();
     let after = Notifications { time_zone: "Asia/Tokyo".to_owned(), ..Notifications::default() };
     cluster.order(CommandBody::mail(NotificationsSet { after, before: Notifications::default() }));
@@ -264,7 +265,7 @@ fn backups_and_the_tidying_follow_the_time_zone_of_the_cluster() {
 }
 
 #[test]
-fn an_upgraded_cluster_proves_nothing_by_itself() {
+fn a_cluster_without_defaults_proves_nothing() {
     let mut cluster = with_repository();
     cluster.run("nightly");
     cluster.world.pass(40 * DAY);

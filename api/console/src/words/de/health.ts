@@ -172,6 +172,7 @@ export const health: Words['health'] = {
     sip_reports: 'HEP-Spiegelung der Server',
     sites: 'Kontakt zu den Standorten',
     state_backup: 'Sicherung des Cluster-Zustands',
+    block_scope: 'Vorgabe für den Umfang der Sperren nach einem Upgrade',
     log_upkeep: 'Gespeicherte Zustände und alte Kapitel des Logs',
     vps_bridges: 'Bridges der Netze',
     certificate_orders: 'Bestellung von Zertifikaten',

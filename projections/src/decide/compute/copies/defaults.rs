@@ -33,14 +33,19 @@ impl Compute {
         self.is_new == Some(false)
     }
 
-    /// Whether the cluster is new, and has yet to get the safe defaults.
+    /// Whether the cluster has no defaults, and all its hosts are ready for the safe ones.
     pub fn awaits_defaults(&self) -> bool {
-        self.is_new == Some(true) && self.defaults.is_none() && self.knows_defaults()
+        self.defaults.is_none() && self.has(Feature::ChosenSettings)
     }
 
-    /// The defaults after a change. In an upgraded cluster, what is not named stays off.
+    /// Whether a safe default is due, so that the leader should submit `Report::FirstDefaults`.
+    pub fn lacks_safe_defaults(&self) -> bool {
+        self.awaits_defaults() || self.networks_awaiting_fence().next().is_some()
+    }
+
+    /// The defaults after a change. What is not named stays as it is, or as it is about to be.
     pub fn defaults_after(&self, change: &DefaultsChange) -> Defaults {
-        let first = || if self.is_new == Some(true) { Defaults::SAFE } else { Defaults::default() };
+        let first = || if self.awaits_defaults() { Defaults::SAFE } else { Defaults::default() };
         let before = self.defaults.clone().unwrap_or_else(first);
         let minutes = |asked, before, usual| match asked {
             Some(CopyEvery::Minutes(minutes)) => Some(minutes),
@@ -132,13 +137,18 @@ impl Rules<'_> {
         ))
     }
 
+    /// Defaults and fences are separate entries, so that the audit log has a record of each.
     pub(in crate::decide::compute) fn set_first_defaults(&self) -> Option<Vec<Event>> {
-        let is_unchosen =
-            self.compute.has(Feature::Tolls) && self.model.settings.block_scope == BlockScope::Signalling;
-        let changes = vec![SettingChange::BlockScope(BlockScope::Servers)];
-        let scope = is_unchosen.then(|| SettingsChanged { by: Actor::System, changes }.into());
-        let defaults = DefaultsSet { defaults: Defaults::SAFE }.into();
-        self.compute.awaits_defaults().then(|| [defaults].into_iter().chain(scope).collect())
+        if !self.compute.awaits_defaults() {
+            return self.fence_older_networks();
+        }
+        let mut events = vec![DefaultsSet { defaults: Defaults::SAFE }.into()];
+        // After any change of the settings, only the log says whether the scope was among them.
+        if self.model.settings.version == 0 {
+            let changes = vec![SettingChange::BlockScope(BlockScope::Servers)];
+            events.push(SettingsChanged { by: Actor::System, changes }.into());
+        }
+        Some(events)
     }
 
     /// Adds a customer's job that follows the defaults. Only customers of earlier versions have one.

@@ -2,8 +2,8 @@
 //! [`crate::plan::watch`] is the hosts' side. See docs/internals/fencing.md.
 
 use log_format::event::{
-    Event, FenceKeySet, FenceStage, FenceStageSet, HostFault, NetworkFence, NetworkFenceSet, Privilege,
-    Sealed, ServersAsked, VpsNetwork,
+    Event, Feature, FenceKeySet, FenceStage, FenceStageSet, HostFault, NetworkFence, NetworkFenceSet,
+    Privilege, Sealed, ServersAsked, VpsNetwork,
 };
 use log_format::ids::{Epoch, HostId, VpsId};
 use log_format::time::Timestamp;
@@ -14,6 +14,9 @@ use crate::decide::compute::command::FencingReport;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::fencing::ServerFence;
 use crate::decide::compute::state::{Compute, Vps};
+
+/// The most networks whose fence one log entry sets; an entry holds 1,024 events.
+const MAX_FENCES_PER_ENTRY: usize = 512;
 
 /// Why a server leaves the network when its host loses the majority.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,6 +66,17 @@ impl Compute {
         let known = self.fencing.networks.get(&network.name.to_ascii_lowercase());
         known.is_some_and(|own| own.fence == NetworkFence::Majority && !own.is_chosen && own.has_answered)
             && self.has_single_gateway(network)
+    }
+
+    /// The networks that have the majority's fence only because they are older than the gateway's.
+    pub(in crate::decide::compute) fn networks_awaiting_fence(&self) -> impl Iterator<Item = &VpsNetwork> {
+        let is_due = self.has(Feature::ChosenSettings);
+        self.networks.iter().filter_map(move |(key, network)| {
+            let known = self.fencing.networks.get(key);
+            let is_settled =
+                known.is_some_and(|known| known.is_chosen || known.fence == NetworkFence::Gateway);
+            (is_due && !is_settled).then_some(network)
+        })
     }
 
     /// The key with which hosts sign their frames.
@@ -222,10 +236,22 @@ impl Rules<'_> {
             return Err(Refused::invalid("fence", fence.name(), advice));
         }
         let set = NetworkFenceSet { name: network.name.clone(), fence };
-        // A first choice is written even if it changes nothing, since it ends the notice.
+        // A first choice is written even if it changes nothing, so that an upgrade leaves it.
         let known = compute.fencing.networks.get(&network.name.to_ascii_lowercase());
         let is_news = compute.knows_fencing() && known.is_none_or(|own| !own.is_chosen || own.fence != fence);
         Ok(Vec::from_iter(is_news.then(|| set.into())))
+    }
+
+    /// Gives them the fence of a new network. As there, a server keeps the majority's lease until
+    /// the hosts have found that its gateway can fence it.
+    pub(in crate::decide::compute) fn fence_older_networks(&self) -> Option<Vec<Event>> {
+        let networks = self.compute.networks_awaiting_fence().take(MAX_FENCES_PER_ENTRY);
+        let events: Vec<Event> = networks
+            .map(|network| {
+                NetworkFenceSet { name: network.name.clone(), fence: NetworkFence::Gateway }.into()
+            })
+            .collect();
+        (!events.is_empty()).then_some(events)
     }
 
     pub(in crate::decide::compute) fn record_fencing(&self, report: FencingReport) -> Option<Vec<Event>> {

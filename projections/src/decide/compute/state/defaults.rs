@@ -76,7 +76,7 @@ impl ScheduleState {
 }
 
 impl Compute {
-    /// The cluster's defaults; `None`: it was upgraded, and no operator has chosen any.
+    /// The cluster's defaults; `None` until a person sets them or all hosts have level 18.
     pub const fn defaults(&self) -> Option<&Defaults> {
         self.defaults.as_ref()
     }

@@ -29,7 +29,7 @@ pub struct ServerFence {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct ProbedNetwork {
     pub(in crate::decide::compute) fence: NetworkFence,
-    /// Whether a person has chosen that.
+    /// Whether an event has set that, which an upgrade then leaves as it is.
     pub(in crate::decide::compute) is_chosen: bool,
     /// Whether its gateway has ever answered a host. One that has not may only ignore probes.
     pub(in crate::decide::compute) has_answered: bool,
@@ -93,7 +93,7 @@ impl Fencing {
 }
 
 impl Compute {
-    /// A network that was added before all hosts could fence by its gateway keeps the majority.
+    /// A network from before all hosts could fence by its gateway begins with the majority.
     pub(super) fn note_new_network(&mut self, name: &str) {
         if self.has(Feature::GatewayFencing) && self.network(name).is_none() {
             self.fencing.network(name).fence = NetworkFence::Gateway;

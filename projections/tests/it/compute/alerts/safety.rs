@@ -27,10 +27,7 @@ pub(super) const ROWS: &[Row] = &[
 
 fn switch_copies_off(scene: &mut Scene) {
     scene.sees_gaps = true;
-    scene.cluster.grant(ComputeCommand::SetDefaults(DefaultsChange {
-        copy_every: Some(CopyEvery::Off),
-        ..DefaultsChange::default()
-    }));
+    scene.cluster.grant(ComputeCommand::SetDefaults(crate::compute::defaults::all_off()));
 }
 
 fn leave_out_of_backups(scene: &mut Scene) {

@@ -1,0 +1,175 @@
+//! What the leader does to a cluster of an earlier version, once all hosts have level 18.
+
+use projections::audit::{Filter, Index, Query, WhoKind};
+
+use super::*;
+
+const HOSTS: [HostId; 3] = [ONE, TWO, THREE];
+
+/// Hosts on one switch and a running `pbx`, as the release of this level has set them up.
+fn began_at(level: u32) -> Cluster {
+    let mut cluster = Cluster { world: World::new(), pbx: VpsId::default(), credential: None };
+    // From level 16 on, a log's first entry raises its level.
+    if 16 <= level {
+        raise(&mut cluster, 15);
+    }
+    for (number, host) in (1..).zip(HOSTS) {
+        let name = Text::new(format!("host{host}").as_bytes());
+        let addresses = vec![[10, 1, 0, 100 + number].into()];
+        cluster.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
+    }
+    raise(&mut cluster, level);
+    if (16..18).contains(&level) {
+        cluster.world.write(DefaultsSet { defaults: Defaults::SAFE }.into());
+    }
+    lead(&mut cluster);
+    for host in HOSTS {
+        cluster.report(host, Report::Survey(Some(survey()), 20));
+        cluster.promise(host, None);
+    }
+    cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", SYSTEM)));
+    cluster.pbx = cluster.create(new("pbx"));
+    cluster.see(&[BridgeState::Other; 3]);
+    cluster.settle_copies();
+    cluster
+}
+
+fn raise(cluster: &mut Cluster, level: u32) {
+    cluster.order(CommandBody::RaiseLevel(LevelRaised { level: Level::new(level) }));
+}
+
+/// Does what the leader does unasked, and returns the kinds of its events.
+fn lead(cluster: &mut Cluster) -> Vec<Kind> {
+    let mut kinds = Vec::new();
+    while cluster.state().lacks_safe_defaults() {
+        let events = cluster.report(ONE, Report::FirstDefaults);
+        assert_ne!(events, [], "the leader would report for ever");
+        kinds.extend(events.iter().map(Event::kind));
+    }
+    kinds
+}
+
+fn upgrade(cluster: &mut Cluster) -> Vec<Kind> {
+    raise(cluster, 18);
+    lead(cluster)
+}
+
+fn fence(cluster: &Cluster) -> NetworkFence {
+    cluster.state().network_fence(cluster.state().network("lan").unwrap())
+}
+
+fn replicas(cluster: &Cluster) -> usize {
+    cluster.state().replicas(cluster.vps("pbx")).count()
+}
+
+#[test]
+fn the_safe_defaults_come_once_with_level_18_and_the_audit_log_names_the_cluster() {
+    let mut cluster = began_at(15);
+    raise(&mut cluster, 17);
+    assert_eq!(cluster.report(ONE, Report::FirstDefaults), [], "a host of 0.3.0 is left");
+    cluster.settle_copies();
+    assert_eq!(replicas(&cluster), 0);
+    let before = cluster.vps("pbx").clone();
+    let from = cluster.world.model.applied().next();
+
+    assert_eq!(upgrade(&mut cluster), [Kind::DefaultsSet, Kind::SettingsChanged, Kind::NetworkFenceSet]);
+    assert_eq!(cluster.report(ONE, Report::FirstDefaults), []);
+    assert_eq!(cluster.state().defaults(), Some(&Defaults::SAFE));
+    assert_eq!(fence(&cluster), NetworkFence::Gateway);
+    assert_eq!(cluster.world.model.settings().block_scope, BlockScope::Servers);
+    assert!(!cluster.world.views.settings.is_chosen());
+    let query = Query::onwards(from, Filter::default());
+    let found = Index::default().find(&cluster.world, &query, &cluster.world.views.hosts).unwrap();
+    for action in ["readiness.set-defaults", "network.fence"] {
+        let record = found.records.iter().find(|record| record.action == action).expect(action);
+        assert_eq!(record.actor.kind, WhoKind::System, "{action}");
+    }
+
+    cluster.settle_copies();
+    assert_eq!(replicas(&cluster), 1);
+    let after = cluster.vps("pbx");
+    assert_eq!((after.generation, after.epoch, after.is_on), (before.generation, before.epoch, true));
+}
+
+#[test]
+fn what_a_person_chose_stays() {
+    let mut cluster = began_at(15);
+    raise(&mut cluster, 17);
+    let off = DefaultsChange { copy_every: Some(CopyEvery::Off), ..DefaultsChange::default() };
+    cluster.grant(ComputeCommand::SetDefaults(off));
+    let majority = RoutingCommand::SetFence("lan".to_owned(), NetworkFence::Majority);
+    cluster.grant(ComputeCommand::Routing(majority));
+
+    assert_eq!(upgrade(&mut cluster), []);
+    cluster.settle_copies();
+    assert_eq!(replicas(&cluster), 0);
+    assert_eq!(fence(&cluster), NetworkFence::Majority);
+}
+
+#[test]
+fn the_first_defaults_leave_a_scope_that_a_person_has_set() {
+    let mut cluster = began_at(15);
+    for (expected_version, scope) in (0..).zip([BlockScope::Everything, BlockScope::Signalling]) {
+        let changes = vec![SettingChange::BlockScope(scope)];
+        cluster.order(CommandBody::ChangeSettings { expected_version, changes });
+    }
+    assert_eq!(upgrade(&mut cluster), [Kind::DefaultsSet, Kind::NetworkFenceSet]);
+    assert!(cluster.world.views.settings.is_chosen());
+}
+
+#[test]
+fn new_replicas_wait_for_the_copies_that_are_at_work() {
+    let mut cluster = began_at(15);
+    for name in ["a", "b", "c"] {
+        cluster.create(NewVps { host: Some(ONE), ..new(name) });
+    }
+    cluster.settle_copies();
+    for command in backups(Retention { last: 1, daily: 0, weekly: 0, monthly: 0 }, false) {
+        cluster.grant(command);
+    }
+    cluster.grant(ComputeCommand::Run("nightly".to_owned()));
+    let at_work = Vec::from_iter(cluster.start_due().iter().map(|job| job.id));
+    assert_eq!(at_work.len(), 2);
+
+    upgrade(&mut cluster);
+    assert_eq!(Vec::from_iter(cluster.start_due().iter().map(|job| job.id)), at_work);
+    cluster.settle_copies();
+    assert!(cluster.state().servers().all(|vps| cluster.state().replicas(vps).next().is_some()));
+}
+
+#[test]
+fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
+    let mut cluster = began_at(15);
+    for command in backups(Retention { last: 1, daily: 0, weekly: 0, monthly: 0 }, false) {
+        cluster.grant(command);
+    }
+    cluster.run("nightly");
+    let points = Vec::from_iter(cluster.state().points().cloned());
+    assert_ne!(points, []);
+    let generation = cluster.vps("pbx").generation;
+    for host in [TWO, THREE] {
+        cluster.measure(host, 64, 0);
+    }
+
+    upgrade(&mut cluster);
+    let mut tries = 0;
+    while let Some(job) = cluster.start_due().first() {
+        tries += 1;
+        assert!(tries <= 16, "the copy is tried again and again without a pause");
+        cluster.work_on(job.id, Some(Step::Send));
+        cluster.answer_for(job.id, Err(Problem::new(ProblemCode::NoSpace, "the pool is full".to_owned())));
+    }
+    assert_ne!(tries, 0);
+    assert_eq!(Vec::from_iter(cluster.state().points().cloned()), points);
+    let pbx = cluster.vps("pbx");
+    assert_eq!((pbx.is_on, pbx.generation), (true, generation));
+    assert!(!cluster.state().is_leased(pbx), "no host could take it over");
+    assert_ne!(cluster.gaps(), []);
+
+    for host in [TWO, THREE] {
+        cluster.measure(host, 64, 50);
+    }
+    cluster.world.pass(3_600);
+    cluster.settle_copies();
+    assert_eq!(cluster.gaps(), []);
+}
