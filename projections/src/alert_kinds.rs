@@ -148,10 +148,6 @@ kinds! {
     AlertsRationed = "alerts-rationed", Warning, Some(0), "Too Many Alerts of a Customer";
     MessagesFailed = "messages-failed", Warning, SET_UP, "Messages Not Sent";
     License = "license", Warning, SET_UP, "Licence Expiring";
-    NoDefaults = "no-defaults", Notice, SET_UP, "No Defaults for Failover and Backups";
-    FenceUnchosen = "fence-unchosen", Notice, SET_UP, "Network Not Fenced by Its Gateway";
-    CallsOff = "calls-off", Notice, SET_UP, "Calls Not Recorded";
-    DeletedKept = "deleted-kept", Notice, SET_UP, "Removed Servers Are Kept";
     SafetyOff = "safety-off", Notice, SET_UP, "Servers Without Failover";
     BackupsLacking = "backups-lacking", Notice, SET_UP, "Backups Lacking";
     Misplaced = "misplaced", Notice, SET_UP, "Servers on the Wrong Hosts";
@@ -193,7 +189,7 @@ impl AlertKind {
     /// Whether a person can end it, since it rests on what is remembered.
     pub fn is_dismissible(self) -> bool {
         self.part().is_some()
-            || matches!(self, Self::TollFraud | Self::CephOrphans | Self::DeletedKept)
+            || matches!(self, Self::TollFraud | Self::CephOrphans)
             || matches!(
                 self,
                 Self::ForwardsLost | Self::CertificateNameLost | Self::OutOfMemory | Self::UpdateFailed

@@ -8,7 +8,6 @@ use crate::decide::{FenceGap, Vps};
 use crate::read::Hosting;
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    findings.found.extend(unchosen(shown));
     let compute = shown.compute;
     let misses_a_peer = |network: &VpsNetwork| {
         let mut paths = compute.engine_hosts().filter_map(|host| compute.path_of(host, &network.name));
@@ -18,20 +17,6 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         let present = compute.engine_hosts().filter(|host| !compute.is_away(*host));
         findings.found.extend(present.filter_map(|host| unheard(shown, host)));
     }
-}
-
-fn unchosen(shown: Hosting<'_>) -> Option<Alert> {
-    let mut networks = shown.compute.networks().filter(|own| shown.compute.awaits_fence_choice(own));
-    let name = &networks.next()?.name;
-    let more = networks.next().map_or("", |_| ", and others");
-    let text = format!(
-        "the gateway does not fence the network {name}{more}; its replicated servers leave the network when \
-         their host loses the majority and its standbys"
-    );
-    let remedy = format!(
-        "`palisade network set {name} --fence gateway` keeps them on it; `--fence majority` leaves it as it is"
-    );
-    Some(About::cluster().alert(AlertKind::FenceUnchosen, &text, &remedy))
 }
 
 /// It names no server, since all of them serve, and no customer can mend it.

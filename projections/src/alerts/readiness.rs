@@ -48,24 +48,9 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
 
 pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
     let (compute, about) = (shown.compute, About::cluster());
-    let is_upgraded = compute.knows_defaults() && compute.defaults().is_none() && compute.is_upgraded();
-    findings.found.extend(is_upgraded.then(|| {
-        about.alert(
-            AlertKind::NoDefaults,
-            "the cluster has no defaults for replication, failover, backups and restore tests",
-            "`palisade readiness defaults` shows what the safe ones would change",
-        )
-    }));
-    findings.found.extend(compute.awaits_call_retention().then(|| {
-        about.alert(
-            AlertKind::CallsOff,
-            "the cluster can record calls and their quality, but does not until you choose a retention",
-            "`palisade calls keep --message-days 7 --summary-days 30` starts recording; `--summary-days 0` leaves it off",
-        )
-    }));
     let has_servers = compute.servers().next().is_some();
-    // Until a person has chosen defaults, that notice stands for all that follows from choices.
-    let has_chosen = compute.defaults().is_some();
+    // Most gaps of a cluster without defaults end when its last host is upgraded.
+    let has_defaults = compute.defaults().is_some();
     let mut gaps = Readiness::of(shown, cluster, |_| true).gaps;
     gaps.retain_mut(|gap| {
         let is_young = |vps: &Vps| shown.now.since(vps.created_at) < TIME_FOR_FIRST_COPIES;
@@ -91,7 +76,7 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
         if is_host_out && kind != AlertKind::AlertsReachNobody {
             // The alert about that host says enough, and these cannot be judged without it.
             findings.undecided.insert(about.id(kind));
-        } else if has_chosen || kind == AlertKind::WouldNotSurvive {
+        } else if has_defaults || kind == AlertKind::WouldNotSurvive {
             findings.found.extend(alert(shown, kind, &own));
         }
     }

@@ -164,7 +164,7 @@ fn alerts_in_words(alerts: &AlertReadiness) -> String {
 
 fn defaults_in_words(defaults: &SafetyDefaults) -> String {
     if !defaults.chosen {
-        return "none; `palisade readiness defaults` shows what the safe ones would change".to_owned();
+        return "none yet; the safe ones come once all hosts are upgraded".to_owned();
     }
     let copies = if defaults.copy_every == "off" {
         "no copies".to_owned()
@@ -208,19 +208,10 @@ fn defaults(
         send(host, "PUT", "/readiness/defaults", &form)?
     };
     output::merge(&effect);
-    if only_shows && !effect.defaults.chosen {
-        let safe = PutDefaults {
-            copy_every: Some("5m".to_owned()),
-            failover: Some("automatic".into()),
-            backup: None,
-            prove_every: Some("30d".to_owned()),
-        };
-        println!("this cluster was upgraded, and has no defaults. The safe ones are set by");
-        println!("  palisade readiness defaults --copy-every 5m --failover automatic --prove-every 30d");
-        print_effect(&*preview(host, &safe)?, "would");
-        return Ok(());
-    }
-    let shown = defaults_in_words(&SafetyDefaults { chosen: true, ..effect.defaults.clone() });
+    let shown = defaults_in_words(&SafetyDefaults {
+        chosen: effect.defaults.chosen || !only_shows,
+        ..effect.defaults.clone()
+    });
     println!(
         "{}: {shown}",
         if *dry_run && !only_shows { "the defaults would be" } else { "the defaults are" }

@@ -200,8 +200,7 @@ impl Steps<'_> {
         if let Some(dataset) = defaults.backup {
             return kept(&given.backup, &format!("its backups in {dataset}"), "readiness defaults");
         }
-        // The first defaults of an upgraded cluster also give its servers a lease, which is its
-        // owner's decision.
+        // Naming a dataset now would count as a choice against the safe defaults.
         if !defaults.chosen {
             return kept(&given.backup, "its jobs and has no defaults", "readiness defaults");
         }

@@ -18,22 +18,23 @@ const HOST = {
   servers: [{ name: 'bank', fate: 'fails_over', to: null, loss_seconds: 200, gap: null, reason: null }],
 };
 
-test('an upgraded cluster sees what safe defaults would change before it saves them', async ({ watch }) => {
+test('the form shows what other defaults would change before it saves them', async ({ watch }) => {
   const page = await watch.open('/recovery');
-  const notice = page.getByText('This cluster has no defaults yet.');
   await loaded(page);
-  await expect(notice).toBeHidden();
 
-  const defaults = { chosen: false, copy_every: 'off', failover: 'manual', backup: null, prove_every: 'off' };
+  const defaults = {
+    chosen: true,
+    copy_every: 'off',
+    failover: 'automatic',
+    backup: null,
+    prove_every: '30d',
+  };
   await withReadiness(page, { defaults });
   const saved: unknown[] = [];
   await page.route('**/api/v1/readiness/defaults*', (route) => {
     const request = route.request();
     const gains = new URL(request.url()).searchParams.get('copy_every') === '5m' ? MANY : [];
-    if (request.method() === 'PUT') {
-      saved.push(request.postDataJSON());
-      defaults.chosen = true;
-    }
+    if (request.method() === 'PUT') saved.push(request.postDataJSON());
     const losses = {
       no_longer_copied: [],
       no_longer_failing_over: [],
@@ -48,24 +49,24 @@ test('an upgraded cluster sees what safe defaults would change before it saves t
         backed_up: [],
         proven: [],
         ...losses,
-        mails_administrators: true,
+        mails_administrators: false,
       },
     });
   });
   await page.reload();
   await loaded(page);
-  await expect(notice).toBeVisible();
-  await page.getByRole('button', { name: 'See what safe defaults would change' }).click();
+  await page.getByRole('button', { name: 'Change the defaults' }).first().click();
   const dialog = page.getByRole('dialog', { name: 'Defaults for all servers' });
+  await dialog.getByRole('combobox').first().selectOption('5m');
   await expect(dialog.getByRole('status')).toContainText(
-    /12 servers are replicated from now on:.*pbx10.*and 6 more.*Administrators get mails/s,
+    /12 servers are replicated from now on:.*pbx10.*and 6 more/s,
   );
   await expect(dialog).toContainText('even if phones still reach it');
   await checkLooks(page, 'defaults');
   expect(saved).toEqual([]);
   await dialog.getByRole('button', { name: 'Save' }).click();
-  await expect(notice).toBeHidden();
-  expect(saved).toEqual([{ copy_every: '5m', failover: 'automatic', prove_every: '30d' }]);
+  await expect(dialog).toBeHidden();
+  expect(saved).toEqual([{ copy_every: '5m' }]);
 });
 
 test(

@@ -45,8 +45,7 @@ use crate::write::IdempotentWrite;
 pub(in crate::routes) const ROUTES: &[Route] =
     &[Route::post("/partitions", |call| Box::pin(add(call))).may(Privilege::PartitionEdit).waits()];
 
-/// The minutes between the copies of a new customer's server, in an upgraded cluster whose defaults
-/// have none.
+/// The minutes between the copies of a new customer's server that no job would copy.
 const COPY_MINUTES: u16 = 60;
 
 /// The commands of one request.
@@ -334,8 +333,7 @@ fn copy_command(
 type Lack = (Option<NoteCode>, &'static str);
 
 fn copy_option(views: &ReadModels, vps: &Vps) -> Result<VpsOption, Lack> {
-    let defaults = views.compute.defaults().filter(|_| !views.compute.is_upgraded());
-    if defaults.is_some_and(|defaults| defaults.copy_minutes.is_none()) {
+    if views.compute.defaults().is_some_and(|defaults| defaults.copy_minutes.is_none()) {
         return Err((None, "the defaults say that copies are off"));
     }
     let option = has_other_host(views, vps).then_some(VpsOption::CopyEvery(CopyEvery::Minutes(COPY_MINUTES)));

@@ -348,7 +348,7 @@ pub struct Compute {
     pub(super) call_records: BTreeMap<Option<String>, CallRecordsSet>,
     /// What toll fraud leads to at each customer.
     pub(super) tolls: BTreeMap<String, PartitionTollsSet>,
-    /// Whether this version has begun the log; `None` until that shows.
+    /// Whether 0.2.0 or a later version has begun the log; `None` until that shows.
     pub(super) is_new: Option<bool>,
     /// When the defaults got their present time between two proofs.
     pub(super) proof_cycle_set_at: Timestamp,

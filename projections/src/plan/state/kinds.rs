@@ -84,7 +84,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         Kind::UsageRecorded | Kind::OutageEnded => Keeping::History,
         // The automatic ones expire in the log.
         Kind::AddressDenied => Keeping::HistoryAndPresent(automatic_denials),
-        // An upgraded cluster records no calls until a person has chosen, which no event says.
+        // A cluster from before call records keeps none until a person chooses; no event says so.
         Kind::CallRecordsSet => Keeping::HistoryAndPresent(call_choices),
         Kind::DatasetDefined => Keeping::Present(datasets),
         Kind::RepositoryDefined => Keeping::Present(repositories),

@@ -173,3 +173,12 @@ fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
     cluster.settle_copies();
     assert_eq!(cluster.gaps(), []);
 }
+
+#[test]
+fn an_upgrade_begins_no_recording_of_calls_and_ends_none() {
+    for (level, retention) in [(15, CallRetention::default()), (16, CallRetention::USUAL)] {
+        let mut cluster = began_at(level);
+        upgrade(&mut cluster);
+        assert_eq!(cluster.state().call_retention(None), retention);
+    }
+}

@@ -129,7 +129,7 @@ test('limits lead to their pages, and a server whose phones get no response has 
 });
 
 test('a gap leads to the answer on the dashboard, and needs no English details', () => {
-  const alerts = ['would-not-survive', 'no-defaults', 'alerts-reach-nobody'].map((kind) =>
+  const alerts = ['would-not-survive', 'safety-off', 'alerts-reach-nobody'].map((kind) =>
     alert(kind, 'cluster', ''),
   );
   expect(rowsOf(alerts).map(({ link }) => link?.href)).toEqual([

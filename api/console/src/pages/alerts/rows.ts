@@ -36,10 +36,9 @@ const ALONE =
   /^(?:host-inactive|failover-held|drain-stuck|pool-.*|site-.*|run-failed|slow-link|job-empty|cycle-too-short)$/;
 /** Kinds of which the console's own words say all. */
 const COMPLETE =
-  /^(?:host-(?:inactive|stalled)|engines-down|failover-held|pool-(?:gone|read-only)|server-(?:silent|paused)|job-empty|watch-only|no-leader|calls-off)$/;
+  /^(?:host-(?:inactive|stalled)|engines-down|failover-held|pool-(?:gone|read-only)|server-(?:silent|paused)|job-empty|watch-only|no-leader)$/;
 /** Kinds whose details and buttons are on the page Failover. */
-const GAPS =
-  /^(?:would-not-survive|alerts-reach-nobody|no-defaults|safety-off|backups-lacking|proof-late|misplaced)$/;
+const GAPS = /^(?:would-not-survive|alerts-reach-nobody|safety-off|backups-lacking|proof-late|misplaced)$/;
 /** Kinds that take the servers of a host out of service. */
 const LOSES_SERVERS = /^(?:host-(?:inactive|stalled)|failover-held|uplink-down)$/;
 const COUNTRIES = '/settings/firewall?part=countries';
@@ -53,12 +52,10 @@ const PLACES: Record<string, Place> = {
   'repository-failing': ['datasets', '/backups'],
   'route-missing': ['networks', '/networks'],
   'fence-unheard': ['networks', '/networks'],
-  'fence-unchosen': ['networks', '/networks'],
   'network-split': ['networks', '/networks'],
   'certificate-expired': ['certificates', '/certificates'],
   'certificate-failing': ['certificates', '/certificates'],
   'certificate-name-lost': ['certificates', '/certificates'],
-  'calls-off': ['settings', '/settings/calls'],
   license: ['license', '/settings/license'],
   'alerts-reach-nobody': ['notifications', '/settings/notifications'],
 };

@@ -61,7 +61,7 @@
     const defaults = cluster.value?.defaults;
     if (!wish.jobs) return say.withoutJobs;
     if (defaults === undefined) return '';
-    return defaults.chosen ? say.asDefaults(summary(defaults)) : say.withoutDefaults;
+    return say.asDefaults(summary(defaults));
   });
   const shareable = $derived((networks.value ?? []).filter(({ partition }) => partition === 'system'));
   $effect(() => {

@@ -37,7 +37,7 @@
   const defaultsForm = laterDefaults();
   $effect(() => (open === 'defaults' ? void defaultsForm.load() : undefined));
 
-  /** Names the first dataset in the defaults. An upgraded cluster gets defaults only by their dialog. */
+  /** Names the first dataset in the defaults. Without any, that would choose against the safe ones. */
   async function useNewDataset(): Promise<void> {
     open = null;
     // Not `datasets`: the refresh after the form's write may drop its request.

@@ -39,7 +39,7 @@
   {@const { defaults } = answer}
   {@const isOn = defaults.copy_every !== 'off'}
   <Need name={words.safety.defaults} isDone={isOn} isChangeable>
-    <p class="dim">{defaults.chosen ? `${capital(summary(defaults))}.` : words.safety.noDefaults}</p>
+    <p class="dim">{capital(summary(defaults))}.</p>
     {#snippet action()}<Act refused={whyNoDefaults()} onclick={() => (isAsked = true)}>
         {isOn ? words.safety.changeDefaults : words.safety.switchOn.copies}
       </Act>{/snippet}

@@ -23,7 +23,6 @@ const FINE = {
   backups: { ok: true, fresh: 3, outside: 3, proven: 3 },
   alerts: { ok: true, has_webhook: true },
   gaps: [],
-  defaults: { chosen: true },
 };
 
 const answers = (change: object, systems: Service[] = [], open: Alert[] = []) =>

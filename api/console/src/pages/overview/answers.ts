@@ -88,7 +88,7 @@ function phones(
   };
 }
 
-function hosts({ answers, hosts, health, survives, defaults }: Overview): Answer {
+function hosts({ answers, hosts, health, survives }: Overview): Answer {
   const say = words.overview;
   const all = (fate: 'no_copy' | 'need_a_person' | 'fail_over') => sum(hosts.map((host) => host[fate]));
   const loss = Math.max(0, ...hosts.map((host) => host.loss_seconds ?? 0));
@@ -97,7 +97,6 @@ function hosts({ answers, hosts, health, survives, defaults }: Overview): Answer
     ...counted(all('no_copy'), say.noCopy, '/vps?only=no_copy'),
     ...counted(all('need_a_person'), say.needPerson, '/recovery'),
     ...when(!isEmpty && hosts.some((host) => !host.keeps_majority), say.noMajority, '/cluster'),
-    ...when(!defaults.chosen, say.noDefaults, '/recovery'),
   ];
   return {
     question: 'hosts',

@@ -13,7 +13,7 @@
   import Fields from './Fields.svelte';
   import Lease from './Lease.svelte';
   import Names from './Names.svelte';
-  import { changeOfDefaults, choiceOf, SAFE, type Choice } from './settings';
+  import { choiceOf, differences, type Choice } from './settings';
 
   /** `proposed`: what the form begins with in place of the present defaults. */
   const { proposed = {}, onclose }: { proposed?: Partial<Choice>; onclose: () => void } = $props();
@@ -37,10 +37,10 @@
     const present = stored.value?.defaults;
     if (present === undefined || before !== null) return;
     before = present;
-    wish = { ...choiceOf(present), ...(present.chosen ? {} : SAFE), ...untrack(() => proposed) };
+    wish = { ...choiceOf(present), ...untrack(() => proposed) };
   });
 
-  const change = $derived(before === null || wish === null ? {} : changeOfDefaults(before, wish));
+  const change = $derived(before === null || wish === null ? {} : differences(choiceOf(before), wish));
   const isChanged = $derived(Object.keys(change).length > 0);
   const preview = new Polled<DefaultsEffect>(() =>
     isChanged ? `/readiness/defaults${api.query(change)}` : null,

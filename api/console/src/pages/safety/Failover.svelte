@@ -40,17 +40,13 @@
       refused={whyNoDefaults()}
       onclick={() => (open = 'defaults')}
     >
-      {value.defaults.chosen ? say.changeDefaults : say.seeSafe}
+      {say.changeDefaults}
     </Act>{/if}
 </Head>
 
 <Loading of={answer} />
 {#if value !== null}
   <Section title={say.title}>
-    {#if !value.defaults.chosen}<p class="notice">
-        <strong>{say.noDefaults}</strong>
-        {say.noDefaultsMore}
-      </p>{/if}
     {#if !isHosting}<Nothing text={say.noServers} more={say.noServersMore} />
     {:else if value.ok}<p><strong class="good">{say.yes}</strong> <span class="dim">{say.yesMore}</span></p>
     {:else}<p><strong class="warn">{say.no(value.gaps.length)}</strong></p>{/if}
@@ -74,10 +70,8 @@
         <dd class:warn={!value.backups.ok}>{backupsInWords(value.backups)}</dd>
         <dt class="dim">{say.alerts}</dt>
         <dd class:warn={!value.alerts.ok}>{alertsInWords(value.alerts, value.gaps)}</dd>
-        {#if value.defaults.chosen}
-          <dt class="dim">{say.defaults}</dt>
-          <dd>{capital(summary(value.defaults))}</dd>
-        {/if}
+        <dt class="dim">{say.defaults}</dt>
+        <dd>{capital(summary(value.defaults))}</dd>
       </dl>
     </div>
   </Section>
@@ -88,13 +82,6 @@
 {/if}
 
 <style>
-  .notice {
-    margin-block: 8px;
-    padding: 8px 8px 8px 12px;
-    border-inline-start: 3px solid var(--accent);
-    background: var(--accent-wash);
-  }
-
   .parts {
     display: grid;
     grid-template-columns: minmax(0, 3fr) minmax(0, 2fr);

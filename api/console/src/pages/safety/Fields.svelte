@@ -31,9 +31,7 @@
     ),
   );
   const defaults = $derived(cluster.value?.defaults);
-  const hint = $derived(
-    defaults === undefined ? '' : defaults.chosen ? say.defaultsAre(summary(defaults)) : say.noDefaults,
-  );
+  const hint = $derived(defaults === undefined ? '' : say.defaultsAre(summary(defaults)));
 </script>
 
 {#snippet usual()}{#if isOfServer}<option value="default">{say.asDefaults}</option>{/if}{/snippet}

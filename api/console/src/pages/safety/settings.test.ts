@@ -2,15 +2,7 @@ import { expect, test } from 'vitest';
 import type { Dataset, Defaults } from '../compute/dto';
 import { CYCLES } from '../replication/wish';
 import { readSpan } from '../compute/spans';
-import {
-  changeOfDefaults,
-  choiceOf,
-  COPY_CYCLES,
-  factsOf,
-  namesIn,
-  summary,
-  usableDatasets,
-} from './settings';
+import { choiceOf, COPY_CYCLES, differences, factsOf, namesIn, summary, usableDatasets } from './settings';
 
 const NEW: Defaults = {
   chosen: true,
@@ -19,20 +11,12 @@ const NEW: Defaults = {
   backup: null,
   prove_every: '30d',
 };
-const UPGRADED: Defaults = {
-  chosen: false,
-  copy_every: 'off',
-  failover: 'manual',
-  backup: null,
-  prove_every: 'off',
-};
 
-test('only changed defaults are sent, but an upgraded cluster can choose to stay as it is', () => {
+test('only changed defaults are sent', () => {
   expect([
-    changeOfDefaults(NEW, choiceOf(NEW)),
-    changeOfDefaults(NEW, { ...choiceOf(NEW), backup: 'vault' }),
-    changeOfDefaults(UPGRADED, choiceOf(UPGRADED)),
-  ]).toEqual([{}, { backup: 'vault' }, { copy_every: 'off', failover: 'manual' }]);
+    differences(choiceOf(NEW), choiceOf(NEW)),
+    differences(choiceOf(NEW), { ...choiceOf(NEW), backup: 'vault' }),
+  ]).toEqual([{}, { backup: 'vault' }]);
 });
 
 test('defaults without copies promise no failover', () => {

@@ -9,7 +9,7 @@ import { readSpan } from '../compute/spans';
 /** The times between two copies that the API takes. */
 export const COPY_CYCLES = ['1m', '5m', '15m', '30m', '1h', '2h', '4h', '6h', '8h', '12h', '24h'];
 
-/** What a new cluster has, and an upgraded one is offered. */
+/** What a new cluster has. */
 export const SAFE = {
   copy_every: '5m',
   failover: 'automatic',
@@ -56,12 +56,6 @@ export function differences<Values extends object>(before: Values, after: Values
   return Object.fromEntries(
     Object.entries(after).filter(([name, value]) => String(value) !== String(before[name as keyof Values])),
   ) as Partial<Values>;
-}
-
-/** An upgraded cluster has chosen once it names a default, even one that stays off. */
-export function changeOfDefaults(present: Defaults, wish: Choice): Partial<Choice> {
-  const named = present.chosen ? {} : { copy_every: wish.copy_every, failover: wish.failover };
-  return { ...named, ...differences(choiceOf(present), wish) };
 }
 
 /** The datasets that can take backups. Repositories come first, since they outlive the cluster. */

@@ -46,10 +46,6 @@ export const alerts: Words['alerts'] = {
         `${hosts} ${verb(n, 'hat', 'haben')} im Netz der Telefone keinen Kontakt zu einem Ersatzhost.`,
       'Das Gateway hält die Server daher nicht im Netz. Lassen Sie am Switch Broadcasts zwischen den Hosts zu.',
     ],
-    'fence-unchosen': [
-      () => 'Ein Netz nutzt noch kein Fencing durch sein Gateway.',
-      'Damit bleiben seine replizierten Server im Netz, auch wenn Palisade ausfällt.',
-    ],
     'tunnel-down': [
       (hosts) => `Ein Tunnel von ${hosts} ist ausgefallen.`,
       'Server dort erreichen die eines anderen Hosts nicht. Öffnen Sie UDP-Port 4789 zwischen den Hosts.',
@@ -238,10 +234,6 @@ export const alerts: Words['alerts'] = {
       (names) => `Anrufe bei ${names} sehen nach Gebührenbetrug aus.`,
       'Sind sie nicht gewollt, stoppen Sie sie. Ändern Sie dann das Passwort, oder schließen Sie die Lücke.',
     ],
-    'calls-off': [
-      () => 'Anrufe werden nicht aufbewahrt.',
-      'Die Einträge würden zeigen, warum ein Anruf fehlschlug oder schlecht klang.',
-    ],
     'phones-not-back': [
       (names) => `Telefone von ${names} haben sich seit dem Start nicht registriert.`,
       'Bis zur nächsten Registrierung sind sie nicht erreichbar. Die Seite des Servers nennt ihre Büros; ein Neustart der Telefone hilft.',
@@ -342,10 +334,6 @@ export const alerts: Words['alerts'] = {
       (pools) => `Einem neu installierten Host fehlt sein Pool ${pools}.`,
       'Seine Server, Replikate und Sicherungen liegen in diesem Pool. Nehmen Sie ihn unter Speicher auf, oder führen Sie auf dem Host palisade setup aus.',
     ],
-    'deleted-kept': [
-      () => 'Die Daten eines entfernten Servers oder Kunden bleiben jetzt sieben Tage erhalten.',
-      'So lange lässt sich das Entfernen rückgängig machen. Unter Server oder Kunden können Sie sie sofort vernichten.',
-    ],
     'ceph-orphans': [
       () => 'In Ceph liegen frühere Daten von Servern, aber kein Host hat ihren Pool.',
       'Fügen Sie den Pool unter Speicher einem Host hinzu; damit kommen auch die Snapshots zurück. Wenn Sie diesen Alarm verwerfen, werden die Daten vergessen und bleiben in Ceph.',
@@ -408,7 +396,6 @@ export const alerts: Words['alerts'] = {
       () => 'Alarme erreichen niemanden.',
       'Richten Sie Mailserver und Empfänger ein, oder einen Webhook.',
     ],
-    'no-defaults': [() => 'Der Cluster hat keine Vorgaben für Replikation, Failover und Sicherungen.', ''],
     'safety-off': [() => 'Einige Server haben keinen Failover.', ''],
     'backups-lacking': [
       () => 'Einige Server haben keine frische Sicherung mit Restore-Test außerhalb des Clusters.',

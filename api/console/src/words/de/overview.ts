@@ -47,7 +47,6 @@ export const overview: Words['overview'] = {
   failOver: (n) => `${many(n, 'Server käme', 'Server kämen')} von selbst zurück`,
   noMajority: 'Fällt noch ein Host aus, hat der Rest keine Mehrheit',
   loss: (time) => `Daten von bis zu ${time} gingen verloren`,
-  noDefaults: 'Der Cluster hat keine Vorgaben für Replikation und Sicherungen',
   seeGaps: 'Lücken schließen',
   seeFailover: 'Jeden Host ansehen',
 

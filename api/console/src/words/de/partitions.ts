@@ -47,8 +47,6 @@ export const partitions: Words['partitions'] = {
   networkHint: 'Der Kunde kann darin weitere Server anlegen.',
   withJobs: 'Server replizieren und sichern',
   asDefaults: (summary) => `Nach den Vorgaben des Clusters: ${summary}.`,
-  withoutDefaults:
-    'Der Cluster hat keine Vorgaben: Der Server wird stündlich repliziert und täglich gesichert, und ein Failover wartet auf Sie.',
   withoutJobs: 'Der Server bekommt keine Aufträge. Ohne Replikat geht er mit seinem Host verloren.',
   systemOf: (name) => `Server von ${name}`,
   handOver: (name) => `Zur Übergabe an ${name}`,

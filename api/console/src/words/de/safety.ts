@@ -190,9 +190,6 @@ export const safety: Words['safety'] = {
   defaultsMore:
     'Sie gelten für jeden Server, solange seine Einstellungen oder ein Auftrag nichts anderes sagen.',
   defaultsSaved: 'Die Vorgaben sind gespeichert.',
-  noDefaults: 'Dieser Cluster hat noch keine Vorgaben.',
-  noDefaultsMore: 'Replikation, Failover und Sicherungen gibt es nur dort, wo ein Auftrag sie verlangt.',
-  seeSafe: 'Sichere Vorgaben ansehen',
   copies: 'Replikation auf einen anderen Host',
   failover: 'Failover',
   backup: 'Tägliche Sicherung',

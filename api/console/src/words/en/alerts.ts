@@ -32,10 +32,6 @@ const kinds = {
     (hosts) => `${hosts} cannot reach a standby on the phones’ network.`,
     'So the gateway does not fence its servers. Let the switch pass broadcasts between the hosts.',
   ],
-  'fence-unchosen': [
-    () => 'A network is not fenced by its gateway yet.',
-    'With that fence, its replicated servers stay on the network even if Palisade fails.',
-  ],
   'tunnel-down': [
     (hosts) => `A tunnel of ${hosts} is down.`,
     'Its servers do not reach those of another host. Open UDP port 4789 between the hosts.',
@@ -221,7 +217,6 @@ const kinds = {
     (names) => `Calls at ${names} look like toll fraud.`,
     'If they are not intended, stop them, and then change the password or close the hole.',
   ],
-  'calls-off': [() => 'Calls are not kept.', 'Keep them to see why a call failed or sounded bad.'],
   'phones-not-back': [
     (names) => `Phones of ${names} have not registered since its start.`,
     'They cannot be called until they register again. The server’s page names their offices; a restart of the phones helps.',
@@ -319,10 +314,6 @@ const kinds = {
     (pools) => `A reinstalled host lacks its pool ${pools}.`,
     'Its servers, replicas and backups are in that pool. Adopt it under Storage, or run palisade setup on the host.',
   ],
-  'deleted-kept': [
-    () => 'The data of a removed server or customer now stays for seven days.',
-    'During that time a removal can be undone. You can erase the data at once under Servers or Customers.',
-  ],
   'ceph-orphans': [
     () => 'Ceph keeps earlier data of servers, but no host has its pool.',
     'Add that pool to a host under Storage, which also brings the snapshots back. If you dismiss this alert, the data is forgotten and stays in Ceph.',
@@ -369,7 +360,6 @@ const kinds = {
   'messages-failed': [() => 'Messages could not be delivered.', 'The outbox shows why, and can try again.'],
   'would-not-survive': [() => 'Some servers would not fail over.', 'If their host dies now, they stay down.'],
   'alerts-reach-nobody': [() => 'Alerts reach nobody.', 'Set a mail server and a recipient, or a webhook.'],
-  'no-defaults': [() => 'The cluster has no defaults for replication, failover and backups.', ''],
   'safety-off': [() => 'Some servers have no failover.', ''],
   'backups-lacking': [() => 'Some servers have no fresh, restore-tested backup outside the cluster.', ''],
   'proof-late': [() => 'The restore tests of some backups are overdue.', ''],

@@ -45,7 +45,6 @@ export const overview = {
   failOver: (n: number) => `${many(n, 'server', 'servers')} would fail over`,
   noMajority: 'If one more host fails, the rest has no majority',
   loss: (time: string) => `Up to ${time} of writes would be lost`,
-  noDefaults: 'The cluster has no defaults for replication and backups',
   seeGaps: 'Close the gaps',
   seeFailover: 'See each host',
 

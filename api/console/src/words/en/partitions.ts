@@ -45,8 +45,6 @@ export const partitions = {
   networkHint: 'The customer can put further servers on it.',
   withJobs: 'Replicate the server, and back it up',
   asDefaults: (summary: string) => `As the cluster’s defaults say: ${summary}.`,
-  withoutDefaults:
-    'The cluster has no defaults: the server is replicated every hour and backed up every day, and a failover waits for you.',
   withoutJobs: 'The server gets no jobs. Without a replica, it is lost with its host.',
   systemOf: (name: string) => `the server of ${name}`,
   handOver: (name: string) => `Hand this to ${name}`,

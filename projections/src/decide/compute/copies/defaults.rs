@@ -28,11 +28,6 @@ impl Compute {
         self.has(Feature::Defaults)
     }
 
-    /// Whether an earlier version has begun the log.
-    pub fn is_upgraded(&self) -> bool {
-        self.is_new == Some(false)
-    }
-
     /// Whether the cluster has no defaults, and all its hosts are ready for the safe ones.
     pub fn awaits_defaults(&self) -> bool {
         self.defaults.is_none() && self.has(Feature::ChosenSettings)

@@ -18,8 +18,7 @@ impl Compute {
     /// How long the calls of a partition are kept; `None`: the cluster's choice.
     pub fn call_retention(&self, partition: Option<&str>) -> CallRetention {
         let chosen = |name: Option<&str>| Some(self.call_records.get(&name.map(str::to_owned))?.retention);
-        let of_cluster =
-            chosen(None).or((self.is_new == Some(true)).then_some(CallRetention::USUAL)).unwrap_or_default();
+        let of_cluster = chosen(None).unwrap_or_else(|| self.first_call_retention());
         chosen(partition).map_or(of_cluster, |own| own.within(of_cluster))
     }
 
@@ -28,15 +27,18 @@ impl Compute {
         self.call_records.get(&None).and_then(|set| set.size_bytes).unwrap_or(CallRetention::USUAL_BYTES)
     }
 
-    /// Whether the cluster was upgraded, and nobody has chosen yet whether it records calls.
-    pub fn awaits_call_retention(&self) -> bool {
-        self.is_upgraded() && self.knows_defaults() && !self.call_records.contains_key(&None)
+    /// What holds until a person chooses. Calls are personal data, so no upgrade begins to record
+    /// them in a cluster that is older than call records.
+    fn first_call_retention(&self) -> CallRetention {
+        if self.is_new == Some(true) { CallRetention::USUAL } else { CallRetention::default() }
     }
 
     /// The events that give a new cluster the same choices.
     pub fn call_choices(&self) -> impl Iterator<Item = CallRecordsSet> {
-        let off = CallRecordsSet { partition: None, retention: CallRetention::default(), size_bytes: None };
-        self.awaits_call_retention().then_some(off).into_iter().chain(self.call_records.values().cloned())
+        let retention = self.first_call_retention();
+        let is_unsaid = retention != CallRetention::USUAL && !self.call_records.contains_key(&None);
+        let first = is_unsaid.then_some(CallRecordsSet { partition: None, retention, size_bytes: None });
+        first.into_iter().chain(self.call_records.values().cloned())
     }
 }
 

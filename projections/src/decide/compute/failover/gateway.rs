@@ -61,13 +61,6 @@ impl Compute {
         self.is_probed(network) && known.is_none_or(|own| own.paths.values().all(|path| !path.is_gateway))
     }
 
-    /// Whether a network keeps the majority only because it is older than fencing by gateways.
-    pub fn awaits_fence_choice(&self, network: &VpsNetwork) -> bool {
-        let known = self.fencing.networks.get(&network.name.to_ascii_lowercase());
-        known.is_some_and(|own| own.fence == NetworkFence::Majority && !own.is_chosen && own.has_answered)
-            && self.has_single_gateway(network)
-    }
-
     /// The networks that have the majority's fence only because they are older than the gateway's.
     pub(in crate::decide::compute) fn networks_awaiting_fence(&self) -> impl Iterator<Item = &VpsNetwork> {
         let is_due = self.has(Feature::ChosenSettings);

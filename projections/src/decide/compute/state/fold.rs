@@ -4,10 +4,10 @@ use std::net::IpAddr;
 
 use log_format::event::{
     AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, Feature, HostEvent, HostSurveyed,
-    JobKind, JobStepDone, MailEvent, MembershipEvent, NetworkServicesSet, OLDEST_LEVEL, Output, Pool,
-    PoolRef, Selection, Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsPowerSet, VpsSpec,
+    JobKind, JobStepDone, MailEvent, MembershipEvent, NetworkServicesSet, Output, Pool, PoolRef, Selection,
+    Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsPowerSet, VpsSpec,
 };
-use log_format::ids::{CommandId, Epoch, VpsId};
+use log_format::ids::{CommandId, Epoch, Level, VpsId};
 use log_format::time::Timestamp;
 
 use super::copies::History;
@@ -19,6 +19,9 @@ use crate::alert_kinds::AlertKind;
 
 /// The most former server addresses that the state keeps.
 const MAX_RETIRED_ADDRESSES: usize = 4_096;
+/// Since 0.2.0, a log has at least this level when its first host is enrolled. Old logs must fold
+/// as before, so it does not follow `OLDEST_LEVEL`.
+const FIRST_LEVEL_OF_NEW_LOGS: Level = Level::new(15);
 
 impl Compute {
     /// Applies one event. `command` and `at` are those of the log entry that holds it.
@@ -33,8 +36,7 @@ impl Compute {
             self.follow_change(event);
             self.follow_holders(event);
         } else if let Event::Host(HostEvent::Enrolled(enrolled)) = event {
-            // Earlier versions enrolled the first hosts before they raised the level.
-            self.is_new.get_or_insert(OLDEST_LEVEL <= self.level);
+            self.is_new.get_or_insert(FIRST_LEVEL_OF_NEW_LOGS <= self.level);
             if self.knows_returns() {
                 self.revision += 1;
                 self.follow_addresses_of(enrolled.host, &enrolled.addresses);
@@ -55,12 +57,9 @@ impl Compute {
             self.follow_host(active.host, at);
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
-            let (had_terms, had_returns) = (self.has(Feature::CustomerTerms), self.knows_returns());
+            let had_terms = self.has(Feature::CustomerTerms);
             self.level = self.level.max(raised.level);
             self.fence_first_networks(had_terms);
-            if !had_returns && self.knows_returns() && (had_terms || self.is_upgraded()) {
-                self.kept.begun_at = Some(at);
-            }
             if !had_terms && self.has(Feature::CustomerTerms) {
                 Vec::from_iter(self.servers.keys().copied())
                     .into_iter()
@@ -92,8 +91,6 @@ impl Compute {
         if kind == Some(AlertKind::CephOrphans) {
             self.revision += 1;
             self.forget_orphans();
-        } else if kind == Some(AlertKind::DeletedKept) {
-            self.kept.begun_at = None;
         } else if let Some(kind @ (AlertKind::ForwardsLost | AlertKind::CertificateNameLost)) = kind {
             self.give_up_lost(kind, alert);
         }

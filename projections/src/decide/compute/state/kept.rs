@@ -135,8 +135,6 @@ pub(in crate::decide::compute) struct Kept {
     pub(in crate::decide::compute) customers: Vec<KeptCustomer>,
     #[serde(default)]
     pub(super) owners: Ownership,
-    /// When an upgrade made the cluster keep what is deleted, until a person has taken note.
-    pub(in crate::decide::compute) begun_at: Option<Timestamp>,
 }
 
 impl KeptCustomer {
@@ -180,11 +178,6 @@ impl Compute {
     /// The removed customer whose data that of a server is.
     pub fn removed_owner_of(&self, id: VpsId) -> Option<&KeptCustomer> {
         self.kept_customers().find(|own| own.stage != CustomerStage::Returning && own.owned.contains(&id))
-    }
-
-    /// When an upgrade made the cluster keep what is deleted, unless a person has taken note of it.
-    pub const fn keeps_deleted_since(&self) -> Option<Timestamp> {
-        self.kept.begun_at
     }
 
     /// Whether a snapshot is there only so that a deletion can be undone.

@@ -7,8 +7,6 @@ use projections::readiness::{GapKind, Readiness, left_to_majority};
 use super::*;
 
 pub(super) const ROWS: &[Row] = &[
-    (AlertKind::FenceUnchosen, upgrade, |scene| choose(&mut scene.cluster, NetworkFence::Gateway)),
-    (AlertKind::FenceUnchosen, upgrade, |scene| choose(&mut scene.cluster, NetworkFence::Majority)),
     (AlertKind::FenceUnheard, isolate_ports, |scene| probe(&mut scene.cluster, TWO, good_path(TWO))),
     (AlertKind::FenceUnheard, isolate_ports, |scene| choose(&mut scene.cluster, NetworkFence::Majority)),
 ];
@@ -29,14 +27,6 @@ fn share_a_switch(cluster: &mut Cluster) {
 
 fn choose(cluster: &mut Cluster, fence: NetworkFence) {
     cluster.grant(ComputeCommand::Routing(RoutingCommand::SetFence("lan".to_owned(), fence)));
-}
-
-fn upgrade(scene: &mut Scene) {
-    let mut cluster = Cluster::at_level(Level::new(16));
-    choose(&mut cluster, NetworkFence::Majority);
-    cluster.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
-    *scene = Scene::of(cluster);
-    share_a_switch(&mut scene.cluster);
 }
 
 /// The gateway fences `pbx`, and the second host stands by.
@@ -149,5 +139,4 @@ fn a_server_that_is_left_to_the_majority_is_named_without_a_gap_or_an_alert() {
     choose(&mut scene.cluster, NetworkFence::Majority);
     scene.cluster.due();
     assert_eq!((reasons(&scene), scene.cluster.gaps()), (vec!["chosen"], vec![]));
-    assert_eq!(scene.listed(AlertKind::FenceUnchosen), None);
 }

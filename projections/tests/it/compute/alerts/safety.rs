@@ -3,14 +3,6 @@
 use super::*;
 
 pub(super) const ROWS: &[Row] = &[
-    (AlertKind::NoDefaults, |scene| scene.sees_gaps = true, switch_copies_off),
-    (
-        AlertKind::CallsOff,
-        |scene| scene.sees_gaps = true,
-        |scene| {
-            scene.cluster.grant(ComputeCommand::KeepCalls(Default::default()));
-        },
-    ),
     (AlertKind::SafetyOff, switch_copies_off, |scene| scene.cluster.choose_safe_defaults()),
     (AlertKind::BackupsLacking, switch_copies_off, leave_out_of_backups),
     (AlertKind::AlertsReachNobody, switch_copies_off, set_webhook),

@@ -17,10 +17,7 @@ use super::*;
 pub(super) const SET_UP_PATIENCE: Duration = Duration::from_secs(60);
 
 /// The gaps that a cluster has unless it is set up with care.
-const USUAL_GAPS: [AlertKind; 7] = [
-    AlertKind::DeletedKept,
-    AlertKind::CallsOff,
-    AlertKind::NoDefaults,
+const USUAL_GAPS: [AlertKind; 4] = [
     AlertKind::SafetyOff,
     AlertKind::BackupsLacking,
     AlertKind::AlertsReachNobody,

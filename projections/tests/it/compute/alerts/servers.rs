@@ -41,7 +41,6 @@ pub(super) const ROWS: &[Row] = &[
         _ = scene.cluster.report(HostId::new(4), Report::Survey(Some(survey()), 20))
     }),
     (AlertKind::UpdateFailed, fail_an_update, |scene| scene.cluster.world.pass(86_400)),
-    (AlertKind::DeletedKept, |scene| scene.sees_gaps = true, |scene| scene.cluster.world.pass(30 * 86_400)),
     (AlertKind::RepositoryFailing, fail_to_tidy, |scene| scene.cluster.complete(vault(false))),
     (AlertKind::SiteUnreachable, miss_the_site, |scene| _ = scene.cluster.hear(&[])),
     (AlertKind::SiteTookOver, hear_of_a_takeover, fail_back),
