@@ -5,6 +5,7 @@ Every minute the guest is copied to a host and to the site, and backed up to a p
 No call may fail or lose a packet, no copy may fail for the versions, and every list must say afterwards what it said before.
 
 With --defaults the cluster's defaults copy the guest to a host, and the hosts are upgraded in turn or all at once. No lists are compared.
+With --began-with the cluster is first made by the release before, and must end with the defaults of a new one.
 """
 
 import argparse
@@ -227,9 +228,10 @@ def lists_of(host: Machine) -> Row | None:
 
 def install_older(cluster: Cluster) -> None:
     one, site = cluster.hosts[0], cluster.site
+    first = cluster.options.began_with or cluster.options.older
     for host in cluster.machines:
-        host.put(cluster.options.older)
-        host.sh(f"apt-get install -y ./{cluster.options.older.name} lxc btrfs-progs busybox-static restic openssh-client; rm palisade_*.deb")
+        host.put(first)
+        host.sh(f"apt-get install -y ./{first.name} lxc btrfs-progs busybox-static restic openssh-client; rm palisade_*.deb")
     members = " ".join(f"--host {host.name}={host.address}:7100" for host in cluster.hosts)
     one.sh(f"palisade cluster init --out new --device br0 {members}")
     for host in cluster.hosts:
@@ -244,6 +246,9 @@ def install_older(cluster: Cluster) -> None:
     if not cluster.options.defaults:
         # Only the servers of the jobs below are copied, and only by these: no row may change or leave a list by itself.
         one.sh("palisade readiness defaults --copy-every off")
+        # A choice that equals the default of 0.2.0, and must outlast the upgrade too.
+        one.wait_for("palisade settings show", "block_scope: servers")
+        one.sh("palisade settings scope signalling")
     for host in cluster.machines:
         host.sh("palisade storage init --path /srv/pool")
     print("    " + "; ".join(one.sh("palisade --version; btrfs --version | sed -n 1p; lxc-start --version").splitlines()))
@@ -258,6 +263,16 @@ def start_guest(cluster: Cluster) -> None:
     cluster.guest = cluster.asterisk()
     assert cluster.guest.split()[-1] == "TS", f"Asterisk has a special scheduling class: {cluster.guest}"
     cluster.begin_the_calls()
+
+
+def upgrade_to_the_last_release(cluster: Cluster) -> None:
+    older = cluster.options.older
+    for host in cluster.machines:
+        host.put(older)
+        has(host.sh(f"apt-get install -y ./{older.name}; rm palisade_*.deb"), "Unpacking palisade")
+        host.wait_for("palisade cluster status", "enforcing")
+        cluster.wait_until_whole()
+        cluster.guest_runs_on()
 
 
 def pair_the_site(cluster: Cluster) -> None:
@@ -460,6 +475,26 @@ def start_the_copies(cluster: Cluster) -> None:
     cluster.judge_copies("at the end")
 
 
+def find_the_choices_kept(cluster: Cluster) -> None:
+    one = cluster.hosts[0]
+    assert document(one, "readiness")["defaults"]["copy_every"] == "off"
+    assert document(one, "settings show")["block_scope"] == "signalling"
+
+
+def await_the_defaults_of_a_new_cluster(cluster: Cluster) -> None:
+    """Nobody has chosen any in this run."""
+    one = cluster.hosts[0]
+    wait("blocks close all ports of the servers", lambda: document(one, "settings show")["block_scope"] == "servers")
+    wait("the networks have the gateway's fence", lambda: all(row["fence"] == "gateway" for row in rows(one, "network list")))
+    readiness = document(one, "readiness")
+    defaults = readiness["defaults"]
+    assert (defaults["copy_every"], defaults["failover"], defaults["prove_every"]) == ("5m", "automatic", "30d"), defaults
+    assert not any(host["need_a_person"] or host["no_copy"] for host in readiness["hosts"]), readiness["gaps"]
+    if cluster.options.began_with:
+        has(one.sh("palisade audit list"), "network.fence", "settings.change")
+    cluster.guest_runs_on()
+
+
 def await_the_defaults(cluster: Cluster) -> None:
     """A server that would fail over has a lease, which an upgrade could let run out."""
     one = cluster.hosts[0]
@@ -507,9 +542,10 @@ STEPS: list[Callable[[Cluster], None]] = [
     change_the_guest,
     add_the_host_package,
     start_the_copies,
+    find_the_choices_kept,
     hang_up,
 ]
-STEPS_WITH_DEFAULTS = [*STEPS[: STEPS.index(make_a_history)], await_the_defaults, upgrade_by_apt, await_the_defaults, hang_up]
+STEPS_WITH_DEFAULTS = [*STEPS[: STEPS.index(make_a_history)], await_the_defaults, upgrade_by_apt, await_the_defaults, await_the_defaults_of_a_new_cluster, hang_up]
 
 
 def play(cluster: Cluster, steps: list[Callable[[Cluster], None]]) -> None:
@@ -538,8 +574,11 @@ def main() -> None:
     parser.add_argument("--guest", type=Path, default=SOURCE / "target/tools/reference-guest", help="the OCI layout of the reference guest")
     parser.add_argument("--suite", default="trixie", help="Debian's release (default: trixie)")
     parser.add_argument("--defaults", choices=["in-turn", "at-once"], help="a shorter run with the default copies")
+    parser.add_argument("--began-with", type=Path, help="with --defaults: the package of the release before the last, from packed.sh")
     parser.add_argument("--work", type=Path, default=WORK, help="the folder for the machines, and for SUITE.records: their journals and lists")
     options = parser.parse_args()
+    if options.began_with and not options.defaults:
+        parser.error("--began-with needs --defaults")
     if os.geteuid() != 0:
         parser.error("it needs root, for namespaces and control groups")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
@@ -555,7 +594,9 @@ def main() -> None:
                 subprocess.run([HERE / "packed.sh", commit, options.older], check=True)
     base = root_of(options.suite, options.work)
     assert base, f"the mirror does not have {options.suite}"
-    steps = STEPS_WITH_DEFAULTS if options.defaults else STEPS
+    steps = list(STEPS_WITH_DEFAULTS if options.defaults else STEPS)
+    if options.began_with:
+        steps.insert(steps.index(start_guest) + 1, upgrade_to_the_last_release)
     with ExitStack() as cleanup:
         play(Cluster(cleanup, base, options), steps)
     print(f"{len(steps)} passed, 0 failed")

@@ -1,6 +1,9 @@
 //! What the leader does to a cluster of an earlier version, once all hosts have level 18.
 
 use projections::audit::{Filter, Index, Query, WhoKind};
+use projections::cluster_view::ClusterView;
+use projections::read::Hosting;
+use projections::readiness::{GapKind, Readiness, left_to_majority};
 
 use super::*;
 
@@ -180,5 +183,41 @@ fn an_upgrade_begins_no_recording_of_calls_and_ends_none() {
         let mut cluster = began_at(level);
         upgrade(&mut cluster);
         assert_eq!(cluster.state().call_retention(None), retention);
+    }
+}
+
+/// The gaps of `readiness` and its reasons for a majority's lease, once the hosts have probed the
+/// network and done all that is due.
+fn settled_readiness(cluster: &mut Cluster) -> (Vec<GapKind>, Vec<&'static str>) {
+    for host in HOSTS {
+        let peers = HOSTS.into_iter().filter(|peer| *peer != host).map(|peer| (peer, true)).collect();
+        let path = GuestPath { gateway: Some(mac(9)), has_address: true, peers, ..GuestPath::default() };
+        cluster.report(host, Report::Fencing(FencingReport::Paths(vec![("lan".to_owned(), path)])));
+    }
+    cluster.settle_copies();
+    if let Some(since) = cluster.state().fence_of(cluster.pbx).map(|fence| fence.since) {
+        cluster.report(ONE, Report::Fencing(FencingReport::Staged(vec![(cluster.pbx, since)])));
+    }
+    let views = &cluster.world.views;
+    let shown = Hosting::new(views, cluster.world.now);
+    let gaps = Readiness::of(shown, &ClusterView::from_log(views), |_| true).gaps;
+    let reasons = left_to_majority(shown, |_| true).into_keys().map(|reason| reason.name);
+    (gaps.iter().map(|gap| gap.kind).collect(), reasons.collect())
+}
+
+#[test]
+fn an_upgraded_cluster_has_no_gap_that_a_new_one_lacks() {
+    let mut new_cluster = began_at(18);
+    let expected = settled_readiness(&mut new_cluster);
+    assert!(new_cluster.state().is_armed(new_cluster.pbx));
+    for level in [15, 16, 17] {
+        let mut cluster = began_at(level);
+        raise(&mut cluster, 17);
+        let before = settled_readiness(&mut cluster);
+        assert_eq!(before == expected, level == 17, "before the upgrade, from level {level}: {before:?}");
+
+        upgrade(&mut cluster);
+        assert_eq!(settled_readiness(&mut cluster), expected, "from level {level}");
+        assert!(cluster.state().is_armed(cluster.pbx), "from level {level}");
     }
 }
