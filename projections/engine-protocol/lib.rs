@@ -536,7 +536,7 @@ pub enum EngineResponse {
     Points(Vec<PointId>),
     /// The size of a snapshot, in bytes.
     Bytes(u64),
-    /// The same for an added image that is the export of a server.
+    /// The same for an added image, or a new volume, whose image file is the export of a server.
     BytesOfExport(u64),
     /// The server is running, in this state.
     Started(Running),

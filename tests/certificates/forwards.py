@@ -92,4 +92,4 @@ def restore(lab: Lab, new: Host) -> None:
     new.signal("serve", signal.SIGTERM)
     new.palisade(f"recover --from-state {state}")
     new.start("serve")
-    new.once_ready("backup restore pbx")
+    new.once_ready("backup restore pbx --with-trunks")

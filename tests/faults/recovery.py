@@ -214,7 +214,7 @@ class Company:
         new.signal("serve", signal.SIGTERM)
         new.palisade(f"recover --from-state {state}")
         new.start("serve")
-        for line in ("backup restore acme-pbx", "backup restore bolt-pbx"):
+        for line in ("backup restore acme-pbx --with-trunks", "backup restore bolt-pbx --with-trunks"):
             new.once_ready(line)
         self.serves(new, self.acme, self.bolt)
         new.power_off()

@@ -42,6 +42,7 @@ mod sites;
 mod snapshots;
 mod tenants;
 mod tolls;
+mod trunks;
 mod undo;
 mod updates;
 mod upgrades;

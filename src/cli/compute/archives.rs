@@ -107,7 +107,7 @@ pub struct Import {
     /// Import the server without a network interface
     #[arg(long, conflicts_with_all = ["network", "address", "mac"])]
     isolated: bool,
-    /// Enable the server's trunks even if the exported server still exists
+    /// Enable the server's trunks even if the exported server may still run
     #[arg(long)]
     with_trunks: bool,
     /// Also keep settings that weaken security, such as a disabled anti-spoofing filter. Use it

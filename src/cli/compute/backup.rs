@@ -54,7 +54,7 @@ pub enum Command {
         /// Restore the server without a network interface
         #[arg(long, conflicts_with_all = ["network", "address"])]
         isolated: bool,
-        /// Enable the server's trunks even if its original still exists
+        /// Enable the server's trunks even if its original may still run
         #[arg(long, conflicts_with = "replace")]
         with_trunks: bool,
         /// For a backup that was found in a repository or a pool, also keep settings that weaken

@@ -358,7 +358,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(),
         && matches!(task.kind, TaskKind::Create | TaskKind::Clone | TaskKind::Restore | TaskKind::Import)
     {
         println!(
-            "its trunks are off, so that it takes no call of its original; `palisade server set {} --trunks on` ends that",
+            "its trunks are off, so that it takes no call of its original; once that is off, run `palisade server set {} --trunks on`",
             plain(&vps.name)
         );
     }

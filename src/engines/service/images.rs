@@ -32,6 +32,23 @@ pub(super) struct Draft {
 }
 
 impl Service {
+    /// The answer once a volume is made. It tells if the image file was the export of a server.
+    pub(super) fn describe_new_volume(
+        &self,
+        vps: VpsId,
+        contents: &Contents,
+        context: &CallContext,
+    ) -> Result<EngineResponse, Problem> {
+        if matches!(contents, Contents::Image(_))
+            && let Some((store, volume)) = self.find_volume(vps)?
+            && store.kind().engine() == EngineKind::Lxc
+            && Launch::read(&volume)?.is_from_export
+        {
+            return images::measure(&volume, context).map(EngineResponse::BytesOfExport);
+        }
+        Ok(EngineResponse::Done)
+    }
+
     /// Unpacks an image into a pool, unless the pool has it. Answers with the bytes of its files.
     pub(super) fn add_image(
         &self,

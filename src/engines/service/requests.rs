@@ -80,7 +80,8 @@ impl Service {
                 let (cache, password) = (&self.places.directory.join(folder::CACHE), password.as_ref());
                 let source = VolumeSource { contents, password, setup, reader: self.user, cache };
                 let draft = || self.make_draft(fence.vps, &pool, &source, context);
-                self.make_volume((fence, &pool), &draft, &source, context).map(done)
+                self.make_volume((fence, &pool), &draft, &source, context)?;
+                self.describe_new_volume(fence.vps, contents, context)
             }
             EngineRequest::ReplaceVolume { fence, pool, point } => {
                 self.replace_volume(fence, &pool, point, context).map(done)

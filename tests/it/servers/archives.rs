@@ -106,6 +106,9 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
         let server = lab.vps(&format!("{customer}-pbx"));
         assert_eq!((server["trunks"].as_str(), server["cpus"].as_f64()), (Some("off"), Some(0.5)));
     }
+    let twin = format!("vps create twin --image {path}/old.tar.zst --memory 64M --root-password-stdin");
+    let (code, said) = lab.attempt_with(Host1, &twin, "a long password of root\n");
+    assert!(code == 0 && said.contains("set twin --trunks on"), "{said}");
     wait_until("the first-boot script has run", || lab.file("bank-pbx", "ran").exists());
 }
 

@@ -99,7 +99,7 @@ fn recover(lab: &mut Lab, state: &Path) {
     assert_eq!(lab.rows_at(ELSEWHERE, "user list")[0]["email"], "ada@example.net");
     wait_for(2, "the attacker stays out", || lab.cluster.kernel_holds(ELSEWHERE, [203, 0, 113, 9].into()));
     let restored = lab.run_at(ELSEWHERE, "backup restore pbx1");
-    assert!(restored.contains("10.77.0.20"), "{restored}");
+    assert!(restored.contains("10.77.0.20") && restored.contains("--trunks on"), "{restored}");
     lab.register_at("10.77.0.20");
     assert_eq!(lab.shell_at(ELSEWHERE, "pbx1", "cat /mark"), "saved\n");
     let export = state.with_file_name("pbx1.tar.zst");

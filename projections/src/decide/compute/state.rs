@@ -304,6 +304,9 @@ pub struct Compute {
     pub(super) servers: BTreeMap<VpsId, Vps>,
     /// The deleted servers that still have snapshots.
     pub(super) deleted: BTreeMap<VpsId, Deleted>,
+    /// The servers that were last removed here, and so are known to be off; the oldest first.
+    #[serde(default)]
+    pub(super) removed_servers: VecDeque<VpsId>,
     pub(super) kept: kept::Kept,
     pub(super) jobs: BTreeMap<JobId, Job>,
     /// The jobs that have not ended, in the order of their start.

@@ -429,6 +429,7 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     let schedule = &new.state().plan("nightly").unwrap().schedule;
     assert!(schedule.is_enabled);
     assert_eq!(schedule.selection, Selection::Listed(vec![new.vps("pbx").id]));
+    assert_eq!(new.vps("pbx").profile.trunks(), Trunks::Off, "the lost cluster may still run it");
 }
 
 #[test]

@@ -71,7 +71,7 @@ fn a_new_cluster_restores_the_telephone_system_from_the_one_pool_that_is_left() 
             let file = lab.rescue_pool(Host2, "btrfs");
             lab.lose_disks(&[Host1, Host2, Host3]);
             println!("{}", lab.run_at(ELSEWHERE, &format!("storage adopt --path {}", file.display())));
-            lab.run_at(ELSEWHERE, "backup restore pbx");
+            lab.run_at(ELSEWHERE, "backup restore pbx --with-trunks");
             customer.continues_from(point);
         },
     );
@@ -114,7 +114,7 @@ fn a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3() {
         let line = format!("backup dataset add cloud --password-stdin --restic {options}");
         let (code, said) = lab.attempt_with(ELSEWHERE, &line, &password);
         assert!(code == 0 && said.contains("has 1 backup"), "{said}");
-        lab.run_at(ELSEWHERE, "backup restore pbx --network SPARE");
+        lab.run_at(ELSEWHERE, "backup restore pbx --with-trunks --network SPARE");
         customer.continues_from(point);
     });
 }
@@ -138,7 +138,7 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
             );
             let (code, said) = lab.attempt_with(ELSEWHERE, &line, &password);
             assert!(code == 0 && said.contains("has 1 backup"), "{said}");
-            lab.run_at(ELSEWHERE, "backup restore pbx --network SPARE");
+            lab.run_at(ELSEWHERE, "backup restore pbx --with-trunks --network SPARE");
             customer.continues_from(point);
             ring_a_phone(lab, ELSEWHERE);
             lab.run_at(ELSEWHERE, "backup dataset check cloud");

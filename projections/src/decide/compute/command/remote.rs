@@ -38,7 +38,7 @@ pub struct NewImport {
     pub pool: Option<String>,
     /// The server that was exported, by the id in its manifest.
     pub original: Option<VpsId>,
-    /// Whether it may use its trunks although that server exists.
+    /// Whether it may use its trunks although that server may still run.
     pub with_trunks: bool,
 }
 
@@ -51,7 +51,7 @@ pub struct NewRestore {
     pub name: Option<String>,
     /// Its primary network card; `None`: it gets no network.
     pub card: Option<NicRequest>,
-    /// Whether it may use its trunks although its original exists.
+    /// Whether it may use its trunks although its original may still run.
     pub with_trunks: bool,
     /// Its partition; `None`: that of the point.
     pub partition: Option<String>,

@@ -17,6 +17,7 @@ use crate::decide::compute::failover::last_changes::last_snapshots_of;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::trunks::trunks_off_after_export;
 use crate::decide::compute::state::Vps;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::routine::BASE_SNAPSHOTS_PER_TARGET;
@@ -117,7 +118,8 @@ impl Rules<'_> {
                 events.extend(vps.is_on.then(|| VpsPowerSet { subject, is_on: false, grace_seconds }.into()));
             }
             JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Import => {
-                events.extend(name_all_endpoints(&vps.profile))
+                events.extend(name_all_endpoints(&vps.profile));
+                events.extend(trunks_off_after_export(job, vps));
             }
             JobKind::Restore { of, .. } => {
                 events.extend(name_all_endpoints(&vps.profile));

@@ -186,6 +186,7 @@ impl<'a> Rules<'a> {
         };
         let present = self.compute.vps(point.vps).map(|vps| &vps.profile);
         profile.options = self.restored_options(&then, present);
+        self.compute.spare_unseen_original(&mut profile, point.vps);
         self.compute.set_apart(&mut profile, point.vps, with_trunks);
         let place = self.place_for_copy_of(point, Needs::with_capacity(&profile))?;
         if profile.partition != point.profile.partition {

@@ -17,4 +17,4 @@ pub(super) mod service;
 pub(super) mod shared;
 pub(super) mod spread;
 mod tolls;
-mod trunks;
+pub(super) mod trunks;

@@ -1,10 +1,16 @@
 //! Which new servers may use the trunks that their data names. A carrier sends calls to the server
 //! that has registered last, so a copy beside its original would take the customer's calls.
 
-use log_format::event::{SourceState, Trunks, VpsOption, VpsSpec};
+use log_format::event::{
+    Event, Feature, Output, Point, SnapshotPurpose, SourceState, Step, Trunks, VpsChanged, VpsOption, VpsSpec,
+};
 use log_format::ids::VpsId;
 
+use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
+
+/// How many removed servers a cluster remembers. An export of an earlier one counts as foreign.
+const MAX_REMOVED: usize = 4_096;
 
 impl Compute {
     /// The first server that had the data of this one, which may be deleted or a source's.
@@ -39,6 +45,38 @@ impl Compute {
             || self.deleted.values().any(|gone| gone.is_at_site && gone.history.ancestor == ancestor)
     }
 
+    pub(in crate::decide::compute) fn note_removed(&mut self, id: VpsId) {
+        if !self.has(Feature::AddressProbes) {
+            return;
+        }
+        if self.removed_servers.len() == MAX_REMOVED {
+            self.removed_servers.pop_front();
+        }
+        self.removed_servers.push_back(id);
+    }
+
+    /// Whether this cluster would know it if the server `id` still ran: it has had that server, or
+    /// its source has told of the deletion. A recovered cluster has only found the backups.
+    fn knows_fate_of(&self, id: VpsId) -> bool {
+        let is_taken_here = |point: &Point| {
+            !matches!(point.keeper, SnapshotPurpose::FromSite(_))
+                && self.facts(point).is_some_and(|facts| !facts.is_found)
+        };
+        self.vps(id).is_some()
+            || self.removed_servers.contains(&id)
+            || self.kept_server(id).is_some()
+            || self.points_of(id).iter().any(is_taken_here)
+            || self.told_of(id).is_some_and(|told| told.state == SourceState::Deleted)
+    }
+
+    /// Switches the trunks off in a copy of the server `of`, if that may run where this cluster
+    /// cannot see it. An isolated copy is no exception, since it may get an address later.
+    pub(in crate::decide::compute) fn spare_unseen_original(&self, spec: &mut VpsSpec, of: VpsId) {
+        if self.has(Feature::AddressProbes) && !self.knows_fate_of(of) {
+            spec.set(VpsOption::Trunks(Trunks::Off));
+        }
+    }
+
     /// Lets the settings of a copy of the server `of` share no address and no trunk with another
     /// server. `with_trunks`: a person wants its trunks on all the same.
     pub(in crate::decide::compute) fn set_apart(&self, spec: &mut VpsSpec, of: VpsId, with_trunks: bool) {
@@ -51,4 +89,15 @@ impl Compute {
             spec.set(VpsOption::Trunks(Trunks::Off));
         }
     }
+}
+
+/// Switches off the trunks of a new server whose image file has turned out to be an export. Only
+/// its host can tell that, once it has read the file.
+pub(in crate::decide::compute) fn trunks_off_after_export(job: &Job, vps: &Vps) -> Option<Event> {
+    if !matches!(job.output_of(Step::MakeVolume), Some(Output::UnpackedExport(_))) {
+        return None;
+    }
+    let mut after = vps.profile.clone();
+    after.set(VpsOption::Trunks(Trunks::Off));
+    Some(VpsChanged { vps: vps.id, before: vps.profile.clone(), after, is_live: false }.into())
 }

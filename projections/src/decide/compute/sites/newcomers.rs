@@ -176,6 +176,10 @@ impl Rules<'_> {
         let (is_on, original) = (new.is_on, original.map(|id| self.compute.own_id_of(id)));
         let (given, mut spec) = (new.spec.clone(), self.spec_of(new, original)?);
         self.refuse_second_unsized_import(&spec)?;
+        // A machine that moves in has no manifest, and is switched off before its server starts.
+        if let Some(original) = original {
+            self.compute.spare_unseen_original(&mut spec, original);
+        }
         self.compute.set_apart(&mut spec, original.unwrap_or(self.new_id()), with_trunks);
         let needs = Needs { pool: pool.as_deref(), ..Needs::with_capacity(&spec) };
         let place = match (host, &pool) {

@@ -558,6 +558,7 @@ impl Compute {
     fn apply_vps_removed(&mut self, id: VpsId, at: Timestamp) {
         self.note_holder(id, None, at);
         self.remember_deleted(id);
+        self.note_removed(id);
         self.keep_limits_of_deleted(id);
         self.terms.volumes.remove(&id);
         self.fencing.forget_server(id);

@@ -84,6 +84,7 @@ impl World {
         then: &VpsSpec,
         with_trunks: bool,
     ) {
+        let has_run_at_source = of.0 == Side::Source && self.judge.accounts.contains_key(&of);
         let at_source = if of.0 == Side::Source { of.1 } else { other_id(of.1) };
         let is_of_source = self.judge.accounts.contains_key(&(Side::Source, at_source));
         let of = if self.judge.accounts.contains_key(&of) { of } else { (Side::Source, at_source) };
@@ -103,7 +104,8 @@ impl World {
         let is_last = !others.any(|other| other != new && self.ancestor(other) == ancestor);
         drop(others);
         let is_cut_off = self.vps(new).is_some_and(|vps| !has_trunks(&vps.profile.options));
-        let is_certain = new.0 == Side::Source && !self.judge.deleted_at_site.contains(&ancestor);
+        let is_certain =
+            new.0 == Side::Source && has_run_at_source && !self.judge.deleted_at_site.contains(&ancestor);
         if is_last && is_cut_off && has_trunks(&then.options) {
             self.find_unless(
                 Check::TrunkLost,
