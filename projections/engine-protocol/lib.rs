@@ -15,6 +15,7 @@ mod lease;
 mod listing;
 mod manifest;
 mod migration;
+mod neighbours;
 mod repository;
 mod routing;
 mod sentences;
@@ -45,6 +46,7 @@ pub use self::lease::LeaseGrant;
 pub use self::listing::{Listed, Listing, MACHINE_ID_FILE, Pass};
 pub use self::manifest::{Manifest, ManifestAddress, ManifestCard};
 pub use self::migration::{Devices, Hardware, MigrationRequest, MigrationSession};
+pub use self::neighbours::AddressProbe;
 pub use self::repository::{
     DAMAGE_PREFIX, RepositoryAccess, RepositoryCare, RepositoryFindings, RepositoryRequest,
     RepositorySecrets, RepositorySession, StoredBackup,
@@ -418,6 +420,9 @@ pub enum EngineRequest {
     Watch(fencing::Orders),
     /// Prepares or starts servers without the cluster.
     Alone(AloneRequest),
+    /// Asks who has these addresses. Answered by [`EngineResponse::Neighbours`] in a tenth of a
+    /// second.
+    Probe(AddressProbe),
 }
 
 impl EngineRequest {
@@ -579,6 +584,8 @@ pub enum EngineResponse {
     Borrowed(Vec<Startable>),
     /// The servers that start without the cluster.
     Alone(Vec<AloneResult>),
+    /// The addresses that have answered a probe, with each MAC address that has them.
+    Neighbours(Vec<(IpAddr, Mac)>),
 }
 
 /// Whether the engine service does some work as fast as it can.

@@ -11,6 +11,7 @@ pub(crate) mod filter;
 pub(crate) mod macs;
 pub(crate) mod name_servers;
 pub(crate) mod nat;
+pub(crate) mod neighbours;
 pub(crate) mod netlink;
 mod nftables;
 pub(crate) mod ports;

@@ -1,10 +1,12 @@
 //! The figures about virtual servers that are not in the log. Each comes from the host that has
 //! them; the implementation limits the time.
 
+use std::net::IpAddr;
+
 use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{Progress, Space, Usage};
 use futures_util::future::BoxFuture;
-use log_format::event::{Problem, Rate};
+use log_format::event::{Mac, Problem, Rate};
 use log_format::ids::{HostId, JobId, VpsId};
 use tokio::sync::mpsc;
 
@@ -46,6 +48,15 @@ pub trait Engines: super::Remotes {
     /// Has a host write down which bridges it has now. It returns soon, also if that host is
     /// silent.
     fn report_bridges(&self, host: HostId) -> BoxFuture<'_, ()>;
+
+    /// Has a host ask a network which of these addresses machines outside the cluster have;
+    /// `None` if it cannot ask.
+    fn find_strangers(
+        &self,
+        host: HostId,
+        network: String,
+        addresses: Vec<IpAddr>,
+    ) -> BoxFuture<'_, Option<Vec<(IpAddr, Mac)>>>;
 
     /// Measures the link from one host to another. Errors are for people.
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>>;

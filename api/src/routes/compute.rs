@@ -26,6 +26,7 @@ pub(super) mod outages;
 pub(super) mod overview;
 pub(super) mod partition_protection;
 pub(super) mod phones;
+mod probes;
 pub(super) mod quotas;
 pub(super) mod readiness;
 pub(super) mod repositories;
@@ -277,7 +278,7 @@ async fn start_task(
     command: ComputeCommand,
 ) -> Result<VpsTaskStarted, ApiError> {
     request_missing_bridge_reports(app).await;
-    let index = write.submit(&app.ports, CommandBody::compute(command)).await?;
+    let index = probes::submit(app, write, CommandBody::compute(command)).await?;
     Ok(task_started_by(app, write, index))
 }
 

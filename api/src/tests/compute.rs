@@ -1,6 +1,8 @@
 //! Virtual servers: what tenants see of them, and what the answers hold. `tests/it/servers` has
 //! real engines; here the test reports for the host.
 
+use std::net::IpAddr;
+
 use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{ArchiveSession, Process, Progress, Space, Usage};
 use futures_util::FutureExt;
@@ -79,6 +81,18 @@ impl Engines for Figures {
 
     fn report_bridges(&self, _: HostId) -> BoxFuture<'_, ()> {
         async {}.boxed()
+    }
+
+    /// In the network `BUSY`, a machine has the addresses up to 10.9.0.30. No other can be asked.
+    fn find_strangers(
+        &self,
+        _: HostId,
+        network: String,
+        mut addresses: Vec<IpAddr>,
+    ) -> BoxFuture<'_, Option<Vec<(IpAddr, Mac)>>> {
+        addresses.retain(|address| *address <= IpAddr::from([10, 9, 0, 30]));
+        let found = Vec::from_iter(addresses.into_iter().map(|address| (address, Mac([2, 9, 9, 9, 9, 9]))));
+        async move { (network == "BUSY").then_some(found) }.boxed()
     }
 
     fn measure(&self, _: HostId, _: HostId) -> BoxFuture<'_, Result<Rate, String>> {

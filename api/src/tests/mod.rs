@@ -41,6 +41,7 @@ mod partners;
 mod past;
 mod people;
 mod preview;
+mod probes;
 mod projections;
 mod protection_words;
 mod rations;

@@ -27,6 +27,7 @@ mod newer;
 mod outages;
 mod phones_back;
 mod points;
+mod probes;
 mod quotas;
 mod reachability;
 mod readiness;

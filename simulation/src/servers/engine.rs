@@ -295,6 +295,7 @@ impl Engine {
             | EngineRequest::Wake(..)
             | EngineRequest::Tolls(..)
             | EngineRequest::HideResets(_)
+            | EngineRequest::Probe(_)
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
             | EngineRequest::Counters(_)
@@ -353,6 +354,7 @@ impl Engine {
             | EngineRequest::Wake(..)
             | EngineRequest::Tolls(..)
             | EngineRequest::HideResets(_)
+            | EngineRequest::Probe(_)
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
             | EngineRequest::Counters(_)

@@ -6,21 +6,19 @@
 //! Numbers are little-endian. `palisade_lease.c` reads claims, too.
 
 use std::hash::Hasher;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 use engine_protocol::fencing::agent::{Frame, Notice};
 use engine_protocol::fencing::{FenceKey, ProbedNetwork};
-use etherparse::{Icmpv6Type, PacketBuilder};
+use etherparse::PacketBuilder;
 use log_format::event::Mac;
 use log_format::ids::{Epoch, HostId, VpsId};
 use siphasher::sip::SipHasher24;
 
 use crate::network::deadline::network_number;
+use crate::network::neighbours::{BROADCAST, IPV6_TYPE, SHORTEST_FRAME, answer_in, question};
 
-const BROADCAST: [u8; 6] = [0xff; 6];
-const ARP_TYPE: [u8; 2] = [0x08, 0x06];
 const IPV4_TYPE: [u8; 2] = [0x08, 0x00];
-const IPV6_TYPE: [u8; 2] = [0x86, 0xdd];
 /// The first type that IEEE 802 leaves to local use.
 const NOTICE_TYPE: [u8; 2] = [0x88, 0xb5];
 const MAGIC: [u8; 4] = *b"PLSD";
@@ -28,12 +26,6 @@ const KINDS: [Notice; 5] = [Notice::Beacon, Notice::Ask, Notice::Here, Notice::C
 /// The most servers in one notice, which then has 798 bytes.
 const MAX_ENTRIES: usize = 24;
 const ENTRY_BYTES: usize = 32;
-const SHORTEST_FRAME: usize = 60;
-/// Ethernet, IPv4, the lengths of their addresses, and the first byte of the operation.
-const ARP_START: [u8; 7] = [0, 1, 8, 0, 6, 4, 0];
-const SOLICITATION: u8 = 135;
-const ADVERTISEMENT: u8 = 136;
-const ICMPV6: u8 = 58;
 const UDP: u8 = 17;
 /// A firewall that lets calls through passes one of these ports of RTP.
 const LOOP_PORTS: [u16; 2] = [10_500, 19_000];
@@ -82,12 +74,7 @@ impl Wire<'_> {
     pub(crate) fn encode(&self, frame: &Frame) -> Vec<Vec<u8>> {
         match frame {
             Frame::Has(..) => Vec::new(),
-            // A probe without a sender's address, as in RFC 5227, changes nobody's cache.
-            Frame::WhoHas(IpAddr::V4(address), to) => {
-                let payload = [&ARP_START[..], &[1], &self.mac.0, &[0; 10], &address.octets()];
-                vec![self.ethernet(to.map_or(BROADCAST, |to| to.0), ARP_TYPE, &payload)]
-            }
-            Frame::WhoHas(IpAddr::V6(address), to) => Vec::from_iter(self.solicitation(*address, *to)),
+            Frame::WhoHas(address, to) => Vec::from_iter(question(self.mac, *address, *to)),
             Frame::Loop => LOOP_PORTS.into_iter().filter_map(|port| self.loop_packet(port)).collect(),
             Frame::Notice(Notice::Beacon, host, _) => {
                 vec![self.notice((Notice::Beacon, *host), &[self.beacon()])]
@@ -107,21 +94,6 @@ impl Wire<'_> {
         let entries = Vec::from_iter(servers.iter().flat_map(entry));
         let payload = [&MAGIC[..], &[kind, servers.len() as u8, 0, 0], &host.to_le_bytes(), &entries];
         self.ethernet(BROADCAST, NOTICE_TYPE, &payload)
-    }
-
-    fn solicitation(&self, address: Ipv6Addr, to: Option<Mac>) -> Option<Vec<u8>> {
-        let ([a, b, c, d, e, f], [.., x, y, z]) = (self.mac.0, address.octets());
-        let own = [0xfe, 0x80, 0, 0, 0, 0, 0, 0, a ^ 2, b, c, 0xff, 0xfe, d, e, f];
-        let group = [0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, x, y, z];
-        let to = to.map_or([0x33, 0x33, 0xff, x, y, z], |to| to.0);
-        let kind = Icmpv6Type::Unknown { type_u8: SOLICITATION, code_u8: 0, bytes5to8: [0; 4] };
-        let (mut frame, body) = (Vec::new(), [&address.octets()[..], &[1, 1], &self.mac.0].concat());
-        PacketBuilder::ethernet2(self.mac.0, to)
-            .ipv6(own, group, u8::MAX)
-            .icmpv6(kind)
-            .write(&mut frame, &body)
-            .ok()?;
-        Some(frame)
     }
 
     /// A packet as from the gateway to a guest. It is sent to this port, so it reaches neither.
@@ -144,16 +116,8 @@ impl Wire<'_> {
             IPV4_TYPE if is_own && payload.get(9) == Some(&UDP) => Frame::Loop,
             IPV6_TYPE if is_own && payload.get(6) == Some(&UDP) => Frame::Loop,
             _ if is_own => return None,
-            ARP_TYPE => {
-                let (mac, rest) =
-                    payload.strip_prefix(&ARP_START)?.strip_prefix(&[2])?.split_first_chunk::<6>()?;
-                Frame::Has(Ipv4Addr::from(*rest.first_chunk::<4>()?).into(), Mac(*mac))
-            }
-            IPV6_TYPE if payload.get(6) == Some(&ICMPV6) && payload.get(40) == Some(&ADVERTISEMENT) => {
-                Frame::Has(Ipv6Addr::from(*payload.get(48..)?.first_chunk::<16>()?).into(), Mac(*source))
-            }
             NOTICE_TYPE => self.read_notice(payload)?,
-            _ => return None,
+            _ => answer_in(bytes).map(|(address, mac)| Frame::Has(address, mac))?,
         };
         Some((frame, Mac(*source)))
     }

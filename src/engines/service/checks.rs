@@ -11,8 +11,8 @@ use std::time::Duration;
 use engine_protocol::AloneRequest;
 use engine_protocol::fencing::{MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders};
 use engine_protocol::{
-    Ask, Contents, DeadConnection, EngineRequest, HiddenResets, LeaseGrant, NicConfig, Question, RunConfig,
-    ServerSource,
+    AddressProbe, Ask, Contents, DeadConnection, EngineRequest, HiddenResets, LeaseGrant, NicConfig,
+    Question, RunConfig, ServerSource,
 };
 use log_format::event::{EngineKind, Mac, Problem, VpsSpec};
 
@@ -40,9 +40,8 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Check(needs) => check_definition(&needs.definition),
         EngineRequest::Ask(questions) => check_questions(questions),
         EngineRequest::Tolls(_, given, _) => check_definition(given),
-        EngineRequest::Wake(_, given, connections) => {
-            check_definition(given).and(check_wake(given, connections))
-        }
+        EngineRequest::Wake(_, given, dead) => check_definition(given).and(check_wake(given, dead)),
+        EngineRequest::Probe(probe) => check_probe(probe),
         EngineRequest::HideResets(wanted) => check_hidden_resets(wanted),
         EngineRequest::Isolate(isolation) => ports::check_isolation(isolation),
         EngineRequest::Route(wanted) => routing::check(wanted),
@@ -134,6 +133,16 @@ fn check_orders(Orders { networks, watched, .. }: &Orders) -> Result<(), Problem
         }
         None => Ok(()),
     }
+}
+
+fn check_probe(probe: &AddressProbe) -> Result<(), Problem> {
+    if probe.addresses.len() > AddressProbe::MAX_ADDRESSES {
+        return Err(invalid(format!("a probe asks for at most {} addresses", AddressProbe::MAX_ADDRESSES)));
+    }
+    if !is_valid_name(&probe.bridge, MAX_INTERFACE_NAME, "-_.") {
+        return Err(invalid(format!("{} is not the name of a bridge, such as br0", quoted(&probe.bridge))));
+    }
+    Ok(())
 }
 
 fn check_questions(questions: &[Question]) -> Result<(), Problem> {

@@ -19,7 +19,7 @@ use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, VolumeSource};
 use crate::images::catalogue;
 use crate::network::filter::PortFiles;
-use crate::network::{bridges, resets};
+use crate::network::{bridges, neighbours, resets};
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::process::{since_boot, wait_for};
 use crate::qemu::virtualization;
@@ -62,6 +62,7 @@ impl Service {
             EngineRequest::Wake(vps, definition, dead) => self.wake(vps, &definition, &dead).map(done),
             EngineRequest::Tolls(vps, given, orders) => self.end_tolls(vps, &given, &orders).map(done),
             EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),
+            EngineRequest::Probe(probe) => neighbours::ask(&probe).map(EngineResponse::Neighbours),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
             EngineRequest::Capacity(gateways) => self.capacity(&gateways).map(EngineResponse::Capacity),
             EngineRequest::ChangePool(name, change) => self.change_pool(&name, change, context).map(survey),

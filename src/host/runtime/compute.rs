@@ -22,6 +22,7 @@ pub(crate) mod sip_reports;
 pub(crate) mod sites;
 mod standbys;
 pub(crate) mod state_backup;
+mod strangers;
 pub(crate) mod tasks;
 mod updates;
 pub(crate) mod watch;

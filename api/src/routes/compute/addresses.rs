@@ -5,13 +5,14 @@ use std::net::IpAddr;
 use api_types::compute::{PostVpsAddress, PutVpsAddress};
 use http::StatusCode;
 use log_format::event::Privilege;
-use projections::decide::ComputeCommand;
+use projections::decide::{CommandBody, ComputeCommand};
 use warp::reply::Response;
 
-use super::parse_field;
 use super::vps::parse_nic_request;
+use super::{parse_field, probes};
 use crate::error::ApiError;
 use crate::routes::call::Call;
+use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
@@ -26,19 +27,25 @@ async fn add_address(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PostVpsAddress { network, address, mac } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::AddAddress(vps, request)).await
+    give_address(call, ComputeCommand::AddAddress(vps, request)).await
 }
 
 async fn change_address(mut call: Call) -> Result<Response, ApiError> {
     let (vps, old) = (call.vps().await?, address_from_path(&call)?);
     let PutVpsAddress { network, address } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), None)?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::ChangeAddress(vps, old, request)).await
+    give_address(call, ComputeCommand::ChangeAddress(vps, old, request)).await
 }
 
 async fn remove_address(mut call: Call) -> Result<Response, ApiError> {
     let (vps, address) = (call.vps().await?, address_from_path(&call)?);
     call.submit_compute(StatusCode::OK, ComputeCommand::RemoveAddress(vps, address)).await
+}
+
+async fn give_address(call: Call, command: ComputeCommand) -> Result<Response, ApiError> {
+    let write = call.write()?;
+    let app = call.app.clone();
+    respond::written(StatusCode::OK, probes::submit(&app, &write, CommandBody::compute(command)).await?)
 }
 
 fn address_from_path(call: &Call) -> Result<IpAddr, ApiError> {

@@ -94,7 +94,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         request_missing_bridge_reports(&steps.app).await;
     }
     let applied_before = steps.app.ports.reads.views().applied();
-    let index = steps.write.submit(&steps.app.ports, CommandBody::together(parts)).await?;
+    let index = super::probes::submit(&steps.app, &steps.write, CommandBody::together(parts)).await?;
     if index <= applied_before {
         // The request is repeated, and its server has the passwords of the first one.
         accounts.iter_mut().for_each(Vec::clear);

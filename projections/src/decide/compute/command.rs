@@ -7,6 +7,7 @@ mod calls;
 mod certificate;
 mod fencing;
 mod partition;
+mod probed;
 mod remote;
 mod routing;
 mod wire;
@@ -28,6 +29,7 @@ pub use self::calls::{RecordedSystem, RetentionChange};
 pub use self::certificate::CertificateCommand;
 pub use self::fencing::FencingReport;
 pub use self::partition::{DescriptionChange, NetworkOffer, PartitionCommand, UsageReport};
+pub use self::probed::{AddressClaim, Probed};
 pub use self::remote::{
     FoundCopy, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,
     SourceChange, ToldServer, Trusted,
@@ -124,7 +126,7 @@ pub struct SealedSetup {
 }
 
 /// A virtual server to be made as a copy of another one, on the same host.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewClone {
     /// The server that is copied.
     pub original: VpsId,
@@ -485,6 +487,8 @@ pub enum ComputeCommand {
     Undelete(VpsId, Option<String>),
     /// Keep as data left behind the volume in this pool of a server that lives on another host.
     LeaveBehind(PoolRef, VpsId),
+    /// Give a server no address that another machine on the network has.
+    Probed(Box<Probed>),
 }
 
 impl ComputeCommand {
@@ -532,7 +536,10 @@ impl ComputeCommand {
 
     /// Whether the command adds a server. Such commands can wait while the leader's disk is nearly
     /// full.
-    pub(crate) const fn makes_a_server(&self) -> bool {
+    pub(crate) fn makes_a_server(&self) -> bool {
+        if let Self::Probed(probed) = self {
+            return Self::from(probed.claim.clone()).makes_a_server();
+        }
         matches!(
             self,
             Self::Create(..)

@@ -3,8 +3,8 @@
 use log_format::event::{Event, RepositoryRemovalSet};
 
 use super::command::{
-    ComputeCommand, NetworkOffer, NewImport, NewRestore, PartitionCommand, RemoteCommand, RemoteReport,
-    RoutingCommand, Trusted,
+    ComputeCommand, NetworkOffer, NewImport, NewRestore, PartitionCommand, Probed, RemoteCommand,
+    RemoteReport, RoutingCommand, Trusted,
 };
 use super::rules::{Decided, Rules};
 use crate::decide::access::reach::allow;
@@ -19,8 +19,8 @@ pub(in crate::decide) fn decide(
     let credential = command.by.credential.as_ref();
     let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
-    let keeps_settings = matches!(asked, ComputeCommand::Remote(RemoteCommand::KeepSettings(_)));
-    let rules = Rules { model, compute: &model.compute, rights, command, now, keeps_settings };
+    let keeps_settings = keeps_settings(&asked);
+    let rules = Rules { model, compute: &model.compute, rights, command, now, keeps_settings, probed: &[] };
     let is_report = matches!(asked, ComputeCommand::Report(_) | ComputeCommand::RemoteReport(_));
     let is_resumption = matches!(asked, ComputeCommand::Partition(_, PartitionCommand::Resume));
     let mut events = dispatch(&rules, asked)?;
@@ -37,6 +37,19 @@ pub(in crate::decide) fn decide(
     }
     events.extend(rules.mail_about_losses(&events));
     events.iter_mut().for_each(|event| model.compute.leave_reachability_out(event));
+    Ok(events)
+}
+
+const fn keeps_settings(asked: &ComputeCommand) -> bool {
+    matches!(asked, ComputeCommand::Remote(RemoteCommand::KeepSettings(_)))
+}
+
+fn dispatch_probed(rules: &Rules<'_>, Probed { claim, answers }: Probed) -> Decided {
+    let asked = ComputeCommand::from(claim);
+    let keeps_settings = keeps_settings(&asked);
+    let rules = Rules { rights: rules.rights.clone(), keeps_settings, probed: &answers, ..*rules };
+    let events = dispatch(&rules, asked)?;
+    events.iter().try_for_each(|event| rules.need_probes_for(event))?;
     Ok(events)
 }
 
@@ -83,6 +96,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         }
         ComputeCommand::Change(vps, change, options) => rules.change(vps, change, options),
         ComputeCommand::AddAddress(vps, request) => rules.add_address(vps, request),
+        ComputeCommand::Probed(probed) => dispatch_probed(rules, *probed),
         ComputeCommand::RemoveAddress(vps, address) => rules.remove_address(vps, address),
         ComputeCommand::ChangeAddress(vps, address, request) => rules.change_address(vps, address, request),
         ComputeCommand::Start(vps) => rules.set_power(vps, true, None),

@@ -1,8 +1,10 @@
 //! What all rules about virtual servers share.
 
+use std::net::IpAddr;
+
 use log_format::event::{
-    Actor, ComputeEvent, Event, JobKind, JobStarted, Leftover, LeftoversNoted, PoolRef, Privilege, Subject,
-    Topic,
+    Actor, ComputeEvent, Event, JobKind, JobStarted, Leftover, LeftoversNoted, Mac, PoolRef, Privilege,
+    Subject, Topic,
 };
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
@@ -26,6 +28,8 @@ pub(super) struct Rules<'a> {
     pub(super) now: Times,
     /// Whether the provider vouches for the settings that a manifest brings.
     pub(super) keeps_settings: bool,
+    /// The addresses that were probed for this command, each with the other machine that has it.
+    pub(super) probed: &'a [(IpAddr, Option<Mac>)],
 }
 
 impl<'a> Rules<'a> {

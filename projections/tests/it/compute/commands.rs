@@ -421,6 +421,10 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::Undelete(VPS, Some(text("b"))),
             ComputeCommand::LeaveBehind(PoolRef { host: HostId::new(2), pool: text("main") }, VPS),
             ComputeCommand::SetTolls(Default::default()),
+            ComputeCommand::Probed(Box::new(Probed {
+                claim: AddressClaim::Undelete(VPS, None),
+                answers: Vec::new(),
+            })),
         ],
     ]
     .concat()

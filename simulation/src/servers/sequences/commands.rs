@@ -11,6 +11,7 @@ const NO_SERVER: Option<&str> = Some("it changes no server, no copy and no addre
 const ONLY_REFUSES: Option<&str> = Some("it only makes the cluster refuse other commands");
 const ONLY_LIMITS: Option<&str> = Some("it only lowers limits, which no simulated engine keeps");
 const ADOPTION: Option<&str> = Some("the simulated pools have no manifests; tests on real hosts adopt pools");
+const NO_STRANGERS: Option<&str> = Some("the simulated networks have no machines outside the clusters");
 const OLD_FORM: Option<&str> = Some("only hosts of version 0.1.0 send it; it has the rule of ImportCopy");
 
 macro_rules! commands {
@@ -77,6 +78,7 @@ commands! {
     "AddDataset": Asked::AddDataset(_) => DRAWN;
     "RemoveDataset": Asked::RemoveDataset(..) => DRAWN;
     "AddAddress": Asked::AddAddress(..) => DRAWN;
+    "Probed": Asked::Probed(_) => NO_STRANGERS;
     "RemoveAddress": Asked::RemoveAddress(..) => DRAWN;
     "ChangeAddress": Asked::ChangeAddress(..) => DRAWN;
     "Enter": Asked::Enter(..) => DRAWN;

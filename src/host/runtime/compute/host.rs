@@ -2,6 +2,7 @@
 //! tasks, the API and other hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use engines::{Client, since_boot, streams};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{
-    Feature, HostCapabilities, HostRole, PoolRef, Problem, ProblemCode, Rate, Transfer, Virtualization,
+    Feature, HostCapabilities, HostRole, Mac, PoolRef, Problem, ProblemCode, Rate, Transfer, Virtualization,
 };
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Rejection, Report};
@@ -63,6 +64,8 @@ pub(super) enum PeerEngineRequest {
     /// Asks for a promise to take none of these servers over for so many seconds.
     Promise(u32, Vec<VpsId>),
     Borrowed,
+    /// Asks which of these addresses of a network are those of machines outside the cluster.
+    Strangers(String, Vec<IpAddr>),
 }
 
 /// This host's client for its engine service. It also transfers snapshots.
@@ -307,9 +310,11 @@ impl EngineHost {
         let question = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
         let only_senses = self.is_sensor_only(from);
         Some(match question {
-            Ok(PeerEngineRequest::Measure(_) | PeerEngineRequest::Holdings(_)) if only_senses => {
-                Err(Rejection::SensorOnly { host: from }.to_string())
-            }
+            Ok(
+                PeerEngineRequest::Measure(_)
+                | PeerEngineRequest::Holdings(_)
+                | PeerEngineRequest::Strangers(..),
+            ) if only_senses => Err(Rejection::SensorOnly { host: from }.to_string()),
             Ok(question) => self.handle_request(from, question).await,
             Err(_) => Err("this version does not know the question".to_owned()),
         })
@@ -337,6 +342,10 @@ impl EngineHost {
                 &self.reconcile(|reconciler, at, _| reconciler.promise(at, (from, seconds), servers)),
             ),
             PeerEngineRequest::Borrowed => serde_json::to_vec(&self.borrowed_servers().await),
+            PeerEngineRequest::Strangers(network, addresses) => {
+                let found = self.strangers_in(&network, addresses).await;
+                serde_json::to_vec(&found.map_err(|problem| problem.detail)?)
+            }
             PeerEngineRequest::Measure(to) => {
                 let measuring = async { streams::measure(self.open_stream_to(to).await?).await };
                 serde_json::to_vec(&measuring.await.map_err(|problem| problem.detail)?)
@@ -420,6 +429,15 @@ impl Engines for EngineHost {
 
     fn report_bridges(&self, host: HostId) -> BoxFuture<'_, ()> {
         self.fetch_live_data::<()>(host, PeerEngineRequest::Bridges).map(drop).boxed()
+    }
+
+    fn find_strangers(
+        &self,
+        host: HostId,
+        network: String,
+        addresses: Vec<IpAddr>,
+    ) -> BoxFuture<'_, Option<Vec<(IpAddr, Mac)>>> {
+        self.fetch_live_data(host, PeerEngineRequest::Strangers(network, addresses)).boxed()
     }
 
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>> {

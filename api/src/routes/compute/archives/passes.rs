@@ -14,7 +14,7 @@ use warp::reply::Response;
 
 use super::super::entering::ServerAccess;
 use super::super::files::{attachment, discard_rest};
-use super::super::{await_task, start_task};
+use super::super::{await_task, probes, start_task};
 use super::send_archive;
 use crate::app::App;
 use crate::dto::compute::escape_for_display;
@@ -103,7 +103,9 @@ impl Steps<'_> {
             notes.extend(refusal(&format!("it has not got its old address {former}"), given));
         }
         if wanted.address.is_none() && !has_former {
-            let given = self.submit("address", ComputeCommand::AddAddress(self.vps, wanted.clone())).await;
+            // Unlike the former address, which the old machine still has, this one must be silent.
+            let command = CommandBody::compute(ComputeCommand::AddAddress(self.vps, wanted.clone()));
+            let given = probes::submit(self.app, &self.write.part_named(b"address"), command).await;
             notes.extend(refusal("it has no address", given));
         }
         if has_former && wanted.mac.is_none() && arrival.mac.is_some() {

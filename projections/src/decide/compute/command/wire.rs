@@ -127,6 +127,7 @@ pub(super) enum WireCommand {
     Undelete(VpsId, Option<String>),
     LeaveBehind(PoolRef, VpsId),
     SetTolls(log_format::event::PartitionTollsSet),
+    Probed(Box<super::Probed>),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -172,6 +173,7 @@ macro_rules! convert {
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
             BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
             Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b), SetTolls(a),
+            Probed(a),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

@@ -11,4 +11,5 @@ mod isolation;
 pub(super) mod nics;
 mod offers;
 pub(super) mod paths;
+pub(super) mod probes;
 pub(super) mod routing;

@@ -117,6 +117,7 @@ impl Rules<'_> {
         wanted: Option<IpAddr>,
     ) -> Result<NicAddress, Refused> {
         let taken = self.model.hosts.addresses().chain(spec.addresses().map(|own| own.address));
+        let taken = taken.chain(self.addresses_of_strangers());
         let address = match wanted {
             Some(address) => self.check_address(spec, network, address)?,
             None => self.compute.free_address(network, taken, &self.model.endpoints).ok_or_else(|| {
@@ -193,7 +194,9 @@ impl Rules<'_> {
                 |old: &IpAddr| !spec.has_address(*old) && !self.compute.is_kept_for_another(*old, taken_over);
             let address = self.check_address(spec, network, own.address).ok().filter(is_free);
             let has_card = spec.nics.iter().any(|own| own.mac == card.mac || self.is_on_bridge(own, network));
-            let mac = self.check_mac(card.mac, None).ok().filter(|_| !has_card);
+            // The original may be the machine that answers, with the same MAC address.
+            let is_mac_free = !has_card && !self.is_mac_of_stranger(card.mac);
+            let mac = if is_mac_free { self.check_mac(card.mac, None).ok() } else { None };
             if is_wanted { NicRequest { network: None, address, mac } } else { NicRequest::default() }
         };
         let Some(network) = self.network_for(request, &old.partition, Some(&first.network))? else {
@@ -311,6 +314,9 @@ impl Rules<'_> {
             }
             None if named_addresses(&self.model.endpoints, address.into()).next().is_some() => {
                 "a named telephone system; `palisade settings endpoints` lists them".to_owned()
+            }
+            None if let Some(mac) = self.stranger_at(address) => {
+                format!("a machine outside the cluster, with the MAC address {mac}")
             }
             None => return Ok(address),
         };

@@ -1,0 +1,80 @@
+//! Submits the commands that give a server an address, and probes each one that they would take.
+
+use std::net::IpAddr;
+
+use log_format::event::Mac;
+use log_format::ids::LogIndex;
+use projections::decide::{AddressClaim, CommandBody, ComputeCommand, Part, Probed, Refused, Unprobed};
+use projections::read::ReadModels;
+
+use crate::app::App;
+use crate::error::ApiError;
+use crate::write::IdempotentWrite;
+
+/// How many addresses are probed at once, after the first one was of no use.
+const ADDRESSES_AT_ONCE: usize = 16;
+/// The most probes for one command.
+const MAX_PROBES: usize = 64;
+
+type Answers = Vec<(IpAddr, Option<Mac>)>;
+
+/// Submits a command so that it takes no address of another machine. A host that cannot probe
+/// holds nothing up: its addresses count as free.
+pub(super) async fn submit(
+    app: &App,
+    write: &IdempotentWrite,
+    body: CommandBody,
+) -> Result<LogIndex, ApiError> {
+    if !has_probed_network(&app.ports.reads.views()) {
+        return write.submit(&app.ports, body).await;
+    }
+    let mut answers = Answers::new();
+    for _ in 0..MAX_PROBES {
+        let unprobed = match write.submit(&app.ports, with_answers(body.clone(), &answers)).await {
+            Err(error) if error.code() == Unprobed::CODE => Unprobed::parse(error.detail()).ok_or(error)?,
+            submitted => return submitted,
+        };
+        let addresses = next_addresses(&app.ports.reads.views(), &unprobed, &answers);
+        let asking = app.ports.engines.find_strangers(unprobed.host, unprobed.network, addresses.clone());
+        let strangers = asking.await.unwrap_or_default();
+        for address in addresses {
+            let holder = strangers.iter().find(|(held, _)| *held == address).map(|(_, mac)| *mac);
+            answers.push((address, holder));
+        }
+    }
+    let detail = format!("{} addresses were tried, and are in use; name a free one", answers.len());
+    Err(Refused::Conflict("address_in_use", detail).into())
+}
+
+fn has_probed_network(views: &ReadModels) -> bool {
+    views.compute.networks().any(|network| views.compute.is_probed(network))
+}
+
+fn with_answers(body: CommandBody, answers: &Answers) -> CommandBody {
+    if let CommandBody::Compute(command) = &body
+        && let Some(claim) = AddressClaim::of(ComputeCommand::clone(command))
+    {
+        let probed = Probed { claim, answers: answers.clone() };
+        return CommandBody::compute(ComputeCommand::Probed(Box::new(probed)));
+    }
+    let CommandBody::Together(parts) = body else { return body };
+    let probed = |Part { member, body }| Part { member, body: with_answers(body, answers) };
+    CommandBody::Together(parts.into_iter().map(probed).collect())
+}
+
+/// The address that the leader has named. If an earlier one of its network was in use, or went to
+/// another request meanwhile, also the next free ones.
+fn next_addresses(views: &ReadModels, unprobed: &Unprobed, answers: &Answers) -> Vec<IpAddr> {
+    let mut addresses = vec![unprobed.address];
+    let Some(network) = views.compute.network(&unprobed.network) else { return addresses };
+    let known = Vec::from_iter(answers.iter().map(|(address, _)| *address));
+    if !known.iter().any(|address| network.range.contains(address)) {
+        return addresses;
+    }
+    while addresses.len() < ADDRESSES_AT_ONCE {
+        let taken = known.iter().chain(&addresses).copied();
+        let Some(next) = views.compute.free_address(network, taken, &views.endpoints) else { break };
+        addresses.push(next);
+    }
+    addresses
+}

@@ -1,0 +1,86 @@
+//! The commands that give a server an address, together with what the network has said of it.
+
+use std::net::IpAddr;
+
+use log_format::event::{Mac, VpsOption};
+use log_format::ids::{PointId, VpsId};
+use serde::{Deserialize, Serialize};
+
+use super::{ComputeCommand, NewClone, NewVps, NicRequest, RemoteCommand, SealedSetup, Trusted};
+
+/// A command that takes an address on a switched network only if it was probed and is silent.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Probed {
+    /// What is asked for.
+    pub claim: AddressClaim,
+    /// Each address that was probed, with the machine outside the cluster that has it.
+    pub answers: Vec<(IpAddr, Option<Mac>)>,
+}
+
+/// The commands that may give an address. It is no [`ComputeCommand`], so that a command from
+/// another host cannot nest without end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AddressClaim {
+    /// [`ComputeCommand::Undelete`].
+    Undelete(VpsId, Option<String>),
+    /// [`ComputeCommand::Create`].
+    Create(NewVps, Vec<VpsOption>, Option<SealedSetup>),
+    /// [`ComputeCommand::CreateAnywhere`].
+    CreateAnywhere(NewVps, Vec<VpsOption>, Option<SealedSetup>),
+    /// [`ComputeCommand::Clone`].
+    Clone(NewClone),
+    /// [`ComputeCommand::Restore`], with its point, name, card and choice of trunks.
+    Restore(PointId, Option<String>, Option<NicRequest>, bool),
+    /// An import, or a restore with further choices.
+    Remote(RemoteCommand),
+    /// [`ComputeCommand::AddAddress`].
+    AddAddress(VpsId, NicRequest),
+    /// [`ComputeCommand::ChangeAddress`].
+    ChangeAddress(VpsId, IpAddr, NicRequest),
+}
+
+impl AddressClaim {
+    /// `None`: the command gives no address, or one that its former holder is about to give up, as
+    /// in a takeover, an adoption, or the import of a machine that moves in.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few commands give an address")]
+    pub fn of(command: ComputeCommand) -> Option<Self> {
+        Some(match command {
+            ComputeCommand::Undelete(vps, name) => Self::Undelete(vps, name),
+            ComputeCommand::Create(new, options, setup) => Self::Create(new, options, setup),
+            ComputeCommand::CreateAnywhere(new, options, setup) => Self::CreateAnywhere(new, options, setup),
+            ComputeCommand::Clone(new) => Self::Clone(new),
+            ComputeCommand::Restore { point, name, card, with_trunks } => {
+                Self::Restore(point, name, card, with_trunks)
+            }
+            ComputeCommand::Remote(remote) if makes_a_copy(&remote) => Self::Remote(remote),
+            ComputeCommand::AddAddress(vps, request) => Self::AddAddress(vps, request),
+            ComputeCommand::ChangeAddress(vps, old, request) => Self::ChangeAddress(vps, old, request),
+            _ => return None,
+        })
+    }
+}
+
+fn makes_a_copy(command: &RemoteCommand) -> bool {
+    if let RemoteCommand::ImportCopy(import) | RemoteCommand::KeepSettings(Trusted::Import(import)) = command
+    {
+        return import.original.is_some();
+    }
+    matches!(command, RemoteCommand::RestoreInto(_) | RemoteCommand::KeepSettings(Trusted::Restore(_)))
+}
+
+impl From<AddressClaim> for ComputeCommand {
+    fn from(claim: AddressClaim) -> Self {
+        match claim {
+            AddressClaim::Undelete(vps, name) => Self::Undelete(vps, name),
+            AddressClaim::Create(new, options, setup) => Self::Create(new, options, setup),
+            AddressClaim::CreateAnywhere(new, options, setup) => Self::CreateAnywhere(new, options, setup),
+            AddressClaim::Clone(new) => Self::Clone(new),
+            AddressClaim::Restore(point, name, card, with_trunks) => {
+                Self::Restore { point, name, card, with_trunks }
+            }
+            AddressClaim::Remote(remote) => Self::Remote(remote),
+            AddressClaim::AddAddress(vps, request) => Self::AddAddress(vps, request),
+            AddressClaim::ChangeAddress(vps, old, request) => Self::ChangeAddress(vps, old, request),
+        }
+    }
+}

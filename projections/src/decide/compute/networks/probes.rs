@@ -1,0 +1,141 @@
+//! Keeps servers off the addresses of machines that the cluster does not know.
+//!
+//! Only the leader knows which address a command takes, and only a host can ask the network. So the
+//! leader refuses with [`Unprobed`], and the API probes and sends the command again.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use log_format::event::{AllowedAddress, ComputeEvent, Event, Feature, Mac, VpsNetwork};
+use log_format::ids::HostId;
+
+use crate::decide::Refused;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
+
+/// A span of fewer addresses may well belong to one machine.
+const MIN_CONTROL_SPAN: u128 = 8;
+/// A machine that answers for so many control addresses answers for all.
+const CONTROLS_OF_A_PROXY: usize = 2;
+
+/// An address that a command would take, and that has yet to be probed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unprobed {
+    /// The server's host.
+    pub host: HostId,
+    /// The address.
+    pub address: IpAddr,
+    /// The name of its network.
+    pub network: String,
+}
+
+impl Unprobed {
+    /// The code of the refusal whose text this is. No client sees it.
+    pub const CODE: &str = "address_unprobed";
+
+    /// Reads the text of such a refusal.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (host, rest) = text.split_once(' ')?;
+        let (address, network) = rest.split_once(' ')?;
+        let host = HostId::new(host.parse().ok()?);
+        Some(Self { host, address: address.parse().ok()?, network: network.to_owned() })
+    }
+}
+
+impl fmt::Display for Unprobed {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{} {} {}", self.host.get(), self.address, self.network)
+    }
+}
+
+fn number_of(address: IpAddr) -> u128 {
+    match address {
+        IpAddr::V4(address) => address.to_bits().into(),
+        IpAddr::V6(address) => address.to_bits(),
+    }
+}
+
+impl Compute {
+    /// Whether a network is probed: other machines share it, and all hosts can ask them.
+    pub fn is_probed(&self, network: &VpsNetwork) -> bool {
+        self.has(Feature::AddressProbes)
+            && self.is_own(network) == Some(false)
+            && !self.routing_of(network).is_routed
+    }
+
+    /// Whether a server has this MAC address, or may send from it.
+    pub fn is_mac_of_a_server(&self, mac: Mac) -> bool {
+        self.holder_of(mac).is_some() || self.other_holder(AllowedAddress::Mac(mac), "").is_some()
+    }
+
+    /// The addresses that unmask a machine which answers for all, as with proxy ARP: the gateway,
+    /// and three that lie far apart.
+    pub fn control_addresses(&self, network: &VpsNetwork) -> Vec<IpAddr> {
+        let whole = (number_of(network.range.network()), number_of(network.range.broadcast()));
+        let given = self.policy_of(network).give.map(|give| (number_of(give.first), number_of(give.last)));
+        let is_wide = |(first, last): &(u128, u128)| MIN_CONTROL_SPAN <= last.saturating_sub(*first);
+        let (first, last) = given.filter(is_wide).unwrap_or(whole);
+        let length = last - first;
+        let at_quarter = |quarter: u128| {
+            let number = first + length / 4 * quarter + length % 4 * quarter / 4;
+            match network.range.network() {
+                IpAddr::V4(_) => u32::try_from(number).ok().map(|bits| IpAddr::V4(Ipv4Addr::from_bits(bits))),
+                IpAddr::V6(_) => Some(IpAddr::V6(Ipv6Addr::from_bits(number))),
+            }
+        };
+        let controls = BTreeSet::from_iter((1..=3).filter_map(at_quarter).chain([network.gateway]));
+        Vec::from_iter(controls)
+    }
+
+    /// Whether an answer means nothing, since its sender has also given those in `of_controls`.
+    pub fn is_answer_of_proxy(
+        &self,
+        network: &VpsNetwork,
+        (address, mac): (IpAddr, Mac),
+        of_controls: &[(IpAddr, Mac)],
+    ) -> bool {
+        let mut others = self.control_addresses(network);
+        others.retain(|control| *control != address);
+        let answered = others.iter().filter(|control| of_controls.contains(&(**control, mac))).count();
+        others.len().clamp(1, CONTROLS_OF_A_PROXY) <= answered
+    }
+}
+
+impl Rules<'_> {
+    pub(super) fn addresses_of_strangers(&self) -> impl Iterator<Item = IpAddr> {
+        self.probed.iter().filter(|(_, holder)| holder.is_some()).map(|(address, _)| *address)
+    }
+
+    pub(super) fn stranger_at(&self, wanted: IpAddr) -> Option<Mac> {
+        self.probed.iter().filter(|(address, _)| *address == wanted).find_map(|(_, holder)| *holder)
+    }
+
+    pub(super) fn is_mac_of_stranger(&self, mac: Mac) -> bool {
+        self.probed.iter().any(|(_, holder)| *holder == Some(mac))
+    }
+
+    /// Refuses an event that gives a server an address which has yet to be probed.
+    pub(in crate::decide::compute) fn need_probes_for(&self, event: &Event) -> Result<(), Refused> {
+        let Event::Compute(event) = event else { return Ok(()) };
+        let (host, before, after) = if let ComputeEvent::VpsAdded(added) = &**event {
+            (added.place.host, None, &added.profile)
+        } else if let ComputeEvent::VpsChanged(changed) = &**event
+            && let Some(vps) = self.compute.vps(changed.vps)
+        {
+            (vps.place.host, Some(&changed.before), &changed.after)
+        } else {
+            return Ok(());
+        };
+        for given in after.addresses() {
+            let is_known = before.is_some_and(|before| before.has_address(given.address))
+                || self.probed.iter().any(|(address, _)| *address == given.address);
+            let network = self.compute.network(&given.network);
+            if !is_known && network.is_some_and(|network| self.compute.is_probed(network)) {
+                let unprobed = Unprobed { host, address: given.address, network: given.network.clone() };
+                return Err(Refused::Conflict(Unprobed::CODE, unprobed.to_string()));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,85 @@
+//! No server gets the address of a machine that answers on its network.
+
+use std::net::IpAddr;
+
+use super::*;
+
+const STRANGER: Mac = Mac([2, 9, 9, 9, 9, 9]);
+
+fn address(last: u8) -> IpAddr {
+    [10, 1, 0, last].into()
+}
+
+fn probed(command: ComputeCommand, answers: &[(u8, Option<Mac>)]) -> ComputeCommand {
+    let answers = answers.iter().map(|(last, holder)| (address(*last), *holder)).collect();
+    ComputeCommand::Probed(Box::new(Probed { claim: AddressClaim::of(command).unwrap(), answers }))
+}
+
+fn on_a_switch() -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.see(&[BridgeState::Other; 3]);
+    cluster
+}
+
+#[test]
+fn a_new_server_and_a_clone_skip_an_address_that_answers() {
+    for is_clone in [false, true] {
+        let mut cluster = on_a_switch();
+        let command = if is_clone { clone_of(cluster.pbx, "next") } else { create(new("next")) };
+        let refusal = cluster.ask(probed(command.clone(), &[])).unwrap_err().to_string();
+        let expected = Unprobed { host: ONE, address: address(3), network: "lan".to_owned() };
+        assert_eq!(Unprobed::parse(&refusal), Some(expected));
+        cluster.refuse(probed(command.clone(), &[(3, Some(STRANGER))]), Unprobed::CODE, "10.1.0.4");
+        cluster.grant(probed(command, &[(3, Some(STRANGER)), (4, None)]));
+        assert!(cluster.vps("next").profile.has_address(address(4)));
+    }
+}
+
+#[test]
+fn an_address_that_was_asked_for_is_refused_while_it_answers() {
+    let mut cluster = on_a_switch();
+    let card = NicRequest { address: Some(address(9)), ..NicRequest::default() };
+    let command = create(NewVps { card, ..new("next") });
+    cluster.refuse(probed(command.clone(), &[(9, Some(STRANGER))]), "address_in_use", "02:09:09:09:09:09");
+    cluster.grant(probed(command, &[(9, None)]));
+}
+
+#[test]
+fn a_network_of_the_clusters_own_needs_no_probe() {
+    let mut cluster = Cluster::new();
+    cluster.see(&[BridgeState::Missing; 3]);
+    cluster.grant(probed(create(new("next")), &[]));
+}
+
+#[test]
+fn an_import_leaves_its_original_both_addresses_and_a_machine_that_moves_in_is_not_probed() {
+    let mut cluster = on_a_switch();
+    let spec = cluster.vps("pbx").profile.clone();
+    let old_mac = cluster.nic("pbx").mac;
+    cluster.complete(ComputeCommand::Purge(cluster.pbx));
+    let new = Newcomer { spec, name: None, partition: None, card: Some(NicRequest::default()), is_on: true };
+    let import = |original| {
+        let import = NewImport { new: new.clone(), host: None, pool: None, original, with_trunks: false };
+        ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))
+    };
+    assert_eq!(AddressClaim::of(import(None)), None);
+    cluster.grant(probed(import(Some(VpsId::new([9; 16]))), &[(2, Some(old_mac)), (3, None)]));
+    assert!(cluster.vps("pbx").profile.has_address(address(3)));
+    assert_ne!(cluster.nic("pbx").mac, old_mac);
+}
+
+#[test]
+fn only_a_machine_that_answers_for_addresses_far_apart_is_a_proxy() {
+    let cluster = on_a_switch();
+    let lan = cluster.state().network("lan").unwrap();
+    let controls = cluster.state().control_addresses(lan);
+    assert_eq!(controls, [1, 63, 127, 191].map(address));
+    let is_proxy = |last, answered: &[IpAddr], mac| {
+        let of_controls = Vec::from_iter(answered.iter().map(|control| (*control, mac)));
+        cluster.state().is_answer_of_proxy(lan, (address(last), STRANGER), &of_controls)
+    };
+    assert!(is_proxy(3, &controls, STRANGER));
+    assert!(!is_proxy(3, &controls, mac(7)), "a machine beside a proxy still counts");
+    assert!(!is_proxy(3, &[address(1)], STRANGER), "a router may have a second address");
+    assert!(!is_proxy(63, &[address(1), address(63)], STRANGER));
+}

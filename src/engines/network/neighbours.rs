@@ -1,0 +1,178 @@
+//! Asks a network who has an address, by ARP or neighbour discovery.
+//!
+//! The frames have the bridge's own MAC address, since a provider may lock a port that shows
+//! another one.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::thread;
+use std::time::Duration;
+
+use engine_protocol::AddressProbe;
+use etherparse::{Icmpv6Type, PacketBuilder};
+use log_format::event::{Mac, Problem};
+use pcap::{Active, Capture, Direction};
+
+use super::netlink::{self, Link};
+use super::ports;
+use crate::problem::{IoContext, failed, missing};
+
+pub(crate) const BROADCAST: [u8; 6] = [0xff; 6];
+pub(crate) const IPV6_TYPE: [u8; 2] = [0x86, 0xdd];
+pub(crate) const SHORTEST_FRAME: usize = 60;
+const ARP_TYPE: [u8; 2] = [0x08, 0x06];
+const VLAN_TYPE: [u8; 2] = [0x81, 0x00];
+/// Ethernet, IPv4, the lengths of their addresses, and the first byte of the operation.
+const ARP_START: [u8; 7] = [0, 1, 8, 0, 6, 4, 0];
+const SOLICITATION: u8 = 135;
+const ADVERTISEMENT: u8 = 136;
+const ICMPV6: u8 = 58;
+/// Each question is sent twice, since a frame can be lost.
+const ROUNDS: usize = 2;
+/// A machine on a switch answers within a millisecond or two, and a new server waits for this.
+const ANSWER_WAIT: Duration = Duration::from_millis(30);
+/// Room for a neighbour advertisement with a VLAN tag.
+const FRAME_BYTES: i32 = 128;
+const BUFFER_BYTES: i32 = 256 << 10;
+/// The most frames that are read in one round, however busy the network is.
+const MAX_FRAMES: usize = 4_096;
+
+/// The frame that asks for an address: everybody, or only the machine `to`.
+pub(crate) fn question(sender: Mac, address: IpAddr, to: Option<Mac>) -> Option<Vec<u8>> {
+    match address {
+        // A probe without a sender's address, as in RFC 5227, changes nobody's cache.
+        IpAddr::V4(address) => {
+            let to = to.map_or(BROADCAST, |to| to.0);
+            let header = [&to[..], &sender.0, &ARP_TYPE].concat();
+            let mut frame = [&header[..], &ARP_START, &[1], &sender.0, &[0; 10], &address.octets()].concat();
+            frame.resize(SHORTEST_FRAME, 0);
+            Some(frame)
+        }
+        IpAddr::V6(address) => solicitation(sender, address, to),
+    }
+}
+
+fn solicitation(sender: Mac, address: Ipv6Addr, to: Option<Mac>) -> Option<Vec<u8>> {
+    let [a, b, c, d, e, f] = sender.0;
+    let [.., x, y, z] = address.octets();
+    let link_local = [0xfe, 0x80, 0, 0, 0, 0, 0, 0, a ^ 2, b, c, 0xff, 0xfe, d, e, f];
+    let group = [0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, x, y, z];
+    let to = to.map_or([0x33, 0x33, 0xff, x, y, z], |to| to.0);
+    let kind = Icmpv6Type::Unknown { type_u8: SOLICITATION, code_u8: 0, bytes5to8: [0; 4] };
+    let body = [&address.octets()[..], &[1, 1], &sender.0].concat();
+    let packet = PacketBuilder::ethernet2(sender.0, to).ipv6(link_local, group, u8::MAX).icmpv6(kind);
+    let mut frame = Vec::new();
+    packet.write(&mut frame, &body).ok()?;
+    Some(frame)
+}
+
+/// The address that a frame answers for, and who has it; `None`: the frame is no answer.
+pub(crate) fn answer_in(frame: &[u8]) -> Option<(IpAddr, Mac)> {
+    let (source, rest) = frame.get(6..)?.split_first_chunk::<6>()?;
+    let (kind, payload) = rest.split_first_chunk::<2>()?;
+    match *kind {
+        ARP_TYPE => {
+            let (mac, rest) =
+                payload.strip_prefix(&ARP_START)?.strip_prefix(&[2])?.split_first_chunk::<6>()?;
+            Some((Ipv4Addr::from(*rest.first_chunk::<4>()?).into(), Mac(*mac)))
+        }
+        IPV6_TYPE if payload.get(6) == Some(&ICMPV6) && payload.get(40) == Some(&ADVERTISEMENT) => {
+            Some((Ipv6Addr::from(*payload.get(48..)?.first_chunk::<16>()?).into(), Mac(*source)))
+        }
+        _ => None,
+    }
+}
+
+fn with_tag(frame: Vec<u8>, vlan: Option<u16>) -> Option<Vec<u8>> {
+    let Some(vlan) = vlan else { return Some(frame) };
+    let (macs, rest) = frame.split_at_checked(12)?;
+    Some([macs, &VLAN_TYPE, &vlan.to_be_bytes(), rest].concat())
+}
+
+fn without_tag(frame: &[u8]) -> Option<Vec<u8>> {
+    let (macs, rest) = frame.split_at_checked(12)?;
+    let rest = if rest.starts_with(&VLAN_TYPE) { rest.get(4..)? } else { rest };
+    Some([macs, rest].concat())
+}
+
+fn listen(device: &Link, vlan: Option<u16>) -> Result<Capture<Active>, pcap::Error> {
+    let wanted = Capture::from_device(device.name.as_str())?.immediate_mode(true).snaplen(FRAME_BYTES);
+    let mut capture = wanted.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
+    let tag = vlan.map(|vlan| format!("vlan {vlan} and ")).unwrap_or_default();
+    capture.direction(Direction::In)?;
+    capture.filter(&format!("{tag}(arp or icmp6)"), true)?;
+    Ok(capture)
+}
+
+/// The bridge itself is usually no member of a VLAN, so a VLAN is asked at the bridge's uplinks.
+fn devices_for<'a>(links: &'a [Link], bridge: &'a Link, vlan: Option<u16>) -> Vec<&'a Link> {
+    if vlan.is_none() {
+        return vec![bridge];
+    }
+    let is_uplink =
+        |link: &&Link| link.master == Some(bridge.number) && link.has_carrier && !ports::is_own(link);
+    links.iter().filter(is_uplink).collect()
+}
+
+/// Those addresses of a probe that a machine has, with its MAC address. This host counts too.
+pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
+    let links = netlink::links().doing("list the host's interfaces")?;
+    let no_bridge = || missing(format!("this host has no bridge {}", probe.bridge));
+    let bridge = ports::named(&links, &probe.bridge).ok_or_else(no_bridge)?;
+    let sender = bridge.mac.ok_or_else(no_bridge)?;
+    let unable = |error: pcap::Error| failed(format!("cannot probe on {}: {error}", probe.bridge));
+    let mut captures = Vec::new();
+    for device in devices_for(&links, bridge, probe.vlan) {
+        captures.push(listen(device, probe.vlan).map_err(unable)?);
+    }
+    let frame_for = |address: &IpAddr| with_tag(question(sender, *address, None)?, probe.vlan);
+    let questions = Vec::from_iter(probe.addresses.iter().filter_map(frame_for));
+    // A host does not hear its own questions.
+    let of_host = netlink::addresses().doing("list the host's addresses")?;
+    let on_bridge = of_host.iter().filter(|prefix| prefix.link == Some(bridge.number));
+    let mut answers = BTreeSet::from_iter(on_bridge.map(|prefix| (prefix.net.addr(), sender)));
+    for _ in 0..ROUNDS {
+        for capture in &mut captures {
+            questions.iter().try_for_each(|frame| capture.sendpacket(frame.as_slice())).map_err(unable)?;
+        }
+        thread::sleep(ANSWER_WAIT);
+        for capture in &mut captures {
+            for _ in 0..MAX_FRAMES {
+                let Ok(packet) = capture.next_packet() else { break };
+                answers.extend(without_tag(packet.data).and_then(|frame| answer_in(&frame)));
+            }
+        }
+    }
+    // The kernel takes tens of milliseconds to close a capture, for which nobody needs to wait.
+    drop(thread::Builder::new().spawn(move || drop(captures)));
+    Ok(answers.into_iter().filter(|(address, _)| probe.addresses.contains(address)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SENDER: Mac = Mac([2, 0, 0, 0, 0, 1]);
+    const HOLDER: Mac = Mac([2, 0, 0, 0, 0, 2]);
+
+    #[test]
+    fn a_question_claims_no_address_and_is_no_answer() {
+        let frame = question(SENDER, [192, 0, 2, 20].into(), None).unwrap();
+        assert_eq!(frame[6..12], SENDER.0);
+        assert_eq!(frame[28..32], [0; 4]);
+        assert_eq!(frame[38..42], [192, 0, 2, 20]);
+        assert_eq!(answer_in(&frame), None);
+        assert_eq!(answer_in(&question(SENDER, "2001:db8::20".parse().unwrap(), None).unwrap()), None);
+    }
+
+    #[test]
+    fn an_answer_is_read_with_and_without_a_tag() {
+        let header = [&SENDER.0[..], &HOLDER.0, &ARP_TYPE].concat();
+        let reply = [&header[..], &ARP_START, &[2], &HOLDER.0, &[192, 0, 2, 20], &[0; 10]].concat();
+        let address = IpAddr::from([192, 0, 2, 20]);
+        for vlan in [None, Some(7)] {
+            let frame = with_tag(reply.clone(), vlan).unwrap();
+            assert_eq!(answer_in(&without_tag(&frame).unwrap()), Some((address, HOLDER)));
+        }
+    }
+}
