@@ -67,6 +67,7 @@ kinds! {
     CephDown = "ceph-down", Critical, Some(2), "Ceph Takes No Writes";
     HostDiskFull = "host-disk-full", Critical, Some(2), "Disk of a Host Full";
     ServerOffNetwork = "server-off-network", Critical, Some(10), "Server Off the Network";
+    AddressConflict = "address-conflict", Critical, Some(0), "Address Conflict";
     AddressUnreachable = "address-unreachable", Critical, Some(10), "Address Unreachable";
     ForwardsLost = "forwards-lost", Critical, Some(10), "Forwards Lost";
     ServerSilent = "server-silent", Critical, Some(0), "Server Not Answering";

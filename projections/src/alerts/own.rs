@@ -1,9 +1,11 @@
 //! The troubles that only one host can see: those of its servers, pools, tasks and named systems.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use engine_protocol::{Connection, Fill, Gauges, MemoryKills, Pause, PoolFault, PoolVitals, SnapshotTrouble};
-use log_format::event::{Alert, PoolRef, ServiceCheck, StoreKind, SubjectKind, VpsOption};
+use log_format::event::{Alert, Mac, PoolRef, ServiceCheck, StoreKind, SubjectKind, VpsOption};
 use log_format::ids::{HostId, VpsId};
 use log_format::outcomes::{AudioOutcomes, Outcome};
 use log_format::time::Timestamp;
@@ -39,6 +41,8 @@ pub struct OwnFacts {
     pub uplink_audio: Outcome<u32>,
     /// When the newest CA that it trusts ends.
     pub authority_ends: Option<Timestamp>,
+    /// The machines outside the cluster that answer for addresses of its servers.
+    pub strangers: BTreeMap<IpAddr, Mac>,
 }
 
 /// A background task that fails.
@@ -161,6 +165,7 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
         let Some(vps) = shown.compute.vps(server.id) else { continue };
         let is_broken = |pool: &PoolVitals| pool.pool == vps.place.pool && pool.fault.is_some();
         of_server(shown, (vps, server), facts.pools.iter().flatten().any(is_broken), &mut findings);
+        findings.found.extend(address_conflict(vps, &facts.strangers));
     }
     for SystemFacts { about, phones } in &facts.systems {
         let (listing, advice) =
@@ -176,6 +181,16 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
         }
     }
     findings
+}
+
+fn address_conflict(vps: &Vps, strangers: &BTreeMap<IpAddr, Mac>) -> Option<Alert> {
+    let (address, mac) = vps.profile.addresses().find_map(|given| strangers.get_key_value(&given.address))?;
+    let name = &vps.profile.name;
+    let text =
+        format!("{name}: another machine, with the MAC address {mac}, answers for its address {address}");
+    let remedy =
+        format!("give that machine another address, or run `palisade server address set {name} {address}`");
+    Some(About::server(vps).alert(AlertKind::AddressConflict, &text, &remedy))
 }
 
 /// All hosts trust the same CA, so only the first one that answers tells of its end.

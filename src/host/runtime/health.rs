@@ -5,6 +5,7 @@ pub(crate) mod alerts;
 mod call_answers;
 mod call_facts;
 pub(crate) mod call_task;
+pub(crate) mod conflicts;
 pub(crate) mod handover;
 pub(crate) mod monitor;
 mod mounts;

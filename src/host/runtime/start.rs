@@ -58,6 +58,7 @@ use super::firewall::worker;
 use super::handle::HostHandle;
 use super::health::alerts::AlertListTask;
 use super::health::call_task::CallTask;
+use super::health::conflicts::ConflictTask;
 use super::health::handover::task::HandoverTask;
 use super::health::monitor::ServiceMonitor;
 use super::health::reports::HealthReports;
@@ -416,6 +417,7 @@ impl Startup<'_> {
         services.engines.sensors.get_or_init(|| Arc::clone(sensors));
         self.start_task(SipReportTask::new(&services.engines, sensors));
         self.start_task(ServiceMonitor::new(self.config, Arc::clone(&services.health), Arc::clone(sensors)));
+        self.start_task(ConflictTask::new(Arc::clone(&services.health), services.engines.clone()));
         self.start_task(CallTask::new(self.config, Arc::clone(self.host), Arc::clone(sensors)));
         self.start_task(SamplerTask::new(Arc::clone(&services.figures), services.health.clone()));
         self.start_task(HandoverTask::new(&services.health, sensors, &services.figures));

@@ -1,6 +1,7 @@
 //! Hands what this host has seen of its telephone systems to the API and to other hosts.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use api_types::compute::PhoneList;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use log_format::event::HostRole;
+use log_format::event::{HostRole, Mac};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::Rejection;
 use serde::de::DeserializeOwned;
@@ -54,6 +55,8 @@ pub(crate) struct HealthReports {
     sensors: OnceLock<Arc<SensorState>>,
     stores: OnceLock<Arc<Stores>>,
     knowledge: Mutex<Knowledge>,
+    /// The machines outside the cluster that answer for addresses of this host's servers.
+    pub(super) strangers: Mutex<BTreeMap<IpAddr, Mac>>,
     /// The last report of each member, this host too, with its time by the monotonic clock.
     reports: Mutex<BTreeMap<HostId, (Duration, Arc<HostHealth>)>>,
 }
@@ -61,7 +64,7 @@ pub(crate) struct HealthReports {
 impl HealthReports {
     pub(crate) fn new(host: Arc<HostHandle>, geo: Geo) -> Self {
         let (sensors, stores, knowledge, reports) = Default::default();
-        Self { host, geo, sensors, stores, knowledge, reports }
+        Self { host, geo, sensors, stores, knowledge, strangers: Mutex::default(), reports }
     }
 
     pub(super) fn use_stores(&self, stores: Arc<Stores>) {

@@ -133,6 +133,10 @@ export const alerts: Words['alerts'] = {
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} nicht im Netz.`,
       'Telefone können sich weder registrieren noch anrufen. Die Seite eines Servers nennt den Grund.',
     ],
+    'address-conflict': [
+      (names) => `Ein anderes Gerät antwortet für eine Adresse von ${names}.`,
+      'Anrufe können beim falschen Gerät ankommen. Geben Sie einem der beiden eine andere Adresse.',
+    ],
     'address-unreachable': [
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} nicht erreichbar.`,
       'Eine Adresse führt nicht zu ihrem Server. Die Seite eines Servers nennt den Grund.',

@@ -174,6 +174,7 @@ export const health: Words['health'] = {
     state_backup: 'Sicherung des Cluster-Zustands',
     block_scope: 'Vorgabe für den Umfang der Sperren nach einem Upgrade',
     log_upkeep: 'Gespeicherte Zustände und alte Kapitel des Logs',
+    address_conflicts: 'Suche nach Adresskonflikten',
     vps_bridges: 'Bridges der Netze',
     certificate_orders: 'Bestellung von Zertifikaten',
     certificate_windows: 'Erneuerungshinweise der CA',

@@ -116,6 +116,10 @@ const kinds = {
     (names, n) => `${names} ${verb(n, 'is', 'are')} off the network.`,
     'Phones cannot register or call. The server’s page says why.',
   ],
+  'address-conflict': [
+    (names) => `Another machine answers for an address of ${names}.`,
+    'Calls may go to the wrong machine. Give one of the two another address.',
+  ],
   'address-unreachable': [
     (names, n) => `${names} ${verb(n, 'is', 'are')} not reachable.`,
     'An address does not lead to its server. The server’s page says why.',

@@ -173,6 +173,7 @@ export const health = {
     state_backup: 'Backup of the cluster’s state',
     block_scope: 'Default scope of blocks after an upgrade',
     log_upkeep: 'Saved states and old chapters of the log',
+    address_conflicts: 'Search for address conflicts',
     vps_bridges: 'Bridges of the networks',
     certificate_orders: 'Orders of certificates',
     certificate_windows: 'Renewal information of the CA',

@@ -58,6 +58,7 @@ pub(super) const ROWS: &[Row] = &[
         |scene| scene.server().gauges.connection = Some(Connection::PortUnplugged),
         serve,
     ),
+    (AlertKind::AddressConflict, hear_a_stranger, |scene| scene.facts.strangers.clear()),
     (AlertKind::ServerDiskFull, |scene| scene.server().gauges.disk = filled(100), serve),
     (AlertKind::ServerDiskNearlyFull, nearly_fill_a_sized_disk, serve),
     (AlertKind::ProcessesAtLimit, |scene| scene.server().gauges.processes = filled(98), serve),
@@ -146,4 +147,9 @@ fn use_up_a_ration(scene: &mut Scene) {
         scene.server().condition = Some(condition);
         scene.look_after(1);
     }
+}
+
+fn hear_a_stranger(scene: &mut Scene) {
+    let address = scene.cluster.nic("pbx").addresses[0].address;
+    scene.facts.strangers.insert(address, mac(9));
 }

@@ -1,0 +1,94 @@
+//! The task `address_conflicts`: asks now and then whether another machine has the address of one
+//! of this host's servers.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::ports::Engines;
+use log_format::ids::HostId;
+use projections::decide::{Compute, VpsState};
+
+use super::reports::HealthReports;
+use crate::runtime::locks::lock;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+const INTERVAL: Duration = Duration::from_secs(30);
+/// The addresses take turns, so that a host sends about one frame a second at most.
+const ADDRESSES_PER_ROUND: usize = 16;
+
+pub(crate) struct ConflictTask {
+    shared: Arc<HealthReports>,
+    engines: Arc<dyn Engines>,
+    last_asked: Option<IpAddr>,
+}
+
+impl ConflictTask {
+    pub(crate) fn new(shared: Arc<HealthReports>, engines: Arc<dyn Engines>) -> Self {
+        Self { shared, engines, last_asked: None }
+    }
+}
+
+impl BackgroundTask for ConflictTask {
+    const NAME: &'static str = "address_conflicts";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let this = self.shared.host.identity.host;
+        let watched = watched_addresses(&self.shared.host.views().compute, this);
+        lock(&self.shared.strangers).retain(|address, _| watched.contains_key(address));
+        let mut by_network: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
+        for (address, network) in next_turn(watched, self.last_asked) {
+            self.last_asked = Some(address);
+            by_network.entry(network).or_default().push(address);
+        }
+        for (network, addresses) in by_network {
+            // A probe that fails neither begins nor ends a conflict.
+            let Some(found) = self.engines.find_strangers(this, network, addresses.clone()).await else {
+                continue;
+            };
+            let mut strangers = lock(&self.shared.strangers);
+            strangers.retain(|address, _| !addresses.contains(address));
+            strangers.extend(found);
+        }
+        TaskOutcome::ok(Next::After(INTERVAL))
+    }
+}
+
+/// The addresses that a host's running servers have among other machines, with their networks.
+fn watched_addresses(compute: &Compute, host: HostId) -> BTreeMap<IpAddr, String> {
+    let running =
+        compute.servers().filter(|vps| vps.place.host == host && compute.state_of(vps) == VpsState::Running);
+    running
+        .flat_map(|vps| vps.profile.addresses())
+        .filter(|given| compute.network(&given.network).is_some_and(|network| compute.is_probed(network)))
+        .map(|given| (given.address, given.network.clone()))
+        .collect()
+}
+
+/// The addresses after the one that was asked last, and then those from the beginning.
+fn next_turn(watched: BTreeMap<IpAddr, String>, last_asked: Option<IpAddr>) -> Vec<(IpAddr, String)> {
+    let mut turn = Vec::from_iter(watched);
+    let done = turn.partition_point(|(address, _)| Some(*address) <= last_asked);
+    turn.rotate_left(done);
+    turn.truncate(ADDRESSES_PER_ROUND);
+    turn
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_address_gets_its_turn_and_no_round_has_many() {
+        let address = |last: u8| IpAddr::from([192, 0, 2, last]);
+        let turn = |count: u8, last_asked: Option<u8>| {
+            let watched = (1..=count).map(|last| (address(last), "lan".to_owned())).collect();
+            Vec::from_iter(next_turn(watched, last_asked.map(address)).into_iter().map(|(asked, _)| asked))
+        };
+        assert_eq!(turn(20, None), Vec::from_iter((1..=16).map(address)));
+        assert_eq!(turn(20, Some(16)), Vec::from_iter((17..=20).chain(1..=12).map(address)));
+        assert_eq!(turn(2, Some(2)), [1, 2].map(address));
+        assert!(turn(0, Some(2)).is_empty());
+    }
+}
