@@ -22,7 +22,7 @@ fn each_rule_of_leases_failover_and_maintenance_holds_in_its_scenario() {
 #[test]
 fn servers_hold_through_faults_and_come_to_rest() {
     let mut sum = Work::default();
-    for seed in 1..=30 {
+    for seed in 1..=40 {
         sum.add(
             &run_servers(seed, None, None).unwrap_or_else(|violation| panic!("seed {seed}: {violation}")),
         );

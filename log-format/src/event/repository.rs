@@ -171,8 +171,8 @@ impl StateRestored {
     }
 }
 
-/// Stands for any host of a lost cluster in the events of a recovered one, which gives their ids out
-/// again.
+/// Stands for any host of a lost cluster in the events of a recovered one, which gives their ids
+/// out again.
 pub const LOST_HOST: HostId = HostId::new(0);
 
 /// A part of an entry of a lost cluster's audit log. The parts in one entry make up that entry,
