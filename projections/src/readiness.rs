@@ -392,13 +392,15 @@ fn has_backup_job(shown: Hosting<'_>, vps: &Vps) -> bool {
     shown.compute.plans_of(vps).any(|plan| !plan.is_replication() && plan.schedule.is_enabled)
 }
 
-/// Whether a server's backups are fresh.
+/// Whether a server's backups are fresh. One job that is on time is enough, so that a further job
+/// with a shorter cycle makes them no worse.
 pub fn backup_state(shown: Hosting<'_>, vps: &Vps) -> BackupState {
-    match shown.backups(vps).next() {
-        None => BackupState::None,
-        Some(_) if shown.has_late_backup(vps) || !has_backup_job(shown, vps) => BackupState::Late,
-        Some(_) => BackupState::Fresh,
-    }
+    let Some(newest) = shown.backups(vps).next_back() else { return BackupState::None };
+    let age = shown.now.since(newest.taken_at);
+    let mut jobs =
+        shown.compute.plans_of(vps).filter(|plan| !plan.is_replication() && plan.schedule.is_enabled);
+    let is_fresh = jobs.any(|plan| !shown.compute.copies(plan, vps) || age <= plan.goal(vps, shown.now));
+    if is_fresh { BackupState::Fresh } else { BackupState::Late }
 }
 
 fn backed_up<'a>(shown: Hosting<'a>, vps: &'a Vps) -> BackedUp<'a> {

@@ -93,9 +93,7 @@ impl Gap<'_> {
             GapKind::NoOtherHost | GapKind::TooFewHosts => "cluster token add".to_owned(),
             GapKind::NotCopied
                 if defaults.copy_minutes.is_none()
-                    && all(&|vps| {
-                        vps.profile.copy_every() == CopyEvery::Default && !has_own_job(compute, vps, false)
-                    }) =>
+                    && all(&|vps| vps.profile.copy_every() == CopyEvery::Default) =>
             {
                 "readiness defaults --copy-every 5m --failover automatic".to_owned()
             }
@@ -104,9 +102,7 @@ impl Gap<'_> {
             GapKind::NoMajority => "cluster status".to_owned(),
             GapKind::Manual
                 if defaults.failover != FailoverMode::Automatic
-                    && all(&|vps| {
-                        vps.profile.failover() == OwnFailover::Default && !has_own_job(compute, vps, false)
-                    }) =>
+                    && all(&|vps| vps.profile.failover() == OwnFailover::Default) =>
             {
                 "readiness defaults --failover automatic".to_owned()
             }
@@ -120,9 +116,9 @@ impl Gap<'_> {
             GapKind::AddressStays => self.make_follow(compute),
             GapKind::ForwardAtHost => "network add PUBLIC ADDRESS/32 --routed --on-move HOOK".to_owned(),
             GapKind::Held => format!("tasks --servers {name}"),
-            GapKind::NotBackedUp => self.back_up_in(compute, name, any_dataset),
+            GapKind::NotBackedUp => self.back_up_in(name, any_dataset),
             GapKind::NoFreshBackup => format!("server backup {name}"),
-            GapKind::BackupInside => self.back_up_in(compute, name, outside),
+            GapKind::BackupInside => self.back_up_in(name, outside),
             GapKind::NotProven => "readiness defaults --prove-every 30d".to_owned(),
             GapKind::ProofLate | GapKind::ProofFailed => self.prove(compute, name),
             GapKind::NoMailServer => "mail set --host SERVER --from ADDRESS".to_owned(),
@@ -169,9 +165,8 @@ impl Gap<'_> {
         )
     }
 
-    fn back_up_in(&self, compute: &Compute, name: &str, dataset: Option<&String>) -> String {
-        let follows =
-            |vps: &&Vps| *vps.profile.backup() == BackupTo::Default && !has_own_job(compute, vps, true);
+    fn back_up_in(&self, name: &str, dataset: Option<&String>) -> String {
+        let follows = |vps: &&Vps| *vps.profile.backup() == BackupTo::Default;
         match dataset {
             None => "backup dataset add NAME --restic LOCATION".to_owned(),
             Some(dataset) if self.servers.iter().all(follows) => {
@@ -180,10 +175,4 @@ impl Gap<'_> {
             Some(dataset) => format!("server set {name} --backup {dataset}"),
         }
     }
-}
-
-fn has_own_job(compute: &Compute, vps: &Vps, is_backup: bool) -> bool {
-    compute
-        .plans()
-        .any(|plan| !plan.follows_defaults && plan.is_replication() != is_backup && plan.selects(vps))
 }

@@ -1,5 +1,6 @@
 //! The rules for virtual servers. The simulator runs the same rules against engines and faults.
 
+mod additions;
 mod addresses;
 mod alerts;
 mod attackers;

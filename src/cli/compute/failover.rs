@@ -13,9 +13,9 @@ const MAX_AGE_SECONDS: std::ops::RangeInclusive<u64> = 60..=31 * 86_400;
 #[derive(Args)]
 #[group(skip)]
 pub struct Failover {
-    /// How a replicated server is taken over when its host is down: automatic, manual (as for a new
-    /// job), or forced (manually with --force, since the server has no lease). A takeover loses all
-    /// writes since the last recovery point
+    /// With automatic, the job's servers fail over even if the defaults say manual. Manual (as for
+    /// a new job) and forced leave them as they are: only `server set` and `readiness defaults`
+    /// switch a failover off. A takeover loses all writes since the last recovery point
     #[arg(long, value_name = "MODE", value_parser = ["automatic", "manual", "forced"])]
     failover: Option<String>,
     /// The largest RPO for an automatic failover, such as 1h; an older recovery point needs a
@@ -52,11 +52,8 @@ pub(super) fn describe(job: &Schedule) -> Option<String> {
         FailoverMode::Automatic => {
             format!("automatic; {loss}, and waits for a person if that copy is older than {limit}")
         }
-        FailoverMode::Manual => format!("manual, with `palisade server takeover`; {loss}"),
-        FailoverMode::Forced => {
-            format!(
-                "forced, with `palisade server takeover --force`, since its servers have no lease; {loss}"
-            )
+        FailoverMode::Manual | FailoverMode::Forced => {
+            format!("as the defaults or each server's own setting say; {loss}")
         }
         FailoverMode::Other(newer) => plain(newer),
     })

@@ -2,8 +2,7 @@
 //! host.
 
 use api_types::compute::{
-    HostStorage, PostHostTakeover, PostVpsMove, PostVpsTakeover, PostVpsTarget, PostWhenIdle, Vps, VpsTask,
-    VpsTaskStarted,
+    PostHostTakeover, PostVpsMove, PostVpsTakeover, PostVpsTarget, PostWhenIdle, Vps, VpsTask, VpsTaskStarted,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -12,7 +11,7 @@ use super::idle::{self, Gap};
 use super::several::Servers;
 use super::tasks::Wait;
 use super::vps::VpsWaitArguments;
-use super::{List, get_items, parting, resource_path, shown, submit_empty, tasks, text_or_empty, whole_host};
+use super::{List, parting, resource_path, shown, submit_empty, tasks, text_or_empty, whole_host};
 use crate::ask::{get, send};
 use crate::client::named;
 use crate::print::plain;
@@ -229,21 +228,10 @@ fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Res
     println!("to go back with all new data: palisade server failback {name}");
     if let Some(hosts) = shown::format_copy_hosts(&vps) {
         println!("its next copies go to {hosts}");
-    } else if let Some(to) = suggest_replication_target(host, &task) {
-        println!(
-            "to protect it meanwhile: palisade replication add {name}-back --to {to} --every 4h --servers {name}"
-        );
+    } else {
+        println!("to protect it meanwhile: palisade server set {name} --copy-every 5m");
     }
     Ok(())
-}
-
-/// Suggests a replication target for a server after a takeover, preferring its former host.
-fn suggest_replication_target(host: &Host, task: &VpsTask) -> Option<String> {
-    let all: Vec<HostStorage> = get_items(host, "/storage").ok()?;
-    let is_spare =
-        |row: &&HostStorage| row.active && !row.pools.is_empty() && Some(&row.host) != task.to.as_ref();
-    let spare = all.iter().filter(is_spare).min_by_key(|row| row.host != task.host)?;
-    Some(plain(&spare.host.name))
 }
 
 /// Prints the result of a test boot of a recovery point or backup.

@@ -23,13 +23,13 @@ test(
     await press('Add a replication job');
     const cycle = dialog.getByRole('combobox', { name: 'Interval' });
     const mode = (name: string) => dialog.getByRole('radio', { name: new RegExp(`^${name}`) });
-    await expect(mode('Manual')).toBeChecked();
+    await expect(mode('As set')).toBeChecked();
     await cycle.selectOption('Every 5 minutes');
     await expect(mode('Automatic')).toBeChecked();
     await expect(dialog).toContainText('up to 5 minutes of writes (RPO), and the calls in progress');
-    await mode('Forced').check();
+    await mode('As set').check();
     await cycle.selectOption('Every minute');
-    await expect(mode('Forced')).toBeChecked();
+    await expect(mode('As set')).toBeChecked();
     await mode('Automatic').check();
     await dialog.getByLabel('Name').fill('standby');
     await dialog.getByLabel('To host').selectOption('host1');

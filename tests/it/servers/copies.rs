@@ -107,8 +107,15 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     else {
         return;
     };
-    lab.without_default_copies("The server must wait until a person takes it over.");
-    lab.run(&format!("vps create pbx1 --template registrar --grace 1 --address {ADDRESS}"));
+    lab.without_default_copies("The test runs a job of its own while the host is cut off.");
+    // The server keeps its lease and waits for a person, since a failover finds no room for it.
+    let memory = || lab.cluster.answer(Host1, "/capacity")["hosts"][1]["memory_bytes"].as_u64();
+    wait_until("the second host has reported its memory", || memory().is_some());
+    let mebibytes = (memory().unwrap() >> 20) / 4;
+    lab.run(&format!(
+        "vps create pbx1 --host host1 --template registrar --grace 1 --memory {mebibytes}M --address {ADDRESS}"
+    ));
+    lab.run("capacity set --memory-percent 10");
     lab.run("replication add offsite --to host2 --every 24h --no-measure");
     lab.run("replication run offsite");
     let answers_its_host = || {

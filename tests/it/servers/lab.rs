@@ -58,7 +58,7 @@ impl Lab {
         Self::configured(test, &format!("[vps]\nlease_seconds = 3600\n{sections}"))
     }
 
-    /// No server is copied or fails over, except by a job that the test adds.
+    /// No server is copied, except by a job that the test adds. It then fails over.
     pub(crate) fn without_default_copies(&self, why: &str) {
         leave_default("copies", why);
         self.run("readiness defaults --copy-every off");

@@ -159,17 +159,35 @@ fn a_failover_and_its_failback_cost_one_full_copy() {
 }
 
 #[test]
-fn an_explicit_job_replaces_the_default_whose_points_stay_until_it_has_one() {
+fn a_job_adds_its_points_and_only_the_servers_own_setting_takes_the_defaults_away() {
     let mut cluster = Cluster::safe();
     cluster.grant(replication(geo(1), true, FailoverMode::Manual, None));
-    cluster.settle_copies();
-    assert_eq!((cluster.vps("pbx").safety.copies.clone(), cluster.replicas_of("pbx").len()), (None, 1));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
+    cluster.settle_copies();
+    assert_eq!(cluster.replicas_of("pbx").len(), 2);
+    cluster.grant(set_option(cluster.pbx, VpsOption::CopyEvery(CopyEvery::Off)));
     cluster.settle_copies();
     let keepers = Vec::from_iter(cluster.replicas_of("pbx").into_iter().map(|point| point.keeper));
     assert_eq!(keepers, [SnapshotPurpose::Replica("geo".to_owned())]);
     cluster.lose(ONE);
-    assert_eq!(cluster.state().failover_of(cluster.vps("pbx"), cluster.world.now), None);
+    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+    cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Manual)));
+    assert_eq!(cluster.failover("pbx"), None);
+}
+
+#[test]
+fn an_upgrade_gives_back_what_a_job_had_displaced_but_keeps_the_choice_of_a_forced_one() {
+    for (mode, expected) in [(FailoverMode::Manual, Some(Ok(TWO))), (FailoverMode::Forced, None)] {
+        let mut cluster = Cluster::at_level(Level::new(17));
+        cluster.grant(replication(geo(1), true, mode, None));
+        cluster.run("geo");
+        cluster.choose_safe_defaults();
+        assert_eq!(cluster.vps("pbx").safety.copies, None);
+        cluster.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+        assert!(cluster.vps("pbx").safety.copies.is_some());
+        cluster.lose(ONE);
+        assert_eq!(cluster.failover("pbx"), expected, "{mode:?}");
+    }
 }
 
 #[test]

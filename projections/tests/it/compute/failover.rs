@@ -63,11 +63,11 @@ fn a_repeated_report_starts_no_second_takeover() {
 }
 
 #[test]
-fn the_newer_point_of_a_manual_job_is_left_to_a_person() {
+fn a_server_that_fails_over_uses_the_newest_point_of_any_job() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.add_second_target(Manual);
     cluster.lose(ONE);
-    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+    assert_eq!(cluster.failover("pbx"), Some(Ok(THREE)));
     assert_eq!(cluster.state().best_recovery(cluster.vps("pbx")).unwrap().host, THREE);
 }
 

@@ -20,14 +20,14 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     site.lab.without_default_copies("One of the servers must have no recovery point.");
     site.lab.add_pools("1G");
     for (name, failover) in [("auto", "automatic"), ("held", "automatic"), ("manual", "manual")] {
-        site.run(&format!("vps create {name} --host host2 --template registrar --check sip --grace 1"));
         site.run(&format!(
-            "replication add {name} --to host1 --every 24h --vps {name} --failover {failover} --no-measure"
+            "vps create {name} --host host2 --template registrar --check sip --grace 1 --failover {failover}"
         ));
+        site.run(&format!("replication add {name} --to host1 --every 24h --vps {name} --no-measure"));
     }
     site.run("replication run auto");
     site.run("replication run manual");
-    // The job with `--failover manual` earns a notice, which is mailed before the death or just after it.
+    // The manual failover earns a notice, which is mailed before the death or just after it.
     // The return of the servers has a mail of its own.
     let is_notice = |mail: &&serde_json::Value| {
         ["Servers Without Failover", "Servers Back"]

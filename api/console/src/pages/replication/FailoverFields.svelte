@@ -10,16 +10,17 @@
   let { sending, wish = $bindable() }: { sending: Sending; wish: Wish } = $props();
 
   const say = words.jobs;
-  const options = (['automatic', 'manual', 'forced'] as const).map((value) => ({
+  const options = (['automatic', 'manual'] as const).map((value) => ({
     value,
     name: say.failovers[value],
     about: say.failoversMore[value],
   }));
+  const shown = $derived(failoverOf(wish) === 'automatic' ? 'automatic' : 'manual');
 </script>
 
 <fieldset>
   <legend>{say.failover}</legend>
-  <Options {options} value={failoverOf(wish)} onchange={(value) => (wish.failover = value)} />
+  <Options {options} value={shown} onchange={(value) => (wish.failover = value)} />
   <p>{say.canLose(wish.every)} <span class="dim">{say.canLoseMore}</span></p>
 </fieldset>
 {#if failoverOf(wish) === 'automatic'}

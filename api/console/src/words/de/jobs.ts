@@ -74,12 +74,17 @@ export const jobs: Words['jobs'] = {
   noLimit: 'keine',
   enabled: 'Aktiv',
   failover: 'Failover',
-  failovers: { automatic: 'Automatisch', manual: 'Manuell', forced: 'Erzwungen' },
+  failovers: {
+    automatic: 'Automatisch',
+    manual: 'Wie je Server eingestellt',
+    forced: 'Wie je Server eingestellt',
+  },
   failoversMore: {
     automatic: 'Fällt ein Host aus, übernimmt der Cluster seine Server von selbst.',
-    manual: 'Sie starten die Übernahme; diese wartet, bis die Lease des ausgefallenen Hosts abgelaufen ist.',
+    manual:
+      'Der Auftrag ändert nichts: Für seine Server gelten die Vorgaben oder ihre eigenen Einstellungen.',
     forced:
-      'Keine Lease: Ein abgeschnittener Host lässt seine Server im Netz. Sie schalten ihn aus und erzwingen die Übernahme.',
+      'Der Auftrag ändert nichts: Für seine Server gelten die Vorgaben oder ihre eigenen Einstellungen.',
   },
   canLose: (minutes) =>
     `Ein Failover kann die Änderungen von bis zu ${minutes < 60 ? many(minutes, 'Minute', 'Minuten') : many(minutes / 60, 'Stunde', 'Stunden')} verlieren (RPO), und die laufenden Gespräche.`,

@@ -73,12 +73,11 @@ export const jobs = {
   noLimit: 'none',
   enabled: 'Enabled',
   failover: 'Failover',
-  failovers: { automatic: 'Automatic', manual: 'Manual', forced: 'Forced' },
+  failovers: { automatic: 'Automatic', manual: 'As set for each server', forced: 'As set for each server' },
   failoversMore: {
     automatic: 'When a host fails, the cluster takes its servers over by itself.',
-    manual: 'You start the takeover. It waits until the failed host’s lease has ended.',
-    forced:
-      'No lease: a host that is cut off keeps its servers online. You switch it off and force the takeover.',
+    manual: 'The job changes nothing: its servers fail over as the defaults or their own settings say.',
+    forced: 'The job changes nothing: its servers fail over as the defaults or their own settings say.',
   },
   canLose: (minutes: number) =>
     `A failover can lose up to ${minutes < 60 ? many(minutes, 'minute', 'minutes') : many(minutes / 60, 'hour', 'hours')} of writes (RPO), and the calls in progress.`,

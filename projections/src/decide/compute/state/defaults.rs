@@ -1,7 +1,8 @@
 //! The cluster's defaults, and which of the jobs that follow them copy each server.
 
 use log_format::event::{
-    BackupTo, CopyEvery, Defaults, DefaultsFollowed, Destination, FailoverMode, Feature, Selection,
+    BackupTo, CopyEvery, Defaults, DefaultsFollowed, Destination, FailoverMode, Feature, OwnFailover,
+    Selection, VpsOption,
 };
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
@@ -22,7 +23,7 @@ pub(in crate::decide::compute) const BACKUPS_IN: &str = "backups_";
 pub struct Safety {
     /// The job that copies it to another host, and the minutes between two copies.
     pub copies: Option<(String, u16)>,
-    /// Who takes it over from the recovery points of a job that follows the defaults.
+    /// Who takes it over, unless its own setting says otherwise.
     pub failover: FailoverMode,
     /// The job that backs it up.
     pub backups: Option<String>,
@@ -52,7 +53,8 @@ impl ScheduleState {
 
     /// Who takes a server over from this job's recovery points.
     pub fn failover_of(&self, vps: &Vps) -> FailoverMode {
-        let usual = if self.follows_defaults { vps.safety.failover } else { self.failover.mode };
+        let is_raised = vps.safety.failover == FailoverMode::Automatic;
+        let usual = if self.follows_defaults || is_raised { vps.safety.failover } else { self.failover.mode };
         vps.profile.failover().mode().unwrap_or(usual)
     }
 
@@ -112,6 +114,18 @@ impl Compute {
         self.follow_defaults();
     }
 
+    /// Gives the defaults back to the servers from which jobs had taken them. No job is `forced`
+    /// unless a person has said so, and such a server keeps that choice as its own setting.
+    pub(super) fn end_displacement_by_jobs(&mut self) {
+        let is_forced = |vps: &&mut Vps| {
+            vps.safety.failover == FailoverMode::Forced && vps.profile.failover() == OwnFailover::Default
+        };
+        for vps in self.servers.values_mut().filter(is_forced) {
+            vps.profile.set(VpsOption::Failover(OwnFailover::Manual));
+        }
+        self.follow_defaults();
+    }
+
     /// Call it after a change of the defaults, of a job or of the datasets.
     pub(in crate::decide::compute) fn follow_defaults(&mut self) {
         let defaults = self.defaults.clone().unwrap_or_default();
@@ -131,8 +145,8 @@ impl Compute {
         });
     }
 
-    /// What these defaults would make of a server. Its own settings come first, then the jobs that
-    /// select it, and then the defaults.
+    /// What these defaults would make of a server. Its own settings come before them. A person's
+    /// job takes nothing away, and can make the failover automatic.
     pub fn safety_under(&self, defaults: &Defaults, vps: &Vps) -> Safety {
         let selecting = self.plans().filter(|plan| vps.is_in(&plan.schedule.selection));
         let (following, explicit): (Vec<_>, Vec<_>) = selecting.partition(|plan| plan.follows_defaults);
@@ -142,35 +156,49 @@ impl Compute {
             };
             following.iter().find(is_customers).map(|plan| plan.schedule.name.clone())
         };
-        let to_hosts = || explicit.iter().filter(|plan| plan.schedule.destination.is_host());
-        // A job does not copy a server that was made on its target.
-        let leaves_out = |plan: &&ScheduleState| {
-            matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host)
-                && vps.former_place.is_none()
-        };
         let minutes = match vps.profile.copy_every() {
             CopyEvery::Minutes(minutes) => Some(minutes),
-            CopyEvery::Default if to_hosts().all(leaves_out) && !self.is_shared(&vps.place) => {
-                defaults.copy_minutes
-            }
+            CopyEvery::Default if !self.is_shared(&vps.place) => defaults.copy_minutes,
             CopyEvery::Default | CopyEvery::Off => None,
         };
-        let modes = [FailoverMode::Automatic, FailoverMode::Manual, FailoverMode::Forced];
-        let mode = modes.into_iter().find(|mode| to_hosts().any(|plan| plan.failover.mode == *mode));
+        let is_raised = explicit
+            .iter()
+            .any(|plan| plan.schedule.destination.is_host() && plan.failover.mode == FailoverMode::Automatic);
         let backups = match (vps.profile.backup(), &defaults.backup) {
             (BackupTo::Dataset(name), _) if self.dataset(name).is_some() => {
                 Some(format!("{BACKUPS_IN}{name}"))
             }
             (BackupTo::Off, _) | (_, BackupTo::Off) => None,
-            _ if explicit.iter().any(|plan| !plan.is_replication()) => None,
             (_, BackupTo::Default) => customers(false),
             (_, BackupTo::Dataset(_)) => customers(false).or_else(|| Some(DEFAULT_BACKUPS.to_owned())),
         };
-        Safety {
+        let safety = Safety {
             copies: minutes
                 .map(|minutes| (customers(true).unwrap_or_else(|| DEFAULT_COPIES.to_owned()), minutes)),
-            failover: mode.unwrap_or(defaults.failover),
+            failover: if is_raised { FailoverMode::Automatic } else { defaults.failover },
             backups,
+        };
+        if self.has(Feature::JobsOnlyAdd) { safety } else { self.displaced_by(&explicit, vps, safety) }
+    }
+
+    /// What is left of a server's safety in the older part of a log, where a person's jobs replace
+    /// the defaults.
+    fn displaced_by(&self, jobs: &[&ScheduleState], vps: &Vps, mut safety: Safety) -> Safety {
+        let to_hosts = || jobs.iter().filter(|plan| plan.schedule.destination.is_host());
+        // A job does not copy a server that was made on its target.
+        let leaves_out = |plan: &&ScheduleState| {
+            matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host)
+                && vps.former_place.is_none()
+        };
+        if vps.profile.copy_every() == CopyEvery::Default && !to_hosts().all(leaves_out) {
+            safety.copies = None;
         }
+        let has_own_dataset = vps.profile.backup().dataset().is_some_and(|name| self.dataset(name).is_some());
+        if !has_own_dataset && jobs.iter().any(|plan| !plan.is_replication()) {
+            safety.backups = None;
+        }
+        let modes = [FailoverMode::Automatic, FailoverMode::Manual, FailoverMode::Forced];
+        let mode = modes.into_iter().find(|mode| to_hosts().any(|plan| plan.failover.mode == *mode));
+        Safety { failover: mode.unwrap_or(safety.failover), ..safety }
     }
 }

@@ -58,7 +58,11 @@ impl Compute {
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
             let had_terms = self.has(Feature::CustomerTerms);
+            let had_displacing_jobs = !self.has(Feature::JobsOnlyAdd);
             self.level = self.level.max(raised.level);
+            if had_displacing_jobs && self.has(Feature::JobsOnlyAdd) {
+                self.end_displacement_by_jobs();
+            }
             self.fence_first_networks(had_terms);
             if !had_terms && self.has(Feature::CustomerTerms) {
                 Vec::from_iter(self.servers.keys().copied())

@@ -1,0 +1,136 @@
+//! Whatever is added to a cluster, no server's line in `readiness` gets worse.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use projections::cluster_view::ClusterView;
+use projections::read::Hosting;
+use projections::readiness::{GapKind, Readiness};
+
+use super::recovery::Dice;
+use super::*;
+
+const SEEDS: u64 = 24;
+const ADDITIONS: u8 = 10;
+/// The time between two copies of the defaults.
+const ROUND_SECONDS: u64 = 300;
+
+/// What `readiness` says of one server.
+#[derive(Debug)]
+struct Line {
+    /// The seconds of writes that its failover would lose; `None`: it would not fail over.
+    loss: Option<u64>,
+    gaps: BTreeSet<GapKind>,
+}
+
+impl Cluster {
+    /// Three servers that are copied and backed up by the defaults.
+    fn safe_and_backed_up() -> Self {
+        let mut cluster = Self::safe();
+        cluster.create(NewVps { host: Some(TWO), ..new("second") });
+        cluster.create(NewVps { host: Some(THREE), ..new("third") });
+        cluster.grant(backups(last(2), false)[0].clone());
+        let backup = Some(BackupTo::Dataset("vault".to_owned()));
+        cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { backup, ..DefaultsChange::default() }));
+        cluster.settle_copies();
+        cluster
+    }
+
+    fn lines(&self) -> BTreeMap<String, Line> {
+        let views = &self.world.views;
+        let now = self.world.now;
+        let answer = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true);
+        let mut lines = BTreeMap::new();
+        for (vps, fate) in answer.hosts.iter().flat_map(|host| &host.fates) {
+            let point = if let Survival::FailsOver(at) = fate { at.point } else { None };
+            let gaps = answer.gaps.iter().filter(|gap| gap.servers.iter().any(|other| other.id == vps.id));
+            let line = Line {
+                loss: point.map(|point| now.since(point.taken_at).as_secs()),
+                gaps: gaps.map(|gap| gap.kind).collect(),
+            };
+            lines.insert(vps.profile.name.clone(), line);
+        }
+        lines
+    }
+
+    /// Adds a feed, a dataset, a site or a job. `targets` are the places that a job can copy to.
+    fn add_anything(&mut self, dice: &mut Dice, number: u8, targets: &mut Vec<Destination>) {
+        let name = format!("added{number}");
+        match dice.below(8) {
+            0 => self.order(CommandBody::Feed(FeedEvent::Subscribed(FeedSubscribed {
+                feed: Text::new(name.as_bytes()),
+                url: Text::new(format!("https://lists.example.net/{name}").as_bytes()),
+                lasts_seconds: 86_400,
+                mode: RuleMode::Enforce,
+                by: Actor::System,
+            }))),
+            1 => {
+                targets.push(Destination::Dataset(name.clone()));
+                let place = main_pool(dice.pick(&[ONE, TWO, THREE]));
+                let dataset = Dataset { name, place, retention: last(1), is_checked: false };
+                self.grant(ComputeCommand::AddDataset(dataset));
+            }
+            2 => {
+                targets.push(Destination::Site(name.clone(), 2));
+                let id = PairingId::new([number; 16]);
+                let address = format!("192.0.2.{number}:7443");
+                let pairing = Pairing { id, key: sealed(), pin: [number; 32], address };
+                self.ask_remote(RemoteCommand::AddSite(name, pairing)).unwrap();
+            }
+            _ => {
+                let destination = dice.pick(targets.as_slice());
+                self.add_any_job(dice, name, destination);
+            }
+        }
+    }
+
+    fn add_any_job(&mut self, dice: &mut Dice, name: String, destination: Destination) {
+        let selections =
+            [Selection::All, Selection::Partition(SYSTEM.to_owned()), Selection::Listed(vec![self.pbx])];
+        let schedule = Schedule {
+            name,
+            destination,
+            selection: dice.pick(&selections),
+            is_enabled: dice.pick(&[true, false]),
+            cycle_minutes: dice.pick(&[1, 60, 240, 1_440]),
+            start_minute: 0,
+            ..geo(1)
+        };
+        if schedule.destination.is_host() {
+            let mode = dice.pick(&FailoverMode::ALL);
+            self.grant(replication(schedule, true, mode, dice.pick(&[None, Some(60)])));
+        } else {
+            self.grant(ComputeCommand::add_schedule(schedule));
+        }
+    }
+
+    #[track_caller]
+    fn expect_no_worse_than(&self, before: &BTreeMap<String, Line>, seed: u64) {
+        let after = self.lines();
+        for (name, old) in before {
+            let new = &after[name];
+            let is_fresh = new.loss.is_some_and(|seconds| seconds <= 2 * ROUND_SECONDS);
+            assert!(is_fresh && new.gaps.is_subset(&old.gaps), "seed {seed}, {name}: {old:?}, then {new:?}");
+            assert_eq!(self.vps(name).safety.backups.as_deref(), Some(DEFAULT_BACKUPS), "seed {seed}");
+        }
+    }
+}
+
+#[test]
+fn no_job_dataset_feed_or_site_makes_the_line_of_a_server_worse() {
+    for seed in 0..SEEDS {
+        let mut dice = Dice(seed);
+        let mut cluster = Cluster::safe_and_backed_up();
+        let mut targets = Vec::from([ONE, TWO, THREE].map(|host| Destination::Host(host, 1)));
+        targets.extend([Destination::AnyHost(1), Destination::Dataset("vault".to_owned())]);
+        for number in 1..=ADDITIONS {
+            let before = cluster.lines();
+            assert_eq!(before.len(), 3);
+            cluster.add_anything(&mut dice, number, &mut targets);
+            cluster.expect_no_worse_than(&before, seed);
+            cluster.world.pass(ROUND_SECONDS);
+            // A server has one copy at a time, so some begin only when the first ones have ended.
+            (0..2).for_each(|_| cluster.settle_copies());
+            cluster.expect_no_worse_than(&before, seed);
+        }
+    }
+}
