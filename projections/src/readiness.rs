@@ -307,6 +307,9 @@ pub fn gap_of_fate(
             FailoverHold::NoTarget => GapKind::NoCopy,
             FailoverHold::TooOld { .. } | FailoverHold::Outdated => GapKind::OldCopy,
             FailoverHold::NoRoom => GapKind::NoRoom,
+            FailoverHold::AddressStays if compute.is_tied_to_host(vps) => {
+                gap_of_address(shown, vps).unwrap_or(GapKind::AddressStays)
+            }
             FailoverHold::AddressStays => GapKind::AddressStays,
         },
     })

@@ -363,7 +363,7 @@ class Month:
                 self.snapshots.pop(own.name, None)
                 done.append(f", {own.server} is restored ({hold})")
             elif hold:
-                self.do(f"vps takeover {own.server}")
+                self.do(f"vps takeover {own.server} --force --i-know-the-source-is-off")
                 done.append(f", {own.server} is taken over ({hold})")
         for server, text in newest.items():
             self.settle()

@@ -156,13 +156,15 @@ fn run<'a>(
 }
 
 /// A cluster with one server, one recovery point and one backup. The next copies replace these two.
+/// The server has a lease, and waits for a person all the same, since its point is too old.
 pub(super) fn prepare() -> Result<Plain, Violation> {
     let mut plain = Plain::new(0, None)?;
     plain.settle()?;
+    let geo = users::schedule("geo", Destination::Host(STANDBY, 1));
     let commands = [
         ComputeCommand::Create(users::new_vps("pbx"), Vec::new(), None),
         ComputeCommand::AddDataset(users::dataset(VAULT)),
-        ComputeCommand::add_schedule(users::schedule("geo", Destination::Host(STANDBY, 1))),
+        users::replication(geo, true, FailoverMode::Automatic, Some(60)),
         ComputeCommand::add_schedule(users::schedule(
             "backup",
             Destination::Dataset(users::DATASET.to_owned()),
@@ -174,6 +176,11 @@ pub(super) fn prepare() -> Result<Plain, Violation> {
         submit(&mut plain, command)?;
         plain.settle()?;
     }
+    let outdated_at = plain.now + Duration::from_secs(70);
+    while plain.now < outdated_at {
+        plain.step()?;
+    }
+    plain.settle()?;
     Ok(plain)
 }
 

@@ -38,6 +38,8 @@ const SCENARIOS: &[Scenario] = named![
     a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not,
     a_server_whose_target_is_away_needs_no_lease,
     a_lease_is_kept_until_the_log_waives_it,
+    a_server_that_does_not_fail_over_is_never_unplugged,
+    a_cut_at_any_moment_of_a_change_of_the_failover_is_safe,
     a_server_does_not_fail_over_in_a_circle,
     many_silent_hosts_cause_no_failover,
     an_old_point_needs_a_person,
@@ -295,6 +297,35 @@ fn a_lease_is_kept_until_the_log_waives_it(scene: &mut Scene) -> Checked {
     scene.pass(10)?;
     scene.take_over(STANDBY)?;
     scene.expect_after(20, Some(STANDBY))
+}
+
+fn a_server_that_does_not_fail_over_is_never_unplugged(scene: &mut Scene) -> Checked {
+    scene.choose(FailoverMode::Manual, None)?;
+    scene.pass(10)?;
+    scene.strike(HOME, Blow::CutOff, 60);
+    scene.expect_to_stay(40)?;
+    expect(!scene.take_over(STANDBY)?, "the takeover must be forced")
+}
+
+/// Each step checks that the server is on the network once at most.
+fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(scene: &mut Scene) -> Checked {
+    let changes =
+        [(FailoverMode::Automatic, FailoverMode::Manual), (FailoverMode::Manual, FailoverMode::Automatic)];
+    for (before, after) in changes {
+        scene.choose(before, None)?;
+        scene.pass(10)?;
+        scene.choose(after, None)?;
+        for _ in 0..12 {
+            let mut cut = Scene { plain: scene.plain.clone(), pbx: scene.pbx };
+            cut.strike(HOME, Blow::CutOff, 50);
+            cut.pass(25)?;
+            cut.take_over(STANDBY)?;
+            cut.pass(15)?;
+            cut.plain.settle()?;
+            scene.plain.step()?;
+        }
+    }
+    Ok(())
 }
 
 fn a_server_does_not_fail_over_in_a_circle(scene: &mut Scene) -> Checked {

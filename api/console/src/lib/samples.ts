@@ -158,6 +158,7 @@ export function sampleServer(change: Partial<Vps> = {}): Vps {
     service: sampleService(),
     recovery: null,
     backup: null,
+    safety: { taken_over: null },
     ...change,
   } as Vps;
 }

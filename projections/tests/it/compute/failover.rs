@@ -181,14 +181,56 @@ fn more_than_a_third_of_the_hosts_falling_silent_at_once_starts_no_failover() {
 }
 
 #[test]
-fn a_server_of_a_forced_job_gives_up_its_lease_and_its_takeover_must_be_forced() {
-    let mut cluster = Cluster::protected(Forced);
-    assert_eq!(cluster.report(TWO, Report::Waive(vec![cluster.pbx])), [], "only its own host may ask");
+fn a_server_that_waits_for_a_person_gives_up_its_lease_and_its_takeover_must_be_forced() {
+    for mode in [Manual, Forced] {
+        let mut cluster = Cluster::protected(mode);
+        assert_eq!(cluster.report(TWO, Report::Waive(vec![cluster.pbx])), [], "only its own host may ask");
+        cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
+        cluster.lose(ONE);
+        cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
+        cluster.complete(cluster.takeover(true));
+        assert_eq!((cluster.vps("pbx").place.host, cluster.vps("pbx").waived_at), (TWO, None));
+    }
+}
+
+#[test]
+fn a_server_that_has_given_up_its_lease_fails_over_only_once_it_has_one_again() {
+    let mut cluster = Cluster::protected(Manual);
     cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
+    cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Automatic)));
     cluster.lose(ONE);
-    cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
-    cluster.complete(cluster.takeover(true));
-    assert_eq!((cluster.vps("pbx").place.host, cluster.vps("pbx").waived_at), (TWO, None));
+    cluster.expect_hold(FailoverHold::NoLease);
+    cluster.revive(ONE);
+    let waived_at = cluster.vps("pbx").waived_at.unwrap();
+    cluster.report(ONE, Report::Leased(vec![(cluster.pbx, waived_at)]));
+    cluster.lose(ONE);
+    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+}
+
+#[test]
+fn a_server_whose_forwards_end_with_its_host_gives_up_its_lease() {
+    for is_tied in [true, false] {
+        let mut cluster = Cluster::protected(Automatic);
+        if is_tied {
+            cluster.see(&[BridgeState::Missing; 3]);
+            cluster.grant(super::routing::forward(cluster.pbx, (5060, 5060), 5060, None));
+        } else {
+            cluster.forward_pbx(Some("switch"));
+        }
+        cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
+        assert_eq!(cluster.state().has_lease(cluster.vps("pbx")), !is_tied);
+        cluster.lose(ONE);
+        assert_eq!(cluster.failover("pbx") == Some(Err(FailoverHold::AddressStays)), is_tied);
+    }
+}
+
+#[test]
+fn a_manual_failover_keeps_its_lease_until_all_hosts_are_upgraded() {
+    let mut cluster = Cluster::at_level(Level::new(17));
+    cluster.replicate();
+    assert_eq!(cluster.report(ONE, Report::Waive(vec![cluster.pbx])), []);
+    cluster.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+    assert_ne!(cluster.report(ONE, Report::Waive(vec![cluster.pbx])), []);
 }
 
 #[test]

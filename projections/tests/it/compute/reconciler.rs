@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use FailoverMode::{Forced, Manual};
+use FailoverMode::{Automatic, Manual};
 use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant, Running};
 use projections::plan::leases::Situation;
 use projections::plan::reconciler::{Effect, Reconciler};
@@ -120,7 +120,7 @@ impl Cluster {
 
 #[test]
 fn a_lease_counts_from_the_request_for_a_majority_and_grants_go_one_at_a_time() {
-    let mut cluster = Cluster::protected(Manual);
+    let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
     process.advance(&cluster, 2);
     process.advance(&cluster, 7);
@@ -134,7 +134,7 @@ fn a_lease_counts_from_the_request_for_a_majority_and_grants_go_one_at_a_time() 
 
 #[test]
 fn a_replicated_server_starts_only_after_a_renewal() {
-    let mut cluster = Cluster::protected(Manual);
+    let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
     process.find_none_running(&cluster);
     for _ in 0..30 {
@@ -152,7 +152,7 @@ fn a_replicated_server_starts_only_after_a_renewal() {
 
 #[test]
 fn a_start_is_given_up_if_a_takeover_began_before_its_renewal() {
-    let mut cluster = Cluster::protected(Manual);
+    let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
     process.find_none_running(&cluster);
     process.advance(&cluster, 2);
@@ -179,7 +179,7 @@ fn the_first_transfer_of_a_server_follows_its_first_lease() {
 
 #[test]
 fn a_copy_needs_no_new_list_of_running_servers() {
-    let mut cluster = Cluster::protected(Manual);
+    let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
     let (vps, turn) = (cluster.pbx, cluster.vps("pbx").generation);
     let mac = cluster.vps("pbx").profile.nics.first().map(|card| card.mac);
@@ -216,7 +216,7 @@ fn a_host_without_replicated_servers_stops_asking_for_a_majority() {
 #[test]
 fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found() {
     for absence in [None, Some(Absence::ShutDown)] {
-        let (mut cluster, mut process) = (Cluster::protected(Manual), Process::start(ONE));
+        let (mut cluster, mut process) = (Cluster::protected(Automatic), Process::start(ONE));
         cluster.promise(ONE, absence);
         let found = cluster.state().leases_of(ONE);
         process.find_none_running(&cluster);
@@ -251,7 +251,7 @@ fn a_host_promises_to_unplug_only_after_its_engine_service_has_said_so() {
 
 #[test]
 fn a_longer_lease_is_logged_before_it_is_used_and_a_shorter_one_afterwards() {
-    let mut cluster = Cluster::protected(Manual);
+    let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
     let waits = |cluster: &Cluster| cluster.state().wait_after_renewal(cluster.vps("pbx")).as_secs();
     for (seconds, granted, wait) in [(40, 20, 42), (40, 40, 42), (10, 10, 42), (10, 10, 12)] {
@@ -265,7 +265,7 @@ fn a_longer_lease_is_logged_before_it_is_used_and_a_shorter_one_afterwards() {
 
 #[test]
 fn a_process_that_stops_takes_the_long_lease_only_once_the_log_knows_of_it() {
-    let mut cluster = Cluster::protected(Manual);
+    let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
     process.reconciler.leave(Absence::Stopped(3_600));
     for _ in 0..2 {
@@ -281,7 +281,7 @@ fn a_process_that_stops_takes_the_long_lease_only_once_the_log_knows_of_it() {
 #[test]
 fn a_long_lease_that_the_engine_service_has_missed_is_sent_again() {
     for (failures, is_granted) in [(1, true), (19, true), (20, false)] {
-        let mut cluster = Cluster::protected(Manual);
+        let mut cluster = Cluster::protected(Automatic);
         let mut process = Process::settled(&mut cluster);
         process.reconciler.leave(Absence::Stopped(3_600));
         process.round(&mut cluster);
@@ -302,7 +302,7 @@ fn a_long_lease_that_the_engine_service_has_missed_is_sent_again() {
 
 #[test]
 fn a_process_that_stops_without_a_majority_gets_no_long_lease() {
-    let mut cluster = Cluster::protected(Manual);
+    let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
     process.reconciler.leave(Absence::Stopped(3_600));
     assert_eq!([(); 3].map(|()| process.renew(&cluster, false)), [None, None, None]);
@@ -311,7 +311,7 @@ fn a_process_that_stops_without_a_majority_gets_no_long_lease() {
 
 #[test]
 fn a_host_revokes_the_long_lease_of_a_takeover_before_it_reports_that_it_is_back() {
-    let (mut cluster, mut process) = (Cluster::protected(Manual), Process::start(ONE));
+    let (mut cluster, mut process) = (Cluster::protected(Automatic), Process::start(ONE));
     cluster.promise(ONE, Some(Absence::Stopped(3_600)));
     cluster.take_over(false);
     assert_eq!(process.round(&mut cluster).unwrap().revoked, [cluster.pbx]);
@@ -336,9 +336,9 @@ fn a_server_that_was_taken_over_gets_its_grace_period_only_once_it_is_unplugged(
 
 #[test]
 fn a_lease_is_released_only_once_the_log_has_its_waiver() {
-    let mut cluster = Cluster::protected(Manual);
+    let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
-    cluster.grant(replication(geo(2), false, Forced, None));
+    cluster.grant(replication(geo(2), false, Manual, None));
     assert_eq!(process.renew(&cluster, true).unwrap().released, []);
     assert_eq!(process.renew(&cluster, false), None);
     process.submit_reports(&mut cluster);
@@ -347,7 +347,7 @@ fn a_lease_is_released_only_once_the_log_has_its_waiver() {
 
 #[test]
 fn a_waiver_ends_after_a_renewal_and_is_never_used_again() {
-    let mut cluster = Cluster::protected(Manual);
+    let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
     cluster.lose(TWO);
     process.round(&mut cluster);

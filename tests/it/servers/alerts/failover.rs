@@ -57,8 +57,9 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     );
     site.wait_until_it_runs_on("auto", "host1");
     wait_until("a mail says that it is back", || site.mail.mails_to(RECIPIENT, "Servers Back").len() == 1);
+    assert!(site.lab.shut_down(Host2));
     site.lab.refused(
-        "vps takeover --all-of host2",
+        "vps takeover --all-of host2 --force --i-know-the-source-is-off",
         1,
         "held is left out: no other host has a recovery point",
     );

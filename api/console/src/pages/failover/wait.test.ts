@@ -36,6 +36,8 @@ test('without a lease the takeover must be forced, and unknown terms give no fig
   expect([wait({ seconds: 0 }), wait({}, { ...lost, failover })]).toEqual(
     Array(2).fill(expect.stringContaining('force the takeover')),
   );
+  const manual: Vps = { ...lost, safety: { ...lost.safety, taken_over: 'manual' } };
+  expect(wait({}, manual)).toContain('force the takeover');
   expect(waitOf('host1', [lost], null, NOW).text).toBe(
     'If host1 does not answer, the takeover waits until its lease has ended.',
   );

@@ -15,6 +15,9 @@ export interface Wait {
   isWarning: boolean;
 }
 
+const hasNoLease = ({ failover, safety }: Vps) =>
+  failover ? failover.reason === 'no_lease' : safety.taken_over === 'manual';
+
 /** `servers` are of one host. `lease` is null if that host's terms are unknown. */
 export function waitOf(
   host: string,
@@ -34,8 +37,7 @@ export function waitOf(
     servers.every(({ state }) => state !== 'unknown')
   )
     return plain(say.answers(host));
-  if (lease?.seconds === 0 || servers.some(({ failover }) => failover?.reason === 'no_lease'))
-    return { text: say.none(host), isWarning: true };
+  if (lease?.seconds === 0 || servers.some(hasNoLease)) return { text: say.none(host), isWarning: true };
   if (isFenced && lease?.state !== 'shut_down') return plain(say.claims);
   if (lease === null) return plain(say.unknown(host));
   if (lease.state === 'shut_down') return plain(say.shutDown(host));

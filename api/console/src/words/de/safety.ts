@@ -248,7 +248,7 @@ export const safety: Words['safety'] = {
     older_host: 'Ein Host ist älter als 0.3.0.',
   },
   lease:
-    'Ohne Fencing durch das Gateway geht ein Server mit einem Replikat auf einem anderen Host per Self-Fencing vom Netz, wenn sein Host die anderen Hosts 15 Sekunden lang nicht erreicht, auch wenn Telefone ihn noch erreichen.',
+    'Ohne Fencing durch das Gateway geht ein Server mit automatischem Failover per Self-Fencing vom Netz, wenn sein Host die anderen Hosts 15 Sekunden lang nicht erreicht, auch wenn Telefone ihn noch erreichen.',
   leaseMore:
     'Verbinden Sie die Hosts daher nicht über ein einziges Kabel oder einen einzigen Switch, sondern mit einem Bond über zwei Switches.',
 

@@ -232,7 +232,7 @@ export const safety = {
     older_host: 'A host is older than 0.3.0.',
   },
   lease:
-    'Unless its gateway fences it, a server with a replica on another host is self-fenced (taken off the network) when its host loses the other hosts for 15 seconds, even if phones still reach it.',
+    'Unless its gateway fences it, a server that can fail over automatically is self-fenced (taken off the network) when its host loses the other hosts for 15 seconds, even if phones still reach it.',
   leaseMore: 'So do not link the hosts by a single cable or switch: use a bond over two switches.',
 
   balance: 'Balance the hosts',

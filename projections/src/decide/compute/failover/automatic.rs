@@ -224,7 +224,7 @@ impl Compute {
         let recent = if log_format::planted::is_on("failover_in_a_circle") { 0 } else { recent };
         // In the other outages its host stops the server itself.
         if failure.outage == Outage::Host && !self.has_lease(vps) {
-            Some(FailoverHold::NoLease)
+            Some(if self.is_tied_to_host(vps) { FailoverHold::AddressStays } else { FailoverHold::NoLease })
         } else if failure.heard.is_some_and(|heard| self.is_one_of_many_silent(vps.place.host, heard)) {
             Some(FailoverHold::ManyHosts)
         } else {

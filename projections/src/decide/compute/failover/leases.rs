@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Absence, Condition, Event, FailoverMode, JobKind, LeaseTerms, LeaseTermsSet, LeasesWaived,
+    Absence, Condition, Event, FailoverMode, Feature, JobKind, LeaseTerms, LeaseTermsSet, LeasesWaived,
     SnapshotPurpose, Step,
 };
 use log_format::ids::{HostId, VpsId};
@@ -70,8 +70,8 @@ impl Compute {
         })
     }
 
-    /// Whether a replicated server's lease is of no use: each of its targets is away, or belongs to
-    /// a job whose takeovers are forced.
+    /// Whether a replicated server's lease buys no failover: each of its targets is away, or would
+    /// not start it without a person.
     pub fn may_waive(&self, vps: &Vps) -> bool {
         self.may_waive_without(vps, None)
     }
@@ -79,18 +79,29 @@ impl Compute {
     /// The same once the host `leaving` is away, too.
     fn may_waive_without(&self, vps: &Vps, leaving: Option<HostId>) -> bool {
         let is_harmless = |(host, job): (HostId, &str)| {
-            let is_forced = self.plan(job).is_some_and(|plan| plan.failover_of(vps) == FailoverMode::Forced);
+            let needs_person =
+                self.plan(job).is_some_and(|plan| self.needs_person(vps, plan.failover_of(vps)));
             #[cfg(bug = "lease_kept_for_absent_target")]
             if log_format::planted::is_on("lease_kept_for_absent_target") {
-                return is_forced;
+                return needs_person;
             }
-            is_forced || self.is_away(host) || Some(host) == leaving
+            needs_person || self.is_away(host) || Some(host) == leaving
         };
         self.is_leased(vps)
             && self.takeover_of(vps).is_none()
             && self.replication_targets(vps).all(is_harmless)
-            && (vps.shared_failover() == FailoverMode::Forced
+            && (self.needs_person(vps, vps.shared_failover())
                 || self.sharing_hosts(vps).all(|own| self.is_away(own.host) || Some(own.host) == leaving))
+    }
+
+    /// Whether only a person could bring a server back from a silent host. Until all hosts are
+    /// upgraded that holds only for `forced`, since an older host would end any other waiver.
+    fn needs_person(&self, vps: &Vps, mode: FailoverMode) -> bool {
+        if self.has(Feature::JobsOnlyAdd) {
+            mode != FailoverMode::Automatic || self.is_tied_to_host(vps)
+        } else {
+            mode == FailoverMode::Forced
+        }
     }
 
     /// Whether a server leaves the network by itself when its host is cut off. Only then can a

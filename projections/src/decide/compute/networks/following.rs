@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use log_format::event::{HostFault, Nic, VpsNetwork};
+use log_format::event::{Forwards, HostFault, Nic, VpsNetwork};
 use log_format::ids::HostId;
 
 use crate::decide::compute::state::{Compute, Vps, VpsState};
@@ -201,6 +201,28 @@ impl Compute {
         let is_local = self.is_own(network) == Some(true) && self.ends_at_each_host(network);
         let all = is_local.then(|| self.servers_on(network)).into_iter().flatten();
         all.filter(|other| other.id != vps.id && other.is_on && other.place.host == vps.place.host)
+    }
+
+    /// Whether a server could not serve its phones from any other host, wherever its copies are.
+    pub(crate) fn is_tied_to_host(&self, vps: &Vps) -> bool {
+        let networks = Vec::from_iter(self.networks_of(&vps.profile));
+        if networks.iter().any(|network| self.ends_at_each_host(network) && self.awaits_bridge(network)) {
+            return true;
+        }
+        let has_fixed_route =
+            |network: &VpsNetwork| self.routing_of(network).is_routed && self.follows(network) == Follows::No;
+        let is_forwarded_for_good = |forwards: &Forwards| match forwards.host {
+            Some(host) => host == vps.place.host,
+            None => self.network_with(forwards.outside.address).is_some_and(has_fixed_route),
+        };
+        // Phones reach a server in one of the hosts' private networks only through its forwards.
+        let mut direct = networks
+            .iter()
+            .filter(|network| self.routing_of(network).is_routed || self.awaits_bridge(network));
+        let has_way_in = vps.forwards().is_some() || direct.clone().next().is_some();
+        has_way_in
+            && vps.forwards().is_none_or(is_forwarded_for_good)
+            && direct.all(|network| has_fixed_route(network))
     }
 
     /// Whether a failover to this host would leave the server's address or its neighbours behind.
