@@ -1,13 +1,15 @@
 //! The answer to "would we survive?": for each host, for the backups, and for the alerts.
 
+mod memory;
 mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{BackupExclusion, HostFault, Point, SnapshotPurpose, VpsNetwork};
-use log_format::ids::HostId;
+use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 
+pub use self::memory::{HostMemory, MemoryInUse};
 use crate::cluster_view::ClusterView;
 use crate::decide::{Compute, FailoverHold, Follows, Need, Survival, Vps};
 use crate::read::{Hosting, MajorityReason, hosts_for_servers};
@@ -127,6 +129,22 @@ pub struct HostForecast<'a> {
     pub keeps_majority: bool,
     /// Its servers, in the order of a failover.
     pub fates: Vec<(&'a Vps, Survival<'a>)>,
+    /// Those that would fail over to a host that lacks the memory which they use.
+    pub short_of_memory: Vec<VpsId>,
+}
+
+impl HostForecast<'_> {
+    /// Why one of its servers would not be back by itself, or would not work then.
+    pub fn gap_of(
+        &self,
+        shown: Hosting<'_>,
+        cluster: &ClusterView,
+        vps: &Vps,
+        fate: Survival<'_>,
+    ) -> Option<GapKind> {
+        let lacks_memory = || self.short_of_memory.contains(&vps.id).then_some(GapKind::NoRoom);
+        gap_of_fate(shown, cluster, vps, fate).or_else(lacks_memory)
+    }
 }
 
 /// How a server is backed up.
@@ -210,11 +228,24 @@ pub struct Readiness<'a> {
 }
 
 impl<'a> Readiness<'a> {
-    /// The answer for a reader who sees these servers.
+    /// The answer for a reader who sees these servers, by the log alone.
     pub fn of(shown: Hosting<'a>, cluster: &ClusterView, sees: impl Fn(&Vps) -> bool) -> Self {
+        Self::measured(shown, cluster, &MemoryInUse::new(), sees)
+    }
+
+    /// The same, which also judges each failover by the memory in use.
+    pub fn measured(
+        shown: Hosting<'a>,
+        cluster: &ClusterView,
+        memory: &MemoryInUse,
+        sees: impl Fn(&Vps) -> bool,
+    ) -> Self {
         let mut hosts =
             Vec::from_iter(hosts_for_servers(shown.views).map(|host| forecast(shown, cluster, host)));
-        hosts.iter_mut().for_each(|host| host.fates.retain(|(vps, _)| sees(vps)));
+        for host in &mut hosts {
+            host.short_of_memory = memory::short_of_memory(host, memory);
+            host.fates.retain(|(vps, _)| sees(vps));
+        }
         let is_backed_up = |vps: &&Vps| {
             sees(vps)
                 && vps.profile.exclusion != BackupExclusion::Always
@@ -225,8 +256,10 @@ impl<'a> Readiness<'a> {
             Vec::from_iter(shown.compute.servers().filter(is_backed_up).map(|vps| backed_up(shown, vps)));
         let alerts = AlertReach::of(shown);
 
-        let fates = hosts.iter().flat_map(|host| &host.fates);
-        let found = (fates.filter_map(|(vps, fate)| Some((gap_of_fate(shown, cluster, vps, *fate)?, *vps))))
+        let fates =
+            hosts.iter().flat_map(|host| host.fates.iter().map(move |(vps, fate)| (host, *vps, *fate)));
+        let found = fates
+            .filter_map(|(host, vps, fate)| Some((host.gap_of(shown, cluster, vps, fate)?, vps)))
             .chain(
                 shown
                     .compute
@@ -254,7 +287,8 @@ impl<'a> Readiness<'a> {
 pub fn forecast<'a>(shown: Hosting<'a>, cluster: &ClusterView, host: HostId) -> HostForecast<'a> {
     let is_out = |own| own == host || shown.compute.fault_since(own, &HostFault::Stalled).is_some();
     let keeps_majority = cluster.keeps_majority_without(is_out);
-    HostForecast { host, keeps_majority, fates: shown.compute.forecast(host, keeps_majority, shown.now) }
+    let fates = shown.compute.forecast(host, keeps_majority, shown.now);
+    HostForecast { host, keeps_majority, fates, short_of_memory: Vec::new() }
 }
 
 /// Why a server with this fate would not be back by itself.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use log_format::ids::{HostId, VpsId};
 use projections::plan::meter::OpenDays;
+use projections::readiness::HostMemory;
 use serde::{Deserialize, Serialize};
 
 use crate::dto::compute::{HostLoad, VpsFigures};
@@ -54,6 +55,9 @@ pub trait Figures: Send + Sync + 'static {
     /// A host's load without its processes, for which it need not take a sample; `None` if it does
     /// not answer.
     fn recent_load(&self, host: HostId) -> BoxFuture<'_, Option<HostLoad>>;
+
+    /// The memory that a host and its servers use; `None` if it does not answer.
+    fn memory(&self, host: HostId) -> BoxFuture<'_, Option<HostMemory>>;
 
     /// The usage that the log lacks, as far as a host knows it: its own, and that of hosts whose
     /// copies it keeps; `None` if it does not answer.

@@ -7,6 +7,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::ids::{HostId, VpsId};
+use projections::readiness::HostMemory;
 use serde_json::{Value, json};
 
 use super::compute::set_up;
@@ -48,6 +49,10 @@ impl Figures for Meters {
 
     fn recent_load(&self, _: HostId) -> BoxFuture<'_, Option<HostLoad>> {
         std::future::ready(Some(HostLoad { cpu_percent: Some(12.5), ..HostLoad::default() })).boxed()
+    }
+
+    fn memory(&self, _: HostId) -> BoxFuture<'_, Option<HostMemory>> {
+        std::future::ready(None).boxed()
     }
 
     fn open_usage(

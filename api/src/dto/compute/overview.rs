@@ -9,7 +9,7 @@ use api_types::compute::{
 use engine_protocol::Space;
 use log_format::ids::HostId;
 use projections::decide::{Rights, SYSTEM};
-use projections::readiness::{self, GapKind, forecast};
+use projections::readiness::{self, GapKind, MemoryInUse, forecast};
 
 use super::{ComputeView, health_of_rows, sees};
 use crate::ports::ClusterView;
@@ -28,8 +28,8 @@ fn outlook(host: HostReadiness) -> HostOutlook {
 }
 
 impl ComputeView<'_> {
-    pub(crate) fn overview(self, cluster: &ClusterView, rights: &Rights) -> Overview {
-        let found = readiness::Readiness::of(self.hosting, cluster, |vps| sees(rights, vps));
+    pub(crate) fn overview(self, cluster: &ClusterView, memory: &MemoryInUse, rights: &Rights) -> Overview {
+        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |vps| sees(rights, vps));
         let failing_over = self.surviving(found.hosts.iter().flat_map(|host| &host.fates).copied(), cluster);
         // The gaps about the death of a host come first.
         let survives = found.gaps.iter().all(|gap| GapKind::Misplaced <= gap.kind);

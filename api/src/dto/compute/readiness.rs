@@ -9,7 +9,9 @@ use log_format::event::{BackupExclusion, Defaults, Destination, FailoverMode, Ph
 use log_format::ids::VpsId;
 use projections::cluster_view::ClusterView;
 use projections::decide::{DefaultsChange, Rights, Safety, Survival, Vps};
-use projections::readiness::{self, BackedUp, BackupState, Gap, HostForecast, forecast, gap_of_fate};
+use projections::readiness::{
+    self, BackedUp, BackupState, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_fate,
+};
 
 use super::ComputeView;
 
@@ -35,8 +37,8 @@ fn shown_defaults(defaults: &Defaults, chosen: bool) -> SafetyDefaults {
 }
 
 impl ComputeView<'_> {
-    pub(crate) fn readiness(self, cluster: &ClusterView, rights: &Rights) -> Readiness {
-        let found = readiness::Readiness::of(self.hosting, cluster, |vps| sees(rights, vps));
+    pub(crate) fn readiness(self, cluster: &ClusterView, memory: &MemoryInUse, rights: &Rights) -> Readiness {
+        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |vps| sees(rights, vps));
         let left = readiness::left_to_majority(self.hosting, |vps| sees(rights, vps));
         let left = left.into_iter().map(|(reason, servers)| LeftToMajority {
             reason: reason.name.into(),
@@ -112,7 +114,10 @@ impl ComputeView<'_> {
     }
 
     pub(super) fn host_readiness(self, host: &HostForecast<'_>, cluster: &ClusterView) -> HostReadiness {
-        let servers = Vec::from_iter(host.fates.iter().map(|(vps, fate)| self.survival(vps, *fate, cluster)));
+        let servers =
+            Vec::from_iter(host.fates.iter().map(|(vps, fate)| {
+                self.survival(vps, *fate, host.gap_of(self.hosting, cluster, vps, *fate))
+            }));
         let those = |fate: SurvivalFate| {
             let with_fate = host.fates.iter().zip(&servers).filter(|(_, own)| own.fate == fate);
             names(with_fate.map(|((vps, _), _)| *vps))
@@ -132,11 +137,11 @@ impl ComputeView<'_> {
 
     pub(crate) fn survival_of(self, vps: &Vps, cluster: &ClusterView) -> Option<ServerSurvival> {
         let fates = forecast(self.hosting, cluster, vps.place.host).fates;
-        fates.into_iter().find(|(own, _)| own.id == vps.id).map(|(_, fate)| self.survival(vps, fate, cluster))
+        let (_, fate) = fates.into_iter().find(|(other, _)| other.id == vps.id)?;
+        Some(self.survival(vps, fate, gap_of_fate(self.hosting, cluster, vps, fate)))
     }
 
-    fn survival(self, vps: &Vps, fate: Survival<'_>, cluster: &ClusterView) -> ServerSurvival {
-        let gap = gap_of_fate(self.hosting, cluster, vps, fate);
+    fn survival(self, vps: &Vps, fate: Survival<'_>, gap: Option<GapKind>) -> ServerSurvival {
         ServerSurvival {
             name: vps.profile.name.clone(),
             fate: match fate {

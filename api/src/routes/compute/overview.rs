@@ -7,6 +7,7 @@ use projections::decide::HostState;
 use warp::reply::Response;
 
 use super::phones::{Seen, answering_hosts};
+use super::readiness::fetch_memory;
 use crate::dto::compute::sees;
 use crate::dto::page::List;
 use crate::error::ApiError;
@@ -22,8 +23,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 async fn show_overview(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, cluster) = (call.rights()?, context.cluster());
-    let seen = Seen::of_all(&call.app).await;
-    context.json(&seen.view(&context, |shown| shown.overview(&cluster, rights)))
+    let (seen, memory) = join(Seen::of_all(&call.app), fetch_memory(&call.app)).await;
+    context.json(&seen.view(&context, |shown| shown.overview(&cluster, &memory, rights)))
 }
 
 async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {

@@ -1,17 +1,21 @@
 //! Routes for the answer to "would we survive?", for the defaults, and for the hosts' balance.
 
 use api_types::compute::{Balance, BalanceMove, DefaultsEffect, PostBalance, PutDefaults};
+use futures_util::future::{join, join_all};
 use http::StatusCode;
 use log_format::event::{BackupTo, CopyEvery, FailoverMode, Privilege};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{
     CommandBody, ComputeCommand, DefaultsChange, IdleWork, MAX_DEADLINE_SECONDS, quoted,
 };
+use projections::readiness::MemoryInUse;
 use warp::reply::Response;
 
 use super::each_server::{EachServer, Next};
 use super::options::parse_copy_every;
+use super::phones::{Seen, answering_hosts};
 use super::{need_all_partitions, parse_choice};
+use crate::app::App;
 use crate::dto::compute::{ComputeView, sees};
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -30,9 +34,16 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, cluster) = (call.rights()?, context.cluster());
-    let seen =
-        super::phones::Seen::of(&call.app, &context, |vps| rights.reaches(&vps.profile.partition)).await;
-    context.json(&seen.view(&context, |shown| shown.readiness(&cluster, rights)))
+    let seen = Seen::of(&call.app, &context, |vps| rights.reaches(&vps.profile.partition));
+    let (seen, memory) = join(seen, fetch_memory(&call.app)).await;
+    context.json(&seen.view(&context, |shown| shown.readiness(&cluster, &memory, rights)))
+}
+
+/// What the hosts that answer have last measured of their memory.
+pub(super) async fn fetch_memory(app: &App) -> MemoryInUse {
+    let hosts = answering_hosts(app);
+    let answers = join_all(hosts.iter().map(|host| app.ports.figures.memory(*host))).await;
+    hosts.into_iter().zip(answers).filter_map(|(host, memory)| Some((host, memory?))).collect()
 }
 
 fn parse_change(

@@ -2,7 +2,7 @@
 
 use projections::cluster_view::ClusterView;
 use projections::read::Hosting;
-use projections::readiness::{GapKind, Readiness};
+use projections::readiness::{GapKind, HostMemory, MemoryInUse, Readiness};
 
 use super::*;
 
@@ -41,6 +41,28 @@ fn each_gap_names_the_command_that_closes_it() {
     cluster.grant(ComputeCommand::Replicate(cluster.pbx));
     cluster.settle_copies();
     assert_eq!(cluster.gaps(), []);
+}
+
+#[test]
+fn a_failover_is_judged_by_the_memory_in_use() {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    let second = cluster.create(NewVps { host: Some(ONE), ..new("second") });
+    cluster.run("geo");
+    let short = |source_uses: u64, target_uses: Option<u64>| {
+        let host = |used_bytes, servers| HostMemory { total_bytes: 100, used_bytes, servers };
+        let mut memory = MemoryInUse::from([(ONE, host(source_uses, vec![(cluster.pbx, 30), (second, 30)]))]);
+        memory.extend(target_uses.map(|bytes| (TWO, host(bytes, Vec::new()))));
+        let views = &cluster.world.views;
+        let shown = Hosting::new(views, cluster.world.now);
+        let gaps = Readiness::measured(shown, &ClusterView::from_log(views), &memory, |_| true).gaps;
+        let without_room = gaps.iter().filter(|gap| gap.kind == GapKind::NoRoom).flat_map(|gap| &gap.servers);
+        Vec::from_iter(without_room.map(|vps| vps.profile.name.as_str())).join(" ")
+    };
+    assert_eq!(short(70, Some(40)), "");
+    assert_eq!(short(70, Some(41)), "second");
+    assert_eq!(short(70, Some(71)), "pbx second");
+    assert_eq!(short(20, Some(71)), "", "most of what the servers use is cache");
+    assert_eq!(short(70, None), "", "the target has not answered");
 }
 
 #[test]

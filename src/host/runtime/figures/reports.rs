@@ -16,6 +16,7 @@ use log_format::ids::{HostId, VpsId};
 use node::Now;
 use projections::decide::Rejection;
 use projections::plan::meter::OpenDays;
+use projections::readiness::HostMemory;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
@@ -45,6 +46,7 @@ enum PeerRequest {
     Usage,
     HostHistory(HistoryStep),
     RecentLoad,
+    Memory,
 }
 
 pub(crate) struct FigureReports {
@@ -115,6 +117,7 @@ impl FigureReports {
             Ok(PeerRequest::History(vps, step)) => serde_json::to_vec(&self.history(this, vps, step).await),
             Ok(PeerRequest::HostHistory(step)) => serde_json::to_vec(&self.host_history(this, step).await),
             Ok(PeerRequest::RecentLoad) => serde_json::to_vec(&self.recent_load(this).await),
+            Ok(PeerRequest::Memory) => serde_json::to_vec(&self.memory(this).await),
             Ok(PeerRequest::Usage) => serde_json::to_vec(&self.open_usage(this).await),
             Ok(PeerRequest::Load) => serde_json::to_vec(&self.load(this).await),
         };
@@ -190,6 +193,24 @@ impl Figures for FigureReports {
             }
             let load = Machine::read().load_since(&self.at_start);
             Some(HostLoad { cpu_percent: self.latest().host.cpu_percent.or(load.cpu_percent), ..load })
+        }
+        .boxed()
+    }
+
+    fn memory(&self, host: HostId) -> BoxFuture<'_, Option<HostMemory>> {
+        async move {
+            if host != self.host.identity.host {
+                return self.ask(host, PeerRequest::Memory, RECENT_LOAD_TIMEOUT).await;
+            }
+            let load = self.recent_load(host).await?;
+            let latest = self.latest();
+            let servers =
+                latest.servers.iter().filter_map(|(id, figures)| Some((*id, figures.memory_bytes?)));
+            Some(HostMemory {
+                total_bytes: load.memory_bytes?,
+                used_bytes: load.memory_used_bytes?,
+                servers: servers.collect(),
+            })
         }
         .boxed()
     }

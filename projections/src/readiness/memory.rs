@@ -1,0 +1,46 @@
+//! Whether the servers that fail over would fit into the memory that their new hosts have free.
+//! The failover itself counts memory limits, which may be overbooked: the log has no measurements.
+
+use std::collections::BTreeMap;
+
+use log_format::ids::{HostId, VpsId};
+use serde::{Deserialize, Serialize};
+
+use super::HostForecast;
+use crate::decide::Survival;
+
+/// The memory that a host has last measured.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostMemory {
+    /// All of its memory, in bytes.
+    pub total_bytes: u64,
+    /// The part that is not available to new programs.
+    pub used_bytes: u64,
+    /// The bytes that each of its running servers uses, with the cache of its files.
+    pub servers: Vec<(VpsId, u64)>,
+}
+
+/// The memory of each host that has answered.
+pub type MemoryInUse = BTreeMap<HostId, HostMemory>;
+
+/// The servers that would start on a host whose memory has run out, in the order of the failover.
+/// What is not measured is not judged.
+pub(super) fn short_of_memory(death: &HostForecast<'_>, memory: &MemoryInUse) -> Vec<VpsId> {
+    let Some(source) = memory.get(&death.host) else { return Vec::new() };
+    let uses = BTreeMap::from_iter(source.servers.iter().copied());
+    let mut arrived = BTreeMap::<HostId, u64>::new();
+    let mut short = Vec::new();
+    for (vps, fate) in &death.fates {
+        let Survival::FailsOver(at) = fate else { continue };
+        let Some(target) = memory.get(&at.host) else { continue };
+        let Some(bytes) = uses.get(&vps.id) else { continue };
+        let sum = arrived.entry(at.host).or_default();
+        *sum = sum.saturating_add(*bytes);
+        // Caches can be dropped, and only the host's own figure leaves them out.
+        let needed = source.used_bytes.min(*sum);
+        if target.total_bytes.saturating_sub(target.used_bytes) < needed {
+            short.push(vps.id);
+        }
+    }
+    short
+}
