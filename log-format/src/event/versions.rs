@@ -94,8 +94,6 @@ pub enum Feature {
     ReservedRoom,
     /// Jobs only add protection, and only a server that fails over by itself has a lease.
     JobsOnlyAdd,
-    /// Lists spare working phones, and a harmful change waits for a confirmation.
-    HarmNamed,
     /// Hosts ask the wire before a server claims an address.
     AddressProbes,
     /// Restarts and moves wait for a gap between calls, and a cancelled failover changes nothing.
@@ -138,7 +136,6 @@ impl Feature {
             | Self::WholeUndo
             | Self::ReservedRoom
             | Self::JobsOnlyAdd
-            | Self::HarmNamed
             | Self::AddressProbes
             | Self::CallsSpared
             | Self::ChosenSettings => 18,

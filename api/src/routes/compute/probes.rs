@@ -47,7 +47,7 @@ pub(super) async fn submit(
 }
 
 fn has_probed_network(views: &ReadModels) -> bool {
-    views.compute.networks().any(|network| views.compute.is_probed(network))
+    views.compute.networks().any(|network| views.compute.needs_address_probe(network))
 }
 
 fn with_answers(body: CommandBody, answers: &Answers) -> CommandBody {

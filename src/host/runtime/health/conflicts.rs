@@ -61,7 +61,9 @@ fn watched_addresses(compute: &Compute, host: HostId) -> BTreeMap<IpAddr, String
         compute.servers().filter(|vps| vps.place.host == host && compute.state_of(vps) == VpsState::Running);
     running
         .flat_map(|vps| vps.profile.addresses())
-        .filter(|given| compute.network(&given.network).is_some_and(|network| compute.is_probed(network)))
+        .filter(|given| {
+            compute.network(&given.network).is_some_and(|network| compute.needs_address_probe(network))
+        })
         .map(|given| (given.address, given.network.clone()))
         .collect()
 }

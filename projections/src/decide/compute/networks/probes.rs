@@ -58,7 +58,7 @@ fn number_of(address: IpAddr) -> u128 {
 
 impl Compute {
     /// Whether a network is probed: other machines share it, and all hosts can ask them.
-    pub fn is_probed(&self, network: &VpsNetwork) -> bool {
+    pub fn needs_address_probe(&self, network: &VpsNetwork) -> bool {
         self.has(Feature::AddressProbes)
             && self.is_own(network) == Some(false)
             && !self.routing_of(network).is_routed
@@ -131,7 +131,7 @@ impl Rules<'_> {
             let is_known = before.is_some_and(|before| before.has_address(given.address))
                 || self.probed.iter().any(|(address, _)| *address == given.address);
             let network = self.compute.network(&given.network);
-            if !is_known && network.is_some_and(|network| self.compute.is_probed(network)) {
+            if !is_known && network.is_some_and(|network| self.compute.needs_address_probe(network)) {
                 let unprobed = Unprobed { host, address: given.address, network: given.network.clone() };
                 return Err(Refused::Conflict(Unprobed::CODE, unprobed.to_string()));
             }
