@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::compute::{report, survey, work};
 use super::host::Host;
+use crate::ports::Reads;
 
 async fn on_a_switch(name: &str) -> Host {
     let host = Host::with_partitions().await;
