@@ -16,7 +16,7 @@ fn every_job_with_a_shared_pool_ends_done_or_undone() {
 
 #[test]
 fn each_rule_of_leases_failover_and_maintenance_holds_in_its_scenario() {
-    assert_eq!(scenarios().unwrap_or_else(|violation| panic!("{violation}")), 28);
+    assert_eq!(scenarios().unwrap_or_else(|violation| panic!("{violation}")), 30);
 }
 
 #[test]

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    Destination, Leftover, LeftoverKind, Point, PoolRef, RoundClaimed, RoutinesAdvanced, RoutinesBegun,
-    RunClaimed, SnapshotPurpose, SpentPointsRemoved,
+    Destination, Feature, Leftover, LeftoverKind, Point, PoolRef, RoundClaimed, RoutinesAdvanced,
+    RoutinesBegun, RunClaimed, SnapshotPurpose, SpentPointsRemoved,
 };
 use log_format::ids::{CommandId, Epoch, HostId, PointId, RunId, VpsId};
 use log_format::time::Timestamp;
@@ -135,10 +135,28 @@ impl Compute {
             let Some(routine) = self.complete_routine(*id, 0, at) else { continue };
             let copies = self.points.get_mut(id).into_iter().flatten();
             copies.filter(|point| point.id == routine.base).for_each(|point| point.taken_at = routine.at);
+            self.make_newest_replica(*id, &routine);
         }
         for (id, bytes) in copied.iter().zip(bytes) {
             self.complete_routine(*id, *bytes, at)
                 .inspect(|routine| self.keep_routine_copy(*id, routine, at));
+        }
+    }
+
+    /// The point of a server that has not changed holds all that other jobs have copied since. It
+    /// comes after their points, or the server would seem to lose what was written since those.
+    fn make_newest_replica(&mut self, id: VpsId, routine: &Routine) {
+        if !self.has(Feature::JobsOnlyAdd) {
+            return;
+        }
+        let Some(points) = self.points.get_mut(&id) else { return };
+        let confirmed = points.iter().position(|point| point.id == routine.base && point.place == routine.to);
+        let newest = points.iter().rposition(|point| matches!(point.keeper, SnapshotPurpose::Replica(_)));
+        if let Some((confirmed, newest)) = confirmed.zip(newest)
+            && confirmed < newest
+        {
+            let point = points.remove(confirmed);
+            points.insert(newest, point);
         }
     }
 
