@@ -57,7 +57,9 @@ fn an_excuse_is_counted_only_where_a_check_needs_it() {
 
 #[test]
 fn without_the_fence_of_ceph_a_former_host_writes_into_its_server() {
-    let mut all = (1..20).map(|seed| in_order(&["share_pool", "create", "cut", "take_over", "heal"], seed));
+    // Only a server that fails over has the lease that lets a takeover go on beside its host.
+    let kinds = ["share_pool", "create", "set_defaults", "cut", "take_over", "heal"];
+    let mut all = (1..20).map(|seed| in_order(&kinds, seed));
     let steps = all.find(|steps| judge_without_fence(steps).findings.contains_key(&Check::ForeignWrite));
     assert_eq!(judge(&steps.expect("no foreign write is found")).findings, [].into());
 }
