@@ -137,8 +137,8 @@ mod tests {
     #[test]
     fn every_setting_of_the_api_is_named() {
         let settings = serde_json::to_value(api_types::protection::FirewallSettings::default()).unwrap();
-        for name in
-            settings.as_object().unwrap().keys().filter(|name| !["rules", "version"].contains(&name.as_str()))
+        let without_key = ["rules", "version", "chosen"];
+        for name in settings.as_object().unwrap().keys().filter(|name| !without_key.contains(&name.as_str()))
         {
             assert!(words(KEYS).any(|key| key == name), "{name}");
         }
