@@ -76,6 +76,8 @@ pub(super) struct Judge {
     /// The data that a rollback or a failback has given each server, and the jobs that have tried
     /// to copy it since.
     replaced: BTreeMap<VpsId, (Write, BTreeSet<String>)>,
+    /// The last write that was copied before a server got an earlier disk back.
+    ahead_of_disk: BTreeMap<VpsId, Write>,
     /// How many hosts had a recovery point when each open move began, and why fewer may remain.
     moves: BTreeMap<JobId, (usize, Option<Excuse>)>,
     /// What `readiness` said before the last death, until something else happens.

@@ -32,7 +32,9 @@ impl World {
     /// Whether a copy is an earlier state of a server's present data.
     fn is_current(&self, id: VpsId, copy: Write) -> bool {
         let (writes, newest) = (&self.judge.writes, self.judge.newest.get(&(Side::Source, id)));
-        newest.is_none_or(|newest| writes.has(*newest, copy))
+        // No order has replaced the data that an old disk lacks, so a failover may well use it.
+        let is_ahead_of_disk = self.judge.ahead_of_disk.get(&id).is_some_and(|last| writes.has(*last, copy));
+        (is_ahead_of_disk || newest.is_none_or(|newest| writes.has(*newest, copy)))
             && self.judge.replaced.get(&id).is_none_or(|(first, _)| writes.has(copy, *first))
     }
 

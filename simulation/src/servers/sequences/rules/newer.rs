@@ -58,6 +58,7 @@ impl World {
             return None;
         }
         self.judge.writes.cut_back(present, copied)?;
+        self.judge.ahead_of_disk.insert(vps.id, copied);
         self.set_power(Side::Source, host, Power::Off);
         self.note_fault(&format!("h{host} gets an earlier disk of {} back", vps.profile.name));
         let disk = &mut self.source.engine(host)?.disk;
