@@ -482,7 +482,7 @@ def find_the_choices_kept(cluster: Cluster) -> None:
 
 
 def await_the_defaults_of_a_new_cluster(cluster: Cluster) -> None:
-    """Nobody has chosen any in this run."""
+    """This run has chosen none."""
     one = cluster.hosts[0]
     wait("blocks close all ports of the servers", lambda: document(one, "settings show")["block_scope"] == "servers")
     wait("the networks have the gateway's fence", lambda: all(row["fence"] == "gateway" for row in rows(one, "network list")))

@@ -151,7 +151,7 @@ fn rule(set: SetId, (sip, block): (&str, &str)) -> Option<Rule> {
         List::Blocked | List::Provisional | List::PartlyBlocked | List::BlockedNets => {
             drop_rule(name, &format!("{protocol} saddr @{name}"), block)
         }
-        // A rule is recognised by its comment, so a table whose rule spares nobody gets this one.
+        // A rule is recognised by its comment, so this one replaces a rule without `home`.
         List::Feeds | List::FeedNets => {
             let Rule { comment, statement } = drop_unless_home(set, block);
             Rule { comment: format!("{comment} -home"), statement }

@@ -40,7 +40,7 @@ const MAX_FRAMES: usize = 4_096;
 /// The frame that asks for an address: everybody, or only the machine `to`.
 pub(crate) fn question(sender: Mac, address: IpAddr, to: Option<Mac>) -> Option<Vec<u8>> {
     match address {
-        // A probe without a sender's address, as in RFC 5227, changes nobody's cache.
+        // A probe without a sender's address, as in RFC 5227, changes no ARP cache.
         IpAddr::V4(address) => {
             let to = to.map_or(BROADCAST, |to| to.0);
             let header = [&to[..], &sender.0, &ARP_TYPE].concat();
@@ -143,7 +143,7 @@ pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
             }
         }
     }
-    // The kernel takes tens of milliseconds to close a capture, for which nobody needs to wait.
+    // The kernel takes tens of milliseconds to close a capture, so the answer does not wait.
     drop(thread::Builder::new().spawn(move || drop(captures)));
     Ok(answers.into_iter().filter(|(address, _)| probe.addresses.contains(address)).collect())
 }

@@ -307,7 +307,7 @@ pub enum Report {
     Fault(FaultObserved),
     /// The phones are back that this job has interrupted, or the wait for them is over.
     PhonesBack(JobId, PhonesBack),
-    /// The leader finds that the cluster lacks a safe default that nobody has chosen against.
+    /// The leader finds that the cluster lacks a safe default that no user has chosen against.
     FirstDefaults,
     /// How routine copies of the reporting host's servers have got on, each in this run.
     Routines(Vec<(VpsId, RunId, RoutineResult)>),

@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_whose_audio_nobody_can_tell_is_not_idle() {
+    async fn a_server_whose_audio_is_unknown_is_not_idle() {
         let partial = ServerAudio { is_partial: true, ..stream(PBX, PHONE, 2, false) };
         assert!(!is_idle(&partial, true, Calls::Some).await);
     }

@@ -54,7 +54,7 @@
           'if-match': `"${settings.version}"`,
         });
       } else if (!settings.chosen) {
-        // Every browser invites until somebody has chosen.
+        // Every browser invites until a user has chosen settings.
         await api.write('POST', '/settings/firewall/confirm', {});
       }
       ondone();
