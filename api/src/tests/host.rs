@@ -149,7 +149,11 @@ impl Client {
 
     pub(super) async fn connect(&self) -> TcpStream {
         let socket = tokio::net::TcpSocket::new_v4().unwrap();
-        socket.bind((self.source, 0).into()).unwrap();
+        // A bound socket keeps its port from all others for a minute, and these tests make more
+        // requests in that time than there are ports.
+        if self.source != Ipv4Addr::LOCALHOST {
+            socket.bind((self.source, 0).into()).unwrap();
+        }
         socket.connect(self.address).await.unwrap()
     }
 
