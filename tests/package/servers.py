@@ -59,6 +59,12 @@ def document(host: Machine, words: str) -> Row:
     return answer
 
 
+def readiness_of(host: Machine) -> Row:
+    """The command fails while there is a gap."""
+    answer: Row = json.loads(host.says("palisade readiness --format json"))
+    return answer
+
+
 class Cluster:
     """Three hosts and a site with a pool each, the apt repository, and a phone on each of two more switches."""
 
@@ -477,7 +483,7 @@ def start_the_copies(cluster: Cluster) -> None:
 
 def find_the_choices_kept(cluster: Cluster) -> None:
     one = cluster.hosts[0]
-    assert document(one, "readiness")["defaults"]["copy_every"] == "off"
+    assert readiness_of(one)["defaults"]["copy_every"] == "off"
     assert document(one, "settings show")["block_scope"] == "signalling"
 
 
@@ -486,10 +492,12 @@ def await_the_defaults_of_a_new_cluster(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     wait("blocks close all ports of the servers", lambda: document(one, "settings show")["block_scope"] == "servers")
     wait("the networks have the gateway's fence", lambda: all(row["fence"] == "gateway" for row in rows(one, "network list")))
-    readiness = document(one, "readiness")
+    readiness = readiness_of(one)
     defaults = readiness["defaults"]
     assert (defaults["copy_every"], defaults["failover"], defaults["prove_every"]) == ("5m", "automatic", "30d"), defaults
     assert not any(host["need_a_person"] or host["no_copy"] for host in readiness["hosts"]), readiness["gaps"]
+    # A new cluster has this gap too, until it is given a mail server.
+    assert [gap["kind"] for gap in readiness["gaps"]] == ["no_mail_server"], readiness["gaps"]
     if cluster.options.began_with:
         has(one.sh("palisade audit list"), "network.fence", "settings.change")
     cluster.guest_runs_on()
@@ -567,6 +575,16 @@ def play(cluster: Cluster, steps: list[Callable[[Cluster], None]]) -> None:
     assert not cluster.faults, "\n".join(cluster.faults)
 
 
+def package_of(commit: str, work: Path) -> Path:
+    """Builds it once. Several suites share these packages."""
+    package = work / f"palisade_{commit}.deb"
+    with package.with_suffix(".lock").open("a") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not package.exists():
+            subprocess.run([HERE / "packed.sh", commit, package], check=True)
+    return package
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--dist", type=Path, required=True, help="what `scripts/package.sh release` wrote")
@@ -574,7 +592,7 @@ def main() -> None:
     parser.add_argument("--guest", type=Path, default=SOURCE / "target/tools/reference-guest", help="the OCI layout of the reference guest")
     parser.add_argument("--suite", default="trixie", help="Debian's release (default: trixie)")
     parser.add_argument("--defaults", choices=["in-turn", "at-once"], help="a shorter run with the default copies")
-    parser.add_argument("--began-with", type=Path, help="with --defaults: the package of the release before the last, from packed.sh")
+    parser.add_argument("--began-with", metavar="COMMIT", help="with --defaults: the release before the last")
     parser.add_argument("--work", type=Path, default=WORK, help="the folder for the machines, and for SUITE.records: their journals and lists")
     options = parser.parse_args()
     if options.began_with and not options.defaults:
@@ -585,13 +603,9 @@ def main() -> None:
     options.work = options.work.resolve()
     options.work.mkdir(parents=True, exist_ok=True)
     if not options.older:
-        commit = run([SOURCE / "scripts/releases.py", "last"]).strip()
-        options.older = options.work / f"palisade_{commit}.deb"
-        # Several suites share this package.
-        with options.older.with_suffix(".lock").open("a") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            if not options.older.exists():
-                subprocess.run([HERE / "packed.sh", commit, options.older], check=True)
+        options.older = package_of(run([SOURCE / "scripts/releases.py", "last"]).strip(), options.work)
+    if options.began_with:
+        options.began_with = package_of(options.began_with, options.work)
     base = root_of(options.suite, options.work)
     assert base, f"the mirror does not have {options.suite}"
     steps = list(STEPS_WITH_DEFAULTS if options.defaults else STEPS)
