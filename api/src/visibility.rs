@@ -337,7 +337,7 @@ impl Viewer<'_> {
             // Sites and repositories concern all partitions.
             E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => false,
             E::SitePointExpected(_) | E::SitePointReceived(_) | E::SourceServerSet(_) => false,
-            E::RecordCarried(_) => false,
+            E::RecordCarried(_) | E::ChoicesFound(_) => false,
             E::RepositoryDefined(_) | E::StateBackedUp(_) | E::StateRestored(_) => false,
             E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) | E::RepositoryExamined(_) => false,
             // These name no server, network or partition.

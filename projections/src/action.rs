@@ -131,6 +131,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::QuotasSet => ("partition.set-quotas", &[("partition", "partition")]),
         Kind::OverbookingSet => ("capacity.set-overbooking", &[]),
         Kind::LimitsImposed => ("partition.set-limits", &[("partition", "partition")]),
+        Kind::ChoicesFound => ("cluster.keep-choices", &[]),
         Kind::DefaultsSet => ("readiness.set-defaults", &[]),
         Kind::CallRecordsSet => ("calls.set", &[("partition", "partition")]),
         Kind::PartitionDescribed => ("partition.describe", &[("partition", "partition")]),

@@ -301,6 +301,7 @@ impl<'a> Subjects<'a> {
             E::RoutinesBegun(event) => self.ids(&event.servers),
             E::LeasesWaived(event) => self.ids(&event.servers),
             E::FenceStageSet(event) => self.ids(&event.servers),
+            E::ChoicesFound(event) => self.ids(&event.servers),
             E::BatchOrdered(event) => self.ids(&event.servers),
             E::SitePointExpected(event) => self.ids([&event.vps]),
             E::SitePointReceived(event) => self.ids([&event.vps]),

@@ -238,6 +238,7 @@ impl Undo {
             | Kind::BillingZoneSet
             | Kind::FaultObserved
             | Kind::DefaultsSet
+            | Kind::ChoicesFound
             | Kind::RepositoryRemovalSet
             | Kind::RepositoryCheckBegun
             | Kind::RepositoryExamined

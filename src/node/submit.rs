@@ -378,7 +378,7 @@ impl Node {
         let leader =
             Leader { host: self.identity.host, since: speculation.began.1, now: now.monotonic, log_now: at };
         let stalled = self.stalls.due(self.model.compute(), leader.since, leader.now);
-        let first = speculation.model.compute().lacks_safe_defaults().then_some(Report::FirstDefaults);
+        let first = speculation.model.lacks_safe_defaults().then_some(Report::FirstDefaults);
         let lapsed = self.lapses.due(self.model.compute(), leader).into_iter().chain(stalled).chain(first);
         bodies.extend(lapsed.map(|report| CommandBody::compute(ComputeCommand::Report(report))));
         let settings = speculation.model.settings();

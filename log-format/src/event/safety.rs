@@ -197,3 +197,23 @@ impl DefaultsFollowed {
         out.word("follows", self.is_following);
     }
 }
+
+/// The choices that were made before the state recorded them, as the leader has found them in the
+/// log. An upgrade leaves these settings as they are.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct ChoicesFound {
+    /// Whether the scope of blocks was set.
+    pub has_block_scope: bool,
+    /// The servers whose restart after a silence was set, at most [`Self::MAX_SERVERS`].
+    pub servers: Vec<VpsId>,
+}
+
+impl ChoicesFound {
+    /// The most servers in one event.
+    pub const MAX_SERVERS: usize = 1_000;
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("block_scope", self.has_block_scope);
+        out.list("servers", self.servers.iter());
+    }
+}

@@ -619,5 +619,7 @@ events! {
         0x0c7a UpdateDefined(UpdateDefined), schema 1, Audit, level 17;
         /// A recovered cluster has a record of the lost one's audit log.
         0x0c7d RecordCarried(RecordCarried), schema 1, Audit, level 18;
+        /// An upgrade leaves the settings that were chosen before it.
+        0x0c7f ChoicesFound(ChoicesFound), schema 1, Audit, level 18;
     }
 }

@@ -305,6 +305,9 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 set.defaults.prove_every()
             )
         }
+        ComputeEvent::ChoicesFound(_) => {
+            "The upgrade leaves the settings that were chosen before it.".to_owned()
+        }
         ComputeEvent::DefaultsFollowed(set) => format!(
             "The job {} {}follows the defaults.",
             named(&set.schedule),

@@ -90,8 +90,8 @@ use super::storage::log_search::LogSearch;
 use super::storage::{chapters, checkpoints, disk_space, history, spool};
 use super::tasks::addresses::AddressReporter;
 use super::tasks::alerts::AlertTask;
-use super::tasks::block_scope::DefaultBlockScope;
 use super::tasks::country_blocks::CountryBlocks;
+use super::tasks::earlier_choices::EarlierChoices;
 use super::tasks::feed_downloads::FeedDownloadTask;
 use super::tasks::feeds::FeedTask;
 use super::tasks::geoip::{Examiner, GeoIpTask};
@@ -546,7 +546,7 @@ impl Startup<'_> {
             self.start_task(AddressReporter::new(host(), own.clone()));
         }
         self.start_task(LogUpkeep { host: host() });
-        self.start_task(DefaultBlockScope::new(host()));
+        self.start_task(EarlierChoices::new(host()));
         self.start_task(SupportNotes { host: host() });
         self.start_task(SignInTask { host: host(), reporter: server.sign_in_reporter() });
         self.start_task(AlertTask {

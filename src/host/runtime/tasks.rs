@@ -2,8 +2,8 @@
 
 pub(crate) mod addresses;
 pub(crate) mod alerts;
-pub(crate) mod block_scope;
 pub(crate) mod country_blocks;
+pub(crate) mod earlier_choices;
 pub(crate) mod feed_downloads;
 pub(crate) mod feeds;
 pub(crate) mod geoip;

@@ -53,6 +53,7 @@ pub(super) fn events() -> Vec<Event> {
         CallHabitsLearned { subject: subject(), habits }.into(),
         PartitionTollsSet { partition: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),
         ServerRemembered { vps: subject().id, profile: restricted }.into(),
+        ChoicesFound { has_block_scope: true, servers: vec![subject().id] }.into(),
         RecordCarried {
             part: 0,
             host_name: "host1".to_owned(),

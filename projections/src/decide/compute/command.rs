@@ -12,6 +12,7 @@ mod remote;
 mod routing;
 mod wire;
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use log_format::event::{
@@ -329,6 +330,17 @@ pub enum Report {
     Habits(VpsId, Box<log_format::event::CallHabits>),
     /// The calls of its server look like toll fraud.
     Fraud(VpsId),
+    /// The settings that any event has set. The leader reads the log for them once.
+    EarlierChoices(BTreeSet<Choice>),
+}
+
+/// A setting whose value does not show whether it was chosen, since that may be the old default.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Choice {
+    /// The scope of blocks.
+    BlockScope,
+    /// Whether this server is restarted when it is silent.
+    Restart(VpsId),
 }
 
 /// A command about virtual servers.

@@ -3,6 +3,7 @@
 pub(super) mod batches;
 pub(super) mod capacity;
 pub(super) mod certificates;
+pub(super) mod choices;
 pub(super) mod copies;
 pub(super) mod defaults;
 mod derived;
@@ -361,6 +362,8 @@ pub struct Compute {
     /// When the cluster got the state of a lost one.
     #[serde(default)]
     pub(super) recovered_at: Timestamp,
+    #[serde(default)]
+    pub(super) choices: choices::Choices,
     #[serde(skip)]
     derived: derived::Derived,
     /// The log's level, for the features that the fold asks for.

@@ -33,7 +33,6 @@ pub use self::presets::Preset;
 pub use self::settings::{
     GEO_TRIAL, GeoTrial, MAX_BAD_REGISTRATIONS, MAX_BLOCK_SECONDS, MAX_BLOCK_STEPS, MAX_BLOCK_THRESHOLD,
     MAX_COUNTRIES, MAX_PORT_RANGES, MAX_USER_AGENTS, MIN_BLOCK_SECONDS, NO_TRIAL_NEEDED, Settings,
-    sets_block_scope,
 };
 pub use self::standing::{
     MAX_PARTNERS, MAX_SPARED, MAX_STANDING_PAIRS, MAX_STANDING_REMOVALS, PARTNER_LASTS, PairStanding,

@@ -202,12 +202,6 @@ impl Settings {
     }
 }
 
-/// Whether an event sets the scope of blocks. An upgrade leaves a scope that was ever set.
-pub fn sets_block_scope(event: &Event) -> bool {
-    let Event::Settings(SettingsEvent::Changed(changed)) = event else { return false };
-    changed.changes.iter().any(|change| matches!(change, SettingChange::BlockScope(_)))
-}
-
 /// Whether these settings block no further address. The countries of both are sorted.
 fn blocks_no_further_address(geo: &GeoProtection, before: &GeoProtection) -> bool {
     let is_within = |few: &GeoProtection, many: &GeoProtection| {
@@ -503,14 +497,6 @@ mod tests {
             submit(&mut settings, named(policy, after), 10);
             assert_eq!(settings.geo_trial.is_some(), is_on_trial, "{policy:?} {before:?} {after:?}");
         }
-    }
-
-    #[test]
-    fn the_old_default_of_the_scope_counts_as_set_and_another_setting_does_not() {
-        let sets =
-            |change| sets_block_scope(&SettingsChanged { by: Actor::System, changes: vec![change] }.into());
-        assert!(sets(SettingChange::BlockScope(BlockScope::Signalling)));
-        assert!(!sets(SettingChange::FeedQuorum(2)));
     }
 
     #[test]

@@ -104,6 +104,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         Kind::VpsAdded | Kind::VpsChanged | Kind::VpsRemoved | Kind::ForwardSet | Kind::ReachabilityLost => {
             Keeping::Not("ServerRemembered has the settings, and a backup the data")
         }
+        Kind::ChoicesFound => Keeping::Not("a recovered cluster gets the settings themselves"),
         Kind::RecordCarried => Keeping::Not("it is carried on with the audit log"),
         Kind::AttackObserved
         | Kind::StrikesCounted

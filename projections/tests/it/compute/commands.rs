@@ -88,6 +88,7 @@ fn reports() -> Vec<Report> {
         Report::HookLimit(text("switch"), Some(50)),
         Report::Habits(VPS, Box::default()),
         Report::Fraud(VPS),
+        Report::EarlierChoices([Choice::BlockScope, Choice::Restart(VPS)].into()),
     ]
 }
 

@@ -44,7 +44,7 @@ fn raise(cluster: &mut Cluster, level: u32) {
 /// Does what the leader does unasked, and returns the kinds of its events.
 fn lead(cluster: &mut Cluster) -> Vec<Kind> {
     let mut kinds = Vec::new();
-    while cluster.state().lacks_safe_defaults() {
+    while cluster.world.model.lacks_safe_defaults() {
         let events = cluster.report(ONE, Report::FirstDefaults);
         assert_ne!(events, [], "the leader would report for ever");
         kinds.extend(events.iter().map(Event::kind));
@@ -103,21 +103,95 @@ fn what_a_person_chose_stays() {
     let majority = RoutingCommand::SetFence("lan".to_owned(), NetworkFence::Majority);
     cluster.grant(ComputeCommand::Routing(majority));
 
-    assert_eq!(upgrade(&mut cluster), []);
+    assert_eq!(upgrade(&mut cluster), [Kind::SettingsChanged], "only the scope was not chosen");
     cluster.settle_copies();
     assert_eq!(replicas(&cluster), 0);
     assert_eq!(fence(&cluster), NetworkFence::Majority);
 }
 
+/// Reports what these events have chosen, as the leader does once, and does what follows from it.
+fn find_choices(cluster: &mut Cluster, log: &[Event]) -> Vec<Kind> {
+    assert!(cluster.state().lacks_earlier_choices());
+    let report = Report::EarlierChoices(log.iter().filter_map(Choice::made_by).collect());
+    assert_ne!(cluster.report(ONE, report.clone()), []);
+    assert!(!cluster.state().lacks_earlier_choices());
+    assert_eq!(cluster.report(ONE, report), []);
+    lead(cluster)
+}
+
+fn change_setting(cluster: &mut Cluster, change: SettingChange) -> Event {
+    let expected_version = cluster.world.model.settings().version;
+    cluster.order(CommandBody::ChangeSettings { expected_version, changes: vec![change.clone()] });
+    SettingsChanged { by: Actor::System, changes: vec![change] }.into()
+}
+
 #[test]
-fn the_first_defaults_leave_a_scope_that_a_person_has_set() {
-    let mut cluster = began_at(15);
-    for (expected_version, scope) in (0..).zip([BlockScope::Everything, BlockScope::Signalling]) {
-        let changes = vec![SettingChange::BlockScope(scope)];
-        cluster.order(CommandBody::ChangeSettings { expected_version, changes });
+fn the_scope_gets_its_default_unless_it_was_set_before_or_after_the_upgrade() {
+    let there_and_back = [BlockScope::Everything, BlockScope::Signalling].map(SettingChange::BlockScope);
+    let other = [SettingChange::FeedQuorum(2)];
+    let none: &[SettingChange] = &[];
+    for (before, after, scope) in [
+        (&other[..], none, BlockScope::Servers),
+        (&there_and_back[..], none, BlockScope::Signalling),
+        (&other[..], &there_and_back[..], BlockScope::Signalling),
+    ] {
+        let mut cluster = began_at(17);
+        let log = Vec::from_iter(before.iter().map(|change| change_setting(&mut cluster, change.clone())));
+        assert_eq!(upgrade(&mut cluster), [], "only the log says what was changed");
+        for change in after {
+            change_setting(&mut cluster, change.clone());
+        }
+        if cluster.state().lacks_earlier_choices() {
+            find_choices(&mut cluster, &log);
+        }
+        assert_eq!(cluster.world.model.settings().block_scope, scope, "{before:?} {after:?}");
     }
-    assert_eq!(upgrade(&mut cluster), [Kind::DefaultsSet, Kind::NetworkFenceSet]);
-    assert!(cluster.world.views.settings.is_chosen());
+}
+
+#[test]
+fn a_new_cluster_has_no_log_to_read() {
+    assert!(!began_at(18).state().lacks_earlier_choices());
+}
+
+#[test]
+fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
+    let mut cluster = began_at(17);
+    let mut offer = survey();
+    offer.templates[0].name = "asterisk".to_owned();
+    cluster.report(ONE, Report::Survey(Some(offer), 20));
+    let names = ["plain", "declined", "stopped", "pbx"];
+    for name in &names[..3] {
+        let new = NewVps::named(name, Source::Template("asterisk".to_owned()));
+        cluster.create(NewVps { host: Some(ONE), ..new });
+        cluster.observe(name, Condition::Running(None));
+    }
+    let declined = cluster.vps("declined").id;
+    let mut log = cluster.grant(set_option(declined, VpsOption::RestartWhenSilent(true)));
+    log.extend(cluster.grant(set_option(declined, VpsOption::RestartWhenSilent(false))));
+    let stopped = cluster.vps("stopped").id;
+    cluster.grant(ComputeCommand::Stop(stopped, None));
+    let restarts = |cluster: &Cluster| {
+        names.map(|name| VpsOption::restart_when_silent(&cluster.vps(name).profile.options) == Some(&true))
+    };
+    let generation = cluster.vps("plain").generation;
+
+    upgrade(&mut cluster);
+    assert_eq!(restarts(&cluster), [false; 4]);
+    assert_eq!(find_choices(&mut cluster, &log), [Kind::VpsChanged]);
+    assert_eq!(restarts(&cluster), [true, false, false, false]);
+    assert_eq!(cluster.vps("plain").generation, generation);
+
+    cluster.observe("stopped", Condition::Stopped(None));
+    cluster.grant(ComputeCommand::Start(stopped));
+    cluster.observe("stopped", Condition::Running(None));
+    assert_eq!(lead(&mut cluster), [], "it may be silent");
+    let now = cluster.world.now;
+    let serves = ServiceReport { since: now, run_began: now, down: None, calls_cut: None };
+    cluster.report(ONE, Report::Serves(stopped, serves));
+    assert_eq!(lead(&mut cluster), [Kind::VpsChanged]);
+
+    cluster.grant(set_option(stopped, VpsOption::RestartWhenSilent(false)));
+    assert_eq!(lead(&mut cluster), []);
 }
 
 #[test]

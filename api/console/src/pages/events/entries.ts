@@ -169,6 +169,7 @@ export const KINDS = {
     'NetworkOffered',
     'UsageRecorded',
     'DefaultsSet',
+    'ChoicesFound',
     'DefaultsFollowed',
     'BatchOrdered',
     'BatchAdvanced',

@@ -105,6 +105,7 @@ export const audit: Words['audit'] = {
     'log.accept-loss': 'Verlust am Ende des Logs hingenommen',
     'cluster.force': 'Als neuer Cluster fortgesetzt',
     'cluster.raise-level': 'Alle Hosts sind aktualisiert',
+    'cluster.keep-choices': 'Gewählte Einstellungen beim Upgrade behalten',
     'cluster.restore': 'Zustand des Clusters wiederhergestellt',
     'session.sign-in': 'Anmeldung',
     'session.sign-out': 'Abmeldung',

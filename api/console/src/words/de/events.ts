@@ -577,6 +577,7 @@ export const events: Words['events'] = {
       `Ein Lauf des Auftrags „${of('schedule')}“ ${of('skipped') === '' ? `begann, mit ${many(Number(of('servers')), 'Server', 'Servern')}` : 'fiel aus'}.`,
     DefaultsSet: ({ of }) =>
       `Die Vorgaben sind: Replikation ${of('copy_every') === 'off' ? 'aus' : `alle ${of('copy_every')}`}, Failover ${FAILOVERS[of('failover')] ?? of('failover')}, Sicherungen ${['off', 'default'].includes(of('backup')) ? 'aus' : `in „${of('backup')}“`}, Restore-Tests ${of('prove_every') === 'off' ? 'aus' : `alle ${of('prove_every')}`}.`,
+    ChoicesFound: () => 'Das Upgrade lässt die Einstellungen, die vorher gewählt wurden, unverändert.',
     DefaultsFollowed: ({ of }) =>
       `Der Auftrag „${of('schedule')}“ folgt ${of('follows') === 'true' ? '' : 'nicht mehr '}den Vorgaben.`,
     RoundClaimed: ({ of }) =>

@@ -172,7 +172,7 @@ export const health: Words['health'] = {
     sip_reports: 'HEP-Spiegelung der Server',
     sites: 'Kontakt zu den Standorten',
     state_backup: 'Sicherung des Cluster-Zustands',
-    block_scope: 'Vorgabe für den Umfang der Sperren nach einem Upgrade',
+    earlier_choices: 'Einstellungen, die vor einem Upgrade gewählt wurden',
     log_upkeep: 'Gespeicherte Zustände und alte Kapitel des Logs',
     address_conflicts: 'Suche nach Adresskonflikten',
     vps_bridges: 'Bridges der Netze',

@@ -171,7 +171,7 @@ export const health = {
     sip_reports: 'HEP mirroring of the servers',
     sites: 'Contact with sites',
     state_backup: 'Backup of the cluster’s state',
-    block_scope: 'Default scope of blocks after an upgrade',
+    earlier_choices: 'Settings that were chosen before an upgrade',
     log_upkeep: 'Saved states and old chapters of the log',
     address_conflicts: 'Search for address conflicts',
     vps_bridges: 'Bridges of the networks',

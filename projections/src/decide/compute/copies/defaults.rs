@@ -1,9 +1,8 @@
 //! The rules for the cluster's defaults, and for the jobs that follow them.
 
 use log_format::event::{
-    Actor, BackupTo, BlockScope, CopyEvery, Defaults, DefaultsFollowed, DefaultsSet, Destination, Event,
-    FailoverMode, Feature, Point, Privilege, Schedule, ScheduleRemoved, Selection, SettingChange,
-    SettingsChanged, SnapshotPurpose,
+    BackupTo, CopyEvery, Defaults, DefaultsFollowed, DefaultsSet, Destination, Event, FailoverMode, Feature,
+    Point, Privilege, Schedule, ScheduleRemoved, Selection, SnapshotPurpose,
 };
 
 use super::schedules::MAX_SCHEDULES;
@@ -31,11 +30,6 @@ impl Compute {
     /// Whether the cluster has no defaults, and all its hosts are ready for the safe ones.
     pub fn awaits_defaults(&self) -> bool {
         self.defaults.is_none() && self.has(Feature::ChosenSettings)
-    }
-
-    /// Whether a safe default is due, so that the leader should submit `Report::FirstDefaults`.
-    pub fn lacks_safe_defaults(&self) -> bool {
-        self.awaits_defaults() || self.networks_awaiting_fence().next().is_some()
     }
 
     /// The defaults after a change. What is not named stays as it is, or as it is about to be.
@@ -130,20 +124,6 @@ impl Rules<'_> {
         Ok(Vec::from_iter(
             (self.compute.defaults() != Some(&defaults)).then(|| DefaultsSet { defaults }.into()),
         ))
-    }
-
-    /// Defaults and fences are separate entries, so that the audit log has a record of each.
-    pub(in crate::decide::compute) fn set_first_defaults(&self) -> Option<Vec<Event>> {
-        if !self.compute.awaits_defaults() {
-            return self.fence_older_networks();
-        }
-        let mut events = vec![DefaultsSet { defaults: Defaults::SAFE }.into()];
-        // After any change of the settings, only the log says whether the scope was among them.
-        if self.model.settings.version == 0 {
-            let changes = vec![SettingChange::BlockScope(BlockScope::Servers)];
-            events.push(SettingsChanged { by: Actor::System, changes }.into());
-        }
-        Some(events)
     }
 
     /// Adds a customer's job that follows the defaults. Only customers of earlier versions have one.

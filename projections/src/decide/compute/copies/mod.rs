@@ -22,3 +22,4 @@ pub(super) mod slots;
 pub(super) mod snapshots;
 mod targets;
 mod turns;
+mod upgrades;

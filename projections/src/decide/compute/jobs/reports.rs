@@ -58,6 +58,7 @@ impl Rules<'_> {
             Report::Usage(report) => self.record_usage(report),
             Report::VolumeSize(vps, bytes) => self.record_volume_size(vps, bytes),
             Report::FirstDefaults => self.set_first_defaults(),
+            Report::EarlierChoices(made) => self.record_earlier_choices(&made),
             Report::Routines(results) => self.record_routines(results),
             Report::SpentRemoved(removed) => Some(self.record_spent_removed(removed)),
             Report::LastCopies => Some(self.copy_last_writes()),

@@ -25,6 +25,12 @@ impl Vps {
     pub fn boot_limit(&self) -> Duration {
         if self.profile.engine == EngineKind::Lxc { BOOT_LIMITS.0 } else { BOOT_LIMITS.1 }
     }
+
+    /// Whether it is a telephone system from a template that is not restarted when it hangs.
+    pub(in crate::decide::compute) fn is_template_without_restart(&self) -> bool {
+        TELEPHONE_TEMPLATES.contains(&self.profile.origin.as_str())
+            && VpsOption::restart_when_silent(&self.profile.options) != Some(&true)
+    }
 }
 
 impl Compute {

@@ -26,6 +26,7 @@ const FIRST_LEVEL_OF_NEW_LOGS: Level = Level::new(15);
 impl Compute {
     /// Applies one event. `command` and `at` are those of the log entry that holds it.
     pub(crate) fn evolve(&mut self, event: &Event, command: CommandId, at: Timestamp) {
+        self.choices.follow(event);
         if let Event::Compute(event) = event {
             // Entering a server must not make every host plan its actions again.
             self.revision +=
@@ -59,9 +60,14 @@ impl Compute {
             self.revision += 1;
             let had_terms = self.has(Feature::CustomerTerms);
             let had_displacing_jobs = !self.has(Feature::JobsOnlyAdd);
+            let had_choices = self.has(Feature::ChosenSettings);
             self.level = self.level.max(raised.level);
             if had_displacing_jobs && self.has(Feature::JobsOnlyAdd) {
                 self.end_displacement_by_jobs();
+            }
+            if !had_choices && self.has(Feature::ChosenSettings) {
+                let servers = self.servers.values().filter(|vps| vps.is_template_without_restart());
+                self.choices.begin(servers.map(|vps| vps.id).collect());
             }
             self.fence_first_networks(had_terms);
             if !had_terms && self.has(Feature::CustomerTerms) {
@@ -342,6 +348,7 @@ impl Compute {
             ComputeEvent::BatchCancelled(cancelled) => {
                 self.change_batch(cancelled.batch, at, |batch| batch.is_cancelled = true)
             }
+            ComputeEvent::ChoicesFound(found) => self.choices.apply_found(found),
             ComputeEvent::DefaultsFollowed(followed) => self.apply_defaults_followed(followed),
             ComputeEvent::RoundClaimed(round) => self.apply_round_claimed(round, command, at),
             ComputeEvent::RoutinesBegun(begun) => self.apply_routines_begun(begun),

@@ -1,0 +1,93 @@
+//! The rules that give a cluster each safe default which no person has chosen against.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{
+    Actor, BlockScope, ChoicesFound, Defaults, DefaultsSet, Event, SettingChange, SettingsChanged,
+    VpsChanged, VpsOption,
+};
+
+use crate::decide::Model;
+use crate::decide::compute::command::Choice;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::{Compute, Vps, VpsState};
+
+impl Model {
+    /// Whether a safe default is due, so that the leader should submit `Report::FirstDefaults`.
+    pub fn lacks_safe_defaults(&self) -> bool {
+        let compute = self.compute();
+        compute.awaits_defaults()
+            || self.awaits_block_scope()
+            || compute.networks_awaiting_fence().next().is_some()
+            || self.server_awaiting_restarts().is_some()
+    }
+
+    fn awaits_block_scope(&self) -> bool {
+        let choices = &self.compute().choices;
+        choices.open.contains(&Choice::BlockScope)
+            && self.settings().block_scope == BlockScope::Signalling
+            && (choices.knows_earlier || self.settings().version == 0)
+    }
+
+    /// One that does not serve would be restarted at once, so it waits until it does.
+    fn server_awaiting_restarts(&self) -> Option<&Vps> {
+        let compute = self.compute();
+        if !compute.choices.knows_earlier {
+            return None;
+        }
+        let mut servers = compute.choices.open.iter().filter_map(|choice| compute.vps(choice.server()?));
+        servers.find(|vps| {
+            compute.state_of(vps) == VpsState::Running && compute.outages().open_of(vps.id).is_none()
+        })
+    }
+}
+
+impl Compute {
+    /// Whether the leader should read the log, and submit `Report::EarlierChoices`.
+    pub fn lacks_earlier_choices(&self) -> bool {
+        !self.choices.knows_earlier && !self.choices.open.is_empty()
+    }
+}
+
+impl Rules<'_> {
+    /// An upgrade writes several entries, so that the audit log has a record of each default.
+    pub(in crate::decide::compute) fn set_first_defaults(&self) -> Option<Vec<Event>> {
+        let mut events = Vec::new();
+        if self.compute.awaits_defaults() {
+            events.push(DefaultsSet { defaults: Defaults::SAFE }.into());
+        }
+        if self.model.awaits_block_scope() {
+            let changes = vec![SettingChange::BlockScope(BlockScope::Servers)];
+            events.push(SettingsChanged { by: Actor::System, changes }.into());
+        }
+        if events.is_empty() {
+            return self.fence_older_networks().or_else(|| self.switch_restarts_on());
+        }
+        Some(events)
+    }
+
+    /// The host keeps this option to itself, so the server runs on untouched.
+    fn switch_restarts_on(&self) -> Option<Vec<Event>> {
+        let vps = self.model.server_awaiting_restarts()?;
+        let mut after = vps.profile.clone();
+        after.set(VpsOption::RestartWhenSilent(true));
+        Some(vec![VpsChanged { vps: vps.id, before: vps.profile.clone(), after, is_live: false }.into()])
+    }
+
+    pub(in crate::decide::compute) fn record_earlier_choices(
+        &self,
+        made: &BTreeSet<Choice>,
+    ) -> Option<Vec<Event>> {
+        if !self.compute.lacks_earlier_choices() {
+            return None;
+        }
+        let kept = made.intersection(&self.compute.choices.open);
+        let servers = Vec::from_iter(kept.filter_map(|choice| choice.server()));
+        let has_block_scope = made.contains(&Choice::BlockScope);
+        let mut parts = Vec::from_iter(servers.chunks(ChoicesFound::MAX_SERVERS).map(<[_]>::to_vec));
+        if parts.is_empty() {
+            parts.push(Vec::new());
+        }
+        Some(parts.into_iter().map(|servers| ChoicesFound { has_block_scope, servers }.into()).collect())
+    }
+}

@@ -1,0 +1,62 @@
+//! Which settings no person has chosen, so that an upgrade may give them their safe defaults.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{ChoicesFound, ComputeEvent, Event, SettingChange, SettingsEvent, VpsOption};
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+use crate::decide::compute::command::Choice;
+
+impl Choice {
+    /// The setting that an event sets.
+    pub fn made_by(event: &Event) -> Option<Self> {
+        if let Event::Settings(SettingsEvent::Changed(changed)) = event {
+            let is_scope = |change: &SettingChange| matches!(change, SettingChange::BlockScope(_));
+            return changed.changes.iter().any(is_scope).then_some(Self::BlockScope);
+        }
+        let Event::Compute(event) = event else { return None };
+        let ComputeEvent::VpsChanged(changed) = &**event else { return None };
+        let before = VpsOption::restart_when_silent(&changed.before.options);
+        let after = VpsOption::restart_when_silent(&changed.after.options);
+        (before != after).then_some(Self::Restart(changed.vps))
+    }
+
+    pub(in crate::decide::compute) const fn server(self) -> Option<VpsId> {
+        match self {
+            Self::BlockScope => None,
+            Self::Restart(vps) => Some(vps),
+        }
+    }
+}
+
+/// It begins at level 18, since the saved states before that do not say what was chosen.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct Choices {
+    /// The settings that no event is known to have set. It only shrinks.
+    pub(in crate::decide::compute) open: BTreeSet<Choice>,
+    /// Whether that also holds for the events before level 18.
+    pub(in crate::decide::compute) knows_earlier: bool,
+}
+
+impl Choices {
+    pub(super) fn begin(&mut self, servers: Vec<VpsId>) {
+        self.open = servers.into_iter().map(Choice::Restart).chain([Choice::BlockScope]).collect();
+    }
+
+    pub(super) fn follow(&mut self, event: &Event) {
+        if let Some(choice) = Choice::made_by(event) {
+            self.open.remove(&choice);
+        }
+    }
+
+    pub(super) fn apply_found(&mut self, found: &ChoicesFound) {
+        if found.has_block_scope {
+            self.open.remove(&Choice::BlockScope);
+        }
+        for vps in &found.servers {
+            self.open.remove(&Choice::Restart(*vps));
+        }
+        self.knows_earlier = true;
+    }
+}

@@ -1,0 +1,80 @@
+//! Background task that finds the settings which were chosen before an upgrade. No saved state of
+//! that time says so. The leader therefore reads the log once, and the state keeps its report.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use log_format::disk::StdDisk;
+use log_format::event::{Feature, Kind};
+use projections::decide::{Caller, Choice, CommandBody, ComputeCommand, HOUSEKEEPING, Report};
+use tokio::task::spawn_blocking;
+
+use crate::audit::StoredLog;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+const LOOK_INTERVAL: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(60);
+/// Between two runs once nothing is left to do.
+const REST: Duration = Duration::from_secs(86_400);
+
+pub(crate) struct EarlierChoices {
+    host: Arc<HostHandle>,
+}
+
+impl EarlierChoices {
+    pub(crate) const fn new(host: Arc<HostHandle>) -> Self {
+        Self { host }
+    }
+
+    fn is_done(&self) -> bool {
+        let views = self.host.views();
+        Feature::ChosenSettings.is_in(views.level()) && !views.compute.lacks_earlier_choices()
+    }
+
+    fn is_due(&self) -> bool {
+        let is_leader = self.host.is_leader();
+        let views = self.host.views();
+        // A cluster's first defaults may leave nothing to find.
+        is_leader && views.compute.defaults().is_some() && views.compute.lacks_earlier_choices()
+    }
+
+    async fn report(&self) -> anyhow::Result<()> {
+        let host = Arc::clone(&self.host);
+        let made = spawn_blocking(move || choices_in_log(&host)).await?;
+        let made = made.context("look in the log for the settings that were chosen")?;
+        let body = CommandBody::compute(ComputeCommand::Report(Report::EarlierChoices(made)));
+        // The next run repeats a report that was lost.
+        drop(self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
+        Ok(())
+    }
+}
+
+fn choices_in_log(host: &HostHandle) -> anyhow::Result<BTreeSet<Choice>> {
+    let applied = host.views().applied();
+    let history = host.history();
+    let log = StoredLog::applied(&StdDisk, &host.data, &history, host.identity.cluster, applied)?;
+    let mut made = BTreeSet::new();
+    log.each_of_kinds(
+        |kind| matches!(kind, Kind::SettingsChanged | Kind::VpsChanged),
+        |_, envelope| {
+            made.extend(envelope.events.iter().filter_map(|recorded| Choice::made_by(&recorded.event)));
+        },
+    )?;
+    Ok(made)
+}
+
+impl BackgroundTask for EarlierChoices {
+    const NAME: &'static str = "earlier_choices";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        if self.is_due()
+            && let Err(error) = self.report().await
+        {
+            return TaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}"));
+        }
+        TaskOutcome::ok(if self.is_done() { Next::After(REST) } else { Next::OnLogOrAfter(LOOK_INTERVAL) })
+    }
+}
