@@ -89,7 +89,7 @@ class Office:
         lab.host.inside(server.name, "sh", "-e", given=SET_UP.format(carrier=self.carrier.address, **vars(self.plan)))
         server.await_sip()
         lab.host.palisade(f"calls fraud {customer} --mode enforce")
-        lab.host.palisade(f"calls keep --customer {customer} --summary-days 0 --yes")
+        lab.host.palisade(f"calls keep --customer {customer} --summary-days 0 --confirm")
         self.ports = itertools.count(6000)
 
     async def asterisk(self, command: str) -> None:

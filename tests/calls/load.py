@@ -133,7 +133,7 @@ def full(lab: Hoster) -> None:
     modest, greedy = lab.server("kamailio", "modest"), lab.server("busybox", "greedy")
     [record] = modest.records(place([Call(modest.phone(), modest.phone(), 1)]))
     messages, size = modest.trace(f"--call {record['id']}"), lab.rows("calls keep")["size_bytes"]
-    lab.host.palisade("calls keep --size 1M --yes")
+    lab.host.palisade("calls keep --size 1M --confirm")
     with Puppet(greedy) as puppet:
         puppet.hang_up(first := puppet.dial(0))
         for number in paced(10_000, 300):

@@ -166,7 +166,7 @@ def privacy(lab: Hoster) -> None:
                                capture_output=True, text=True, check=False)
         expect("files", found.stdout.split(), [])
     with lab.checks.that("a customer can choose to have no messages kept"):
-        lab.host.palisade(f"calls keep --partition {own.customer} --message-days 0 --yes")
+        lab.host.palisade(f"calls keep --partition {own.customer} --message-days 0 --confirm")
         time.sleep(3)
         [record] = own.records(place([Call(own.phone(), ECHO, 1)]))
         expect("messages", own.trace(f"--call {record['id']}"), [])

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{AddressList, Dataset, PortRange, ServiceCheck, Standing};
+use log_format::event::{AddressList, CallRetention, Dataset, PortRange, ServiceCheck, Standing};
 use log_format::time::Timestamp;
 use projections::decide::precedence::names_one_address;
-use projections::decide::{PairStanding, Vps};
+use projections::decide::{PairStanding, RetentionChange, Vps};
 use projections::read::ReadModels;
 
 use crate::error::{ApiError, Code};
@@ -119,6 +119,33 @@ pub(super) fn of_retention(views: &ReadModels, wanted: &Dataset, now: Timestamp)
     let noun = if lost.len() == 1 { "backup" } else { "backups" };
     let servers = listed(&Vec::from_iter(servers))?;
     Some(format!("erase {} {noun} of {servers}", lost.len()))
+}
+
+/// What a change of how long calls are kept would do to their records. Only the hosts' stores know
+/// which there are, so it names the limits.
+pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) -> Option<String> {
+    let CallRetention { message_days, summary_days } =
+        views.compute.call_retention(wanted.partition.as_deref());
+    let older = |what: &str, days: u16| match days {
+        0 => format!("all {what}"),
+        1 => format!("the {what} that are older than 1 day"),
+        _ => format!("the {what} that are older than {days} days"),
+    };
+    let mut lost = Vec::new();
+    if let Some(days) = wanted.summary_days.filter(|days| *days < summary_days) {
+        lost.push(older("call records", days));
+    }
+    // Messages are never kept longer than their calls.
+    let limits = wanted.message_days.into_iter().chain(wanted.summary_days);
+    if let Some(days) = limits.min().filter(|days| *days < message_days) {
+        lost.push(older("SIP messages", days));
+    }
+    let is_smaller = wanted.size_bytes.is_some_and(|bytes| bytes < views.compute.call_store_bytes());
+    if is_smaller && wanted.partition.is_none() && 0 < summary_days {
+        lost.push("the oldest calls that exceed the new size".to_owned());
+    }
+    let whose = wanted.partition.as_deref().unwrap_or("every customer");
+    (!lost.is_empty()).then(|| format!("erase {}, for {whose}", lost.join(" and ")))
 }
 
 /// What a failback of these servers would do to those that have not fled from their former host.

@@ -266,7 +266,7 @@ async fn calls_need_their_privilege_and_each_reader_is_audited_once() {
         |record: &&Value| record["action"] == "calls.read" && record.to_string().contains("bo@a.net");
     assert_eq!(records.iter().filter(is_reading).count(), 2, "one for the lists, and one for the messages");
     let keep = async |days: u16| {
-        customer.patch("/api/v1/partitions/bank/calls", &json!({ "summary_days": days })).await
+        customer.patch("/api/v1/partitions/bank/calls?confirm=true", &json!({ "summary_days": days })).await
     };
     assert!(keep(31).await.body.contains("0 to 30 days"));
     assert_eq!(keep(0).await.ok()["message_days"], 0);

@@ -54,6 +54,27 @@ async fn one_account_is_blocked_at_once_by_its_address_but_not_among_others() {
 }
 
 #[tokio::test]
+async fn calls_are_kept_for_less_time_only_with_a_confirmation() {
+    let host = Host::start();
+    let local = host.local();
+    let path = "/api/v1/calls/settings";
+    local.patch(path, &json!({ "message_days": 10, "summary_days": 40 })).await.ok();
+    for (form, lost) in [
+        (json!({ "message_days": 0 }), "erase all SIP messages, for every customer"),
+        (json!({ "summary_days": 20 }), "erase the call records that are older than 20 days, for"),
+        (json!({ "summary_days": 5 }), "and the SIP messages that are older than 5 days"),
+        (json!({ "size_bytes": 1 << 20 }), "the oldest calls"),
+    ] {
+        let refused = local.patch(path, &form).await;
+        assert_eq!(refused.code(), "would_harm");
+        assert!(refused.body.contains(lost), "{}", refused.body);
+    }
+    assert_eq!(local.get(path).await.ok()["message_days"], 10);
+    let kept = local.patch(&format!("{path}?confirm=true"), &json!({ "summary_days": 5 })).await.ok();
+    assert_eq!(kept["message_days"], 5);
+}
+
+#[tokio::test]
 async fn a_customer_hears_of_his_own_offices_only_and_his_networks_spare_them() {
     let site = Site::start().await;
     work_from(&site, 31, "bank2", 2).await;

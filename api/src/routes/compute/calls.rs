@@ -30,11 +30,14 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/calls/capture", |call| Box::pin(download_trace(call))).may(Privilege::CallsRead),
     Route::get("/calls/quality", |call| Box::pin(quality(call))).may(Privilege::CallsRead),
     Route::get("/calls/settings", |call| Box::pin(settings::show(call))).may(Privilege::HostRead),
-    Route::patch("/calls/settings", |call| Box::pin(settings::change(call))).may(Privilege::SettingsEdit),
+    Route::patch("/calls/settings", |call| Box::pin(settings::change(call)))
+        .may(Privilege::SettingsEdit)
+        .names_harm(),
     Route::get("/partitions/{partition}/calls", |call| Box::pin(settings::show(call)))
         .may(Privilege::VpsRead),
     Route::patch("/partitions/{partition}/calls", |call| Box::pin(settings::change(call)))
-        .may(Privilege::VpsEdit),
+        .may(Privilege::VpsEdit)
+        .names_harm(),
     Route::get("/partitions/{partition}/tolls", |call| Box::pin(settings::show_tolls(call)))
         .may(Privilege::VpsRead),
     Route::put("/partitions/{partition}/tolls", |call| Box::pin(settings::set_tolls(call)))

@@ -45,8 +45,10 @@
 
   async function save(before: Settings, typed: Typed): Promise<void> {
     const change = changeOf(before, typed);
-    if (erases(before, change) && !(await questions.ask(say.erase))) return;
-    if (Object.keys(change).length > 0) await api.write('PATCH', path, change);
+    const isErasure = erases(before, change);
+    if (isErasure && !(await questions.ask(say.erase))) return;
+    const query = isErasure ? '?confirm=true' : '';
+    if (Object.keys(change).length > 0) await api.write('PATCH', `${path}${query}`, change);
     form = null;
     done(title, say.saved);
   }

@@ -10,7 +10,7 @@ use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::compute::options::parse_always_called;
 use crate::routes::compute::parse_choice;
-use crate::routes::respond;
+use crate::routes::{harm, respond};
 
 fn shown(call: &Call) -> Result<CallSettings, ApiError> {
     let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
@@ -42,6 +42,8 @@ pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let change =
         RetentionChange { partition: shown(&call)?.partition, message_days, summary_days, size_bytes };
+    let harm = harm::of_call_retention(&call.app.ports.reads.views(), &change);
+    harm::check(harm, call.is_confirmed)?;
     call.submit(CommandBody::compute(ComputeCommand::KeepCalls(change))).await?;
     respond::json(StatusCode::OK, &shown(&call)?)
 }
