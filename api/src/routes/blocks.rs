@@ -66,11 +66,11 @@ async fn block_all(mut call: Call) -> Result<Response, ApiError> {
 
 /// What the blocks that are not confirmed would do to working phones.
 fn harm_of(app: &App, posted: &[PostBlock]) -> Option<String> {
-    let unconfirmed = posted.iter().filter(|posted| !posted.confirm);
-    let addresses = unconfirmed.filter_map(|posted| parse_address("address", &posted.address).ok());
-    let entries = Vec::from_iter(addresses.map(IpNet::from));
+    let entry_of = |posted: &PostBlock| parse_address("address", &posted.address).ok().map(IpNet::from);
+    let entries = Vec::from_iter(posted.iter().filter_map(entry_of));
+    let confirmed = Vec::from_iter(posted.iter().filter(|posted| posted.confirm).filter_map(entry_of));
     let now = app.ports.reads.now();
-    harm::of_dropping(&app.ports.reads.views(), &entries, now)
+    harm::of_dropping(&app.ports.reads.views(), &entries, &confirmed, now)
 }
 
 /// The caller's address, if a block of it would lock him out; `None` if the rules never block it.

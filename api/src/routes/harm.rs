@@ -40,11 +40,20 @@ pub(super) fn check_with_lock_out<T>(
     Err(ApiError::new(Code::WouldHarm, advice).with(|problem| problem.harm = Some(harm)))
 }
 
-/// What the provider's block or denial of these entries would do.
-pub(super) fn of_dropping(views: &ReadModels, entries: &[IpNet], now: Timestamp) -> Option<String> {
+/// What the provider's block or denial of these entries would do, apart from the confirmed ones.
+pub(super) fn of_dropping(
+    views: &ReadModels,
+    entries: &[IpNet],
+    confirmed: &[IpNet],
+    now: Timestamp,
+) -> Option<String> {
     of_dropping_at(entries, |address| {
         let is_denied = views.denylist.place(AddressList::Deny, address.into(), now).is_some();
-        if is_denied { Vec::new() } else { views.standing.of(address, now).collect() }
+        if is_denied || confirmed.contains(&IpNet::from(address)) {
+            Vec::new()
+        } else {
+            views.standing.of(address, now).collect()
+        }
     })
 }
 

@@ -192,7 +192,7 @@ fn check_denial(call: &Call, networks: &[IpNet]) -> Result<(), ApiError> {
         return Ok(());
     }
     let now = call.app.ports.reads.now();
-    let harm = harm::of_dropping(&call.app.ports.reads.views(), networks, now);
+    let harm = harm::of_dropping(&call.app.ports.reads.views(), networks, &[], now);
     let checked = check_lock_out(&call.app, call.request.address(), AddressList::Deny, networks);
     harm::check_with_lock_out(harm, call.is_confirmed, checked)
 }

@@ -50,6 +50,8 @@ async fn one_account_is_blocked_at_once_by_its_address_but_not_among_others() {
     work_from(&site, 31, "bank2", 1).await;
     let pasted = json!({ "items": [{ "network": "192.0.2.31" }, { "network": "192.0.2.66" }] });
     assert!(harm(&site.host, "lists/deny", pasted).await.contains("1 working phone at 192.0.2.31"));
+    let items = json!([{ "address": "192.0.2.31" }, { "address": "192.0.2.66", "confirm": true }]);
+    assert!(harm(&site.host, "blocks/batch", json!({ "items": items })).await.contains("1 working phone"));
     site.post("blocks", json!({ "address": "192.0.2.31" })).await;
 }
 
