@@ -88,6 +88,35 @@ fn a_move_keeps_its_deadline_for_later_and_stops_in_a_new_epoch() {
 }
 
 #[test]
+fn a_rollback_that_is_fetching_its_data_waits_too() {
+    for is_cancelled in [true, false] {
+        let mut cluster = running();
+        cluster.complete(ComputeCommand::Replicate(cluster.pbx));
+        let point = cluster.state().replicas(cluster.vps("pbx")).next().unwrap().id;
+        let place = cluster.vps("pbx").place.clone();
+        cluster.report(ONE, Report::Lost { vps: cluster.pbx, pool: place.pool, points: vec![point] });
+        cluster.grant(ComputeCommand::Rollback(point));
+        let task = cluster.job().id;
+        assert_eq!(cluster.job().step(), Some(Step::Send));
+        let failover = cluster.suspect_its_host();
+        assert_eq!(cluster.answer_for(task, Ok(Output::Done)), []);
+        if is_cancelled {
+            cluster.hear_its_host_again();
+            let epoch = cluster.vps("pbx").epoch;
+            cluster.work_on(task, Some(Step::Stop));
+            assert!(epoch < cluster.vps("pbx").epoch);
+            cluster.work_on(task, None);
+            assert_eq!(cluster.outcome_of(task), Some("completed"));
+        } else {
+            let epoch = cluster.vps("pbx").epoch;
+            cluster.report(THREE, Report::Lapsed(failover));
+            assert_eq!(cluster.outcome_of(task), Some("cancelled"));
+            assert_eq!(cluster.vps("pbx").epoch, epoch);
+        }
+    }
+}
+
+#[test]
 fn an_update_keeps_the_result_of_its_command_and_is_not_rolled_back() {
     let mut cluster = running();
     cluster.update(0);

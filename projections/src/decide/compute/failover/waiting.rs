@@ -20,9 +20,10 @@ impl Job {
             | JobKind::Restart => true,
             // A move into a shared pool attaches the image before its stop.
             JobKind::Move { .. } => {
-                self.is_before(Step::Stop)
+                self.is_before_interruption()
                     && (self.is_before(Step::Attach) || !self.steps().contains(&Step::Attach))
             }
+            JobKind::Rollback { .. } => self.is_before(Step::Stop),
             JobKind::MakePool { .. }
             | JobKind::ChangePool(_)
             | JobKind::AdoptPool(_)
@@ -33,8 +34,7 @@ impl Job {
             | JobKind::Import
             | JobKind::Delete
             | JobKind::Drill { .. }
-            | JobKind::Takeover { .. }
-            | JobKind::Rollback { .. } => false,
+            | JobKind::Takeover { .. } => false,
         }
     }
 }
