@@ -164,3 +164,17 @@ fn a_telephone_system_from_a_template_is_restarted_when_it_hangs_unless_that_was
         assert_eq!(!cluster.report(ONE, silent).is_empty(), restarts, "{template}");
     }
 }
+
+#[test]
+fn a_move_at_once_replaces_one_that_waits_and_a_second_waiting_one_is_refused() {
+    let mut cluster = Cluster::awaiting(IdleWork::Move(Some(TWO)));
+    let waiting = cluster.job().clone();
+    cluster.refuse(ComputeCommand::WhenIdle(cluster.pbx, IdleWork::Move(Some(TWO)), 60), "vps_busy", "pbx");
+    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    let task = cluster.job().clone();
+    assert_eq!(cluster.state().open_jobs().count(), 1);
+    assert!(waiting.epoch < task.epoch && !task.steps().contains(&Step::AwaitIdle));
+    cluster.clean(TWO);
+    cluster.work_on(task.id, None);
+    assert_eq!(cluster.vps("pbx").place.host, TWO);
+}

@@ -63,7 +63,10 @@ impl<'a> Rules<'a> {
     }
 
     fn start_move(&self, vps: &Vps, to: PoolRef) -> Decided {
-        let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
+        // A person's newer order counts. The cluster's own moves leave a waiting one alone.
+        let is_asked = self.actor() != Actor::System;
+        let gives_way = |job: &Job| job.run().is_some() || (is_asked && job.is_move_awaiting_idle());
+        let mut events = self.end_jobs_or_refuse(vps, gives_way)?;
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Move { to })?);
         Ok(events)
     }

@@ -26,12 +26,19 @@ impl Compute {
     }
 }
 
+impl Job {
+    pub(in crate::decide::compute) fn is_move_awaiting_idle(&self) -> bool {
+        matches!(self.work, JobKind::Move { .. }) && self.awaits_idle()
+    }
+}
+
 impl Rules<'_> {
     pub(in crate::decide::compute) fn when_idle(&self, id: VpsId, work: IdleWork, seconds: u32) -> Decided {
         check_range("deadline_seconds", seconds, 0, MAX_DEADLINE_SECONDS)?;
         let events = match work {
             IdleWork::Move(to) => {
                 let vps = self.vps(id, Privilege::VpsTakeover)?;
+                self.refuse_if_busy(vps, Job::is_move_awaiting_idle)?;
                 let former = vps.former_place.as_ref().map(|place| place.host);
                 match to.or(former) {
                     Some(to) if self.compute.has(Feature::CallsSpared) => {
@@ -57,6 +64,9 @@ impl Rules<'_> {
         seconds: Option<u32>,
     ) -> Decided {
         check_range("deadline_seconds", seconds.unwrap_or(0), 0, MAX_DEADLINE_SECONDS)?;
+        if seconds.is_some() {
+            self.refuse_if_busy(self.vps(id, Privilege::VpsTakeover)?, Job::is_move_awaiting_idle)?;
+        }
         let events = self.start_move_to_pool(id, to)?;
         Ok(if let Some(seconds) = seconds { self.with_wait_for_idle(events, seconds) } else { events })
     }
