@@ -20,7 +20,7 @@ use std::time::Duration;
 use api_types::access::Problem;
 use http::StatusCode;
 use http::header::{ALLOW, CONNECTION, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
-use projections::decide::{Refusal, Refused, Rejection};
+use projections::decide::{Refusal, Refused, Rejection, Unprobed};
 use warp::reply::Response;
 
 use crate::brief::without_shell_advice;
@@ -158,6 +158,7 @@ struct Answer {
     retry_after: Option<Duration>,
     allow: Option<String>,
     must_close: bool,
+    unprobed: Option<Unprobed>,
 }
 
 impl ApiError {
@@ -175,18 +176,19 @@ impl ApiError {
             retry_after: None,
             allow: None,
             must_close: false,
+            unprobed: None,
         }))
     }
 
     /// A refusal by a rule of the cluster, with the rule's text, and its code unless a value is
     /// wrong.
     pub(crate) fn rejected(refusal: &Refusal) -> Self {
-        let Refusal { code, field, detail } = refusal;
+        let Refusal { code, field, detail, unprobed } = refusal;
         let (field, mut detail) = (field.as_deref().map(in_api_words), in_api_words(detail));
         if code == "allowlisted" {
             detail.push_str(": `palisade allow remove NETWORK` ends it");
         }
-        let error = match (code.as_str(), field) {
+        let mut error = match (code.as_str(), field) {
             ("version_conflict", _) => Self::new(Code::ChangedMeanwhile, detail),
             ("forbidden", _) => Self::new(Code::Forbidden, detail),
             ("not_found", _) => Self::new(Code::NotFound, detail),
@@ -202,7 +204,13 @@ impl ApiError {
             (_, Some(field)) => Self::new(Code::InvalidField, detail).in_field(field),
             (_, None) => Self::new(Code::Refused, detail).with(|problem| problem.code = code.as_str().into()),
         };
+        error.0.unprobed = unprobed.as_deref().cloned();
         error.with(|problem| problem.rejection = Some(code.as_str().into()))
+    }
+
+    /// The address that has to be probed before the command is sent again.
+    pub(crate) fn unprobed(&self) -> Option<&Unprobed> {
+        self.0.unprobed.as_ref()
     }
 
     /// A value that is not allowed.
@@ -288,7 +296,7 @@ impl ApiError {
 
     /// The answer on the wire.
     pub(crate) fn into_response(self, request_id: &str) -> Response {
-        let Answer { mut problem, status, retry_after, allow, must_close } = *self.0;
+        let Answer { mut problem, status, retry_after, allow, must_close, unprobed: _ } = *self.0;
         problem.r#type = format!("urn:palisade:problem:{}", problem.code);
         problem.request_id = request_id.to_owned();
         problem.brief = without_shell_advice(&problem.detail);

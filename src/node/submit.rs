@@ -407,7 +407,7 @@ impl Node {
 
 /// A refusal that is not the domain's.
 pub(super) fn refuse(code: &str, detail: String) -> Outcome {
-    Outcome::Rejected(decide::Refusal { code: code.to_owned(), field: None, detail })
+    Outcome::Rejected(decide::Refusal::new(code, detail))
 }
 
 impl Speculation {

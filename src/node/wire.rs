@@ -19,7 +19,7 @@ use log_format::event::{
 };
 use log_format::ids::{ChapterNumber, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence};
 use log_format::time::Timestamp;
-use projections::decide::{BlockItem, Caller, Command, CommandBody, Refusal};
+use projections::decide::{BlockItem, Caller, Command, CommandBody, Refusal, Unprobed};
 use protobuf::{Message, SingularPtrField};
 use thiserror::Error;
 
@@ -307,11 +307,16 @@ pub fn encode_outcome(outcome: &Outcome) -> Vec<u8> {
             message.set_kind(proto::Outcome_Kind::COMMITTED);
             message.set_index(index.get());
         }
-        Outcome::Rejected(Refusal { code, field, detail }) => {
+        Outcome::Rejected(Refusal { code, field, detail, unprobed }) => {
             message.set_kind(proto::Outcome_Kind::REJECTED);
             message.set_code(code.clone());
             message.set_field(field.clone().unwrap_or_default());
             message.set_detail(detail.clone());
+            if let Some(unprobed) = unprobed {
+                message.set_unprobed_host(unprobed.host.get());
+                message.set_unprobed_address(address_bytes(unprobed.address));
+                message.set_unprobed_network(unprobed.network.clone());
+            }
         }
         Outcome::Unknown => message.set_kind(proto::Outcome_Kind::UNKNOWN),
         Outcome::Busy => message.set_kind(proto::Outcome_Kind::BUSY),
@@ -326,7 +331,11 @@ pub fn decode_outcome(bytes: &[u8]) -> Outcome {
         proto::Outcome_Kind::COMMITTED => Outcome::Committed { index: LogIndex::new(message.get_index()) },
         proto::Outcome_Kind::REJECTED => {
             let (code, field, detail) = (message.take_code(), message.take_field(), message.take_detail());
-            Outcome::Rejected(Refusal { code, field: (!field.is_empty()).then_some(field), detail })
+            let host = HostId::new(message.get_unprobed_host());
+            let network = message.take_unprobed_network();
+            let address = address(message.get_unprobed_address()).ok();
+            let unprobed = address.map(|address| Box::new(Unprobed { host, address, network }));
+            Outcome::Rejected(Refusal { code, field: (!field.is_empty()).then_some(field), detail, unprobed })
         }
         proto::Outcome_Kind::BUSY => Outcome::Busy,
         proto::Outcome_Kind::UNKNOWN => Outcome::Unknown,
@@ -571,10 +580,19 @@ mod tests {
     #[test]
     fn outcomes_arrive_as_they_were_sent() {
         let (code, detail) = ("not_listed".to_owned(), "it is free".to_owned());
-        let rejected = Outcome::Rejected(Refusal { code, field: Some("source".to_owned()), detail });
-        for outcome in
-            [Outcome::Committed { index: LogIndex::new(7) }, rejected, Outcome::Busy, Outcome::Unknown]
-        {
+        let unprobed =
+            Unprobed { host: HostId::new(2), address: [192, 0, 2, 1].into(), network: "lan".to_owned() };
+        let asking =
+            Outcome::Rejected(Refusal { unprobed: Some(Box::new(unprobed)), ..Refusal::new("code", "text") });
+        let rejected =
+            Outcome::Rejected(Refusal { field: Some("source".to_owned()), ..Refusal::new(code, detail) });
+        for outcome in [
+            Outcome::Committed { index: LogIndex::new(7) },
+            rejected,
+            asking,
+            Outcome::Busy,
+            Outcome::Unknown,
+        ] {
             assert_eq!(decode_outcome(&encode_outcome(&outcome)), outcome);
         }
         assert_eq!(decode_outcome(b"\xff\xff"), Outcome::Unknown);

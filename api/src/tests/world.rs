@@ -346,6 +346,7 @@ impl Submit for World {
             (GeoSource::Configured, OnDoubt::Refuse) => Err(Refusal {
                 code: "countries_change".to_owned(),
                 field: None,
+                unprobed: None,
                 detail: "36 % would change; confirm it".to_owned(),
             }),
             (GeoSource::Configured, OnDoubt::Accept) => Ok(9),
@@ -367,7 +368,7 @@ impl Submit for World {
         std::future::ready(if is_refused {
             let (code, detail) =
                 ("selftest_running".to_owned(), "this host is being tested already".to_owned());
-            Err(Refusal { code, field: None, detail })
+            Err(Refusal::new(code, detail))
         } else {
             Ok(ProtectionTest {
                 is_running: step == TestStep::Start,

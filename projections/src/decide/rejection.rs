@@ -9,8 +9,8 @@ use log_format::ids::{ChapterNumber, HostId, JoinTokenId};
 use log_format::time::Timestamp;
 use thiserror::Error;
 
-use super::Refused;
 use super::protection::feeds::MAX_FEED_NAME;
+use super::{Refused, Unprobed};
 use crate::address::{NeverBlocked, shown};
 use crate::license::LicenseRefused;
 use crate::url::UrlError;
@@ -550,6 +550,22 @@ pub struct Refusal {
     pub field: Option<String>,
     /// The rejection's text.
     pub detail: String,
+    /// The address that has to be probed before the command is sent again.
+    pub unprobed: Option<Box<Unprobed>>,
+}
+
+impl Refusal {
+    /// A refusal that blames no field.
+    pub fn new(code: impl Into<String>, detail: impl Into<String>) -> Self {
+        Self { code: code.into(), field: None, detail: detail.into(), unprobed: None }
+    }
+}
+
+fn unprobed_in(rejection: &Rejection) -> Option<&Unprobed> {
+    if let Rejection::InBatch { why, .. } | Rejection::InMember { why, .. } = rejection {
+        return unprobed_in(why);
+    }
+    if let Rejection::Access(Refused::Unprobed(unprobed)) = rejection { Some(unprobed) } else { None }
 }
 
 impl From<&Rejection> for Refusal {
@@ -562,6 +578,7 @@ impl From<&Rejection> for Refusal {
             String::new()
         };
         let field = rejection.field().map(|field| format!("{item}{field}"));
-        Self { code: rejection.code().to_owned(), field, detail: rejection.to_string() }
+        let unprobed = unprobed_in(rejection).cloned().map(Box::new);
+        Self { field, unprobed, ..Self::new(rejection.code(), rejection.to_string()) }
     }
 }

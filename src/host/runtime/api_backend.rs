@@ -115,7 +115,7 @@ impl Submit for ApiBackend {
             let leader = self.host.leader().ok_or(SubmitError::NoLeader { hint: None })?;
             let refused = |detail| {
                 let code = "authority_not_rotated".to_owned();
-                SubmitError::Rejected(Refusal { code, field: None, detail })
+                SubmitError::Rejected(Refusal::new(code, detail))
             };
             if leader == self.host.identity.host {
                 return self.enrolment.rotate(by).await.map_err(refused);

@@ -142,6 +142,7 @@ impl HostHandle {
         older.map_or(refusal, |host| Refusal {
             code: "older_host".to_owned(),
             field: None,
+            unprobed: None,
             detail: format!(
                 "the leader, host {host}, runs a version that cannot read this change; upgrade all hosts"
             ),

@@ -309,7 +309,7 @@ fn watched(sip_ports: &[PortRange], candidates: &[Candidate]) -> Vec<PortRange> 
 }
 
 fn refused(code: &str, detail: impl Into<String>) -> Refusal {
-    Refusal { code: code.to_owned(), field: None, detail: detail.into() }
+    Refusal::new(code, detail)
 }
 
 fn travelling(request: &TestRequest) -> Bytes {

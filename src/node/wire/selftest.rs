@@ -129,7 +129,7 @@ pub fn decode_answers(bytes: &[u8]) -> Option<Vec<SystemAnswer>> {
 pub fn encode_report(report: &Result<ProtectionTest, Refusal>) -> Vec<u8> {
     let mut message = proto::TestReport::new();
     match report {
-        Err(Refusal { code, field: _, detail }) => {
+        Err(Refusal { code, detail, .. }) => {
             message.set_refusal_code(code.clone());
             message.set_refusal(detail.clone());
         }
@@ -149,7 +149,7 @@ pub fn decode_report(bytes: &[u8]) -> Option<Result<ProtectionTest, Refusal>> {
     let message = proto::TestReport::parse_from_bytes(bytes).ok()?;
     if !message.refusal_code.is_empty() {
         let (code, detail) = (message.refusal_code, message.refusal);
-        return Some(Err(Refusal { code, field: None, detail }));
+        return Some(Err(Refusal::new(code, detail)));
     }
     Some(Ok(ProtectionTest {
         is_running: message.is_running,
@@ -220,7 +220,7 @@ mod tests {
             failure: "broke off".to_owned(),
             systems: outcomes.map(tested).collect(),
         };
-        let refusal = Refusal { code: "code".to_owned(), field: None, detail: "text".to_owned() };
+        let refusal = Refusal::new("code", "text");
         for report in [Ok(test), Ok(ProtectionTest::default()), Err(refusal)] {
             assert_eq!(decode_report(&encode_report(&report)), Some(report));
         }

@@ -31,8 +31,8 @@ pub(super) async fn submit(
     let mut answers = Answers::new();
     for _ in 0..MAX_PROBES {
         let unprobed = match write.submit(&app.ports, with_answers(body.clone(), &answers)).await {
-            Err(error) if error.code() == Unprobed::CODE => Unprobed::parse(error.detail()).ok_or(error)?,
-            submitted => return submitted,
+            Ok(index) => return Ok(index),
+            Err(error) => error.unprobed().cloned().ok_or(error)?,
         };
         let addresses = next_addresses(&app.ports.reads.views(), &unprobed, &answers);
         let asking = app.ports.engines.find_strangers(unprobed.host, unprobed.network, addresses.clone());

@@ -1,6 +1,9 @@
 //! Why a caller may not do something, or a change of users, roles and tokens is refused.
 
+use std::net::IpAddr;
+
 use log_format::event::Text;
+use log_format::ids::HostId;
 use thiserror::Error;
 
 use super::api_tokens::MAX_API_TOKENS;
@@ -76,6 +79,20 @@ pub enum Refused {
     /// A mail cannot be sent.
     #[error("the cluster has no mail server; set one with `palisade mail set`")]
     NoMailServer,
+    /// The API probes the address and sends the command again, so no client sees this.
+    #[error("{} has yet to be probed", .0.address)]
+    Unprobed(Unprobed),
+}
+
+/// An address that a command would take, and that has yet to be probed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unprobed {
+    /// The server's host.
+    pub host: HostId,
+    /// The address.
+    pub address: IpAddr,
+    /// The name of its network.
+    pub network: String,
 }
 
 impl Refused {
@@ -100,6 +117,7 @@ impl Refused {
             Self::LinkVoid => "link_void",
             Self::Conflict(code, _) => code,
             Self::NoMailServer => "no_mail_server",
+            Self::Unprobed(_) => "address_unprobed",
         }
     }
 

@@ -26,10 +26,10 @@ fn a_new_server_and_a_clone_skip_an_address_that_answers() {
     for is_clone in [false, true] {
         let mut cluster = on_a_switch();
         let command = if is_clone { clone_of(cluster.pbx, "next") } else { create(new("next")) };
-        let refusal = cluster.ask(probed(command.clone(), &[])).unwrap_err().to_string();
+        let refusal = cluster.ask(probed(command.clone(), &[])).unwrap_err();
         let expected = Unprobed { host: ONE, address: address(3), network: "lan".to_owned() };
-        assert_eq!(Unprobed::parse(&refusal), Some(expected));
-        cluster.refuse(probed(command.clone(), &[(3, Some(STRANGER))]), Unprobed::CODE, "10.1.0.4");
+        assert_eq!(Refusal::from(&refusal).unprobed, Some(Box::new(expected)));
+        cluster.refuse(probed(command.clone(), &[(3, Some(STRANGER))]), "address_unprobed", "10.1.0.4");
         cluster.grant(probed(command, &[(3, Some(STRANGER)), (4, None)]));
         assert!(cluster.vps("next").profile.has_address(address(4)));
     }

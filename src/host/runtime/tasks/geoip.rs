@@ -231,7 +231,7 @@ fn examine(
 }
 
 fn refusal(code: &str, field: Option<&str>, detail: String) -> Refusal {
-    Refusal { code: code.to_owned(), field: field.map(str::to_owned), detail }
+    Refusal { field: field.map(str::to_owned), ..Refusal::new(code, detail) }
 }
 
 /// Fills the month, `ago` months back, into a URL.

@@ -4,50 +4,18 @@
 //! leader refuses with [`Unprobed`], and the API probes and sends the command again.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use log_format::event::{AllowedAddress, ComputeEvent, Event, Feature, Mac, VpsNetwork};
-use log_format::ids::HostId;
 
-use crate::decide::Refused;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
+use crate::decide::{Refused, Unprobed};
 
 /// A span of fewer addresses may well belong to one machine.
 const MIN_CONTROL_SPAN: u128 = 8;
 /// A machine that answers for so many control addresses answers for all.
 const CONTROLS_OF_A_PROXY: usize = 2;
-
-/// An address that a command would take, and that has yet to be probed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Unprobed {
-    /// The server's host.
-    pub host: HostId,
-    /// The address.
-    pub address: IpAddr,
-    /// The name of its network.
-    pub network: String,
-}
-
-impl Unprobed {
-    /// The code of the refusal whose text this is. No client sees it.
-    pub const CODE: &str = "address_unprobed";
-
-    /// Reads the text of such a refusal.
-    pub fn parse(text: &str) -> Option<Self> {
-        let (host, rest) = text.split_once(' ')?;
-        let (address, network) = rest.split_once(' ')?;
-        let host = HostId::new(host.parse().ok()?);
-        Some(Self { host, address: address.parse().ok()?, network: network.to_owned() })
-    }
-}
-
-impl fmt::Display for Unprobed {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{} {} {}", self.host.get(), self.address, self.network)
-    }
-}
 
 fn number_of(address: IpAddr) -> u128 {
     match address {
@@ -133,7 +101,7 @@ impl Rules<'_> {
             let network = self.compute.network(&given.network);
             if !is_known && network.is_some_and(|network| self.compute.needs_address_probe(network)) {
                 let unprobed = Unprobed { host, address: given.address, network: given.network.clone() };
-                return Err(Refused::Conflict(Unprobed::CODE, unprobed.to_string()));
+                return Err(Refused::Unprobed(unprobed));
             }
         }
         Ok(())
