@@ -37,7 +37,6 @@ pub enum Command {
         #[arg(value_parser = parse_ip_address)]
         old: IpAddr,
         /// The new address [default: the next free one]
-        #[arg(required_unless_present = "network")]
         new: Option<String>,
         /// The network of the new address
         #[arg(long, value_name = "NAME")]
