@@ -34,7 +34,14 @@ impl<'a> Rules<'a> {
             })
             .filter(|_| needs.location.is_none())
             .map(|place| place.pool.as_str());
-        self.start_move(vps, self.place_on(to, Needs { pool, ..needs })?)
+        let must_fit = if self.has_booked_room(vps, to) { None } else { needs.must_fit };
+        self.start_move(vps, self.place_on(to, Needs { pool, must_fit, ..needs })?)
+    }
+
+    /// Whether a server's memory counts on a host already, for a move that the next one replaces.
+    fn has_booked_room(&self, vps: &Vps, host: HostId) -> bool {
+        let mut waiting = self.jobs_on(vps.id).filter(|job| job.is_move_awaiting_idle());
+        waiting.any(|job| job.work.target().is_some_and(|to| to.host == host))
     }
 
     pub(in crate::decide::compute) fn start_move_to_pool(&self, id: VpsId, to: &PoolRef) -> Decided {
@@ -56,7 +63,8 @@ impl<'a> Rules<'a> {
                 "takes no snapshots of {own}; use `palisade server export` and `import` for {name}"
             ));
         }
-        let must_fit = (to.host != vps.place.host).then_some(&vps.profile);
+        let is_booked = to.host == vps.place.host || self.has_booked_room(vps, to.host);
+        let must_fit = (!is_booked).then_some(&vps.profile);
         let to =
             self.place_on(to.host, Needs { pool: Some(&to.pool), must_fit, ..Needs::of(&vps.profile) })?;
         self.need_free_image(vps, &to).and_then(|()| self.start_move(vps, to))
