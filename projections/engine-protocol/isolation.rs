@@ -7,6 +7,8 @@ use log_format::event::Filtered;
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
+use crate::Inbound;
+
 /// The bit in the kernel's packet mark on a frame that the address filter would drop if it were on.
 /// It does not leave the host, and a guest cannot set it or clear it.
 pub const FORGED_MARK: u32 = 0x0010_0000;
@@ -30,6 +32,9 @@ pub struct Isolation {
     /// The servers that may send nothing, since their customer is suspended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unplugged: Vec<VpsId>,
+    /// What the inbound rules of the servers admit.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub inbound: Inbound,
 }
 
 /// What one server may reach of that which [`Isolation`] closes.

@@ -10,6 +10,7 @@ pub mod audio;
 mod ceph_files;
 pub mod fencing;
 mod figures;
+mod inbound;
 mod isolation;
 mod lease;
 mod listing;
@@ -41,6 +42,7 @@ pub use self::alone::{AloneRequest, AloneResult, Startable, Tenure};
 pub use self::archives::{ArchiveRequest, ArchiveSession, Arrival, HeldCopy, Holding, ServerSource};
 pub use self::ceph_files::{CephFlaw, check_ceph_pool, read_ceph_files};
 pub use self::figures::{BusiestProcesses, Counters};
+pub use self::inbound::{Admitted, Inbound, PortVisit, PortVisits, USUAL_SIP_PORTS, with_usual_sip_ports};
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::lease::LeaseGrant;
 pub use self::listing::{Listed, Listing, MACHINE_ID_FILE, Pass};
@@ -316,6 +318,8 @@ pub enum EngineRequest {
     Capacity(Vec<IpAddr>),
     /// Sets what guests must not reach. Answered by [`EngineResponse::Filtered`].
     Isolate(Isolation),
+    /// Asks who has reached the ports of a server. Answered by [`EngineResponse::Visits`].
+    Visits(VpsId),
     /// Sets the host's tunnels, routes, forwards and hooks. Answered by [`EngineResponse::Routed`].
     Route(Routing),
     /// Creates the volume of a virtual server. Fails if a volume of an earlier epoch still exists.
@@ -535,6 +539,8 @@ pub enum EngineResponse {
     Capacity(Capacity),
     /// The running servers whose filters have met something in the last hour.
     Filtered(Vec<FilterReport>),
+    /// Who has reached the ports of a server; `None` if it does not run, or nothing notes that.
+    Visits(Option<PortVisits>),
     /// The state of the host's routing.
     Routed(Box<RoutingReport>),
     /// The finished snapshots.

@@ -67,6 +67,9 @@ pub struct Gauges {
     /// Whether its output shows that systemd has ended its boot in emergency mode.
     #[serde(default)]
     pub is_in_emergency: Option<bool>,
+    /// Whether it has inbound rules that the kernel does not enforce.
+    #[serde(default)]
+    pub lacks_port_rules: Option<bool>,
 }
 
 /// What has gone wrong in a guest around a snapshot.

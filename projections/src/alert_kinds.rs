@@ -132,6 +132,7 @@ kinds! {
     SlowLink = "slow-link", Warning, Some(0), "Replication Transfer Rate Low";
     CycleTooShort = "cycle-too-short", Warning, SET_UP, "Job Interval Too Short";
     JobEmpty = "job-empty", Warning, SET_UP, "Job Without Servers";
+    PortsUnguarded = "ports-unguarded", Warning, Some(10), "Inbound Rules Not in Force";
     PacketsFiltered = "packets-filtered", Warning, SET_UP, "Packets Filtered";
     WatchOnly = "watch-only", Warning, SET_UP, "Cluster in Watch-Only Mode";
     NotDropping = "not-dropping", Warning, SET_UP, "Host Drops Nothing";

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use engine_protocol::session::{Frame, SessionRequest};
-use engine_protocol::{Progress, Space, Usage};
+use engine_protocol::{PortVisits, Progress, Space, Usage};
 use futures_util::future::BoxFuture;
 use log_format::event::{Mac, Problem, Rate};
 use log_format::ids::{HostId, JobId, VpsId};
@@ -41,6 +41,9 @@ pub trait Engines: super::Remotes {
 
     /// What a virtual server uses on its host.
     fn usage(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<Usage>>;
+
+    /// Who has reached the ports of a server on its host; `None` if that is unknown.
+    fn port_visits(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<PortVisits>>;
 
     /// Has a host write down what its service can do now, for example after an installation.
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()>;

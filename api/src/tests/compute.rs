@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use engine_protocol::session::{Frame, SessionRequest};
-use engine_protocol::{ArchiveSession, Process, Progress, Space, Usage};
+use engine_protocol::{ArchiveSession, PortVisit, PortVisits, Process, Progress, Space, Usage};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
@@ -73,6 +73,22 @@ impl Engines for Figures {
         let usage =
             Usage { referenced_bytes: Some(40_000_000_000), processes: vec![process], ..Usage::default() };
         async { Some(usage) }.boxed()
+    }
+
+    fn port_visits(&self, _: HostId, _: VpsId) -> BoxFuture<'_, Option<PortVisits>> {
+        let visit = |port, from: [u8; 4], is_refused, seconds_ago| PortVisit {
+            port,
+            is_udp: false,
+            from: from.into(),
+            is_refused,
+            seconds_ago,
+        };
+        let visits = vec![
+            visit(22, [198, 51, 100, 7], false, 60),
+            visit(443, [203, 0, 113, 9], false, 120),
+            visit(3_306, [203, 0, 113, 66], true, 5),
+        ];
+        async { Some(PortVisits { visits, watched_seconds: 3_600, ..PortVisits::default() }) }.boxed()
     }
 
     fn refresh(&self, _: HostId) -> BoxFuture<'_, ()> {

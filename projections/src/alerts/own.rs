@@ -313,6 +313,7 @@ fn of_server(
         findings.undecided.insert(about.id(AlertKind::ServerOffNetwork));
     }
     of_snapshot(&about, facts, findings);
+    of_ports(&about, facts.gauges, findings);
     of_guest(shown, &about, facts, findings);
     audio::of_server(&about, &facts.audio, findings);
     of_limits(shown, (vps, &about), facts.gauges, findings);
@@ -391,6 +392,18 @@ fn of_guest(shown: Hosting<'_>, about: &About, facts: &ServerFacts, findings: &m
             &format!("see that it runs again; `palisade server set {name} --memory SIZE` raises the limit"),
         )
     }));
+}
+
+fn of_ports(about: &About, gauges: Gauges, findings: &mut Findings) {
+    match gauges.lacks_port_rules {
+        Some(true) => findings.found.push(about.alert(
+            AlertKind::PortsUnguarded,
+            &format!("{}: its host cannot apply its inbound rules, so its ports may be open", about.name()),
+            "the host needs nftables and Linux 5.16; `journalctl -u palisade-engines` there shows other causes",
+        )),
+        Some(false) => {}
+        None => _ = findings.undecided.insert(about.id(AlertKind::PortsUnguarded)),
+    }
 }
 
 fn of_snapshot(about: &About, facts: &ServerFacts, findings: &mut Findings) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use engine_protocol::{Isolation, Reach, tunnel_address};
+use engine_protocol::{Inbound, Isolation, Reach, tunnel_address};
 use log_format::event::{JobKind, NetworkRouting, VpsNetwork};
 use log_format::ids::HostId;
 
@@ -20,7 +20,8 @@ pub struct ClusterPorts {
     pub console_ports: BTreeSet<u16>,
 }
 
-/// The isolation of one host's guests. Equal states give equal values.
+/// The isolation of one host's guests, without what [`super::inbound::inbound`] adds. Equal states
+/// give equal values.
 pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isolation {
     let own_networks = compute.networks().filter(|network| compute.is_own(network) == Some(true));
     let (mut hosts, mut peer_ports) = (cluster.addresses, cluster.peer_ports);
@@ -47,5 +48,6 @@ pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isol
         private_networks: private.iter().map(|network| network.range).collect(),
         servers: servers().map(reach).collect(),
         unplugged: servers().filter(|vps| compute.is_suspended(vps)).map(|vps| vps.id).collect(),
+        inbound: Inbound::default(),
     }
 }

@@ -308,6 +308,7 @@ impl Engine {
             | EngineRequest::ChangePool(..)
             | EngineRequest::Capacity(_)
             | EngineRequest::Isolate(_)
+            | EngineRequest::Visits(_)
             | EngineRequest::Route(_)
             | EngineRequest::Watch(_)
             | EngineRequest::Alone(_)
@@ -362,6 +363,7 @@ impl Engine {
             | EngineRequest::Points { .. }
             | EngineRequest::Capacity(_)
             | EngineRequest::Isolate(_)
+            | EngineRequest::Visits(_)
             | EngineRequest::Route(_)
             | EngineRequest::Watch(_)
             | EngineRequest::Alone(_)

@@ -4,11 +4,12 @@
 //! ```text
 //! server/port-up               the script that sets up a new port
 //! server/lease                 exists while the script must give a port the deadline of a lease
-//! server/ports/settings.json   what the server may send
+//! server/ports/settings.json   what the server may send and receive
 //! server/ports/N.sh            the commands and rules for the port of card N
 //! server/ports/N.port          the name of that port
 //! server/ports/errors          what the script last printed
 //! server/ports/failed          exists while a filter that is needed cannot be loaded
+//! server/ports/unguarded       exists while the inbound rules cannot be loaded
 //! ```
 
 pub(crate) mod access;
@@ -17,6 +18,7 @@ pub(crate) mod kernel;
 pub(crate) mod reports;
 pub(crate) mod rules;
 pub(crate) mod settings;
+pub(crate) mod visits;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -39,6 +41,7 @@ const FOLDER: &str = "ports";
 const SETTINGS: &str = "settings.json";
 const ERRORS: &str = "errors";
 const FAILED: &str = "failed";
+const UNGUARDED: &str = "unguarded";
 
 /// Fails if a server must not run without its rules, and this host cannot load them.
 pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
@@ -84,8 +87,21 @@ impl PortFiles<'_> {
     }
 
     pub(crate) fn note_failure(self, has_failed: bool) {
-        let path = self.path(FAILED);
-        let _noted_at_the_next_repair = if has_failed { fs::write(path, "") } else { records::remove(&path) };
+        self.note(FAILED, has_failed);
+    }
+
+    /// Whether the server has inbound rules that the kernel does not have.
+    pub(crate) fn is_unguarded(self) -> bool {
+        self.path(UNGUARDED).exists()
+    }
+
+    pub(crate) fn note_unguarded(self, is_unguarded: bool) {
+        self.note(UNGUARDED, is_unguarded);
+    }
+
+    fn note(self, name: &str, is_true: bool) {
+        let path = self.path(name);
+        let _noted_at_the_next_repair = if is_true { fs::write(path, "") } else { records::remove(&path) };
     }
 
     /// Writes the settings, and the script of each card. Unchanged files are left alone.
@@ -192,6 +208,12 @@ fn script(rules: &PortRules) -> String {
     // A deletion makes `nft` wait for the kernel, so a card's first port goes without one.
     lines.push(format!("detach=; [ ! -e ports/$card.port ] || detach='{}'", rules.detach()));
     let or_go_on = if rules.is_needed { "" } else { " 2>/dev/null || true" };
-    lines.push(format!("nft --file - <<END{or_go_on}\n$detach\n{}END\n", rules.load("$port")));
+    if rules.fallback.is_some() {
+        // Inbound rules that fail must not keep the server from its phones. The service notices it.
+        let load = rules.load("$port");
+        lines.push(format!("nft --file - <<END 2>/dev/null && return\n$detach\n{load}END"));
+    }
+    let load = rules.without_inbound().load("$port");
+    lines.push(format!("nft --file - <<END{or_go_on}\n$detach\n{load}END\n"));
     lines.join("\n")
 }

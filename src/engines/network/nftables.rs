@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::time::Duration;
 
 use rustix::net::netlink::NETFILTER;
 
@@ -22,6 +23,7 @@ const NFTA_SET_ELEM_LIST_TABLE: u16 = 1;
 const NFTA_SET_ELEM_LIST_SET: u16 = 2;
 const NFTA_SET_ELEM_LIST_ELEMENTS: u16 = 3;
 const NFTA_SET_ELEM_KEY: u16 = 1;
+const NFTA_SET_ELEM_EXPIRATION: u16 = 5;
 const NFTA_DATA_VALUE: u16 = 1;
 /// The `nfgenmsg` that selects the family `netdev`.
 const NETDEV: [u8; 4] = [5, 0, 0, 0];
@@ -60,17 +62,26 @@ pub(super) fn chains(table: &str) -> io::Result<BTreeMap<String, Chain>> {
 
 /// The keys in a set of the family `netdev`; none if there is no such set.
 pub(super) fn elements(table: &str, set: &str) -> io::Result<Vec<Vec<u8>>> {
+    Ok(timed_elements(table, set)?.into_iter().map(|(key, _)| key).collect())
+}
+
+/// The same, each with the time until it expires.
+pub(super) fn timed_elements(table: &str, set: &str) -> io::Result<Vec<(Vec<u8>, Duration)>> {
     let request = [NETDEV.into(), text(NFTA_SET_ELEM_LIST_TABLE, table), text(NFTA_SET_ELEM_LIST_SET, set)];
     let read = |body: &[u8]| {
         let listed = attributes(attribute(body.get(NETDEV.len()..)?, NFTA_SET_ELEM_LIST_ELEMENTS)?);
-        let keys = listed
-            .filter_map(|(_, element)| attribute(attribute(element, NFTA_SET_ELEM_KEY)?, NFTA_DATA_VALUE));
-        Some(Vec::from_iter(keys.map(<[u8]>::to_vec)))
+        Some(Vec::from_iter(listed.filter_map(|(_, element)| timed_element(element))))
     };
     match query(Some(NETFILTER), (NFT_MSG_GETSETELEM, NLM_F_DUMP), &request.concat(), read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         found => found.map(|lists| lists.concat()),
     }
+}
+
+fn timed_element(element: &[u8]) -> Option<(Vec<u8>, Duration)> {
+    let key = attribute(attribute(element, NFTA_SET_ELEM_KEY)?, NFTA_DATA_VALUE)?;
+    let millis = attribute(element, NFTA_SET_ELEM_EXPIRATION).and_then(|bytes| bytes.first_chunk().copied());
+    Some((key.to_vec(), Duration::from_millis(millis.map_or(0, u64::from_be_bytes))))
 }
 
 /// An attribute that holds a string with its final zero.

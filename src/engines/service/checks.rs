@@ -86,6 +86,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::Vitals
         | EngineRequest::Space
         | EngineRequest::Inspect(_)
+        | EngineRequest::Visits(_)
         | EngineRequest::Counters(_)
         | EngineRequest::BusiestProcesses
         | EngineRequest::Points { .. }

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{FilterReport, Isolation, RunConfig};
+use engine_protocol::{FilterReport, Isolation, PortVisits, RunConfig};
 use log_format::event::{Mac, Problem};
 use log_format::ids::VpsId;
 
@@ -17,7 +17,7 @@ use crate::network::filter::kernel::{self, Kernel};
 use crate::network::filter::reports::Noticed;
 use crate::network::filter::rules::{self, CardId, PortRules, Table};
 use crate::network::filter::settings::Settings;
-use crate::network::filter::{self, PortFiles};
+use crate::network::filter::{self, PortFiles, visits};
 use crate::network::netlink::{self, Link};
 use crate::network::{ports, resets};
 use crate::problem::IoContext;
@@ -149,6 +149,19 @@ impl Filters {
         Ok(reports)
     }
 
+    /// Who has reached the ports of a server; `None` if it does not run, or its filter notes none.
+    pub(super) fn visits(&self, vps: VpsId) -> Result<Option<PortVisits>, Problem> {
+        let place = self.places.of(vps);
+        let files = PortFiles(&place.folder);
+        let Some(settings) = files.settings() else { return Ok(None) };
+        if guest(&place).is_none() || files.is_unguarded() {
+            return Ok(None);
+        }
+        let found = visits::read(&self.table, &place.folder, &settings).doing("read a server's visitors")?;
+        let phones = Access::of(&held(&self.state).isolation, vps, &settings).phones.to_vec();
+        Ok(found.map(|found| PortVisits { phones, ..found }))
+    }
+
     /// Restores rules that another program has removed, and removes those of ports that have gone.
     pub(super) fn watch(&self) {
         let (mut seen, mut repaired) = (None::<Kernel>, Instant::now());
@@ -235,27 +248,40 @@ impl Filters {
         server.save().map(|()| server)
     }
 
-    /// Loads the rules for the ports that these servers have now.
+    /// Loads the rules for the ports that these servers have now. If those of a single server fail,
+    /// it gets them without its inbound rules, so that these keep no phone from it.
     fn load(&self, isolation: &Isolation, servers: &[Server]) -> Result<(), Problem> {
-        let load = || {
-            if servers.iter().all(|server| server.cards.is_empty()) {
-                return Ok(());
-            }
-            let (kernel, mut wanted) = (Kernel::read(&self.table)?, Vec::new());
-            for server in servers {
-                server.adopt_ports(&kernel.links)?;
-                let port = |rules: &PortRules| server.files().port(rules.card.number, &kernel.links);
-                wanted.extend(server.cards.iter().filter_map(|rules| Some((rules, port(rules)?))));
-            }
-            kernel.provide(isolation, &wanted)
-        };
-        let outcome = load();
-        if outcome.is_ok() || servers.len() == 1 {
-            for server in servers {
-                server.files().note_failure(outcome.is_err() && server.settings.needs_rules());
-            }
+        let mut outcome = self.provide(isolation, servers, |rules| rules);
+        let has_inbound = outcome.is_ok() && self.table.has_egress;
+        if let Err(problem) = &outcome {
+            let [server] = servers else { return outcome };
+            tracing::warn!(vps = %server.place.vps, "cannot load a server's inbound rules: {problem}");
+            outcome = self.provide(isolation, servers, PortRules::without_inbound);
+        }
+        for server in servers {
+            server.files().note_failure(outcome.is_err() && server.settings.needs_rules());
+            server.files().note_unguarded(!has_inbound && server.settings.has_port_rules());
         }
         outcome
+    }
+
+    fn provide(
+        &self,
+        isolation: &Isolation,
+        servers: &[Server],
+        choose: fn(&PortRules) -> &PortRules,
+    ) -> Result<(), Problem> {
+        if servers.iter().all(|server| server.cards.is_empty()) {
+            return Ok(());
+        }
+        let kernel = Kernel::read(&self.table)?;
+        let mut wanted = Vec::new();
+        for server in servers {
+            server.adopt_ports(&kernel.links)?;
+            let port = |rules: &PortRules| server.files().port(rules.card.number, &kernel.links);
+            wanted.extend(server.cards.iter().filter_map(|rules| Some((choose(rules), port(rules)?))));
+        }
+        kernel.provide(isolation, &wanted)
     }
 }
 

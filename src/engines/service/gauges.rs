@@ -66,6 +66,7 @@ impl Service {
                 let printed = console::length(&place.folder);
                 let is_in_emergency =
                     (last != Some(printed)).then(|| console::is_in_emergency(&place.folder));
+                let lacks_port_rules = PortFiles(&place.folder).is_unguarded();
                 let mut readings = held(&self.readings.0);
                 let reading = readings.entry(vps).or_default();
                 if found == Some(Connection::Connected) || found == reading.found {
@@ -74,6 +75,7 @@ impl Service {
                 (reading.run, reading.found, reading.gauges.processes) = (run.id, found, processes.flatten());
                 reading.gauges.is_in_emergency =
                     is_in_emergency.flatten().or(reading.gauges.is_in_emergency).or(Some(false));
+                reading.gauges.lacks_port_rules = Some(lacks_port_rules);
                 reading.printed = printed;
             }
             thread::sleep(MEASURE_INTERVAL);

@@ -8,6 +8,7 @@ pub(crate) mod certificates;
 mod customer_sessions;
 pub(crate) mod host;
 mod images;
+mod inbound;
 pub(crate) mod isolation;
 mod leaving;
 pub(crate) mod manifests;

@@ -1,10 +1,11 @@
-//! What the host's [`Isolation`] closes to one server.
+//! What the host's [`Isolation`] closes to one server, and what it admits there.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use engine_protocol::Isolation;
+use engine_protocol::{Isolation, with_usual_sip_ports};
 use ipnet::IpNet;
+use log_format::event::PortRange;
 use log_format::ids::VpsId;
 
 use super::settings::Settings;
@@ -18,6 +19,10 @@ pub(crate) struct Access<'a> {
     pub(super) reaches_console: bool,
     /// Whether the server may send nothing at all.
     pub(super) is_unplugged: bool,
+    /// The ports of the server that no inbound rule closes.
+    pub(super) sip_ports: Vec<PortRange>,
+    /// The addresses of its phones.
+    pub(crate) phones: &'a [IpAddr],
 }
 
 impl<'a> Access<'a> {
@@ -32,7 +37,12 @@ impl<'a> Access<'a> {
         }
         let reaches_console = reach.is_some_and(|reach| reach.console);
         let is_unplugged = isolation.unplugged.contains(&vps);
-        Self { isolation, private, open: IpNet::aggregate(&open), reaches_console, is_unplugged }
+        let admitted = isolation.inbound.servers.iter().find(|server| server.vps == vps);
+        let own_sip_ports = admitted.into_iter().flat_map(|server| &server.sip_ports);
+        let sip_ports = with_usual_sip_ports(own_sip_ports.chain(&isolation.inbound.sip_ports).copied());
+        let phones = admitted.map(|server| server.phones.as_slice()).unwrap_or_default();
+        let open = IpNet::aggregate(&open);
+        Self { isolation, private, open, reaches_console, is_unplugged, sip_ports, phones }
     }
 
     /// The ports of the hosts that the server must not reach.

@@ -100,10 +100,10 @@ fn some_of_each_kind(met: &BTreeSet<Filtered>) -> Vec<Filtered> {
     all
 }
 
-fn mark(key: &[u8]) -> Option<u32> {
+pub(super) fn mark(key: &[u8]) -> Option<u32> {
     key.first_chunk().copied().map(u32::from_ne_bytes)
 }
 
-fn address(key: &[u8]) -> Option<IpAddr> {
+pub(super) fn address(key: &[u8]) -> Option<IpAddr> {
     <[u8; 4]>::try_from(key).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(key).map(IpAddr::from)).ok()
 }

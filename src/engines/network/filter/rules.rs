@@ -1,6 +1,7 @@
 //! Writes the nftables commands for ports, from `port.nft`. It does no IO.
 
 mod fast_path;
+pub(super) mod inbound;
 mod trunks;
 
 use std::collections::BTreeSet;
@@ -14,6 +15,7 @@ use ipnet::IpNet;
 use log_format::event::{AddressFilter, Filtered, Mac, PacketsFiltered, Trunks};
 
 use self::fast_path::{Family, number};
+use self::inbound::Additions;
 use super::access::Access;
 use super::settings::{Card, Settings};
 
@@ -53,7 +55,8 @@ const SHARED_SETS: [(&str, &str); 7] = [
 #[derive(Clone)]
 pub(crate) struct Table {
     pub(crate) name: String,
-    /// Whether the kernel has the hook `egress`. Without it no guest answers a closed network.
+    /// Whether the kernel has the hook `egress`. Without it no guest answers a closed network, and
+    /// no inbound rule holds.
     pub(crate) has_egress: bool,
 }
 
@@ -100,6 +103,8 @@ pub(crate) struct PortRules {
     /// The comment of these chains, which tells these rules from all others.
     pub(super) stamp: String,
     text: String,
+    /// The same rules without those for inbound ports, for a kernel that refuses these.
+    pub(super) fallback: Option<Box<Self>>,
 }
 
 impl PortRules {
@@ -110,35 +115,55 @@ impl PortRules {
         settings: &Settings,
         access: &Access<'_>,
     ) -> Self {
-        let pass = settings.mbps.map_or("accept".to_owned(), |_| format!("fwd to \"{}\"", id.queue()));
-        let mut received = Vec::from_iter(settings.has_no_ipv6(card).then(|| NO_ADVERTISEMENTS.to_owned()));
-        received.extend(Family::BOTH.map(|family| fast_path::received(family, access)).concat());
-        let mut hooked = vec![id.name("sent")];
-        let mut received_chain = String::new();
-        if table.has_egress && !received.is_empty() {
-            hooked.push(id.name("received"));
-            let hook = "type filter hook egress device \"$PORT\" priority 500; comment \"$STAMP\";";
-            received_chain = format!("chain $ID_received {{\n{hook}\n{}\n}}", received.join("\n"));
-        }
-        let mut words = vec![
-            ("$FAST_PATH", fast_path::sent(card, access).join("\n")),
-            ("$RECEIVED", received_chain),
-            ("$PASS", pass),
-            ("$SHARED_SETS", shared_sets(&Default::default())),
-            ("$KEY", id.key().to_string()),
-        ];
-        words.extend(source_words(card, settings));
-        words.extend(access_words(settings.mode, access));
-        let (jump, chains) = match (settings.trunks, &settings.tolls[..]) {
+        let (to_trunks, trunk_chains) = match (settings.trunks, &settings.tolls[..]) {
             (Trunks::Off, _) => ("jump $ID_trunks", trunks::declarations()),
             (Trunks::On, []) => ("", String::new()),
             (Trunks::On, prefixes) => ("jump $ID_tolls", trunks::toll_declarations(prefixes, card)),
         };
-        words.push(("$TO_TRUNKS", jump.to_owned()));
-        let text = fill(&TEMPLATE.replace("$TRUNK_CHAINS", &chains), &table.name, &id, words);
-        let (stamp, is_needed) = (digest(&text), settings.needs_rules());
-        let (table, card, mbps) = (table.name.clone(), card.clone(), settings.mbps);
-        Self { table, id, card, mbps, is_needed, hooked, stamp, text }
+        let pass = settings.mbps.map_or("accept".to_owned(), |_| format!("fwd to \"{}\"", id.queue()));
+        let mut words = vec![
+            ("$FAST_PATH", fast_path::sent(card, access).join("\n")),
+            ("$PASS", pass),
+            ("$SHARED_SETS", shared_sets(&Default::default())),
+            ("$KEY", id.key().to_string()),
+            ("$TO_TRUNKS", to_trunks.to_owned()),
+        ];
+        words.extend(source_words(card, settings));
+        words.extend(access_words(settings.mode, access));
+        let with = |inbound: Additions, fallback: Option<Box<Self>>| {
+            let received = received_chain(card, settings, access, inbound.judgement);
+            let received = if table.has_egress { received } else { None };
+            let mut hooked = vec![id.name("sent")];
+            hooked.extend(received.as_ref().map(|_| id.name("received")));
+            let template = TEMPLATE
+                .replace("$TRUNK_CHAINS", &trunk_chains)
+                .replace("$INBOUND_CHAINS", &inbound.declarations)
+                .replace("$EARLY_NOTES", inbound.notes)
+                .replace("$LATE_NOTES", inbound.late_notes)
+                .replace("$RECEIVED", &received.unwrap_or_default());
+            let text = fill(&template, &table.name, &id, words.clone());
+            Self {
+                table: table.name.clone(),
+                id: id.clone(),
+                card: card.clone(),
+                mbps: settings.mbps,
+                is_needed: settings.needs_rules(),
+                hooked,
+                stamp: digest(&text),
+                text,
+                fallback,
+            }
+        };
+        let plain = with(Additions::default(), None);
+        if !table.has_egress {
+            return plain;
+        }
+        with(Additions::new(&settings.ports, access), Some(Box::new(plain)))
+    }
+
+    /// These rules without those for inbound ports.
+    pub(crate) fn without_inbound(&self) -> &Self {
+        self.fallback.as_deref().unwrap_or(self)
     }
 
     pub(super) fn queue(&self) -> String {
@@ -160,6 +185,15 @@ impl PortRules {
         let text = self.text.replace("$STAMP", &self.stamp).replace("$PORT", port);
         format!("add table netdev {}\n{emptied}{text}", self.table)
     }
+}
+
+/// The chain for what a guest receives; `None` if it would have no rule.
+fn received_chain(card: &Card, settings: &Settings, access: &Access<'_>, last: &[&str]) -> Option<String> {
+    let mut rules = Vec::from_iter(settings.has_no_ipv6(card).then(|| NO_ADVERTISEMENTS.to_owned()));
+    rules.extend(Family::BOTH.map(|family| fast_path::received(family, access)).concat());
+    rules.extend(last.iter().map(|rule| (*rule).to_owned()));
+    let hook = "type filter hook egress device \"$PORT\" priority 500; comment \"$STAMP\";";
+    (!rules.is_empty()).then(|| format!("chain $ID_received {{\n{hook}\n{}\n}}", rules.join("\n")))
 }
 
 /// The commands that remove a card's chains, which the kernel has listed, and its sets.
@@ -253,6 +287,7 @@ fn access_words(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, 
 /// Replaces the words in their order, and then those that are the same for all settings.
 fn fill(template: &str, table: &str, id: &CardId, mut words: Vec<(&'static str, String)>) -> String {
     words.extend(KINDS.iter().enumerate().map(|(place, (word, _))| (*word, place.to_string())));
+    words.extend(inbound::fixed_words());
     words.extend([
         ("$REPORT_SET", timed((PacketsFiltered::MAX, REPORTED_FOR))),
         ("$CALLER_SET", timed(CALLERS)),
@@ -274,7 +309,7 @@ fn parts(kind: &str) -> impl Iterator<Item = &'static str> {
 }
 
 fn template_lines() -> impl Iterator<Item = &'static str> {
-    [TEMPLATE, trunks::TEMPLATE, trunks::TOLLS].into_iter().flat_map(str::lines)
+    [TEMPLATE, trunks::TEMPLATE, trunks::TOLLS, inbound::TEMPLATE].into_iter().flat_map(str::lines)
 }
 
 /// Applies each verb to all of these chains.

@@ -1,12 +1,12 @@
-//! What a running server may send. This can differ from its definition: a machine keeps its cards
-//! until its next start, and a container keeps its MAC addresses.
+//! What a running server may send and receive. This can differ from its definition: a machine keeps
+//! its cards until its next start, and a container keeps its MAC addresses.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv6Addr};
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{AddressFilter, AllowedAddress, EngineKind, Mac, Trunks, VpsOption};
+use log_format::event::{AddressFilter, AllowedAddress, EngineKind, InboundPorts, Mac, Trunks, VpsOption};
 use serde::{Deserialize, Serialize};
 
 /// The most former MAC addresses of a card that are kept for their link-local addresses.
@@ -24,6 +24,9 @@ pub(crate) struct Settings {
     /// Empty unless the server may call only at home.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) tolls: Vec<TollPrefix>,
+    /// Who may reach which port.
+    #[serde(default)]
+    pub(super) ports: InboundPorts,
     /// The limit of each card and direction, in Mbit/s.
     pub(super) mbps: Option<u32>,
     /// The cards that have a bridge, in order.
@@ -78,6 +81,7 @@ impl Settings {
             mbps: VpsOption::bandwidth_mbps(options).copied().filter(|mbps| *mbps > 0),
             trunks: VpsOption::trunks(options).copied().unwrap_or_default(),
             tolls: VpsOption::home_only(options).map(|_| toll_prefixes(options)).unwrap_or_default(),
+            ports: VpsOption::ports(options).cloned().unwrap_or_default(),
             cards: definition.cards().filter_map(card).collect(),
             more_addresses: Vec::new(),
             is_adopted: false,
@@ -129,6 +133,11 @@ impl Settings {
                 || self.mbps.is_some()
                 || self.trunks == Trunks::Off
                 || !self.tolls.is_empty())
+    }
+
+    /// Whether a rule closes any port. A server runs also if such rules cannot be loaded.
+    pub(crate) fn has_port_rules(&self) -> bool {
+        !self.cards.is_empty() && self.ports != *InboundPorts::OPEN
     }
 
     /// Whether the filter would drop every IPv6 address that a card could take from a router.

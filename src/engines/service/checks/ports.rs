@@ -2,8 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use engine_protocol::{Isolation, RunConfig};
-use log_format::event::{AllowedAddresses, Problem, VpsOption};
+use engine_protocol::{Inbound, Isolation, RunConfig};
+use log_format::event::{AllowedAddresses, InboundPorts, PortRange, Problem, VpsOption};
 
 use crate::problem::invalid;
 
@@ -24,11 +24,40 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
     {
         return Err(invalid(format!("a server has at most {} allowed addresses", AllowedAddresses::MAX)));
     }
-    Ok(())
+    VpsOption::ports(&definition.options).map_or(Ok(()), check_rules)
+}
+
+fn check_rules(ports: &InboundPorts) -> Result<(), Problem> {
+    let sources: usize = ports.rules.iter().map(|rule| rule.from.len()).sum();
+    if ports.rules.len() > InboundPorts::MAX_RULES || sources > InboundPorts::MAX_SOURCES {
+        return Err(invalid(format!(
+            "a server has at most {} rules for its ports, with {} sources",
+            InboundPorts::MAX_RULES,
+            InboundPorts::MAX_SOURCES
+        )));
+    }
+    check_ranges(ports.rules.iter().map(|rule| &rule.ports))
+}
+
+fn check_ranges<'a>(mut ranges: impl Iterator<Item = &'a PortRange>) -> Result<(), Problem> {
+    match ranges.find(|range| range.last < range.first) {
+        Some(range) => Err(invalid(format!("'{range}' is not a range of ports, such as 8080-8089"))),
+        None => Ok(()),
+    }
+}
+
+fn check_inbound(inbound: &Inbound) -> Result<(), Problem> {
+    let phones: usize = inbound.servers.iter().map(|server| server.phones.len()).sum();
+    if phones > Inbound::MAX_PHONES {
+        return Err(invalid(format!("the servers of a host admit at most {} phones", Inbound::MAX_PHONES)));
+    }
+    check_ranges(inbound.servers.iter().flat_map(|server| &server.sip_ports).chain(&inbound.sip_ports))
 }
 
 pub(super) fn check_isolation(isolation: &Isolation) -> Result<(), Problem> {
-    let Isolation { hosts, peer_ports, console_ports, private_networks, servers, unplugged } = isolation;
+    let Isolation { hosts, peer_ports, console_ports, private_networks, servers, unplugged, inbound } =
+        isolation;
+    check_inbound(inbound)?;
     let open = servers.iter().filter_map(|reach| reach.networks.as_ref()).map(Vec::len);
     let lengths = [hosts.len(), peer_ports.len(), console_ports.len(), private_networks.len(), servers.len()];
     if open.chain(lengths).chain([unplugged.len()]).any(|length| length > MAX_ENTRIES) {

@@ -68,6 +68,7 @@ fn two_customers(reach: Option<Reach>) -> Isolation {
     let networks = ["10.9.0.0/24", "fd09::/64", "10.8.0.0/24", "fd08::/64"];
     Isolation {
         unplugged: Vec::new(),
+        inbound: Default::default(),
         hosts: vec!["10.9.0.254".parse().unwrap()],
         peer_ports: vec![PEERS],
         console_ports: vec![CONSOLE],

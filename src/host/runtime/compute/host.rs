@@ -13,14 +13,15 @@ use config::Config;
 use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{
-    ArchiveRequest, Ask, EngineRequest, EngineResponse, Holding, Progress, Question, Reply, Space,
-    TransferRequest, Usage,
+    ArchiveRequest, Ask, EngineRequest, EngineResponse, Holding, PortVisits, Progress, Question, Reply,
+    Space, TransferRequest, Usage,
 };
 use engines::{Client, since_boot, streams};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{
-    Feature, HostCapabilities, HostRole, Mac, PoolRef, Problem, ProblemCode, Rate, Transfer, Virtualization,
+    Feature, HostCapabilities, HostRole, Mac, PoolRef, PortRange, Problem, ProblemCode, Rate, Transfer,
+    Virtualization,
 };
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Rejection, Report};
@@ -66,6 +67,8 @@ pub(super) enum PeerEngineRequest {
     Borrowed,
     /// Asks which of these addresses of a network are those of machines outside the cluster.
     Strangers(String, Vec<IpAddr>),
+    /// Asks who has reached the ports of a server.
+    Visits(VpsId),
 }
 
 /// This host's client for its engine service. It also transfers snapshots.
@@ -83,6 +86,8 @@ pub(crate) struct EngineHost {
     pub(crate) sensors: OnceLock<Arc<SensorState>>,
     /// The ports on which this host listens for its peers, and for console and API.
     pub(super) own_ports: (u16, u16),
+    /// The ports of SIP over TCP and TLS that this host's configuration names.
+    pub(super) own_sip_ports: Vec<PortRange>,
     incoming_transfers: Semaphore,
     pub(super) customer_sessions: CustomerSessions,
     /// The progress of the task steps that this host is running, by task id.
@@ -101,7 +106,9 @@ pub(crate) struct EngineHost {
 
 impl EngineHost {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, secrets: Arc<dyn Secrets>) -> Self {
+        let sip_ports = [&config.surroundings.tcp_ports, &config.surroundings.tls_ports];
         Self {
+            own_sip_ports: sip_ports.into_iter().flatten().flatten().copied().collect(),
             reconciler: Mutex::new((Reconciler::new(host.identity.host, since_boot()), Vec::new())),
             results: watch::Sender::new(()),
             host,
@@ -329,6 +336,9 @@ impl EngineHost {
             PeerEngineRequest::Usage(vps) => serde_json::to_vec(
                 &self.query(EngineRequest::Inspect(vps)).await.map_err(|problem| problem.detail)?,
             ),
+            PeerEngineRequest::Visits(vps) => serde_json::to_vec(
+                &self.query(EngineRequest::Visits(vps)).await.map_err(|problem| problem.detail)?,
+            ),
             PeerEngineRequest::Survey => serde_json::to_vec(&self.refresh_capabilities().await?),
             PeerEngineRequest::Bridges => {
                 // The host that asks may have added a network a moment ago.
@@ -420,6 +430,13 @@ impl Engines for EngineHost {
         let answer = self.fetch_live_data(host, PeerEngineRequest::Usage(vps));
         answer
             .map(|answer| if let Some(EngineResponse::Usage(usage)) = answer { Some(usage) } else { None })
+            .boxed()
+    }
+
+    fn port_visits(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<PortVisits>> {
+        let answer = self.fetch_live_data(host, PeerEngineRequest::Visits(vps));
+        answer
+            .map(|answer| if let Some(EngineResponse::Visits(visits)) = answer { visits } else { None })
             .boxed()
     }
 

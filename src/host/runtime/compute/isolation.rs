@@ -73,7 +73,9 @@ impl IsolationTask {
             peer_ports: peers.values().map(|peer| peer.port()).chain([peer_port]).collect(),
             console_ports: [console_port].into(),
         };
-        isolation(&host.views().compute, host.identity.host, cluster)
+        let mut wanted = isolation(&host.views().compute, host.identity.host, cluster);
+        wanted.inbound = self.engines.inbound(&wanted.servers);
+        wanted
     }
 
     /// The servers of this host for which the log should get another list of filtered packets.

@@ -205,6 +205,10 @@ export const alerts: Words['alerts'] = {
       (names) => `Ein Restore-Test von ${names} ist fehlgeschlagen.`,
       'Der Wiederherstellungspunkt oder die Sicherung startete nicht oder antwortete nicht auf SIP.',
     ],
+    'ports-unguarded': [
+      (names) => `Die Regeln für eingehende Ports sind nicht in Kraft: ${names}.`,
+      'Geschlossene Ports können offen sein. Der Host braucht nftables und Linux 5.16 oder neuer.',
+    ],
     'packets-filtered': [
       (names, n) =>
         `${names} ${verb(n, 'sendet', 'senden')} Pakete, die der Anti-Spoofing-Filter nicht erlaubt.`,

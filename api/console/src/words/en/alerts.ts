@@ -188,6 +188,10 @@ const kinds = {
     (names) => `A restore test of ${names} has failed.`,
     'The recovery point or backup did not start, or did not answer SIP.',
   ],
+  'ports-unguarded': [
+    (names) => `The inbound rules are not in force: ${names}.`,
+    'Closed ports may be open. The host needs nftables and Linux 5.16 or newer.',
+  ],
   'packets-filtered': [
     (names, n) =>
       `${names} ${verb(n, 'sends', 'send')} packets that the anti-spoofing filter does not allow.`,

@@ -43,6 +43,7 @@ pub(super) const ROWS: &[Row] = &[
         |scene| scene.server().gauges.snapshot = Some(engine_protocol::SnapshotTrouble::HookFails),
         |scene| scene.server().gauges.snapshot = None,
     ),
+    (AlertKind::PortsUnguarded, |scene| scene.server().gauges.lacks_port_rules = Some(true), serve),
     (AlertKind::ServerInEmergency, |scene| scene.server().gauges.is_in_emergency = Some(true), serve),
     (
         AlertKind::OutOfMemory,

@@ -167,6 +167,7 @@ pub(super) fn serving(id: VpsId) -> ServerFacts {
         gauges: Gauges {
             snapshot: None,
             is_in_emergency: Some(false),
+            lacks_port_rules: Some(false),
             connection: Some(Connection::Connected),
             disk: filled(10),
             processes: filled(10),

@@ -122,7 +122,7 @@ fn open_targets(family: Family, own: IpNet, access: &Access<'_>) -> Vec<String> 
 /// The rules that find the packets from closed networks among those that a guest receives.
 pub(super) fn received(family: Family, access: &Access<'_>) -> Vec<String> {
     let Some(closed) = family.closed("saddr", access) else { return Vec::new() };
-    let rule = format!("{closed} goto $ID_called");
+    let rule = format!("{closed} jump $ID_called");
     let within = |cover| format!("{} {rule}", compare(family.offsets().0, "==", cover));
     match family.covers(access) {
         Some(covers) => covers.into_iter().map(within).collect(),

@@ -1,0 +1,86 @@
+//! What the inbound rules of servers admit beside named networks, and who has reached their ports.
+
+use std::net::IpAddr;
+
+use log_format::event::PortRange;
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+/// The ports on which SIP is taken to be without any setting. FreePBX has the second range.
+pub const USUAL_SIP_PORTS: [PortRange; 2] =
+    [PortRange { first: 5_060, last: 5_099 }, PortRange { first: 5_160, last: 5_161 }];
+
+/// These ports and [`USUAL_SIP_PORTS`], sorted. No two ranges overlap.
+pub fn with_usual_sip_ports(more: impl IntoIterator<Item = PortRange>) -> Vec<PortRange> {
+    let mut all = Vec::from_iter(more.into_iter().chain(USUAL_SIP_PORTS));
+    all.sort_by_key(|range| range.first);
+    all.dedup_by(|later, earlier| {
+        let is_joined = later.first <= earlier.last;
+        if is_joined {
+            earlier.last = earlier.last.max(later.last);
+        }
+        is_joined
+    });
+    all
+}
+
+/// What changes without the definition of a server. Its rules are in that definition, so that they
+/// stand before its first packet.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Inbound {
+    /// The ports of SIP at all servers, beside [`USUAL_SIP_PORTS`].
+    pub sip_ports: Vec<PortRange>,
+    /// The servers that admit more.
+    pub servers: Vec<Admitted>,
+}
+
+impl Inbound {
+    /// The most addresses of phones at all servers together, so that a request has room for them.
+    pub const MAX_PHONES: usize = 16_384;
+}
+
+/// What one server admits.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Admitted {
+    /// The virtual server.
+    pub vps: VpsId,
+    /// Its further ports of SIP.
+    pub sip_ports: Vec<PortRange>,
+    /// The addresses of its phones, if a rule names `phones`.
+    pub phones: Vec<IpAddr>,
+}
+
+/// One address that has sent to one port of a server. Calls and pings are no visits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct PortVisit {
+    /// The server's port.
+    pub port: u16,
+    /// Whether it is a port of UDP, and not of TCP.
+    pub is_udp: bool,
+    /// The visitor. The sender of a refused packet, and of any datagram, can be forged.
+    pub from: IpAddr,
+    /// Whether the filter has dropped the packet. Otherwise the server has answered it.
+    pub is_refused: bool,
+    /// The age of the last such visit.
+    pub seconds_ago: u32,
+}
+
+/// What the filter of a running server has noted since its start on this host.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PortVisits {
+    /// Sorted by port.
+    pub visits: Vec<PortVisit>,
+    /// For how long the filter has watched, up to [`Self::KEPT_SECONDS`].
+    pub watched_seconds: u32,
+    /// Whether some visitors are missing, since there were too many.
+    pub is_partial: bool,
+    /// The addresses that count as `phones` now; empty unless a rule names `phones`.
+    pub phones: Vec<IpAddr>,
+}
+
+impl PortVisits {
+    /// How long an answered visit is kept. A refused one is kept for an hour.
+    pub const KEPT_SECONDS: u32 = 7 * 24 * 3_600;
+}

@@ -1,0 +1,85 @@
+//! Reads from the kernel's sets who has reached the ports of a server.
+
+use std::io;
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use engine_protocol::{PortVisit, PortVisits};
+
+use super::reports::{address, mark};
+use super::rules::inbound::{BARRED_SECONDS, BEGUN, BEGUN_DAYS, MAX_BARRED, MAX_SERVED, PARTIAL};
+use super::rules::{CardId, Table};
+use super::settings::Settings;
+use crate::network::nftables;
+
+const UDP: u8 = 17;
+const TFTP: u16 = 69;
+const DAY_SECONDS: u32 = 86_400;
+
+/// A pair of sets, for IPv4 and IPv6.
+struct Record {
+    name: &'static str,
+    capacity: usize,
+    kept_seconds: u32,
+    is_refused: bool,
+}
+
+const RECORDS: [Record; 3] = [
+    Record {
+        name: "served",
+        capacity: MAX_SERVED,
+        kept_seconds: PortVisits::KEPT_SECONDS,
+        is_refused: false,
+    },
+    Record { name: "tftp", capacity: MAX_SERVED, kept_seconds: PortVisits::KEPT_SECONDS, is_refused: false },
+    Record { name: "barred", capacity: MAX_BARRED, kept_seconds: BARRED_SECONDS, is_refused: true },
+];
+
+/// The visits to the server with this folder; `None` if a card has no record of them.
+pub(crate) fn read(table: &Table, folder: &Path, settings: &Settings) -> io::Result<Option<PortVisits>> {
+    let mut found = PortVisits { watched_seconds: PortVisits::KEPT_SECONDS, ..PortVisits::default() };
+    for card in &settings.cards {
+        let id = CardId::of(folder, card.number);
+        let elements = |set: &str| nftables::timed_elements(&table.name, &id.name(set));
+        let notes = elements("notes")?;
+        let note = |wanted| notes.iter().find(|(key, _)| mark(key) == Some(wanted));
+        let Some((_, left)) = note(BEGUN) else { return Ok(None) };
+        found.watched_seconds = found.watched_seconds.min(age(BEGUN_DAYS * DAY_SECONDS, *left));
+        found.is_partial |= note(PARTIAL).is_some();
+        for record in &RECORDS {
+            for version in [4, 6] {
+                let listed = elements(&format!("{}{version}", record.name))?;
+                found.is_partial |= record.capacity <= listed.len();
+                found.visits.extend(listed.iter().filter_map(|(key, left)| record.visit(key, *left)));
+            }
+        }
+    }
+    // Of a visitor that several sets hold, the latest visit comes first.
+    found.visits.sort();
+    found.visits.dedup_by_key(|visit| (visit.port, visit.is_udp, visit.from, visit.is_refused));
+    Ok(Some(found))
+}
+
+impl Record {
+    fn visit(&self, key: &[u8], left: Duration) -> Option<PortVisit> {
+        let (from, is_udp, port) = match address(key) {
+            Some(from) => (from, true, TFTP),
+            None => parts_of(key)?,
+        };
+        let seconds_ago = age(self.kept_seconds, left);
+        Some(PortVisit { port, is_udp, from, is_refused: self.is_refused, seconds_ago })
+    }
+}
+
+/// A key is an address, a protocol and a port. The kernel pads each to four bytes.
+fn parts_of(key: &[u8]) -> Option<(IpAddr, bool, u16)> {
+    let (from, &[protocol, _, _, _, high, low, _, _]) = key.split_last_chunk::<8>()?;
+    Some((address(from)?, protocol == UDP, u16::from_be_bytes([high, low])))
+}
+
+/// The seconds since an element was last updated.
+fn age(kept_seconds: u32, left: Duration) -> u32 {
+    let age = Duration::from_secs(kept_seconds.into()).saturating_sub(left);
+    u32::try_from(age.as_secs()).unwrap_or(kept_seconds)
+}
