@@ -16,7 +16,7 @@
 #include <time.h>
 
 // 20 ms of G.711 behind a header of RTP.
-enum { PAYLOAD_BYTES = 172, MAX_PATHS = 32, FIRST_PORT = 10000 };
+enum { PAYLOAD_BYTES = 172, MAX_PATHS = 32, FIRST_PORT = 10000, RTP_VERSION_2 = 0x80 };
 
 static int socket_in(const char *namespace, int family) {
     struct timeval patience = {.tv_sec = 10};
@@ -43,7 +43,8 @@ int main(int count, char **words) {
     int paths = count / 3 - 1, senders[MAX_PATHS], receivers[MAX_PATHS], is_answered[MAX_PATHS];
     if (paths < 1 || paths > MAX_PATHS) errx(2, "name from 1 to %d paths", MAX_PATHS);
     int turns = atoi(words[1]), packets = atoi(words[2]);
-    char payload[PAYLOAD_BYTES] = {0}, port[8];
+    unsigned char payload[PAYLOAD_BYTES] = {RTP_VERSION_2};
+    char port[8];
     cpu_set_t one;
     CPU_ZERO(&one);
     CPU_SET(sched_getcpu(), &one);

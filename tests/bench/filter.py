@@ -3,11 +3,12 @@
 
     tests/bench/filter.py --palisade target/release/palisade [--turns 1000] [--packets 200]
 
-Needs root and a C compiler. The engine service starts two containers with the filter on. Server 1
-may reach all networks; 200 networks are closed to server 2. Beside them on the bridge are a
-namespace without any rule, and one that stands for the wire. filter.c sends datagrams between the
-wire and each of the three, in turns, and counts the processor time from `send` to `recv`. A ratio
-is the median of the turns' ratios. A call has as many packets in each direction. Prints JSON.
+Needs root and a C compiler. The engine service starts three containers with the filter on. Server 1
+may reach all networks; 200 networks are closed to server 2; server 3 is like the first, and has its
+ports closed by 64 rules. Beside them on the bridge are a namespace without any rule, and one that
+stands for the wire. filter.c sends RTP between the wire and each of the four, in turns, and counts
+the processor time from `send` to `recv`. A ratio is the median of the turns' ratios. A call has as
+many packets in each direction. Prints JSON.
 """
 
 import argparse
@@ -23,7 +24,11 @@ from statistics import median
 from failover import WAIT, fail, until
 
 INSIDE = "PALISADE_FILTER_INSIDE"
-BARE, WIRE = 3, 254
+BARE, WIRE = 4, 254
+# The servers, each with what is closed: no network, 200 networks, or its own ports.
+SERVERS = {1: "none", 2: "200", 3: "ports"}
+SOURCES = ["Phones", {"Network": "203.0.113.0/24"}, {"Network": "2001:db8:1::/48"}]
+RULES = [{"protocol": protocol, "ports": {"first": port, "last": port}, "from": SOURCES} for protocol in ("Udp", "Tcp") for port in range(100, 132)]
 # The address of a phone behind the wire, and the start of those on the bridge.
 FAMILIES = {"ipv4": ("198.51.100.1", "10.9.0.", 24), "ipv6": ("2001:db8::1", "fd09::", 64)}
 
@@ -48,6 +53,8 @@ def start_server(folder, number):
     first, second = (card | {"address": f"{on}{number}/{bits}", "gateway": f"{on}{WIRE}"} for _, on, bits in FAMILIES.values())
     definition = {"name": "pbx", "engine": "Lxc", "pool": "main", "memory_bytes": 64 << 20, "may_emulate": False}
     definition |= {"card": first, "more_addresses": [second], "options": [{"AddressFilter": "On"}]}
+    if SERVERS[number] == "ports":
+        definition["options"].append({"Ports": {"rules": RULES, "closes_others": True}})
     order(folder, {"MakeVolume": {"fence": fence, "pool": "main", "contents": {"Template": "busybox"}, "password": None}})
     order(folder, {"Start": [fence, definition]})
     monitor = (folder / "servers" / bytes(fence["vps"]).hex() / "pid").read_text().strip()
@@ -70,7 +77,7 @@ def start_namespace(number):
             run(f"{ip} route add default via {on}{WIRE}")
     if number == WIRE:
         for phone, on, _ in FAMILIES.values():
-            for guest in (1, 2, BARE):
+            for guest in (*SERVERS, BARE):
                 run(f"{ip} route add {on}{guest} dev eth0 src {phone}")
     return keeper
 
@@ -78,19 +85,24 @@ def start_namespace(number):
 def measure(sender, pids, family, options):
     phone, on, _ = FAMILIES[family]
     namespace = {number: f"/proc/{pid}/ns/net" for number, pid in pids.items()}
-    guests = (BARE, 1, 2)
+    guests = (BARE, *SERVERS)
     for guest in guests:
         ping = ["nsenter", f"--net={namespace[WIRE]}", "busybox", "ping", "-c", "1", "-W", "1", f"{on}{guest}"]
         until("a guest answers", lambda ping=ping: not subprocess.run(ping, capture_output=True, check=False).returncode, WAIT)
     paths = [f"{namespace[n]} {namespace[WIRE]} {phone} {namespace[WIRE]} {namespace[n]} {on}{n}" for n in guests]
     turns = [[*map(float, line.split())] for line in run(f"{sender} {options.turns} {options.packets} {' '.join(paths)}").splitlines()]
 
-    def ratio(guest, directions):
-        return round(median(sum(turn[2 * guest + way] for way in directions) / sum(turn[way] for way in directions) for turn in turns), 3)
+    def ratios(guest, beside):
+        def ratio(ways):
+            return round(median(sum(turn[2 * guest + way] for way in ways) / sum(turn[2 * beside + way] for way in ways) for turn in turns), 3)
 
-    for guest, name in [(1, "none"), (2, "200")]:
-        line = {"family": family, "closed_networks": name, "bare_ns": round(median(turn[0] for turn in turns))}
-        print(json.dumps(line | {"sent": ratio(guest, [0]), "received": ratio(guest, [1]), "call": ratio(guest, [0, 1])}), flush=True)
+        return {"sent": ratio([0]), "received": ratio([1]), "call": ratio([0, 1])}
+
+    for guest, name in SERVERS.items():
+        line = {"family": family, "closed": name, "bare_ns": round(median(turn[0] for turn in turns))} | ratios(guest, 0)
+        if name == "ports":
+            line["beside_open"] = ratios(guest, 1)
+        print(json.dumps(line), flush=True)
 
 
 def bench(scratch, options):
@@ -107,9 +119,9 @@ def bench(scratch, options):
         order(folder, {"MakePool": {"name": "main", "kind": "Btrfs", "site": {"Loop": 1 << 30}}})
         private = [network for n in range(9, 109) for network in (f"10.{n}.0.0/24", f"fd{n:02x}::/64")]
         isolation = {"hosts": ["192.0.2.1"], "peer_ports": [7100], "console_ports": [8443], "private_networks": private}
-        order(folder, {"Isolate": isolation | {"servers": [{"vps": [1] * 16, "networks": None, "console": False}]}})
+        order(folder, {"Isolate": isolation | {"servers": [{"vps": [n] * 16, "networks": None, "console": False} for n in (1, 3)]}})
         keepers = {number: start_namespace(number) for number in (BARE, WIRE)}
-        pids = {number: keeper.pid for number, keeper in keepers.items()} | {n: start_server(folder, n) for n in (1, 2)}
+        pids = {number: keeper.pid for number, keeper in keepers.items()} | {n: start_server(folder, n) for n in SERVERS}
         for family in FAMILIES:
             measure(sender, pids, family, options)
     finally:

@@ -8,6 +8,7 @@ Needs root. After each step a call from the carrier must ring the right customer
 TCP and TLS, and leave a voicemail. A server that is stopped or suspended must take none. A watcher on
 the wire checks that each address has one holder. At the end every voicemail must be in its server, or
 in data that an alert names as left behind. What `readiness` says before a host dies must come true.
+The first customer's ports are closed: only its phones' address may reach its database, and a stranger only SIP.
 Each silence of a server must have one record in `outages`, and each move a person or a fault in `history`.
 A step may name its choices, as in `move:acme:h2`. A failure stores its steps in a file, which `@FILE` replays.
 Exits with 1 if the product fails, and with 2 if the test cannot run.
@@ -18,6 +19,7 @@ import random
 import re
 import signal
 import socket
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable
@@ -37,6 +39,16 @@ from asterisk import LAYOUT
 # The first one keeps the defaults. The second one waits for a person, and `retarget` gives it a job of its own.
 CUSTOMERS = {"acme": "automatic", "bolt": "manual"}
 FLOATING = "10.77.0.150"
+SIP, SSH, DATABASE = 5060, 22, 3306
+# Prints what becomes of a connection to an address and a port.
+KNOCK = """import socket, sys
+try:
+    socket.create_connection((sys.argv[1], int(sys.argv[2])), 0.5)
+    print("accepted")
+except TimeoutError:
+    print("dropped")
+except OSError:
+    print("refused")"""
 
 Named = TypeVar("Named", Host, Customer)
 
@@ -87,6 +99,20 @@ class Script:
 
 def by_name(things: Iterable[Named]) -> dict[str, Named]:
     return {own.name: own for own in things}
+
+
+def knock(customer: Customer, port: int, place: Iterable[str] = ()) -> str:
+    """Connects from the switch, or from where the words of `place` lead."""
+    line = [*place, sys.executable, "-c", KNOCK, customer.address, str(port)]
+    return subprocess.run(line, capture_output=True, text=True, check=True).stdout.strip()
+
+
+def check_closed(customer: Customer) -> None:
+    wait("a stranger reaches SIP", lambda: knock(customer, SIP) == "accepted")
+    for port in (SSH, DATABASE):
+        if (outcome := knock(customer, port)) != "dropped":
+            raise Failure(f"a stranger's connection to port {port} of {customer.server} is {outcome}")
+    wait("the phones' address reaches the database", lambda: knock(customer, DATABASE, customer.office.enter()) == "accepted")
 
 
 class Month:
@@ -140,6 +166,10 @@ class Month:
         unit = f"[Service]\nExecStartPre=-+/bin/ip address add {FLOATING}/24 dev eth0\n"
         self.host.inside(first, "tee", "/etc/systemd/system/asterisk.service.d/floating.conf", given=unit)
         self.host.inside(first, "ip", "address", "add", f"{FLOATING}/24", "dev", "eth0")
+        if knock(self.customers[0], SSH) == "dropped":
+            raise Failure(f"a port of {first} is closed without a rule")
+        self.host.palisade(f"server ports {first} --open {DATABASE} --from phones")
+        self.host.palisade(f"server ports {first} --close-others")
         self.host.palisade("site add offsite", self.site.palisade("site invite main"))
         self.site.palisade("site map main LAN --to LAN")
         self.host.palisade("backup dataset add vault --host h3 --keep-last 2")
@@ -149,6 +179,7 @@ class Month:
             self.exchange.ring(customer)
             if CUSTOMERS[customer.name] == "manual":
                 self.do(f"vps set {customer.server} --failover manual  # Takeovers and restores by hand need a server that waits.")
+        check_closed(self.customers[0])
         self.run_jobs()
 
     @property
@@ -448,6 +479,8 @@ class Month:
             self.unwoken.discard(customer.name)
             if 1 < (late := self.exchange.ring(customer, seconds)):
                 print(f"{'':13}the last phone of {customer.name} rang {late:.0f} s after the first", flush=True)
+            if customer is self.customers[0]:
+                check_closed(customer)
         self.watcher.judge()
         self.probe.collect(self.site, is_site=True)
         if self.has_source():

@@ -204,12 +204,12 @@ class Customer:
         script = SET_UP.format(modules=MODULES, voicemails=VOICEMAILS, carrier=CARRIER[0], number=self.number, phones=dialled)
         host.inside(self.server, "sh", given=script)
         open_to_offices(host, self.server)
-        office = rack.enter_context(Office(f"10.77.0.{200 + place}"))
+        self.office = rack.enter_context(Office(f"10.77.0.{200 + place}"))
         self.phones: list[Softphone] = []
         for own, transport in enumerate(transports):
             # baresip does not register again when its connection ends.
             kind = Baresip if transport == "udp" else Linphone
-            self.phones.append(kind(rack.folder / f"phone-{name}-{transport}", office, self.address, own, transport))
+            self.phones.append(kind(rack.folder / f"phone-{name}-{transport}", self.office, self.address, own, transport))
             rack.callback(self.phones[-1].close)
 
 

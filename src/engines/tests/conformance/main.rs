@@ -22,6 +22,7 @@ mod image_files;
 mod image_forms;
 mod image_pools;
 mod images;
+mod inbound;
 mod init;
 mod isolation;
 mod jail;
