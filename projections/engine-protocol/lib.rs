@@ -10,6 +10,7 @@ pub mod audio;
 mod ceph_files;
 pub mod fencing;
 mod figures;
+mod guard;
 mod inbound;
 mod isolation;
 mod lease;
@@ -42,6 +43,7 @@ pub use self::alone::{AloneRequest, AloneResult, Startable, Tenure};
 pub use self::archives::{ArchiveRequest, ArchiveSession, Arrival, HeldCopy, Holding, ServerSource};
 pub use self::ceph_files::{CephFlaw, check_ceph_pool, read_ceph_files};
 pub use self::figures::{BusiestProcesses, Counters};
+pub use self::guard::{Guard, GuardedNetwork};
 pub use self::inbound::{Admitted, Inbound, PortVisit, PortVisits, USUAL_SIP_PORTS, with_usual_sip_ports};
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::lease::LeaseGrant;
@@ -320,6 +322,8 @@ pub enum EngineRequest {
     Isolate(Isolation),
     /// Asks who has reached the ports of a server. Answered by [`EngineResponse::Visits`].
     Visits(VpsId),
+    /// Keeps guests from hosts and private networks. Answered by [`EngineResponse::Filtered`].
+    Guard(Guard),
     /// Sets the host's tunnels, routes, forwards and hooks. Answered by [`EngineResponse::Routed`].
     Route(Routing),
     /// Creates the volume of a virtual server. Fails if a volume of an earlier epoch still exists.

@@ -109,6 +109,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::NetworkRemoved => ("network.remove", &[("name", "network")]),
         Kind::NetworkServicesSet => ("network.set-services", &[("name", "network")]),
         Kind::NetworkPolicySet => ("network.set-policy", &[("name", "network")]),
+        Kind::NetworkReachSet => ("network.set-reach", &[("name", "network")]),
         Kind::PartitionSuspended => ("partition.suspend", &[("partition", "partition")]),
         Kind::PartitionResumed => ("partition.resume", &[("partition", "partition")]),
         Kind::PartitionListed => ("partition.list-add", &[("network", "address")]),
@@ -148,7 +149,9 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::PartitionTollsSet => ("partition.tolls", &[("partition", "partition")]),
         Kind::CallsRead => ("calls.read", &[("system", "system")]),
         Kind::DefaultsFollowed | Kind::RoundClaimed | Kind::MailTested => return None,
-        Kind::OutageEnded | Kind::RepositoryLocated | Kind::WebhookTested => return None,
+        Kind::OutageEnded | Kind::RepositoryLocated | Kind::PublicAddressesFound | Kind::WebhookTested => {
+            return None;
+        }
         Kind::RoutinesBegun | Kind::RoutinesAdvanced | Kind::SpentPointsRemoved => return None,
         Kind::BillingZoneSet => ("usage.set-time-zone", &[]),
         Kind::CapacityMeasured | Kind::PoolJudged | Kind::PacketsFiltered => return None,

@@ -342,10 +342,14 @@ impl<'a> Subjects<'a> {
             E::AddressRouted(event) => self.host(event.host),
             E::PathProbed(event) => self.host(event.host),
             E::RepositoryLocated(event) => self.host(event.host),
+            E::PublicAddressesFound(event) => self.host(event.host),
             E::HostReplaced(event) => self.host(event.host).host(event.former),
             E::PoolJudged(event) => self.host(event.place.host),
             E::ImageUnpacked(event) => self.host(event.place.host),
-            E::NetworkRemoved(_) | E::NetworkClassified(_) | E::NetworkServicesSet(_) => self,
+            E::NetworkRemoved(_)
+            | E::NetworkClassified(_)
+            | E::NetworkReachSet(_)
+            | E::NetworkServicesSet(_) => self,
             E::NetworkPolicySet(_) | E::NetworkRoutingSet(_) | E::NetworkFenceSet(_) | E::FenceKeySet(_) => {
                 self
             }

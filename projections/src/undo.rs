@@ -48,6 +48,7 @@ impl Undo {
             | Kind::NetworkDefined
             | Kind::NetworkServicesSet
             | Kind::NetworkPolicySet
+            | Kind::NetworkReachSet
             | Kind::NetworkRoutingSet
             | Kind::NetworkFenceSet
             | Kind::VpsAdded
@@ -245,6 +246,7 @@ impl Undo {
             | Kind::AcmeSet
             | Kind::FenceKeySet
             | Kind::HostReplaced
+            | Kind::PublicAddressesFound
             | Kind::RepositoryLocated => Self::Unconcerned,
         }
     }

@@ -8,6 +8,7 @@ pub(crate) mod classifier;
 pub(crate) mod deadline;
 pub(crate) mod dhcp;
 pub(crate) mod filter;
+pub(crate) mod guard;
 pub(crate) mod macs;
 pub(crate) mod name_servers;
 pub(crate) mod nat;

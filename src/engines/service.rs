@@ -96,6 +96,7 @@ use crate::engine::{Guest, InstanceDir, VpsEngine};
 use crate::folder;
 use crate::lxc::Lxc;
 use crate::network::dhcp;
+use crate::network::guard::GuardTables;
 use crate::network::nat::Nat;
 use crate::problem::IoContext;
 use crate::qemu::{self, Qemu};
@@ -151,6 +152,7 @@ pub(crate) struct Service {
     busiest: Busiest,
     shares: Shares,
     nat: Nat,
+    guard: GuardTables,
     router: Router,
     filters: Filters,
     floods: Floods,
@@ -198,6 +200,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     places.recover();
     let service = Arc::new(Service {
         nat: Nat::new(&directory, &places.tag),
+        guard: GuardTables::open(&directory, &places.tag),
         router: Router::open(&places),
         filters: Filters::new(&places),
         floods: Floods::open()?,
@@ -290,6 +293,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     // Remove NAT last, since a telephone system signs off from its carrier while it stops.
     let nat_removed = Nat::new(&directory, &places.tag).remove().and(Router::open(&places).remove());
     // A server that could not be stopped keeps its filter.
+    let stopped = stopped.and_then(|()| GuardTables::open(&directory, &places.tag).remove());
     stopped.and_then(|()| Filters::new(&places).remove()).and(nat_removed).and(places.serve_dhcp())
 }
 
@@ -329,6 +333,9 @@ impl Service {
 
     fn watch_networks(self: &Arc<Self>) {
         loop {
+            if let Err(problem) = self.guard.repair() {
+                tracing::warn!("cannot restore the rules that keep guests from the hosts: {problem}");
+            }
             if let Err(problem) = self.nat.repair() {
                 tracing::warn!("cannot restore the rules for NAT: {problem}");
             }

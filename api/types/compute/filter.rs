@@ -39,5 +39,7 @@ words! {
         PeerPort = "peer_port",
         ConsolePort = "console_port",
         ClosedNetwork = "closed_network",
+        Host = "host",
+        PrivateNetwork = "private_network",
     }
 }

@@ -35,6 +35,9 @@ pub struct VpsNetwork {
     pub open_to: Vec<String>,
     /// Whether the network's servers may reach the console and the API of the hosts.
     pub reaches_console: bool,
+    /// What the network's servers may reach of the hosts, and of private networks through NAT: an
+    /// address, a range, `hosts` or `private`, each alone or with `:PORT` or `:calls`.
+    pub reaches: Vec<String>,
     /// The partitions whose users may put their servers on it, or only `all`.
     pub offered_to: Vec<String>,
     /// Whether each address is routed by the host of its server.
@@ -155,6 +158,10 @@ pub struct PostVpsNetwork {
     /// Whether the network's servers may reach the console and the API of the hosts.
     #[serde(default, skip_serializing_if = "is_false")]
     pub reaches_console: bool,
+    /// What the network's servers may reach of the hosts, and of private networks through NAT: an
+    /// address, a range, `hosts` or `private`, each alone or with `:PORT` or `:calls`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reaches: Vec<String>,
     /// The partitions whose users may put their servers on this network of the provider, or only
     /// `all`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -190,6 +197,10 @@ pub struct PatchVpsNetwork {
     /// Whether the network's servers may reach the console and the API of the hosts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reaches_console: Option<bool>,
+    /// All that its servers may reach of the hosts, and of private networks through NAT: an
+    /// address, a range, `hosts` or `private`, each alone or with `:PORT` or `:calls`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reaches: Option<Vec<String>>,
     /// The partitions whose users may put their servers on this network of the provider, or only
     /// `all`.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::named::named;
-use super::{Fields, Mac, Subject};
+use super::{Fields, Mac, Opening, Subject};
 
 named! {
     /// What happens to a packet that a server sends with an address that is not its own.
@@ -117,6 +117,10 @@ pub enum Filtered {
     ConsolePort(u16),
     /// A packet for this address in a network of another partition.
     ClosedNetwork(IpAddr),
+    /// A packet for this address and port of a host; 0 for a protocol without ports.
+    Host(IpAddr, u16),
+    /// A packet for this private address and port, which would have left under its host's address.
+    PrivateNetwork(IpAddr, u16),
 }
 
 impl Filtered {
@@ -131,7 +135,19 @@ impl Filtered {
             Self::PeerPort(_) => "peer_port",
             Self::ConsolePort(_) => "console_port",
             Self::ClosedNetwork(_) => "closed_network",
+            Self::Host(..) => "host",
+            Self::PrivateNetwork(..) => "private_network",
         }
+    }
+
+    /// Whether a server's filter drops it even while it only observes.
+    pub const fn is_always_dropped(self) -> bool {
+        matches!(self, Self::PeerPort(_)) || self.is_of_guard()
+    }
+
+    /// Whether the rules of its host have met it, and not those of the server's port.
+    pub const fn is_of_guard(self) -> bool {
+        matches!(self, Self::Host(..) | Self::PrivateNetwork(..))
     }
 
     /// The address or the port, for the kinds that have one.
@@ -140,6 +156,9 @@ impl Filtered {
             Self::Mac(mac) => Some(mac.to_string()),
             Self::Address(address) | Self::ClosedNetwork(address) => Some(address.to_string()),
             Self::PeerPort(port) | Self::ConsolePort(port) => Some(port.to_string()),
+            Self::Host(address, port) | Self::PrivateNetwork(address, port) => {
+                Some(Opening::of(address, port).to_string())
+            }
             Self::DhcpAnswer | Self::RouterAdvertisement | Self::OtherProtocol => None,
         }
     }

@@ -621,5 +621,9 @@ events! {
         0x0c7d RecordCarried(RecordCarried), schema 1, Audit, level 18;
         /// An upgrade leaves the settings that were chosen before it.
         0x0c7f ChoicesFound(ChoicesFound), schema 1, Audit, level 18;
+        /// A network's servers may reach other parts of the hosts and of private networks.
+        0x0c84 NetworkReachSet(NetworkReachSet), schema 1, Audit, level 18;
+        /// A host has found other public addresses on its machine.
+        0x0c85 PublicAddressesFound(PublicAddressesFound), schema 1, Control, level 18;
     }
 }

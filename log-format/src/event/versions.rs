@@ -100,6 +100,8 @@ pub enum Feature {
     CallsSpared,
     /// The log records who chose a setting, and an upgrade applies the defaults to the others.
     ChosenSettings,
+    /// Guests reach the hosts, and private networks through NAT, only where that is opened.
+    GuardedHosts,
 }
 
 impl Feature {
@@ -138,6 +140,7 @@ impl Feature {
             | Self::JobsOnlyAdd
             | Self::AddressProbes
             | Self::CallsSpared
+            | Self::GuardedHosts
             | Self::ChosenSettings => 18,
         };
         Level::new(first) <= level
@@ -215,6 +218,9 @@ impl Event {
                 }
                 ComputeEvent::LeftoversNoted(noted) => {
                     noted.leftovers.iter().filter_map(|own| own.remains.level()).max()
+                }
+                ComputeEvent::PacketsFiltered(filtered) => {
+                    filtered.packets.iter().any(|packet| packet.is_of_guard()).then_some(Level::new(18))
                 }
                 ComputeEvent::LeftoverRemoved(removed) => removed.leftover.remains.level(),
                 _ => None,

@@ -2,7 +2,7 @@
 
 use super::{About, AlertKind, Findings, with_error, with_servers};
 use crate::decide::{Vps, VpsState};
-use log_format::event::{AddressFilter, Alert, Condition, Filtered, PoolRef, StoreKind, Trunks};
+use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind, Trunks};
 
 use super::{is_open, is_working};
 use crate::read::{Hosting, filtered_in_words, hosts_for_servers};
@@ -86,11 +86,11 @@ fn trunks_off(vps: &Vps, about: &About) -> Option<Alert> {
 fn filtered_packets(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Alert> {
     let mut packets = shown.compute.filtered_packets(vps);
     let first = packets.next()?;
-    let drops =
-        vps.profile.address_filter() != AddressFilter::Observe || matches!(first, Filtered::PeerPort(_));
+    let drops = vps.profile.address_filter() != AddressFilter::Observe || first.is_always_dropped();
     let (name, verb) = (about.name(), if drops { "drops" } else { "would drop" });
     let more = packets.next().map_or("", |_| ", and others");
-    let text = format!("{name}: its anti-spoofing filter {verb} {}{more}", filtered_in_words(first));
+    let filter = if first.is_of_guard() { "host" } else { "anti-spoofing filter" };
+    let text = format!("{name}: its {filter} {verb} {}{more}", filtered_in_words(first));
     Some(about.alert(
         AlertKind::PacketsFiltered,
         &text,

@@ -6,6 +6,7 @@ mod boot;
 pub mod checks;
 pub mod firewall;
 pub mod fuzzing;
+pub mod guard;
 pub mod inbound;
 pub mod isolation;
 pub mod lapses;

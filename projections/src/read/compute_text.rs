@@ -96,6 +96,16 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 set.routing.on_move.as_deref().map(|hook| format!(", and has the hook {}", named(hook)));
             format!("The network {} {how}{}.", named(&set.name), hook.unwrap_or_default())
         }
+        ComputeEvent::NetworkReachSet(set) if set.reaches.is_empty() => {
+            format!("The network {} reaches no host and no private network.", named(&set.name))
+        }
+        ComputeEvent::NetworkReachSet(set) => {
+            let reaches = Vec::from_iter(set.reaches.iter().map(ToString::to_string)).join(", ");
+            format!("The network {} reaches {reaches}.", named(&set.name))
+        }
+        ComputeEvent::PublicAddressesFound(found) => {
+            format!("The public addresses of {} have changed.", host(found.host))
+        }
         ComputeEvent::NetworkFenceSet(set) => {
             format!("The network {} is fenced by its {}.", named(&set.name), set.fence.name())
         }

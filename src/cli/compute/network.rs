@@ -2,6 +2,7 @@
 
 use api_types::compute::{Fence, Follows, PatchVpsNetwork, PostVpsNetwork, VpsNetwork};
 use clap::{ArgGroup, Args, Subcommand};
+use log_format::event::Opening;
 
 use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty, word};
 use crate::print::plain;
@@ -56,7 +57,7 @@ pub enum Command {
     Add(Box<Add>),
     /// Change a network's name servers, NAT, assignable addresses, access, tunnels, hook or fence.
     /// It applies at once
-    #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["give", "open_to", "offer_to", "reach_console", "on_move"]))]
+    #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["give", "open_to", "offer_to", "reach_console", "reach", "on_move"]))]
     Set {
         #[command(flatten)]
         network: NameArguments,
@@ -75,6 +76,9 @@ pub enum Command {
         /// losing the majority and its standbys
         #[arg(long, value_parser = ["gateway", "majority"], group = "changes")]
         fence: Option<String>,
+        /// Close again what --reach has opened
+        #[arg(long, value_name = "A,B", value_delimiter = ',', group = "changes")]
+        stop_reaching: Vec<Opening>,
         #[command(flatten)]
         policy: Policy,
     },
@@ -152,6 +156,10 @@ pub struct Policy {
     /// Whether the network's servers may reach the hosts' console and API; initially off
     #[arg(long, value_parser = ["on", "off"])]
     reach_console: Option<String>,
+    /// Also let the network's servers reach these hosts, or private networks through NAT: an
+    /// address, a range, hosts or private, each alone or with :PORT or :calls
+    #[arg(long, value_name = "A,B", value_delimiter = ',')]
+    reach: Vec<Opening>,
     /// The hook that brings an address to its server's new host: the name of a program that root
     /// has put into /var/lib/palisade-engines/hooks on each host; '' for none
     #[arg(long, value_name = "PROGRAM")]
@@ -190,20 +198,33 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let network = TABLE.print_named(all_pages(host, "/networks", "")?, "network", name)?;
             print_following(&network);
             print_fence(&network);
+            print_reach(&network);
             print_troubles(&network);
         }
-        Command::Set { network: NameArguments { name, host }, dns, nat, span, fence, policy } => {
+        Command::Set {
+            network: NameArguments { name, host },
+            dns,
+            nat,
+            span,
+            fence,
+            stop_reaching,
+            policy,
+        } => {
             let form = PatchVpsNetwork {
                 dns: without_empty(dns.as_ref()),
                 nat: is_on(nat),
                 span: is_on(span),
                 fence: word(fence),
+                reaches: changed_reaches(host, name, &policy.reach, stop_reaching)?,
                 ..policy.form()
             };
             submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("changed the network {name}");
             if span.is_some() || policy.on_move.is_some() {
                 listed(host, name).iter().for_each(print_following);
+            }
+            if form.reaches.is_some() {
+                listed(host, name).iter().for_each(print_reach);
             }
             if fence.is_some() {
                 listed(host, name).iter().for_each(print_fence);
@@ -252,6 +273,7 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         give,
         open_to: open_to.unwrap_or_default(),
         reaches_console: reaches_console.unwrap_or_default(),
+        reaches: policy.reach.iter().map(Opening::to_string).collect(),
         offered_to: offered_to.unwrap_or_default(),
     };
     submit(host, "POST", "/networks", &form)?;
@@ -265,6 +287,9 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         if *nat && !added.nat {
             println!("it gets no NAT: the bridge {bridge} is yours, so that is the work of its router");
         }
+        if added.nat {
+            print_reach(added);
+        }
         print_following(added);
         print_troubles(added);
     }
@@ -275,6 +300,48 @@ fn add(arguments: &Add) -> Result<(), Failure> {
 fn listed(host: &Host, name: &str) -> Option<VpsNetwork> {
     let networks: Vec<VpsNetwork> = all_pages(host, "/networks", "").ok()?;
     networks.into_iter().find(|network| network.name.eq_ignore_ascii_case(name))
+}
+
+/// The whole list after a change, as the API takes it; `None` if no change is asked for.
+fn changed_reaches(
+    host: &Host,
+    name: &str,
+    opened: &[Opening],
+    closed: &[Opening],
+) -> Result<Option<Vec<String>>, Failure> {
+    if opened.is_empty() && closed.is_empty() {
+        return Ok(None);
+    }
+    let unknown =
+        || Failure::Usage(format!("there is no network {}; see `palisade network list`", plain(name)));
+    let networks: Vec<VpsNetwork> = all_pages(host, "/networks", "")?;
+    let network = networks.into_iter().find(|network| network.name.eq_ignore_ascii_case(name));
+    let mut reaches = network.ok_or_else(unknown)?.reaches;
+    for opening in closed.iter().map(Opening::to_string) {
+        if !reaches.contains(&opening) {
+            return Err(Failure::Usage(format!(
+                "{opening} is not open; `palisade network show` says what is"
+            )));
+        }
+        reaches.retain(|other| *other != opening);
+    }
+    reaches.extend(opened.iter().map(Opening::to_string));
+    Ok(Some(reaches))
+}
+
+fn print_reach(network: &VpsNetwork) {
+    let name = plain(&network.name);
+    let closed = if network.nat { "the hosts and private networks" } else { "the hosts" };
+    if network.reaches.is_empty() {
+        println!(
+            "{closed} are closed to its servers; `palisade network set {name} --reach ADDRESS` opens one"
+        );
+    } else {
+        let open = plain(&network.reaches.join(","));
+        println!(
+            "of {closed}, its servers reach {open}; `palisade network set {name} --stop-reaching` closes"
+        );
+    }
 }
 
 fn print_following(network: &VpsNetwork) {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use rustix::net::netlink::NETFILTER;
@@ -27,6 +28,27 @@ const NFTA_SET_ELEM_EXPIRATION: u16 = 5;
 const NFTA_DATA_VALUE: u16 = 1;
 /// The `nfgenmsg` that selects the family `netdev`.
 const NETDEV: [u8; 4] = [5, 0, 0, 0];
+
+/// A family of tables that see the packets of one version of IP.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Family {
+    Ipv4 = 2,
+    Ipv6 = 10,
+}
+
+impl Family {
+    /// Its word in nftables, which is also that of its header.
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Ipv4 => "ip",
+            Self::Ipv6 => "ip6",
+        }
+    }
+
+    pub(super) fn has(self, address: IpAddr) -> bool {
+        address.is_ipv4() == (self == Self::Ipv4)
+    }
+}
 
 #[derive(PartialEq, Eq)]
 pub(super) struct Chain {
@@ -62,12 +84,22 @@ pub(super) fn chains(table: &str) -> io::Result<BTreeMap<String, Chain>> {
 
 /// The keys in a set of the family `netdev`; none if there is no such set.
 pub(super) fn elements(table: &str, set: &str) -> io::Result<Vec<Vec<u8>>> {
-    Ok(timed_elements(table, set)?.into_iter().map(|(key, _)| key).collect())
+    elements_in(Family::Netdev, table, set)
 }
 
-/// The same, each with the time until it expires.
+/// The keys in a set of this family; none if there is no such set.
+pub(super) fn elements_in(family: Family, table: &str, set: &str) -> io::Result<Vec<Vec<u8>>> {
+    Ok(timed_elements_in(family, table, set)?.into_iter().map(|(key, _)| key).collect())
+}
+
+/// The keys in a set of the family `netdev`, each with the time until it expires.
 pub(super) fn timed_elements(table: &str, set: &str) -> io::Result<Vec<(Vec<u8>, Duration)>> {
-    let request = [NETDEV.into(), text(NFTA_SET_ELEM_LIST_TABLE, table), text(NFTA_SET_ELEM_LIST_SET, set)];
+    timed_elements_in(Family::Netdev, table, set)
+}
+
+fn timed_elements_in(family: Family, table: &str, set: &str) -> io::Result<Vec<(Vec<u8>, Duration)>> {
+    let header = vec![family as u8, 0, 0, 0];
+    let request = [header, text(NFTA_SET_ELEM_LIST_TABLE, table), text(NFTA_SET_ELEM_LIST_SET, set)];
     let read = |body: &[u8]| {
         let listed = attributes(attribute(body.get(NETDEV.len()..)?, NFTA_SET_ELEM_LIST_ELEMENTS)?);
         Some(Vec::from_iter(listed.filter_map(|(_, element)| timed_element(element))))

@@ -95,6 +95,7 @@ impl Service {
             EngineRequest::SetMac(fence, mac) => self.set_mac(fence, mac, context).map(started),
             EngineRequest::Isolate(rules) => self.filters.isolate(&rules).map(EngineResponse::Filtered),
             EngineRequest::Visits(vps) => self.filters.visits(vps).map(EngineResponse::Visits),
+            EngineRequest::Guard(guard) => self.guard.follow(guard).map(EngineResponse::Filtered),
             EngineRequest::Route(wanted) => Ok(EngineResponse::Routed(self.router.route(wanted)?.into())),
             EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),

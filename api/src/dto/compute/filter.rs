@@ -1,7 +1,9 @@
 //! API responses about what a server's filter has met, each with the command that allows it.
 
+use std::net::IpAddr;
+
 use api_types::compute::FilteredPackets;
-use log_format::event::{AddressFilter, Filtered};
+use log_format::event::{AddressFilter, Filtered, Opening};
 use projections::decide;
 use projections::read::filtered_in_words;
 
@@ -13,7 +15,7 @@ impl ComputeView<'_> {
         let shown = |packet: Filtered| FilteredPackets {
             kind: packet.name().into(),
             value: packet.value(),
-            dropped: drops || matches!(packet, Filtered::PeerPort(_)),
+            dropped: drops || packet.is_always_dropped(),
             what: filtered_in_words(packet),
             remedy: self.command_that_allows(vps, packet),
         };
@@ -35,7 +37,18 @@ impl ComputeView<'_> {
             }
             // The other customer's network is not named, since this customer reads the answer.
             Filtered::ClosedNetwork(_) => format!("palisade network set NETWORK --open-to {partition}"),
+            Filtered::Host(address, port) => command_that_opens(vps, address, port)?,
+            // A trunk or a phone needs more than one port.
+            Filtered::PrivateNetwork(address, _) => command_that_opens(vps, address, 0)?,
             Filtered::PeerPort(_) => return None,
         })
     }
+}
+
+fn command_that_opens(vps: &decide::Vps, address: IpAddr, port: u16) -> Option<String> {
+    let network = &vps.profile.addresses().find(|from| from.address.is_ipv4() == address.is_ipv4())?.network;
+    let opening = Opening::of(address, port).to_string();
+    // A shell would expand the brackets around an address of IPv6.
+    let quote = if opening.contains('[') { "'" } else { "" };
+    Some(format!("palisade network set {network} --reach {quote}{opening}{quote}"))
 }

@@ -28,6 +28,7 @@ impl ComputeView<'_> {
         VpsNetwork {
             servers,
             open_to: Vec::new(),
+            reaches: Vec::new(),
             give: None,
             decoys: false,
             next_free_address: None,
@@ -134,6 +135,7 @@ impl ComputeView<'_> {
             give: policy.give.map(|give| give.to_string()),
             open_to: policy.open_to,
             reaches_console: policy.reaches_console,
+            reaches: self.compute.reaches_of(network).iter().map(ToString::to_string).collect(),
             offered_to: match self.compute.offer_of(network) {
                 log_format::event::ImageOffer::All => vec!["all".to_owned()],
                 log_format::event::ImageOffer::Partitions(names) => names,

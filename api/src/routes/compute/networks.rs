@@ -6,7 +6,9 @@ use api_types::compute::{Fence, PatchVpsNetwork, PostVpsNetwork};
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::ImageOffer;
-use log_format::event::{AddressSpan, NetworkFence, NetworkPolicy, NetworkServices, Privilege, VpsNetwork};
+use log_format::event::{
+    AddressSpan, NetworkFence, NetworkPolicy, NetworkServices, Opening, Privilege, VpsNetwork,
+};
 use projections::decide::{
     ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand, SYSTEM, quoted,
     short_name,
@@ -96,6 +98,16 @@ fn offer_command(call: &Call, network: &VpsNetwork, typed: Vec<String>) -> Resul
     Ok(ComputeCommand::OfferNetwork(NetworkOffer(network.name.clone(), offer)))
 }
 
+fn reach_command(network: &str, typed: &[String]) -> Result<ComputeCommand, ApiError> {
+    let parse = |typed: &String| {
+        typed.parse::<Opening>().map_err(|advice| {
+            ApiError::invalid_field("reaches", format!("{} cannot be opened; {advice}", quoted(typed)))
+        })
+    };
+    let reaches = typed.iter().map(parse).collect::<Result<_, _>>()?;
+    Ok(ComputeCommand::Routing(RoutingCommand::SetReach(network.to_owned(), reaches)))
+}
+
 fn parse_offer(typed: Vec<String>) -> ImageOffer {
     let names = partition_names(typed);
     if names == ["all"] { ImageOffer::All } else { ImageOffer::Partitions(names) }
@@ -126,6 +138,7 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         give,
         open_to,
         reaches_console,
+        reaches,
         offered_to,
         routed,
         on_move,
@@ -147,11 +160,12 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     };
     let app = call.app.clone();
     let offer = (!offered_to.is_empty()).then(|| offer_command(&call, &network, offered_to)).transpose()?;
+    let reach = (!reaches.is_empty()).then(|| reach_command(&network.name, &reaches)).transpose()?;
     let command = match routing == NewRouting::default() {
         true => ComputeCommand::AddNetwork(network, services, policy),
         false => ComputeCommand::Routing(RoutingCommand::AddNetwork(network, services, policy, routing)),
     };
-    let changes = [command].into_iter().chain(offer).collect();
+    let changes = [command].into_iter().chain(offer).chain(reach).collect();
     let added = call.submit_together(StatusCode::CREATED, changes).await?;
     // Have the hosts report now: their existing bridges and routes decide whether they create the
     // network's bridge themselves.
@@ -174,6 +188,7 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
         give,
         open_to,
         reaches_console,
+        reaches,
         offered_to,
         span,
         on_move,
@@ -195,7 +210,8 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
         offered_to.map(|typed| ComputeCommand::OfferNetwork(NetworkOffer(name.clone(), parse_offer(typed))));
     let fence = fence.as_ref().map(parse_fence).transpose()?;
     let fence = fence.map(|fence| ComputeCommand::Routing(RoutingCommand::SetFence(name.clone(), fence)));
-    let mut changes = Vec::from_iter(offer.into_iter().chain(routing).chain(fence));
+    let reach = reaches.map(|typed| reach_command(&name, &typed)).transpose()?;
+    let mut changes = Vec::from_iter(offer.into_iter().chain(routing).chain(fence).chain(reach));
     if changes.is_empty() || change != NetworkChange::default() || policy != PolicyChange::default() {
         changes.push(ComputeCommand::ChangeNetwork(name, change, policy));
     }

@@ -34,6 +34,8 @@ pub(super) fn events() -> Vec<Event> {
         VpsOption::AlwaysCall(always_call.clone()),
     ];
     let restricted = VpsSpec { options, ..point.profile.clone() };
+    let reaches =
+        ["hosts:calls", "private", "10.0.0.0/24:3306"].map(|text| text.parse().expect("an opening"));
     let others = [
         PointKept { point }.into(),
         VpsKept { subject: subject(), point: id, until: AT }.into(),
@@ -46,6 +48,10 @@ pub(super) fn events() -> Vec<Event> {
         HostRenumbered { host, addresses: vec![new], peer, changed }.into(),
         RepositoryLocated { dataset: "vault".to_owned(), host, is_remote: true }.into(),
         WebhookTested { is_accepted: true }.into(),
+        NetworkReachSet { name: "LAN".to_owned(), reaches: reaches.into() }.into(),
+        PublicAddressesFound { host, addresses: vec![[203, 0, 113, 7].into()] }.into(),
+        PacketsFiltered { subject: subject(), packets: vec![Filtered::Host(new, 22)] }.into(),
+        PacketsFiltered { subject: subject(), packets: vec![Filtered::PrivateNetwork(old, 0)] }.into(),
         ReachabilityLost { subject: subject(), lost }.into(),
         ServerRemembered { vps: subject().id, profile: remembered }.into(),
         RenewalRescheduled { server: Some(subject()), names, serial: "3f".to_owned(), renew_at: AT }.into(),

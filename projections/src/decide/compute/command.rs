@@ -341,6 +341,8 @@ pub enum Choice {
     BlockScope,
     /// Whether this server is restarted when it is silent.
     Restart(VpsId),
+    /// The public addresses of the reporting host's machine.
+    PublicAddresses(Vec<IpAddr>),
 }
 
 /// A command about virtual servers.

@@ -135,6 +135,7 @@ fn dispatch_routing(rules: &Rules<'_>, asked: RoutingCommand) -> Decided {
         }
         RoutingCommand::Change { name, spans, on_move } => rules.change_routing(&name, spans, on_move),
         RoutingCommand::SetFence(name, fence) => rules.set_fence(&name, fence),
+        RoutingCommand::SetReach(name, reaches) => rules.set_reach(&name, reaches),
         RoutingCommand::AddForward(vps, forward, at) => rules.add_forward(vps, forward, at),
         RoutingCommand::RemoveForward(vps, protocol, ports) => rules.remove_forward(vps, protocol, ports),
         RoutingCommand::MoveForwards(vps, at) => rules.move_forwards(vps, at),

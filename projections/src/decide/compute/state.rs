@@ -32,8 +32,8 @@ use log_format::codec;
 use log_format::event::{
     AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
     FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac,
-    NetworkPolicy, NetworkServices, PartitionDescribed, PartitionTollsSet, Point, Pool, PoolRef, PoolSite,
-    Resource, Schedule, Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
+    NetworkPolicy, NetworkServices, Opening, PartitionDescribed, PartitionTollsSet, Point, Pool, PoolRef,
+    PoolSite, Resource, Schedule, Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
@@ -292,6 +292,12 @@ pub struct Compute {
     pub(super) services: BTreeMap<String, NetworkServices>,
     /// The policies of the networks that have one, under the keys of `networks`.
     pub(super) policies: BTreeMap<String, NetworkPolicy>,
+    /// What is open to the servers of each network, under the keys of `networks`.
+    #[serde(default)]
+    pub(super) reaches: BTreeMap<String, Vec<Opening>>,
+    /// The public addresses that each host has found on its machine.
+    #[serde(default)]
+    pub(super) public_addresses: BTreeMap<HostId, Vec<IpAddr>>,
     pub(super) routes: Routes,
     pub(super) fencing: fencing::Fencing,
     pub(super) certificates: certificates::Certificates,

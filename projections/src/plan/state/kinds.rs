@@ -1,8 +1,8 @@
 //! What a backup of the cluster's state keeps of each kind of event.
 
 use log_format::event::{
-    DatasetDefined, DefaultsFollowed, DefaultsSet, Event, FailoverSet, Kind, RepositoryDefined,
-    RepositoryRemovalSet, ScheduleDefined,
+    DatasetDefined, DefaultsFollowed, DefaultsSet, Event, FailoverSet, Kind, NetworkReachSet,
+    RepositoryDefined, RepositoryRemovalSet, ScheduleDefined,
 };
 
 use crate::read::ReadModels;
@@ -80,6 +80,8 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::NetworkRoutingSet
         | Kind::NetworkFenceSet
         | Kind::NetworkOffered => Keeping::History,
+        // An upgrade opens some without an event.
+        Kind::NetworkReachSet => Keeping::HistoryAndPresent(openings),
         // What bills are made of.
         Kind::UsageRecorded | Kind::OutageEnded => Keeping::History,
         // The automatic ones expire in the log.
@@ -140,6 +142,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::LeasesWaived
         | Kind::DrainSet
         | Kind::FaultObserved
+        | Kind::PublicAddressesFound
         | Kind::FenceKeySet => Keeping::Not("it is about a lost host"),
         Kind::ClusterForced
         | Kind::TailLossAccepted
@@ -273,6 +276,14 @@ fn automatic_denials(views: &ReadModels) -> Vec<Event> {
 
 fn call_choices(views: &ReadModels) -> Vec<Event> {
     views.compute.call_choices().map(Event::from).collect()
+}
+
+fn openings(views: &ReadModels) -> Vec<Event> {
+    let all = views.compute.networks().map(|network| NetworkReachSet {
+        name: network.name.clone(),
+        reaches: views.compute.reaches_of(network).to_vec(),
+    });
+    all.filter(|set| !set.reaches.is_empty()).map(Event::from).collect()
 }
 
 fn datasets(views: &ReadModels) -> Vec<Event> {

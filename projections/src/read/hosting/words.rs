@@ -177,5 +177,9 @@ pub fn filtered_in_words(packet: Filtered) -> String {
         Filtered::ClosedNetwork(address) => {
             format!("packets for {address}, in a network that is closed to it")
         }
+        Filtered::Host(..) => format!("packets for a host, at {}", packet.value().unwrap_or_default()),
+        Filtered::PrivateNetwork(..) => {
+            format!("packets for {}, in a private network", packet.value().unwrap_or_default())
+        }
     }
 }

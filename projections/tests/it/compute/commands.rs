@@ -89,6 +89,7 @@ fn reports() -> Vec<Report> {
         Report::Habits(VPS, Box::default()),
         Report::Fraud(VPS),
         Report::EarlierChoices([Choice::BlockScope, Choice::Restart(VPS)].into()),
+        Report::PublicAddresses(Vec::new()),
     ]
 }
 
@@ -461,7 +462,9 @@ fn fencing_commands() -> impl Iterator<Item = ComputeCommand> {
         FencingReport::RanAlone { vps: VPS, pool: text("main"), holder: ONE },
     ];
     let choice = ComputeCommand::Routing(RoutingCommand::SetFence(text("lan"), NetworkFence::Gateway));
-    reports.into_iter().map(|report| ComputeCommand::Report(Report::Fencing(report))).chain([choice])
+    let reach =
+        ComputeCommand::Routing(RoutingCommand::SetReach(text("lan"), vec!["hosts".parse().unwrap()]));
+    reports.into_iter().map(|report| ComputeCommand::Report(Report::Fencing(report))).chain([choice, reach])
 }
 
 #[test]

@@ -37,6 +37,7 @@ commands! {
     "AddRoutedNetwork": Asked::Routing(RoutingCommand::AddNetwork(..)) => DRAWN;
     "ChangeRouting": Asked::Routing(RoutingCommand::Change { .. }) => DRAWN;
     "SetFence": Asked::Routing(RoutingCommand::SetFence(..)) => DRAWN;
+    "SetReach": Asked::Routing(RoutingCommand::SetReach(..)) => NO_SERVER;
     "AddForward": Asked::Routing(RoutingCommand::AddForward(..)) => DRAWN;
     "RemoveForward": Asked::Routing(RoutingCommand::RemoveForward(..)) => DRAWN;
     "MoveForwards": Asked::Routing(RoutingCommand::MoveForwards(..)) => DRAWN;

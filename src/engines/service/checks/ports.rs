@@ -2,8 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use engine_protocol::{Inbound, Isolation, RunConfig};
-use log_format::event::{AllowedAddresses, InboundPorts, PortRange, Problem, VpsOption};
+use engine_protocol::{Guard, Inbound, Isolation, RunConfig};
+use log_format::event::{AllowedAddresses, InboundPorts, Opening, PortRange, Problem, VpsOption};
 
 use crate::problem::invalid;
 
@@ -69,4 +69,13 @@ pub(super) fn check_isolation(isolation: &Isolation) -> Result<(), Problem> {
         Some(all) => Err(invalid(format!("'{all}' is not a private network, such as 10.1.0.0/24"))),
         None => Ok(()),
     }
+}
+
+pub(super) fn check_guard(guard: &Guard) -> Result<(), Problem> {
+    let lengths = [guard.hosts.len(), guard.networks.len(), guard.forwards.len(), guard.name_servers.len()];
+    let is_too_open = guard.networks.iter().any(|network| network.reaches.len() > Opening::MAX);
+    if is_too_open || lengths.into_iter().any(|length| length > MAX_ENTRIES) {
+        return Err(invalid("a list of hosts, networks, openings or forwards is too long"));
+    }
+    Ok(())
 }

@@ -88,6 +88,8 @@ pub(crate) struct EngineHost {
     pub(super) own_ports: (u16, u16),
     /// The ports of SIP over TCP and TLS that this host's configuration names.
     pub(super) own_sip_ports: Vec<PortRange>,
+    /// The port at which it takes mirrored SIP from other machines.
+    pub(super) hep_port: Option<u16>,
     incoming_transfers: Semaphore,
     pub(super) customer_sessions: CustomerSessions,
     /// The progress of the task steps that this host is running, by task id.
@@ -120,6 +122,7 @@ impl EngineHost {
             started: since_boot(),
             sensors: OnceLock::new(),
             own_ports: (config.cluster.listen.port(), config.console.listen.port()),
+            hep_port: config.sensor.hep.as_ref().map(|hep| hep.listen.port()),
             incoming_transfers: Semaphore::new(MAX_INCOMING_TRANSFERS),
             customer_sessions: CustomerSessions::default(),
             progress: Mutex::default(),

@@ -1,12 +1,18 @@
 //! Tells the engine service what guests must not reach, and reports what their filters have met.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine_protocol::{EngineRequest, EngineResponse, FilterReport, Isolation};
-use log_format::event::Filtered;
+use actuators::firewall::devices;
+use config::FurtherAddresses;
+use consensus::rt::transport::is_routable;
+use engine_protocol::{EngineRequest, EngineResponse, FilterReport, Guard, Isolation};
+use log_format::event::{Filtered, PacketsFiltered, PublicAddressesFound};
 use log_format::ids::VpsId;
-use projections::decide::{Compute, Report};
+use projections::decide::{Compute, HostState, Report};
+use projections::plan::guard::guard;
 use projections::plan::isolation::{ClusterPorts, isolation};
 
 use super::host::EngineHost;
@@ -19,6 +25,10 @@ pub(crate) struct IsolationTask {
     engines: Arc<EngineHost>,
     /// The revision of the state for which the service last answered, and the monotonic time.
     answered: Option<(u64, Duration)>,
+    /// When to list the machine's addresses again, by the monotonic clock.
+    next_listing: Duration,
+    /// What this host has dropped from the servers of others, and has written into its log.
+    told: BTreeSet<(VpsId, Filtered)>,
 }
 
 impl BackgroundTask for IsolationTask {
@@ -34,30 +44,91 @@ impl BackgroundTask for IsolationTask {
         let now = host.clocks.now().monotonic;
         let is_current =
             self.answered.is_some_and(|(known, at)| known == revision && now < at + POLL_INTERVAL);
-        if !has_service || is_current {
-            return TaskOutcome::ok(next);
-        }
-        match self.isolate_and_report().await {
-            Ok(()) => {
-                self.answered = Some((revision, now));
-                TaskOutcome::ok(next)
+        if has_service && !is_current {
+            if let Err(problem) = self.isolate_and_report().await {
+                return TaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
             }
-            Err(problem) => TaskOutcome::failed(Next::After(POLL_INTERVAL), problem),
+            self.answered = Some((revision, now));
         }
+        if self.next_listing <= now {
+            self.next_listing = now + POLL_INTERVAL;
+            if let Err(problem) = self.report_addresses().await {
+                tracing::debug!("cannot tell the other hosts this machine's addresses: {problem}");
+            }
+        }
+        TaskOutcome::ok(next)
     }
 }
 
 impl IsolationTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, answered: None }
+        Self { engines, answered: None, next_listing: Duration::ZERO, told: BTreeSet::new() }
     }
 
-    async fn isolate_and_report(&self) -> Result<(), String> {
-        let answer = self.engines.query(EngineRequest::Isolate(self.wanted())).await;
+    async fn isolate_and_report(&mut self) -> Result<(), String> {
+        let isolation = self.wanted();
+        let guard = self.guard(&isolation);
+        let answer = self.engines.query(EngineRequest::Isolate(isolation)).await;
         let unguarded = |problem| format!("guests may reach the hosts and other customers: {problem}");
         let EngineResponse::Filtered(found) = answer.map_err(unguarded)? else { return Ok(()) };
-        let news = self.news_in(&found);
+        let answer = self.engines.query(EngineRequest::Guard(guard)).await;
+        let EngineResponse::Filtered(guarded) = answer.map_err(unguarded)? else { return Ok(()) };
+        self.tell_of_strangers(&guarded);
+        let news = self.news_in(&guarded, &found);
         if news.is_empty() { Ok(()) } else { self.engines.report(Report::Filtered(news)).await }
+    }
+
+    /// Tells the cluster the addresses under which guests of other hosts could reach this one. The
+    /// private ones are closed to them anyway.
+    async fn report_addresses(&self) -> Result<(), String> {
+        let host = &self.engines.host;
+        if !host.views().compute.needs_public_addresses() {
+            return Ok(());
+        }
+        let all =
+            devices().map_err(|error| error.to_string())?.into_iter().flat_map(|device| device.addresses);
+        let public =
+            all.filter(|address| is_routable(*address) && !FurtherAddresses::Private.allows(*address));
+        let found = Vec::from_iter(BTreeSet::from_iter(public).into_iter().take(PublicAddressesFound::MAX));
+        let is_known = found == host.views().compute.public_addresses(host.identity.host);
+        if is_known { Ok(()) } else { self.engines.report(Report::PublicAddresses(found)).await }
+    }
+
+    fn public_addresses(&self) -> Vec<IpAddr> {
+        let views = self.engines.host.views();
+        let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
+        members.flat_map(|row| views.compute.public_addresses(row.host)).copied().collect()
+    }
+
+    fn guard(&self, isolation: &Isolation) -> Guard {
+        let views = self.engines.host.views();
+        let hosts = Guard {
+            hosts: isolation.hosts.clone(),
+            console_ports: isolation.console_ports.clone(),
+            hep_port: self.engines.hep_port,
+            sip_ports: views.settings.current().sip_ports.clone(),
+            ..Guard::default()
+        };
+        guard(&views.compute, hosts)
+    }
+
+    /// Only a server's own host reports its packets, and that one cannot see what another drops.
+    fn tell_of_strangers(&mut self, found: &[FilterReport]) {
+        let host = &self.engines.host;
+        let compute = &host.views().compute;
+        let mut dropped = BTreeSet::new();
+        for report in found {
+            let stranger = compute.vps(report.vps).filter(|vps| vps.place.host != host.identity.host);
+            let Some(vps) = stranger else { continue };
+            for packet in report.packets.iter().copied() {
+                dropped.insert((vps.id, packet));
+                if !self.told.contains(&(vps.id, packet)) {
+                    let to = packet.value().unwrap_or_default();
+                    tracing::warn!(server = %vps.profile.name, %to, "dropped; `palisade network set --reach` opens it");
+                }
+            }
+        }
+        self.told = dropped;
     }
 
     fn wanted(&self) -> Isolation {
@@ -67,6 +138,7 @@ impl IsolationTask {
             addresses: host
                 .hosts_addresses()
                 .into_iter()
+                .chain(self.public_addresses())
                 .chain(peers.values().map(|peer| peer.ip()))
                 .chain(host.paths.further().values().flatten().map(|further| further.ip()))
                 .collect(),
@@ -79,13 +151,16 @@ impl IsolationTask {
     }
 
     /// The servers of this host for which the log should get another list of filtered packets.
-    fn news_in(&self, found: &[FilterReport]) -> Vec<(VpsId, Vec<Filtered>)> {
+    fn news_in(&self, guarded: &[FilterReport], found: &[FilterReport]) -> Vec<(VpsId, Vec<Filtered>)> {
         let (host, now) = (&self.engines.host, self.engines.host.clocks.now().wall);
         let compute = &host.views().compute;
         let own = compute.servers().filter(|vps| vps.place.host == host.identity.host);
-        let packets_of =
-            |vps| found.iter().find(|report| report.vps == vps).map(|report| report.packets.clone());
-        own.map(|vps| (vps.id, packets_of(vps.id).unwrap_or_default()))
+        let packets_of = |vps: VpsId| {
+            let reports = guarded.iter().chain(found).filter(|report| report.vps == vps);
+            let all = reports.flat_map(|report| report.packets.iter().copied());
+            Vec::from_iter(BTreeSet::from_iter(all.take(PacketsFiltered::MAX)))
+        };
+        own.map(|vps| (vps.id, packets_of(vps.id)))
             .filter(|(vps, packets)| compute.is_filter_news(*vps, packets, now))
             .take(Compute::MAX_FILTER_REPORTS)
             .collect()

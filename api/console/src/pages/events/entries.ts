@@ -119,6 +119,8 @@ export const KINDS = {
     'ServerRemembered',
     'BillingZoneSet',
     'NetworkPolicySet',
+    'NetworkReachSet',
+    'PublicAddressesFound',
     'NetworkRoutingSet',
     'ForwardSet',
     'ReachabilityLost',

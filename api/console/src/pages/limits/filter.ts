@@ -10,7 +10,10 @@ export const modesFor = (present: Mode, isProvider: boolean): Mode[] =>
   (['on', 'observe', 'off'] as const).filter((mode) => isProvider || mode === 'on' || mode === present);
 
 export type Remedy =
-  { is: 'allow'; address: string } | { is: 'filter_off' } | { is: 'reach_console' | 'open'; network: string };
+  | { is: 'allow'; address: string }
+  | { is: 'filter_off' }
+  | { is: 'reach_console' | 'open'; network: string }
+  | { is: 'reach'; network: string; target: string };
 
 export interface Rights {
   isProvider: boolean;
@@ -22,7 +25,7 @@ export interface Rights {
 
 /** The change that lets such packets pass; null if there is none that this user may make. */
 export function remedyFor(
-  { kind, value }: Pick<Filtered, 'kind' | 'value'>,
+  { kind, value, remedy }: Pick<Filtered, 'kind' | 'value'> & Partial<Pick<Filtered, 'remedy'>>,
   vps: Pick<Vps, 'network'>,
   rights: Rights,
 ): Remedy | null {
@@ -42,6 +45,14 @@ export function remedyFor(
       return editsNetworks && vps.network !== null ? { is: 'reach_console', network: vps.network } : null;
     case 'closed_network':
       return editsNetworks && around !== undefined ? { is: 'open', network: around.name } : null;
+    case 'host':
+    case 'private_network': {
+      // The host has chosen the network by the address's family, and how much to open.
+      const [, network, target] = /set (\S+) --reach '?([^']+)/.exec(remedy ?? '') ?? [];
+      return editsNetworks && isProvider && network !== undefined && target !== undefined
+        ? { is: 'reach', network, target }
+        : null;
+    }
     case 'peer_port':
       return null;
   }

@@ -10,8 +10,7 @@ import type { Remedy } from './filter';
 
 /** Asks first: the guest decides what is on the list, and may have sent the packets to get them allowed. */
 export async function applyRemedy(remedy: Remedy, vps: Vps): Promise<void> {
-  const subject =
-    remedy.is === 'allow' ? remedy.address : remedy.is === 'filter_off' ? vps.name : remedy.network;
+  const subject = subjectOf(remedy, vps);
   const { button, effect } = words.limits.remedies[remedy.is];
   if (
     !(await questions.ask({
@@ -23,6 +22,12 @@ export async function applyRemedy(remedy: Remedy, vps: Vps): Promise<void> {
     return;
   const changed = 'network' in remedy ? remedy.network : vps.name;
   await act(changed, words.compute.saved(changed), () => write(remedy, vps));
+}
+
+function subjectOf(remedy: Remedy, vps: Vps): string {
+  if (remedy.is === 'allow') return remedy.address;
+  if (remedy.is === 'reach') return remedy.target;
+  return remedy.is === 'filter_off' ? vps.name : remedy.network;
 }
 
 /** The API replaces whole lists, so each is read again just before it is extended. */
@@ -37,6 +42,10 @@ async function write(remedy: Remedy, { id, partition }: Vps): Promise<unknown> {
       return api.write('PATCH', path, { address_filter: 'off' });
     case 'reach_console':
       return api.write('PATCH', path, { reaches_console: true });
+    case 'reach': {
+      const network = (await getAll<Network>('/networks')).find(({ name }) => name === remedy.network);
+      return api.write('PATCH', path, { reaches: [...(network?.reaches ?? []), remedy.target] });
+    }
     case 'open': {
       const network = (await getAll<Network>('/networks')).find(({ name }) => name === remedy.network);
       return api.write('PATCH', path, { open_to: [...(network?.open_to ?? []), partition] });

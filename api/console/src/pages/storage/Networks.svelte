@@ -111,6 +111,9 @@
                   : say.isOfferedTo(network.offered_to.join(', '))}
               </div>{/if}
             {#if network.reaches_console}<div class="dim small">{say.reachesConsole}</div>{/if}
+            {#if network.reaches.length > 0}<div class="dim small">
+                {say.reaches(network.reaches.join(', '))}
+              </div>{/if}
           </th>
           <td>
             <span class="mono">{network.range}</span>

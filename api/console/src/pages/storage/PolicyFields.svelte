@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
-  import { ownPartitions } from '../../state/session.svelte';
+  import { isProvider, ownPartitions } from '../../state/session.svelte';
   import Check from '../../components/Check.svelte';
   import Checks from '../../components/Checks.svelte';
   import Field from '../../components/Field.svelte';
@@ -45,3 +45,13 @@
     />{/if}
 {/if}
 <Check label={say.reachConsole} bind:checked={policy.reaches_console} />
+{#if isProvider()}
+  <Field
+    name="reaches"
+    autocapitalize="off"
+    label={say.reach}
+    hint={say.reachHint}
+    {sending}
+    bind:value={policy.reaches}
+  />
+{/if}

@@ -6,6 +6,7 @@ const had = {
   open_to: ['acme', 'bank'],
   offered_to: ['all'],
   reaches_console: true,
+  reaches: 'hosts:9100, 192.168.1.0/24',
 };
 
 test('only what the user has changed is sent', () => {
@@ -15,6 +16,7 @@ test('only what the user has changed is sent', () => {
     open_to: [],
     offered_to: [],
     reaches_console: false,
+    reaches: [],
   });
 });
 

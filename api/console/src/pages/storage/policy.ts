@@ -9,6 +9,8 @@ export interface Policy {
   /** Partitions, or only `all`. */
   offered_to: string[];
   reaches_console: boolean;
+  /** Separated by commas or spaces. */
+  reaches: string;
 }
 
 /** The defaults for a new network. */
@@ -18,11 +20,16 @@ export function policyOf(network: Pick<Network, keyof Policy> | null): Policy {
     open_to: [...(network?.open_to ?? [])],
     offered_to: [...(network?.offered_to ?? [])],
     reaches_console: network?.reaches_console ?? false,
+    reaches: network?.reaches.join(', ') ?? '',
   };
 }
 
 /** Only what differs, so that another user's change of the rest stays. An older cluster also refuses these members. */
-export function changedPolicy(had: Policy, wish: Policy): Partial<Policy> {
+export function changedPolicy(
+  had: Policy,
+  wish: Policy,
+): Partial<Omit<Policy, 'reaches'> & { reaches: string[] }> {
+  const reaches = wish.reaches.split(/[\s,]+/).filter(Boolean);
   const give = wish.give.trim();
   return {
     ...(give !== had.give && { give }),
@@ -31,6 +38,7 @@ export function changedPolicy(had: Policy, wish: Policy): Partial<Policy> {
       offered_to: wish.offered_to,
     }),
     ...(wish.reaches_console !== had.reaches_console && { reaches_console: wish.reaches_console }),
+    ...(reaches.join(', ') !== had.reaches && { reaches }),
   };
 }
 

@@ -163,6 +163,7 @@ export const audit: Words['audit'] = {
     'vps.run-alone': 'Server ohne Mehrheit gestartet',
     'vps.forward': 'Weiterleitungen geändert',
     'network.set-policy': 'Regeln des Netzes geändert',
+    'network.set-reach': 'Ziele des Netzes geändert',
     'network.offer': 'Angebot des Netzes geändert',
     'pool.add': 'Pool anlegen',
     'pool.grow': 'Pool vergrößern',

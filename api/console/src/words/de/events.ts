@@ -501,6 +501,9 @@ export const events: Words['events'] = {
     NetworkServicesSet: ({ of }) => `Nameserver und NAT des Netzes „${of('name')}“ wurden geändert.`,
     NetworkPolicySet: ({ of }) =>
       `VLAN, Adressbereich oder Nachbarn des Netzes „${of('name')}“ wurden geändert.`,
+    NetworkReachSet: ({ of }) =>
+      `Was das Netz „${of('name')}“ von Hosts und privaten Netzen erreicht, wurde geändert.`,
+    PublicAddressesFound: ({ of, host }) => `${host(of('host'))} hat andere öffentliche Adressen.`,
     BridgeObserved: ({ of, host }) =>
       `${host(of('host'))} meldete den Zustand der Bridge des Netzes „${of('name')}“: ${of('bridge_state')}.`,
     NetworkRoutingSet: routing,

@@ -61,6 +61,8 @@ export const limits: Words['limits'] = {
     peer_port: (port) => `Pakete an den internen Port ${port} der Hosts`,
     console_port: (port) => `Pakete an die Konsole auf Port ${port}`,
     closed_network: (address) => `Pakete an ${address} in einem geschlossenen Netz`,
+    host: (target) => `Pakete an einen Host, an ${target}`,
+    private_network: (target) => `Pakete an ${target} in einem privaten Netz`,
   },
   never: 'Nie erlaubt',
   askProvider: 'Nur der Anbieter kann sie erlauben',
@@ -74,6 +76,11 @@ export const limits: Words['limits'] = {
       button: 'Filter ausschalten',
       effect: (name) =>
         `${name} kann dann mit jeder Adresse senden und die Pakete seiner Nachbarn empfangen.`,
+    },
+    reach: {
+      button: 'Öffnen',
+      effect: (target) =>
+        `Alle Server im Netz dieses Servers erreichen dann ${target}. Hinter NAT kommen sie mit der Adresse ihres Hosts; Regeln, die den Hosts vertrauen, vertrauen also auch ihnen.`,
     },
     reach_console: {
       button: 'Zugriff erlauben',

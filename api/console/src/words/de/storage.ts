@@ -173,6 +173,10 @@ export const storage: Words['storage'] = {
   isOfferedTo: (names) => `angeboten für ${names}`,
   reachConsole: 'Seine Server dürfen Konsole und API erreichen',
   reachesConsole: 'erreicht die Konsole',
+  reach: 'Erreichbare Hosts und private Netze',
+  reachHint:
+    'Die Hosts sind für seine Server gesperrt, hinter NAT auch private Netze. Öffnen Sie, was sie brauchen, etwa 192.168.1.0/24 oder hosts:9100.',
+  reaches: (targets) => `erreicht ${targets}`,
   nextFree: 'Nächste freie',
   full: 'keine',
   inUse: 'Löschen Sie zuerst seine Server',

@@ -62,6 +62,8 @@ export const limits = {
     peer_port: (port) => `Packets for the hosts’ own port ${port}`,
     console_port: (port) => `Packets for the console at port ${port}`,
     closed_network: (address) => `Packets for ${address}, in a closed network`,
+    host: (target) => `Packets for a host, at ${target}`,
+    private_network: (target) => `Packets for ${target}, in a private network`,
   } as Record<
     | 'mac'
     | 'address'
@@ -70,7 +72,9 @@ export const limits = {
     | 'other_protocol'
     | 'peer_port'
     | 'console_port'
-    | 'closed_network',
+    | 'closed_network'
+    | 'host'
+    | 'private_network',
     OfValue
   >,
   never: 'Never allowed',
@@ -85,6 +89,11 @@ export const limits = {
       button: 'Turn the filter off',
       effect: (name) => `${name} can then send with any address, and receive the packets of its neighbours.`,
     },
+    reach: {
+      button: 'Open',
+      effect: (target) =>
+        `All servers of this server’s network can then reach ${target}. Behind NAT they come with the address of their host, so rules that trust the hosts trust them too.`,
+    },
     reach_console: {
       button: 'Allow access',
       effect: (network) =>
@@ -94,5 +103,5 @@ export const limits = {
       button: 'Open the network',
       effect: (network, partition) => `All servers of ${partition} can then reach the network ${network}.`,
     },
-  } as Record<'allow' | 'filter_off' | 'reach_console' | 'open', Remedy>,
+  } as Record<'allow' | 'filter_off' | 'reach' | 'reach_console' | 'open', Remedy>,
 };

@@ -168,6 +168,10 @@ export const storage = {
   isOfferedTo: (names: string) => `offered to ${names}`,
   reachConsole: 'Its servers may reach the console and the API',
   reachesConsole: 'reaches the console',
+  reach: 'Reachable hosts and private networks',
+  reachHint:
+    'The hosts are closed to its servers, and behind NAT so are private networks. Open what they need, such as 192.168.1.0/24 or hosts:9100.',
+  reaches: (targets: string) => `reaches ${targets}`,
   nextFree: 'Next free',
   full: 'none',
   inUse: 'Delete its servers first',

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Forward, NetworkFence, NetworkPolicy, NetworkServices, PortRange, Protocol, VpsNetwork,
+    Forward, NetworkFence, NetworkPolicy, NetworkServices, Opening, PortRange, Protocol, VpsNetwork,
 };
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
@@ -39,4 +39,6 @@ pub enum RoutingCommand {
     SetFence(String, NetworkFence),
     /// Put all forwards of a server at this address; without one, at that of its host.
     MoveForwards(VpsId, Option<IpAddr>),
+    /// Set what the servers of the network with this name reach of hosts and private networks.
+    SetReach(String, Vec<Opening>),
 }

@@ -1,9 +1,10 @@
 //! The rules that remove a customer step by step, and that bring him back while his data is kept.
 
 use log_format::event::{
-    AccountEvent, ApiTokensRevoked, Event, KeptUser, NetworkFenceSet, PartitionKept, PartitionPurged,
-    PartitionRemoved, PartitionSuspended, PartitionUndeleted, Point, Privilege, Profile, PurgeCause, Role,
-    RoleDefined, RoleRemoved, Schedule, Selection, UserChanged, UserCreated, UserRemoved, VpsNetwork,
+    AccountEvent, ApiTokensRevoked, Event, KeptUser, NetworkFenceSet, NetworkReachSet, PartitionKept,
+    PartitionPurged, PartitionRemoved, PartitionSuspended, PartitionUndeleted, Point, Privilege, Profile,
+    PurgeCause, Role, RoleDefined, RoleRemoved, Schedule, Selection, UserChanged, UserCreated, UserRemoved,
+    VpsNetwork,
 };
 use log_format::ids::UserId;
 use log_format::time::Timestamp;
@@ -178,13 +179,16 @@ impl<'a> Rules<'a> {
     fn next_step_back(&self, customer: &KeptCustomer) -> Vec<Event> {
         let (partition, removed_at) = (&customer.partition, customer.removed_at);
         let network = |kept: &KeptNetwork| {
-            let KeptNetwork { network, services, mut policy, routing, fence } = kept.clone();
+            let KeptNetwork { network, services, mut policy, routing, fence, reaches } = kept.clone();
             policy.open_to.retain(|other| self.model.accounts.partition_since(other) < removed_at);
             policy.open_to.retain(|other| self.model.accounts.has_partition(other));
             let fenced = fence.map(|fence| NetworkFenceSet { name: network.name.clone(), fence }.into());
+            let name = network.name.clone();
+            let opened = (!reaches.is_empty()).then(|| NetworkReachSet { name, reaches }.into());
             let network = VpsNetwork { partition: partition.clone(), ..network };
             let mut events = self.add_network(network, services, policy, routing).ok()?;
             events.extend(fenced);
+            events.extend(opened);
             Some(events)
         };
         let role = |role: &Role| {

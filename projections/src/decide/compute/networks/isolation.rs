@@ -74,6 +74,12 @@ impl Compute {
             Filtered::ClosedNetwork(address) => {
                 self.network_with(address).is_none_or(|network| self.is_open_to(network, &spec.partition))
             }
+            Filtered::Host(address, port) => {
+                self.openings_of(vps).any(|open| open.leads_to_hosts() && open.covers(address, port))
+            }
+            Filtered::PrivateNetwork(address, port) => {
+                self.openings_of(vps).any(|open| open.leads_to_others() && open.covers(address, port))
+            }
         }
     }
 

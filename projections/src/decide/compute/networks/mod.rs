@@ -12,4 +12,5 @@ pub(super) mod nics;
 mod offers;
 pub(super) mod paths;
 pub(super) mod probes;
+mod reach;
 pub(super) mod routing;

@@ -61,7 +61,11 @@ impl Compute {
             let had_terms = self.has(Feature::CustomerTerms);
             let had_displacing_jobs = !self.has(Feature::JobsOnlyAdd);
             let had_choices = self.has(Feature::ChosenSettings);
+            let had_open_hosts = !self.has(Feature::GuardedHosts);
             self.level = self.level.max(raised.level);
+            if had_open_hosts && self.has(Feature::GuardedHosts) {
+                self.keep_paths_of_calls();
+            }
             if had_displacing_jobs && self.has(Feature::JobsOnlyAdd) {
                 self.end_displacement_by_jobs();
             }
@@ -204,6 +208,7 @@ impl Compute {
                 self.bridges.remove(&removed.name.to_ascii_lowercase());
                 self.services.remove(&removed.name.to_ascii_lowercase());
                 self.policies.remove(&removed.name.to_ascii_lowercase());
+                self.reaches.remove(&removed.name.to_ascii_lowercase());
                 self.offers.remove(&removed.name.to_ascii_lowercase());
                 self.routes.networks.remove(&removed.name.to_ascii_lowercase());
                 self.forget_uplinks(&removed.name);
@@ -232,6 +237,12 @@ impl Compute {
             ComputeEvent::CallHabitsLearned(learned) => self.apply_habits(learned),
             ComputeEvent::PartitionTollsSet(set) => self.apply_customer_tolls(set),
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
+            ComputeEvent::NetworkReachSet(set) => {
+                self.reaches.insert(set.name.to_ascii_lowercase(), set.reaches.clone());
+            }
+            ComputeEvent::PublicAddressesFound(found) => {
+                self.public_addresses.insert(found.host, found.addresses.clone());
+            }
             ComputeEvent::NetworkPolicySet(set) => {
                 self.policies.insert(set.name.to_ascii_lowercase(), set.policy.clone());
             }

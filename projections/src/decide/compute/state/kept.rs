@@ -65,6 +65,8 @@ pub(in crate::decide::compute) struct KeptNetwork {
     /// How it was fenced, if a person had chosen that.
     #[serde(default)]
     pub(in crate::decide::compute) fence: Option<NetworkFence>,
+    #[serde(default)]
+    pub(in crate::decide::compute) reaches: Vec<log_format::event::Opening>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -258,6 +260,7 @@ impl Compute {
                 network: network.clone(),
                 services: self.services_of(network),
                 policy: self.policy_of(network),
+                reaches: self.reaches_of(network).to_vec(),
                 routing: NewRouting { is_routed: routing.is_routed, on_move: routing.on_move },
             }
         };

@@ -1,0 +1,189 @@
+//! What the servers of a network may reach of the hosts and of private networks.
+
+use std::fmt::{self, Display, Formatter};
+use std::net::IpAddr;
+use std::str::FromStr;
+
+use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use super::Fields;
+use crate::ids::HostId;
+
+/// Where an [`Opening`] leads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum OpenTarget {
+    /// All addresses of the cluster's hosts.
+    Hosts,
+    /// All private networks, without the hosts in them.
+    Private,
+    /// A range without the hosts in it, or one address, which may be a host's.
+    Range(IpNet),
+}
+
+/// What an [`Opening`] lets through.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum OpenPorts {
+    /// All ports and protocols.
+    All,
+    /// Signalling and audio.
+    Calls,
+    /// This port of TCP and UDP.
+    One(u16),
+}
+
+/// Something that is closed to servers unless their network opens it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Opening {
+    /// Where it leads.
+    pub target: OpenTarget,
+    /// What it lets through.
+    pub ports: OpenPorts,
+}
+
+impl Opening {
+    /// The most openings of one network.
+    pub const MAX: usize = 64;
+
+    /// The opening for one port of an address; for all of them if the port is 0.
+    pub fn of(address: IpAddr, port: u16) -> Self {
+        let ports = if port == 0 { OpenPorts::All } else { OpenPorts::One(port) };
+        Self { target: OpenTarget::Range(address.into()), ports }
+    }
+
+    /// Whether it can lead to a host. A range for an office's phones must not open the hosts there.
+    pub fn leads_to_hosts(self) -> bool {
+        match self.target {
+            OpenTarget::Hosts => true,
+            OpenTarget::Private => false,
+            OpenTarget::Range(range) => range.prefix_len() == range.max_prefix_len(),
+        }
+    }
+
+    /// Whether it can lead to a machine that is no host.
+    pub fn leads_to_others(self) -> bool {
+        self.target != OpenTarget::Hosts
+    }
+
+    /// Whether it passes all packets for this port, provided that it leads to such a machine.
+    pub fn covers(self, address: IpAddr, port: u16) -> bool {
+        let has_address = match self.target {
+            OpenTarget::Hosts | OpenTarget::Private => true,
+            OpenTarget::Range(range) => range.contains(&address),
+        };
+        has_address && [OpenPorts::All, OpenPorts::One(port)].contains(&self.ports)
+    }
+}
+
+impl Display for Opening {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        let target = match self.target {
+            OpenTarget::Hosts => "hosts".to_owned(),
+            OpenTarget::Private => "private".to_owned(),
+            OpenTarget::Range(range) if self.leads_to_hosts() => range.addr().to_string(),
+            OpenTarget::Range(range) => range.to_string(),
+        };
+        let before_port = if target.contains(':') { format!("[{target}]") } else { target.clone() };
+        match self.ports {
+            OpenPorts::All => out.write_str(&target),
+            OpenPorts::Calls => write!(out, "{before_port}:calls"),
+            OpenPorts::One(port) => write!(out, "{before_port}:{port}"),
+        }
+    }
+}
+
+/// The error for text that is no [`Opening`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[error(
+    "name an address, a range, hosts or private, with :PORT or :calls for less than all ports, as in \
+     192.168.1.0/24, hosts:9100 or [fd00::5]:calls"
+)]
+pub struct ParseOpeningError;
+
+impl FromStr for Opening {
+    type Err = ParseOpeningError;
+
+    fn from_str(text: &str) -> Result<Self, ParseOpeningError> {
+        let text = text.trim().to_ascii_lowercase();
+        let (target, ports) = match text.rsplit_once(':') {
+            Some((target, ports)) if target.ends_with(']') || !target.contains(':') => (target, Some(ports)),
+            Some(_) | None => (text.as_str(), None),
+        };
+        let bare = target.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(target);
+        let target = match bare {
+            "hosts" => OpenTarget::Hosts,
+            "private" => OpenTarget::Private,
+            _ => {
+                let range =
+                    bare.parse::<IpNet>().ok().or_else(|| bare.parse::<IpAddr>().ok().map(IpNet::from));
+                // 192.168.1.5/24 could mean the machine or its network.
+                OpenTarget::Range(range.filter(|range| range.trunc() == *range).ok_or(ParseOpeningError)?)
+            }
+        };
+        let ports = match ports {
+            None => OpenPorts::All,
+            Some("calls") => OpenPorts::Calls,
+            Some(port) => {
+                OpenPorts::One(port.parse().ok().filter(|port| *port != 0).ok_or(ParseOpeningError)?)
+            }
+        };
+        Ok(Self { target, ports })
+    }
+}
+
+/// The servers of a network may reach other parts of the hosts and of private networks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkReachSet {
+    /// The network's name.
+    pub name: String,
+    /// All that is open from now on, sorted.
+    pub reaches: Vec<Opening>,
+}
+
+impl NetworkReachSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("name", &self.name);
+        out.list("reaches", self.reaches.iter());
+    }
+}
+
+/// A host has found other public addresses on its machine.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PublicAddressesFound {
+    /// The host.
+    pub host: HostId,
+    /// The addresses, sorted.
+    pub addresses: Vec<IpAddr>,
+}
+
+impl PublicAddressesFound {
+    /// The most addresses of one host.
+    pub const MAX: usize = 256;
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("host", self.host);
+        out.list("addresses", self.addresses.iter());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_opening_is_read_as_it_is_written() {
+        let same = ["hosts", "private:calls", "10.0.0.0/8", "10.0.0.5:22", "fd00::5", "[fd00::/64]:calls"];
+        for text in same {
+            assert_eq!(text.parse::<Opening>().unwrap().to_string(), text);
+        }
+        for (typed, written) in
+            [(" Hosts:9100 ", "hosts:9100"), ("10.0.0.5/32", "10.0.0.5"), ("[::5]", "::5")]
+        {
+            assert_eq!(typed.parse::<Opening>().unwrap().to_string(), written);
+        }
+        for wrong in ["", "host", "hosts:", "hosts:0", "hosts:65536", "10.0.0.5/24", ":22", "10.0.0.5:ssh"] {
+            assert_eq!(wrong.parse::<Opening>(), Err(ParseOpeningError), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! What keeps a guest from the hosts, and from private networks under its host's address.
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::{Mac, Opening, Outside, PortRange};
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+/// The guests of the whole cluster, and what is open to them. The service keeps the last one.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Guard {
+    /// The addresses of all hosts, and the gateways of the cluster's own networks.
+    pub hosts: Vec<IpAddr>,
+    /// The ports of console and API, which the filters of the ports open and close.
+    pub console_ports: Vec<u16>,
+    /// The port of UDP at which sensors take mirrored SIP.
+    pub hep_port: Option<u16>,
+    /// The ports of SIP that the cluster's settings name.
+    pub sip_ports: Vec<PortRange>,
+    /// The name servers of all networks. The service adds those of its host.
+    pub name_servers: Vec<IpAddr>,
+    /// The networks that have a server.
+    pub networks: Vec<GuardedNetwork>,
+    /// The addresses of all servers.
+    pub servers: Vec<(IpAddr, VpsId)>,
+    /// The MAC addresses of their cards, from which guests derive further addresses of IPv6.
+    pub macs: Vec<Mac>,
+    /// The own address of each server with forwards, and these.
+    pub forwards: Vec<(IpAddr, Outside)>,
+}
+
+/// A network of guests.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GuardedNetwork {
+    /// Its range.
+    pub range: IpNet,
+    /// Whether the range has no other machines than guests and their gateway.
+    pub has_only_guests: bool,
+    /// Whether its guests get the address of their host.
+    pub has_nat: bool,
+    /// What is open to them.
+    pub reaches: Vec<Opening>,
+}

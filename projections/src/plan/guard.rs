@@ -1,0 +1,36 @@
+//! What keeps guests from the hosts and from private networks, as an engine service needs it.
+
+use std::collections::BTreeSet;
+
+use engine_protocol::{Guard, GuardedNetwork};
+use log_format::event::VpsNetwork;
+
+use crate::decide::Compute;
+
+/// Adds the guests to `hosts`, which says where the hosts are and what they serve. It adds none
+/// while a host is left with whose version nothing could be opened.
+pub fn guard(compute: &Compute, hosts: Guard) -> Guard {
+    if !compute.guards_hosts() {
+        return Guard::default();
+    }
+    let used =
+        Vec::from_iter(compute.networks().filter(|network| compute.servers_on(network).next().is_some()));
+    let guarded = |network: &&VpsNetwork| GuardedNetwork {
+        range: network.range,
+        has_only_guests: compute.is_own(network) == Some(true) && !compute.routing_of(network).is_routed,
+        has_nat: compute.is_own(network) == Some(true) && compute.services_of(network).has_nat,
+        reaches: compute.reaches_of(network).to_vec(),
+    };
+    let name_servers = used.iter().flat_map(|network| compute.services_of(network).name_servers);
+    let forwards = compute
+        .forwards()
+        .filter_map(|(vps, forwards)| Some((compute.inside_address(vps)?.1, forwards.outside.clone())));
+    Guard {
+        name_servers: Vec::from_iter(BTreeSet::from_iter(name_servers)),
+        networks: used.iter().map(guarded).collect(),
+        servers: compute.servers_with_address().map(|(address, vps)| (address, vps.id)).collect(),
+        macs: compute.servers().flat_map(|vps| &vps.profile.nics).map(|card| card.mac).collect(),
+        forwards: forwards.collect(),
+        ..hosts
+    }
+}

@@ -1,0 +1,151 @@
+//! Keeps guests from the hosts, and from private networks under their host's address.
+//! docs/internals/reach.md gives the reasons.
+
+mod rules;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write};
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use engine_protocol::{FilterReport, Guard};
+use log_format::event::{Filtered, Opening, PacketsFiltered, Problem};
+use log_format::ids::VpsId;
+
+use super::name_servers;
+use super::nftables::{self, Family};
+use crate::context::CallContext;
+use crate::problem::IoContext;
+use crate::program;
+use crate::records::{self, held};
+
+/// The file in the service's folder with the last [`Guard`] that has guests.
+const RECORD_FILE: &str = "guard.json";
+const FAMILIES: [Family; 2] = [Family::Ipv4, Family::Ipv6];
+/// The most reports of each kind for one server, which leaves room for those of its port.
+const MAX_REPORTED: usize = PacketsFiltered::MAX / 4;
+
+/// This service's tables, one for each family.
+pub(crate) struct GuardTables {
+    record: PathBuf,
+    table: String,
+    /// The lock also guards the tables and the record.
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    guard: Guard,
+    /// The commands that this process has last run.
+    loaded: String,
+    /// Whether the kernel still remembers conversations from before a change of the openings.
+    must_forget: bool,
+}
+
+impl GuardTables {
+    /// `tag` tells this service's tables from those of other services on the machine.
+    pub(crate) fn open(directory: &Path, tag: &str) -> Self {
+        let record = directory.join(RECORD_FILE);
+        let guard = records::read(&record).inspect_err(|problem| {
+            tracing::warn!("the hosts are closed again when the host asks: {problem}")
+        });
+        let state = State { guard: guard.ok().flatten().unwrap_or_default(), ..State::default() };
+        Self { record, table: format!("palisade_guard_{tag}"), state: Mutex::new(state) }
+    }
+
+    /// Stores and applies a guard, and returns what it has dropped in the last hour.
+    pub(crate) fn follow(&self, guard: Guard) -> Result<Vec<FilterReport>, Problem> {
+        let mut state = held(&self.state);
+        if guard.servers.is_empty() {
+            *state = State::default();
+            return self.remove().map(|()| Vec::new());
+        }
+        let is_stored = state.guard == guard && self.record.exists();
+        let stored = if is_stored { Ok(()) } else { records::write(&self.record, &guard) };
+        state.must_forget |= openings(&state.guard) != openings(&guard);
+        state.guard = guard;
+        // A full disk must not keep the rules from the kernel.
+        self.load(&mut state).and(stored)?;
+        self.reports(&state.guard).doing("read what guests have sent to hosts and private networks")
+    }
+
+    /// Restores the tables after a boot or a flush. Does nothing while the cluster has no guest.
+    pub(crate) fn repair(&self) -> Result<(), Problem> {
+        let mut state = held(&self.state);
+        if state.guard.servers.is_empty() { Ok(()) } else { self.load(&mut state) }
+    }
+
+    pub(crate) fn remove(&self) -> Result<(), Problem> {
+        if FAMILIES.into_iter().any(|family| self.is_loaded(family)) {
+            run(&FAMILIES.map(|family| rules::removal(family, &self.table)).concat())?;
+        }
+        records::remove(&self.record).doing("remove the record of what guests may reach")
+    }
+
+    fn is_loaded(&self, family: Family) -> bool {
+        nftables::elements_in(family, &self.table, "loaded").is_ok_and(|keys| !keys.is_empty())
+    }
+
+    fn load(&self, state: &mut State) -> Result<(), Problem> {
+        let resolvers = [name_servers::of_guest(&[]), state.guard.name_servers.clone()].concat();
+        let script =
+            FAMILIES.map(|family| rules::script(family, &self.table, &state.guard, &resolvers)).concat();
+        let is_current = script == state.loaded && FAMILIES.into_iter().all(|family| self.is_loaded(family));
+        if is_current && !state.must_forget {
+            return Ok(());
+        }
+        let removals = FAMILIES.map(|family| rules::removal(family, &self.table));
+        let removal = if state.must_forget { removals.concat() } else { String::new() };
+        run(&format!("{removal}{script}"))?;
+        state.loaded = script;
+        state.must_forget = false;
+        Ok(())
+    }
+
+    fn reports(&self, guard: &Guard) -> io::Result<Vec<FilterReport>> {
+        let servers = BTreeMap::from_iter(guard.servers.iter().copied());
+        let kinds: [(&str, fn(IpAddr, u16) -> Filtered); 2] =
+            [("dropped_hosts", Filtered::Host), ("dropped_private", Filtered::PrivateNetwork)];
+        let mut reports = BTreeMap::<VpsId, Vec<Filtered>>::new();
+        for (set, kind) in kinds {
+            let mut met = BTreeMap::<VpsId, BTreeSet<Filtered>>::new();
+            for family in FAMILIES {
+                let keys = nftables::elements_in(family, &self.table, set)?;
+                for (source, target, port) in keys.iter().filter_map(|key| dropped(key)) {
+                    if let Some(vps) = servers.get(&source) {
+                        met.entry(*vps).or_default().insert(kind(target, port));
+                    }
+                }
+            }
+            for (vps, packets) in met {
+                reports.entry(vps).or_default().extend(packets.into_iter().take(MAX_REPORTED));
+            }
+        }
+        Ok(reports.into_iter().map(|(vps, packets)| FilterReport { vps, packets }).collect())
+    }
+}
+
+fn openings(guard: &Guard) -> Vec<&[Opening]> {
+    let all = guard.networks.iter().map(|network| network.reaches.as_slice());
+    all.filter(|reaches| !reaches.is_empty()).collect()
+}
+
+fn run(script: &str) -> Result<(), Problem> {
+    let context = CallContext::default();
+    program::write_to("nft", program::command("nft").args(["--file", "-"]), &context, |input| {
+        input.write_all(script.as_bytes())
+    })?;
+    Ok(())
+}
+
+/// Reads source, destination and port from a key. The kernel pads a port to four bytes.
+fn dropped(key: &[u8]) -> Option<(IpAddr, IpAddr, u16)> {
+    let (addresses, port) = key.split_last_chunk::<4>()?;
+    let (source, target) = addresses.split_at_checked(addresses.len() / 2)?;
+    let address = |bytes: &[u8]| {
+        let ipv4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+        ipv4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+    };
+    Some((address(source)?, address(target)?, u16::from_be_bytes(*port.first_chunk()?)))
+}

@@ -1,0 +1,174 @@
+//! Writes the nftables commands for one family, from `rules.nft`. It does no IO.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::net::IpAddr;
+
+use engine_protocol::{Guard, GuardedNetwork};
+use ipnet::IpNet;
+use log_format::event::{OpenPorts, OpenTarget, Opening, PortRange};
+
+use crate::network::nftables::Family;
+
+/// The private, shared and link-local ranges.
+const PRIVATE: [&str; 6] =
+    ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7"];
+/// The ports of TCP that count as SIP besides those of the settings: 5080 and 5160 are common too.
+const USUAL_SIP_PORTS: PortRange = PortRange { first: 5_060, last: 5_199 };
+/// How a SIP message can begin.
+const SIP_STARTS: [&[u8; 4]; 15] = [
+    b"SIP/", b"INVI", b"ACK ", b"BYE ", b"CANC", b"OPTI", b"REGI", b"NOTI", b"SUBS", b"MESS", b"INFO",
+    b"PRAC", b"UPDA", b"REFE", b"PUBL",
+];
+const FLOW_SET: &str = "size 65536; flags dynamic,timeout; timeout 5m;";
+const REPORT_SET: &str = "size 16384; flags dynamic,timeout; timeout 1h; gc-interval 1m;";
+/// How many kinds of dropped packets of one guest are noted.
+const RATION: &str = "limit rate 16/hour burst 16 packets";
+
+/// The commands that remove a table. Adding it first lets its deletion succeed.
+pub(super) fn removal(family: Family, table: &str) -> String {
+    format!("add table {0} {table}\ndelete table {0} {table}\n", family.name())
+}
+
+/// The commands that replace the rules. The sets that packets fill keep their elements.
+pub(super) fn script(family: Family, table: &str, guard: &Guard, resolvers: &[IpAddr]) -> String {
+    let is_ipv4 = family == Family::Ipv4;
+    let of_family = |ipv4: &str, ipv6: &str| if is_ipv4 { ipv4.to_owned() } else { ipv6.to_owned() };
+    let starts = SIP_STARTS.map(|start| format!("{:#x}", u32::from_be_bytes(*start)));
+    let sip_ports = guard.sip_ports.iter().chain([&USUAL_SIP_PORTS]);
+    let console = list(&guard.console_ports).map(|ports| format!("tcp dport {ports} accept\n"));
+    let hep = guard.hep_port.map(|port| format!("udp dport {port} accept\n"));
+    let sets = sets(family, guard, resolvers);
+    let words = [
+        ("$SETS", declarations(&sets, true)),
+        ("$SIP_PORTS", list(sip_ports).unwrap_or_default()),
+        ("$SIP_STARTS", list(starts).unwrap_or_default()),
+        ("$SERVED", console.into_iter().chain(hep).collect()),
+        ("$FORWARDS", forwards(family, guard)),
+        ("$OPEN_HOSTS", openings(family, guard, Opening::leads_to_hosts)),
+        ("$OPEN_PRIVATE", openings(family, guard, Opening::leads_to_others)),
+        ("$NOTE_HOSTS", notes("dropped_hosts")),
+        ("$NOTE_PRIVATE", notes("dropped_private")),
+        ("$BY_MAC", if is_ipv4 { String::new() } else { by_mac(guard) }),
+        ("$IS_LATER_FRAGMENT", of_family("ip frag-off & 0x1fff != 0", "frag frag-off != 0")),
+        ("$DHCP_PORT", of_family("67", "547")),
+        ("$ICMP", of_family("icmp", "icmpv6")),
+        ("$FLOW_SET", FLOW_SET.to_owned()),
+        ("$REPORT_SET", REPORT_SET.to_owned()),
+        ("$ADDRESS", of_family("ipv4_addr", "ipv6_addr")),
+        ("$IP", family.name().to_owned()),
+        ("$TABLE", table.to_owned()),
+    ];
+    let emptied = String::from_iter(sets.iter().map(|(name, _)| format!("flush set $IP $TABLE {name}\n")));
+    let template = format!(
+        "table $IP $TABLE {{\n{}}}\nflush table $IP $TABLE\n{emptied}{}",
+        declarations(&sets, false),
+        include_str!("rules.nft")
+    );
+    words.iter().fold(template, |text, (word, value)| text.replace(word, value))
+}
+
+/// The sets of addresses, each with its name.
+fn sets(family: Family, guard: &Guard, resolvers: &[IpAddr]) -> [(&'static str, Option<String>); 6] {
+    let alone = |addresses: &[IpAddr]| Vec::from_iter(addresses.iter().copied().map(IpNet::from));
+    let with_nat = guard.networks.iter().filter(|network| network.has_nat).map(|network| network.range);
+    let forwarded = Vec::from_iter(guard.forwards.iter().map(|(address, _)| IpNet::from(*address)));
+    let private = PRIVATE.iter().filter_map(|range| range.parse().ok());
+    [
+        ("guests", ranges(family, guard.networks.iter().flat_map(|network| sources(network, guard)))),
+        ("translated", ranges(family, with_nat.chain(forwarded.clone()))),
+        ("forwarded", ranges(family, forwarded)),
+        ("hosts", ranges(family, alone(&guard.hosts))),
+        ("closed", ranges(family, private.chain(alone(&guard.hosts)))),
+        ("resolvers", ranges(family, alone(resolvers))),
+    ]
+}
+
+fn declarations(sets: &[(&str, Option<String>)], are_filled: bool) -> String {
+    let line = |(name, elements): &(&str, Option<String>)| match elements {
+        Some(all) if are_filled => {
+            format!("set {name} {{ type $ADDRESS; flags interval; elements = {all}; }}\n")
+        }
+        Some(_) | None => format!("set {name} {{ type $ADDRESS; flags interval; }}\n"),
+    };
+    sets.iter().map(line).collect()
+}
+
+/// The addresses from which the guests of a network send.
+fn sources(network: &GuardedNetwork, guard: &Guard) -> Vec<IpNet> {
+    if network.has_only_guests {
+        return vec![network.range];
+    }
+    let addresses = guard.servers.iter().map(|(address, _)| *address);
+    addresses.filter(|address| network.range.contains(address)).map(IpNet::from).collect()
+}
+
+/// The rule that knows a guest by its MAC address where it may derive its address from that.
+fn by_mac(guard: &Guard) -> String {
+    let networks = guard.networks.iter().map(|network| network.range).chain("fe80::/10".parse().ok());
+    match (ranges(Family::Ipv6, networks), list(&guard.macs)) {
+        (Some(networks), Some(macs)) => format!("ip6 saddr {networks} ether saddr {macs} goto to_this_host"),
+        (None, _) | (_, None) => String::new(),
+    }
+}
+
+/// The rules that pass what is for another server, although it has the address of a host.
+fn forwards(family: Family, guard: &Guard) -> String {
+    let mut ports = BTreeMap::<_, Vec<PortRange>>::new();
+    for (_, outside) in guard.forwards.iter().filter(|(_, outside)| family.has(outside.address)) {
+        for forward in &outside.forwards {
+            ports.entry((outside.address, forward.protocol.name())).or_default().push(forward.ports);
+        }
+    }
+    let rule = |((address, protocol), ports): ((IpAddr, &str), Vec<PortRange>)| {
+        Some(format!("$IP daddr {address} {protocol} dport {} accept\n", list(ports)?))
+    };
+    ports.into_iter().filter_map(rule).collect()
+}
+
+/// One rule for each opening that `fits`, with the guests of all networks that have it.
+fn openings(family: Family, guard: &Guard, fits: fn(Opening) -> bool) -> String {
+    let mut guests = BTreeMap::<Opening, Vec<IpNet>>::new();
+    for network in &guard.networks {
+        for opening in network.reaches.iter().filter(|opening| fits(**opening)) {
+            guests.entry(*opening).or_default().extend(sources(network, guard));
+        }
+    }
+    let rule = |(opening, guests): (Opening, Vec<IpNet>)| {
+        let target = match opening.target {
+            OpenTarget::Hosts | OpenTarget::Private => String::new(),
+            OpenTarget::Range(range) => format!("$IP daddr {}", ranges(family, [range])?),
+        };
+        let verdict = match opening.ports {
+            OpenPorts::All => "accept".to_owned(),
+            OpenPorts::Calls => "jump calls".to_owned(),
+            OpenPorts::One(port) => format!("meta l4proto {{ tcp, udp }} th dport {port} accept"),
+        };
+        Some(format!("$IP saddr {} {target} {verdict}\n", ranges(family, guests)?))
+    };
+    guests.into_iter().filter_map(rule).collect()
+}
+
+/// The rules that note a packet in a set. A repeated one takes nothing of its guest's ration.
+fn notes(set: &str) -> String {
+    let rules = |(test, port): (&str, &str)| {
+        let key = format!("$IP saddr . $IP daddr . {port}");
+        let note = format!("update @{set} {{ {key} }}");
+        format!("{test} {key} @{set} {note} drop\n{test} update @rations {{ $IP saddr {RATION} }} {note}\n")
+    };
+    [("meta l4proto { tcp, udp }", "th dport"), ("meta l4proto != { tcp, udp }", "th dport & 0")]
+        .map(rules)
+        .concat()
+}
+
+/// The ranges of one family as a set in which none overlaps another.
+fn ranges(family: Family, all: impl IntoIterator<Item = IpNet>) -> Option<String> {
+    list(IpNet::aggregate(&Vec::from_iter(all.into_iter().filter(|range| family.has(range.addr())))))
+}
+
+/// A set in braces; `None` if it would be empty, which nftables does not allow.
+fn list(values: impl IntoIterator<Item = impl Display>) -> Option<String> {
+    let texts = BTreeSet::from_iter(values.into_iter().map(|value| value.to_string()));
+    texts.first()?;
+    Some(format!("{{ {} }}", Vec::from_iter(texts).join(", ")))
+}
