@@ -1,5 +1,7 @@
-//! A container's filter of system calls: LXC's usual one, and a ban on making btrfs subvolumes.
+//! A container's filter of system calls: LXC's usual one, and bans on the kernel's keys and on
+//! making btrfs subvolumes.
 //!
+//! The kernel has one quota of keys for each user id, and all containers have the same ids.
 //! btrfs gives a new subvolume no quota, so a guest could fill its pool through one before the
 //! service has noticed it.
 
@@ -21,17 +23,20 @@ const EMPTY_FILTER: &str = "2\ndenylist\n";
 const SUBVOLUME_IOCTLS: [u32; 4] = [0x5000_9401, 0x5000_940e, 0x5000_9417, 0x5000_9418];
 /// `ENOTTY`, which other file systems answer too. Programs such as systemd then make a folder.
 const NOT_SUPPORTED: u32 = 25;
+/// With `ENOSYS`, as from a kernel without keys, systemd, PAM and runc go on without them.
+const NO_KEYS: &str = "add_key errno 38\nkeyctl errno 38\nrequest_key errno 38\n";
 
 /// Writes a container's filter. A guest that has subvolumes already depends on them, as the btrfs
 /// driver of Docker does, and may make more.
 pub(super) fn write(place: &InstanceDir, volume: &Path) -> Result<(), Problem> {
-    let mut filter = fs::read_to_string(USUAL_FILTER).unwrap_or_else(|_| EMPTY_FILTER.to_owned());
+    let usual = fs::read_to_string(USUAL_FILTER).unwrap_or_else(|_| EMPTY_FILTER.to_owned());
+    let mut filter = format!("{}\n[all]\n{NO_KEYS}", usual.trim_end());
     if has_subvolumes(volume) {
         tracing::warn!(vps = %place.vps, "the server has subvolumes; a new one is limited only once noticed");
     } else {
         // The kernel ignores the upper half of the argument, so the filter must too.
         let rule = |code| format!("ioctl errno {NOT_SUPPORTED} [1,{code},SCMP_CMP_MASKED_EQ,{}]\n", u32::MAX);
-        filter = format!("{}\n[all]\n{}", filter.trim_end(), SUBVOLUME_IOCTLS.map(rule).concat());
+        filter.extend(SUBVOLUME_IOCTLS.map(rule));
     }
     records::provide(&place.folder.join(FILE), filter.as_bytes())
 }
