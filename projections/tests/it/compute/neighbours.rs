@@ -211,6 +211,27 @@ fn a_customers_network_is_closed_to_others_until_it_is_opened() {
     assert_eq!(open(&cluster, vps).as_deref(), Some("10.2.0.0/24 10.3.0.0/24"));
 }
 
+fn set_reach(typed: &[&str]) -> ComputeCommand {
+    let reaches = typed.iter().map(|text| text.parse().unwrap()).collect();
+    ComputeCommand::Routing(RoutingCommand::SetReach("lan".to_owned(), reaches))
+}
+
+#[test]
+fn dropped_packets_are_shown_until_they_are_opened_and_a_range_opens_no_host() {
+    let mut cluster = Cluster::new();
+    let host = Filtered::Host(address("192.168.1.2"), 22);
+    let gateway = Filtered::PrivateNetwork(address("192.168.1.5"), 5_060);
+    cluster.report(ONE, Report::Filtered(vec![(cluster.pbx, vec![host, gateway])]));
+    let shown = |cluster: &Cluster| Vec::from_iter(cluster.state().filtered_packets(cluster.vps("pbx")));
+    assert_eq!(shown(&cluster), [host, gateway]);
+    cluster.grant(set_reach(&["192.168.1.0/24", "hosts:23"]));
+    assert_eq!(shown(&cluster), [host]);
+    cluster.grant(set_reach(&["192.168.1.2:22"]));
+    assert_eq!(shown(&cluster), [gateway]);
+    let planned = projections::plan::guard::guard(cluster.state(), engine_protocol::Guard::default());
+    assert_eq!(planned.networks[0].reaches, ["192.168.1.2:22".parse().unwrap()]);
+}
+
 #[test]
 fn a_guest_cannot_fill_the_log_with_what_its_filter_drops() {
     let mut cluster = Cluster::new();

@@ -95,6 +95,31 @@ fn the_safe_defaults_come_once_with_level_18_and_the_audit_log_names_the_cluster
 }
 
 #[test]
+fn the_hosts_close_with_level_18_and_networks_in_use_keep_the_paths_of_their_calls() {
+    let with_nat = |name, range| {
+        let services = NetworkServices { has_nat: true, ..NetworkServices::default() };
+        let network = VpsNetwork { bridge: format!("pal-{name}"), ..network(name, range, SYSTEM) };
+        ComputeCommand::AddNetwork(network, services, NetworkPolicy::default())
+    };
+    let guard = |cluster: &Cluster| projections::plan::guard::guard(cluster.state(), Default::default());
+    let mut cluster = began_at(17);
+    cluster.grant(with_nat("used", "10.2.0.0/24"));
+    cluster.grant(with_nat("unused", "10.3.0.0/24"));
+    let request = NicRequest { network: Some("used".to_owned()), ..NicRequest::default() };
+    cluster.grant(ComputeCommand::AddAddress(cluster.pbx, request));
+    assert_eq!(guard(&cluster).servers, [], "nothing could be opened yet");
+
+    upgrade(&mut cluster);
+    cluster.grant(with_nat("later", "10.4.0.0/24"));
+    assert_eq!(guard(&cluster).servers.len(), 2);
+    let reaches = |name| {
+        let open = cluster.state().reaches_of(cluster.state().network(name).unwrap());
+        Vec::from_iter(open.iter().map(ToString::to_string)).join(",")
+    };
+    assert_eq!(["lan", "used", "unused", "later"].map(reaches), ["", "hosts:calls,private", "", ""]);
+}
+
+#[test]
 fn what_a_person_chose_stays() {
     let mut cluster = began_at(15);
     raise(&mut cluster, 17);

@@ -16,6 +16,7 @@ mod copies;
 mod disks;
 mod fitness;
 mod frames;
+mod guard;
 mod guests;
 mod host;
 mod image_files;
