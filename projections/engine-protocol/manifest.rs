@@ -7,8 +7,8 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    BackupExclusion, EngineKind, Forwards, Mac, Nic, NicAddress, Outside, OwnRules, Reachability, VpsOption,
-    VpsSpec,
+    BackupExclusion, EngineKind, Forwards, InboundPorts, Mac, Nic, NicAddress, Outside, OwnRules,
+    Reachability, VpsOption, VpsSpec,
 };
 use log_format::ids::{ClusterId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -68,6 +68,9 @@ pub struct Manifest {
     /// The names of its certificate.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificate_names: Vec<String>,
+    /// The rules for its inbound ports, apart since 0.3.0 knows no such option.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ports: Option<InboundPorts>,
 }
 
 /// A network card in a [`Manifest`].
@@ -98,7 +101,7 @@ impl Manifest {
     pub const FORMAT: u32 = 1;
     /// The name of the file in an archive, where it is the first entry, and in a repository.
     pub const FILE: &str = "manifest.json";
-    /// The most bytes of its JSON. The largest server needs a quarter of that.
+    /// The most bytes of its JSON. The largest server needs three quarters of that.
     pub const MAX_BYTES: usize = 64 << 10;
 
     /// The settings that it describes, unchecked.
@@ -128,6 +131,7 @@ impl Manifest {
         spec.drop_reachability();
         spec.options.extend((!own.is_empty()).then_some(VpsOption::Reachability(own)));
         spec.options.extend(self.tolls.iter().cloned());
+        spec.options.extend(self.ports.clone().map(VpsOption::Ports));
         spec
     }
 }

@@ -9,8 +9,8 @@ use thiserror::Error;
 
 use super::named::named;
 use super::{
-    AddressFilter, AllowedAddresses, AlwaysCalled, BackupTo, CopyEvery, Country, HomeCountry, OtherServers,
-    OwnFailover, Reachability, ServiceCheck, Swap, Trunks, VpsSpec,
+    AddressFilter, AllowedAddresses, AlwaysCalled, BackupTo, CopyEvery, Country, HomeCountry, InboundPorts,
+    OtherServers, OwnFailover, Reachability, ServiceCheck, Swap, Trunks, VpsSpec,
 };
 use crate::ids::{Level, VpsId};
 
@@ -111,6 +111,8 @@ vps_options! {
     HomeCountry(HomeCountry) = home_country, level 17;
     /// The countries that it may always call.
     AlwaysCall(AlwaysCalled) = always_call, level 17;
+    /// Who may reach which of the server's ports.
+    Ports(InboundPorts) = ports, level 18;
 }
 
 impl VpsOption {

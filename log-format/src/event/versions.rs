@@ -102,6 +102,8 @@ pub enum Feature {
     ChosenSettings,
     /// Guests reach the hosts, and private networks through NAT, only where that is opened.
     GuardedHosts,
+    /// Servers have rules for their inbound ports, and the telephone templates begin closed.
+    InboundPorts,
 }
 
 impl Feature {
@@ -141,6 +143,7 @@ impl Feature {
             | Self::AddressProbes
             | Self::CallsSpared
             | Self::GuardedHosts
+            | Self::InboundPorts
             | Self::ChosenSettings => 18,
         };
         Level::new(first) <= level

@@ -2,7 +2,7 @@
 
 use engine_protocol::{Manifest, ManifestAddress, ManifestCard};
 use ipnet::IpNet;
-use log_format::event::{JobKind, Nic, NicAddress, Output, Point, SnapshotPurpose, Step, VpsSpec};
+use log_format::event::{JobKind, Nic, NicAddress, Output, Point, SnapshotPurpose, Step, VpsOption, VpsSpec};
 use log_format::ids::{ClusterId, Epoch, HostId, VpsId};
 use log_format::time::Timestamp;
 
@@ -90,6 +90,8 @@ impl Manifests<'_> {
         let mut spec = self.compute.for_every_host(spec.clone());
         let own = spec.reachability().clone();
         spec.drop_reachability();
+        let ports = VpsOption::ports(&spec.options).cloned();
+        spec.options.retain(|option| !matches!(option, VpsOption::Ports(_)));
         Manifest {
             format: Manifest::FORMAT,
             name: spec.name.clone(),
@@ -112,6 +114,7 @@ impl Manifests<'_> {
             options: spec.options,
             outside: own.outside().cloned(),
             certificate_names: own.names,
+            ports,
         }
     }
 }

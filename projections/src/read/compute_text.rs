@@ -676,6 +676,7 @@ fn describe_change(VpsChanged { after, before, .. }: &VpsChanged) -> String {
         (Some(new), None, _) => format!("gets the address {new}"),
         (None, Some(old), _) => format!("gives up the address {old}"),
         (None, None, Some((card, _))) => format!("gets the MAC address {}", card.mac),
+        (None, None, None) if after.ports() != before.ports() => "has other rules for its ports".to_owned(),
         (None, None, None) => "was changed".to_owned(),
     };
     format!("The virtual server {} {what}.", named(&before.name))

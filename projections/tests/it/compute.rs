@@ -28,6 +28,7 @@ mod newer;
 mod outages;
 mod phones_back;
 mod points;
+mod ports;
 mod probes;
 mod quotas;
 mod reachability;

@@ -84,22 +84,22 @@ pub(super) fn chains(table: &str) -> io::Result<BTreeMap<String, Chain>> {
 
 /// The keys in a set of the family `netdev`; none if there is no such set.
 pub(super) fn elements(table: &str, set: &str) -> io::Result<Vec<Vec<u8>>> {
-    elements_in(Family::Netdev, table, set)
+    Ok(timed_elements(table, set)?.into_iter().map(|(key, _)| key).collect())
 }
 
 /// The keys in a set of this family; none if there is no such set.
 pub(super) fn elements_in(family: Family, table: &str, set: &str) -> io::Result<Vec<Vec<u8>>> {
-    Ok(timed_elements_in(family, table, set)?.into_iter().map(|(key, _)| key).collect())
+    let header = [family as u8, 0, 0, 0];
+    Ok(read_elements(header, table, set)?.into_iter().map(|(key, _)| key).collect())
 }
 
 /// The keys in a set of the family `netdev`, each with the time until it expires.
 pub(super) fn timed_elements(table: &str, set: &str) -> io::Result<Vec<(Vec<u8>, Duration)>> {
-    timed_elements_in(Family::Netdev, table, set)
+    read_elements(NETDEV, table, set)
 }
 
-fn timed_elements_in(family: Family, table: &str, set: &str) -> io::Result<Vec<(Vec<u8>, Duration)>> {
-    let header = vec![family as u8, 0, 0, 0];
-    let request = [header, text(NFTA_SET_ELEM_LIST_TABLE, table), text(NFTA_SET_ELEM_LIST_SET, set)];
+fn read_elements(header: [u8; 4], table: &str, set: &str) -> io::Result<Vec<(Vec<u8>, Duration)>> {
+    let request = [header.into(), text(NFTA_SET_ELEM_LIST_TABLE, table), text(NFTA_SET_ELEM_LIST_SET, set)];
     let read = |body: &[u8]| {
         let listed = attributes(attribute(body.get(NETDEV.len()..)?, NFTA_SET_ELEM_LIST_ELEMENTS)?);
         Some(Vec::from_iter(listed.filter_map(|(_, element)| timed_element(element))))

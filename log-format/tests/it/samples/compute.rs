@@ -46,6 +46,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         pool_care(),
         super::returns::events(),
         surveys_of([Virtualization::ActiveUpTo(CpuModel::V2)]),
+        super::returns::inbound_ports(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events

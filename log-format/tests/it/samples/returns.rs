@@ -80,6 +80,19 @@ pub(super) fn events() -> Vec<Event> {
         .concat()
 }
 
+pub(super) fn inbound_ports() -> Vec<Event> {
+    let office = OpenTo::Network("198.51.100.0/24".parse().expect("a network"));
+    let rule = |protocol, first, last, from| PortRule { protocol, ports: PortRange { first, last }, from };
+    let rules = vec![
+        rule(Protocol::Udp, 161, 162, Vec::new()),
+        rule(Protocol::Tcp, 80, 80, vec![OpenTo::Everybody]),
+        rule(Protocol::Tcp, 443, 443, vec![OpenTo::Phones, office]),
+    ];
+    let options = vec![VpsOption::Ports(InboundPorts { rules, closes_others: true })];
+    let closed = VpsSpec { options, ..profile(BackupExclusion::Never) };
+    vec![ServerRemembered { vps: subject().id, profile: closed }.into()]
+}
+
 fn updates() -> Vec<Event> {
     let (batch, job, by) = (BatchId::new([0xe5; 16]), JobId::new([0xe2; 16]), Actor::System);
     let sealed = Sealed { key: SecretId::new([0xe9; 16]), bytes: vec![1, 2, 3] };

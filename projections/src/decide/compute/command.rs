@@ -7,6 +7,7 @@ mod calls;
 mod certificate;
 mod fencing;
 mod partition;
+mod ports;
 mod probed;
 mod remote;
 mod routing;
@@ -30,6 +31,7 @@ pub use self::calls::{RecordedSystem, RetentionChange};
 pub use self::certificate::CertificateCommand;
 pub use self::fencing::FencingReport;
 pub use self::partition::{DescriptionChange, NetworkOffer, PartitionCommand, UsageReport};
+pub use self::ports::PortsChange;
 pub use self::probed::{AddressClaim, Probed};
 pub use self::remote::{
     FoundCopy, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,

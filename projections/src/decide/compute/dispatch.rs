@@ -139,6 +139,7 @@ fn dispatch_routing(rules: &Rules<'_>, asked: RoutingCommand) -> Decided {
         RoutingCommand::AddForward(vps, forward, at) => rules.add_forward(vps, forward, at),
         RoutingCommand::RemoveForward(vps, protocol, ports) => rules.remove_forward(vps, protocol, ports),
         RoutingCommand::MoveForwards(vps, at) => rules.move_forwards(vps, at),
+        RoutingCommand::ChangePorts(vps, change) => rules.change_ports(vps, &change),
     }
 }
 

@@ -18,7 +18,7 @@ mod sites;
 mod state;
 mod values;
 
-pub use command::{AddressClaim, Choice, FencingReport, Probed};
+pub use command::{AddressClaim, Choice, FencingReport, PortsChange, Probed};
 pub use command::{
     BatchCommand, CertificateCommand, DefaultsChange, DescriptionChange, NetworkOffer, NewRestore,
     NewRouting, PartitionCommand, RecordedSystem, RetentionChange, RoutineResult, RoutingCommand, Trusted,

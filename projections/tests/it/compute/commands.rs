@@ -437,13 +437,20 @@ fn move_batch() -> ComputeCommand {
     ComputeCommand::Batch(BatchCommand::Order(work, vec![VPS]))
 }
 
-fn further_routing_commands() -> [ComputeCommand; 4] {
+fn further_routing_commands() -> [ComputeCommand; 5] {
+    let ports = projections::decide::PortsChange {
+        open: vec![(Protocol::Tcp, PortRange::single(22))],
+        from: vec![log_format::event::OpenTo::Phones],
+        closes_others: Some(true),
+        ..Default::default()
+    };
     let remove = RoutingCommand::RemoveForward(VPS, Protocol::Tcp, PortRange::single(5070));
     [
         routing::span("lan", true),
         routing::forward(VPS, (5070, 5070), 5060, None),
         ComputeCommand::Routing(remove),
         ComputeCommand::Routing(RoutingCommand::MoveForwards(VPS, Some(routing::PUBLIC))),
+        ComputeCommand::Routing(RoutingCommand::ChangePorts(VPS, ports)),
     ]
 }
 

@@ -20,14 +20,14 @@ impl Cluster {
         (cluster, point)
     }
 
-    fn back_pbx_up(&mut self) -> PointId {
+    pub(super) fn back_pbx_up(&mut self) -> PointId {
         backups(last(1), false).into_iter().for_each(|command| _ = self.grant(command));
         let job = self.state().plans().next().unwrap().schedule.name.clone();
         self.run(&job);
         self.state().points().find(|point| matches!(point.keeper, SnapshotPurpose::Backup(_))).unwrap().id
     }
 
-    fn restore_named(&mut self, point: PointId, name: &str) {
+    pub(super) fn restore_named(&mut self, point: PointId, name: &str) {
         let (name, card) = (Some(name.to_owned()), Some(NicRequest::default()));
         self.complete(ComputeCommand::Restore { point, name, card, with_trunks: false });
     }

@@ -41,6 +41,7 @@ commands! {
     "AddForward": Asked::Routing(RoutingCommand::AddForward(..)) => DRAWN;
     "RemoveForward": Asked::Routing(RoutingCommand::RemoveForward(..)) => DRAWN;
     "MoveForwards": Asked::Routing(RoutingCommand::MoveForwards(..)) => DRAWN;
+    "ChangePorts": Asked::Routing(RoutingCommand::ChangePorts(..)) => DRAWN;
     "Create": Asked::Create(..) => DRAWN;
     "CreateAnywhere": Asked::CreateAnywhere(..) => DRAWN;
     "SetDefaults": Asked::SetDefaults(_) => DRAWN;

@@ -50,6 +50,7 @@ fn manifest(host: &Host, backup: u8) -> Box<Manifest> {
         tolls: Vec::new(),
         outside: None,
         certificate_names: Vec::new(),
+        ports: None,
         format: Manifest::FORMAT,
         name: "pbx1".to_owned(),
         id: vps(1),

@@ -1,4 +1,4 @@
-//! The commands about routed networks, tunnels and forwards.
+//! The commands about routed networks, tunnels, forwards and inbound ports.
 
 use std::net::IpAddr;
 
@@ -7,6 +7,8 @@ use log_format::event::{
 };
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
+
+use super::ports::PortsChange;
 
 /// How the addresses of a new network reach their hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -41,4 +43,6 @@ pub enum RoutingCommand {
     MoveForwards(VpsId, Option<IpAddr>),
     /// Set what the servers of the network with this name reach of hosts and private networks.
     SetReach(String, Vec<Opening>),
+    /// Change who may reach which port of a server.
+    ChangePorts(VpsId, PortsChange),
 }

@@ -59,6 +59,7 @@ impl<'a> Rules<'a> {
             profile.set(VpsOption::Trunks(Trunks::Off));
         }
         self.compute.restart_template_when_silent(&mut profile);
+        self.compute.close_ports_of_template(&mut profile, &new.source);
         let iso = self.iso_option(&new.source, &profile, &options)?;
         let imposed =
             self.limits_imposed_event((self.new_id(), &profile.partition), &options, new.grace_seconds);
@@ -186,6 +187,7 @@ impl<'a> Rules<'a> {
         };
         let present = self.compute.vps(point.vps).map(|vps| &vps.profile);
         profile.options = self.restored_options(&then, present);
+        self.compute.keep_latest_ports(&mut profile, point);
         self.compute.spare_unseen_original(&mut profile, point.vps);
         self.compute.set_apart(&mut profile, point.vps, with_trunks);
         let place = self.place_for_copy_of(point, Needs::with_capacity(&profile))?;

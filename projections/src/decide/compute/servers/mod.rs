@@ -12,6 +12,7 @@ pub(super) mod outages;
 mod phones_back;
 pub(super) mod placement;
 mod pools;
+mod ports;
 pub(super) mod reachability;
 pub(super) mod service;
 pub(super) mod shared;

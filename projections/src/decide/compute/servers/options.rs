@@ -7,6 +7,7 @@ use log_format::event::{
 };
 
 use super::certificates::is_dns_name;
+use super::ports::flaw_of_ports;
 use crate::decide::compute::networks::forwards::collides;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::values::{CYCLES, NO_CYCLE, check_name};
@@ -154,6 +155,7 @@ pub(in crate::decide::compute) fn is_looser(spec: &VpsSpec, option: &VpsOption) 
         | VpsOption::Uefi(_)
         | VpsOption::CpuModel(_)
         | VpsOption::Trunks(_)
+        | VpsOption::Ports(_)
         | VpsOption::Iso(_) => false,
         // Settings grant none of it: see `reachability.rs`.
         VpsOption::Reachability(_) => false,
@@ -194,6 +196,7 @@ const fn is_providers(option: &VpsOption) -> bool {
             | VpsOption::Trunks(_)
             | VpsOption::Iso(_)
             | VpsOption::Reachability(_)
+            | VpsOption::Ports(_)
     )
 }
 
@@ -290,6 +293,7 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
         }
         (VpsOption::AlwaysCall(own), _) => (AlwaysCalled::MAX < own.0.len()).then_some("are more than 64"),
         (VpsOption::Reachability(own), _) => flaw_of_reachability(own),
+        (VpsOption::Ports(ports), _) => flaw_of_ports(ports),
         (VpsOption::Priority(priority), _) => {
             (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
         }

@@ -72,6 +72,7 @@ impl Compute {
         let mut spec = sent.unwrap_or(point).profile.clone();
         let newest = self.points_from_site(point.vps).rfind(is_sent).unwrap_or(point);
         spec.set(VpsOption::Reachability(newest.profile.reachability().clone()));
+        spec.set(VpsOption::Ports(newest.profile.ports().clone()));
         if let Some(told) = self.told_of(point.vps).and_then(|told| told.settings.as_ref()) {
             let card = |now: &Nic| {
                 let then = spec.nics.iter().find(|then| then.number == now.number);

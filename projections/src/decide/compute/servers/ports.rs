@@ -1,0 +1,253 @@
+//! Who may reach which port of a server: the changes of these rules, and those of a new server.
+
+use engine_protocol::TELEPHONE_TEMPLATES;
+use ipnet::IpNet;
+use log_format::event::{
+    Feature, InboundPorts, OpenTo, Point, PortRange, PortRule, Privilege, Protocol, Source, VpsChanged,
+    VpsOption, VpsSpec,
+};
+use log_format::ids::VpsId;
+
+use crate::decide::Refused;
+use crate::decide::compute::command::PortsChange;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+
+const NO_PORT: &str = "is no port or range from 1 to 65535, such as 22 or 8000-8099";
+const TOO_MANY_RULES: &str =
+    "are too many; a server has up to 64 rules, TCP and UDP counted apart, so use ranges, or 443/tcp";
+const TOO_MANY_SOURCES: &str =
+    "exceed a limit; all rules of a server name up to 256 sources, so use wider networks, or 443/tcp";
+
+impl Compute {
+    /// Closes a new telephone system from a template. What any other server serves is unknown.
+    pub(super) fn close_ports_of_template(&self, profile: &mut VpsSpec, source: &Source) {
+        let is_telephone_system =
+            matches!(source, Source::Template(name) if TELEPHONE_TEMPLATES.contains(&name.as_str()));
+        if is_telephone_system && self.has(Feature::InboundPorts) {
+            profile.set(VpsOption::Ports(InboundPorts { rules: Vec::new(), closes_others: true }));
+        }
+    }
+
+    /// Gives a restored server the latest rules of its original. Those of an old backup would open
+    /// a port again that was closed since, perhaps after a break-in.
+    pub(super) fn keep_latest_ports(&self, profile: &mut VpsSpec, point: &Point) {
+        let present = self.vps(point.vps).map(|vps| &vps.profile);
+        let copies = self.points_of(point.vps).iter();
+        let newest_copy = copies.max_by_key(|copy| copy.taken_at).map(|copy| &copy.profile);
+        // The rules of a later owner name his networks, which are not the caller's to see.
+        if let Some(latest) = present.or(newest_copy)
+            && latest.partition == point.profile.partition
+        {
+            profile.set(VpsOption::Ports(latest.ports().clone()));
+        }
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn change_ports(&self, id: VpsId, change: &PortsChange) -> Decided {
+        let before = self.vps(id, Privilege::VpsEdit)?.profile.clone();
+        let mut after = before.clone();
+        let ports = change.applied_to(before.ports())?;
+        after.set(VpsOption::Ports(ports));
+        if after == before {
+            return Ok(Vec::new());
+        }
+        Ok(vec![VpsChanged { vps: id, after, before, is_live: false }.into()])
+    }
+}
+
+impl PortsChange {
+    /// The rules after this change.
+    pub fn applied_to(&self, before: &InboundPorts) -> Result<InboundPorts, Refused> {
+        self.check()?;
+        let from = if self.from.is_empty() { vec![OpenTo::Everybody] } else { tidied(self.from.clone()) };
+        let mut after = before.clone();
+        for (protocol, range) in &self.forget {
+            take_out(&mut after.rules, *protocol, *range);
+        }
+        for (protocol, range) in &self.close {
+            let named = take_out(&mut after.rules, *protocol, *range);
+            let others = if after.closes_others { Vec::new() } else { vec![OpenTo::Everybody] };
+            for rule in with_gaps(named, *protocol, *range, &others) {
+                after.rules.push(without_sources(rule, &from)?);
+            }
+        }
+        for (protocol, range) in &self.open {
+            let named = take_out(&mut after.rules, *protocol, *range);
+            for mut rule in with_gaps(named, *protocol, *range, &[]) {
+                // To name sources for a port that is open to everybody means: only these.
+                rule.from.retain(|source| *source != OpenTo::Everybody);
+                rule.from = tidied([rule.from.as_slice(), from.as_slice()].concat());
+                after.rules.push(rule);
+            }
+        }
+        after.closes_others = self.closes_others.unwrap_or(before.closes_others);
+        join_neighbours(&mut after.rules);
+        match excess(&after) {
+            Some(advice) => Err(Refused::invalid("ports", &format!("{} rules", after.rules.len()), advice)),
+            None => Ok(after),
+        }
+    }
+
+    fn check(&self) -> Result<(), Refused> {
+        for (field, list) in [("open", &self.open), ("close", &self.close), ("forget", &self.forget)] {
+            if InboundPorts::MAX_RULES < list.len() {
+                return Err(Refused::invalid(field, &format!("{} ports", list.len()), TOO_MANY_RULES));
+            }
+            if let Some((_, range)) = list.iter().find(|(_, range)| !is_range(*range)) {
+                return Err(Refused::invalid(field, &range.to_string(), NO_PORT));
+            }
+        }
+        if let Some((_, range)) = self.close.iter().find(|ports| self.open.contains(ports)) {
+            return Err(Refused::invalid("close", &range.to_string(), "is also to be opened; choose one"));
+        }
+        if InboundPorts::MAX_SOURCES < self.from.len() {
+            return Err(Refused::invalid("from", &format!("{} sources", self.from.len()), TOO_MANY_SOURCES));
+        }
+        for source in &self.from {
+            if let Some(flaw) = flaw_of_source(*source) {
+                return Err(Refused::invalid("from", &source.to_string(), flaw));
+            }
+        }
+        match self.from.first() {
+            Some(source) if self.open.is_empty() == self.close.is_empty() => {
+                let advice = "needs either ports to open or ports to close";
+                Err(Refused::invalid("from", &source.to_string(), advice))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Refuses a rule that lies within the ports at which SIP always passes. It would promise a
+    /// protection that it does not give.
+    pub fn refuse_restricted_sip(&self, sip_ports: &[PortRange]) -> Result<(), Refused> {
+        let is_for_everybody = self.from.is_empty() || self.from.contains(&OpenTo::Everybody);
+        let restricted = if is_for_everybody { &[] } else { self.open.as_slice() };
+        let is_sip =
+            |range: PortRange| sip_ports.iter().any(|sip| sip.has(range.first) && sip.has(range.last));
+        for (field, list) in [("close", self.close.as_slice()), ("open", restricted)] {
+            if let Some((_, range)) = list.iter().find(|(_, range)| is_sip(*range)) {
+                let advice =
+                    "is for SIP, which these rules never restrict; the denylist and blocked countries do";
+                return Err(Refused::invalid(field, &range.to_string(), advice));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Removes a range from the rules, and returns the parts of rules that lay in it, in their order.
+fn take_out(rules: &mut Vec<PortRule>, protocol: Protocol, range: PortRange) -> Vec<PortRule> {
+    let touched =
+        Vec::from_iter(rules.extract_if(.., |rule| rule.protocol == protocol && rule.ports.overlaps(range)));
+    let mut inside = Vec::new();
+    for rule in touched {
+        let PortRange { first, last } = rule.ports;
+        let part = |first, last| PortRule { ports: PortRange { first, last }, ..rule.clone() };
+        if first < range.first {
+            rules.push(part(first, range.first - 1));
+        }
+        if range.last < last {
+            rules.push(part(range.last + 1, last));
+        }
+        inside.push(part(first.max(range.first), last.min(range.last)));
+    }
+    inside.sort();
+    inside
+}
+
+/// Fills a range: the ports that no rule of `named` has get rules with these sources.
+fn with_gaps(named: Vec<PortRule>, protocol: Protocol, range: PortRange, from: &[OpenTo]) -> Vec<PortRule> {
+    let gap = |first, last| PortRule { protocol, ports: PortRange { first, last }, from: from.to_vec() };
+    let mut all = Vec::new();
+    let mut next = Some(range.first);
+    for rule in named {
+        if let Some(first) = next.filter(|first| *first < rule.ports.first) {
+            all.push(gap(first, rule.ports.first - 1));
+        }
+        next = rule.ports.last.checked_add(1);
+        all.push(rule);
+    }
+    all.extend(next.filter(|first| *first <= range.last).map(|first| gap(first, range.last)));
+    all
+}
+
+/// A rule has no exceptions, so a source cannot be taken out of a wider one.
+fn without_sources(mut rule: PortRule, removed: &[OpenTo]) -> Result<PortRule, Refused> {
+    rule.from.retain(|source| !removed.iter().any(|gone| gone.covers(*source)));
+    for gone in removed {
+        if let Some(wider) = rule.from.iter().find(|source| source.covers(*gone)) {
+            let advice = format!(
+                "would still reach {}, which is open to {wider}; name those that may reach it instead",
+                rule.ports
+            );
+            return Err(Refused::invalid("from", &gone.to_string(), advice));
+        }
+    }
+    Ok(rule)
+}
+
+fn tidied(mut sources: Vec<OpenTo>) -> Vec<OpenTo> {
+    if sources.contains(&OpenTo::Everybody) {
+        return vec![OpenTo::Everybody];
+    }
+    sources.sort();
+    sources.dedup();
+    sources
+}
+
+/// Sorts the rules, and makes one of those that follow each other with the same sources.
+fn join_neighbours(rules: &mut Vec<PortRule>) {
+    rules.sort();
+    rules.dedup_by(|next, kept| {
+        let follows = kept.protocol == next.protocol
+            && kept.ports.last.checked_add(1) == Some(next.ports.first)
+            && kept.from == next.from;
+        if follows {
+            kept.ports.last = next.ports.last;
+        }
+        follows
+    });
+}
+
+const fn is_range(range: PortRange) -> bool {
+    0 < range.first && range.first <= range.last
+}
+
+fn flaw_of_source(source: OpenTo) -> Option<&'static str> {
+    match source {
+        OpenTo::Network(range) if range.trunc() != range => {
+            Some("names a host with a prefix; write 198.51.100.7 or 198.51.100.0/24")
+        }
+        OpenTo::Network(IpNet::V6(range)) if range.addr().to_ipv4_mapped().is_some() => {
+            Some("is IPv4 in the form of IPv6, which no packet has; write it as 198.51.100.7")
+        }
+        OpenTo::Everybody | OpenTo::Phones | OpenTo::Network(_) => None,
+    }
+}
+
+fn excess(ports: &InboundPorts) -> Option<&'static str> {
+    let sources: usize = ports.rules.iter().map(|rule| rule.from.len()).sum();
+    if InboundPorts::MAX_RULES < ports.rules.len() {
+        Some(TOO_MANY_RULES)
+    } else {
+        (InboundPorts::MAX_SOURCES < sources).then_some(TOO_MANY_SOURCES)
+    }
+}
+
+/// What is wrong with rules that come whole, as in a manifest.
+pub(super) fn flaw_of_ports(ports: &InboundPorts) -> Option<&'static str> {
+    let is_sound = |rule: &PortRule| {
+        is_range(rule.ports)
+            && rule.from == tidied(rule.from.clone())
+            && rule.from.iter().all(|source| flaw_of_source(*source).is_none())
+    };
+    let is_in_order =
+        |one: &PortRule, next: &PortRule| (one.protocol, one.ports.last) < (next.protocol, next.ports.first);
+    excess(ports).or_else(|| {
+        let is_right = ports.rules.iter().all(is_sound) && ports.rules.is_sorted_by(is_in_order);
+        (!is_right)
+            .then_some("cannot be used; rules and their sources are sorted, and no two rules share a port")
+    })
+}
