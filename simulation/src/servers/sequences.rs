@@ -62,6 +62,8 @@ pub enum Check {
     TrunkLost,
     /// A server may call abroad again, although no person has allowed that.
     RestrictionLost,
+    /// A server runs with a port open that a person has closed, at it or at its original.
+    PortReopened,
     /// A job copies a server that a site runs.
     OutdatedCopy,
     /// A failover brings back data that was replaced.
@@ -128,6 +130,7 @@ impl Check {
             | Self::NameAstray
             | Self::TrunkTwice
             | Self::RestrictionLost
+            | Self::PortReopened
             | Self::TrunkLost => 2,
             Self::OutdatedCopy | Self::OutdatedFailover | Self::NotCopiedAgain => 3,
             Self::FewerCopies

@@ -1,10 +1,11 @@
-//! The steps that route a network, let it span the hosts, and forward ports.
+//! The steps that route a network, let it span the hosts, and forward and close ports.
 
 use std::net::{IpAddr, Ipv4Addr};
 
 use log_format::event::{BridgeState, Forward, PortRange, Protocol, VpsNetwork};
-use projections::decide::{ComputeCommand, NewRouting, Report, RoutingCommand};
+use projections::decide::{ComputeCommand, NewRouting, PortsChange, Report, RoutingCommand};
 
+use super::rules::CLOSABLE;
 use super::steps::Choice;
 use super::world::{Side, World};
 
@@ -93,6 +94,18 @@ impl World {
         self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::MoveForwards(vps.id, at)))
             .ok()?;
         self.note_forwards(vps.id);
+        Some(())
+    }
+
+    pub(super) fn close_port(&mut self, choice: &mut Choice) -> Option<()> {
+        let vps = choice.server(self, Side::Source, |_| true)?;
+        let port = choice.among(CLOSABLE.first..=CLOSABLE.last, |port| *port)?;
+        let change =
+            PortsChange { close: vec![(Protocol::Tcp, PortRange::single(port))], ..PortsChange::default() };
+        let line = format!("vps ports {} --close {port}/tcp --confirm", vps.profile.name);
+        self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::ChangePorts(vps.id, change)))
+            .ok()?;
+        self.note_closed_port((Side::Source, vps.id), port);
         Some(())
     }
 

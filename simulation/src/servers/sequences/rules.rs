@@ -8,6 +8,7 @@ mod full_copies;
 mod holders;
 mod newer;
 mod plain;
+mod ports;
 mod power;
 mod reachability;
 mod returns;
@@ -22,6 +23,7 @@ use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::Job;
 
 use self::forecasts::Forecast;
+pub(super) use self::ports::CLOSABLE;
 pub(super) use self::power::Wish;
 use super::world::{Server, Side, World};
 use super::writes::{Write, Writes};
@@ -53,6 +55,8 @@ pub(super) struct Judge {
     deleted: BTreeSet<Server>,
     /// The servers that may call only at home, and whether each was seen with that filter.
     restricted: BTreeMap<Server, bool>,
+    /// The ports that people have closed at the servers of the source.
+    closed: BTreeMap<Server, ports::Closed>,
     /// The suspended customers.
     suspended: BTreeSet<String>,
     /// The servers of customers whose removal a person has confirmed.
@@ -187,5 +191,6 @@ impl World {
         self.check_names();
         self.check_drains();
         self.check_restrictions();
+        self.check_closed_ports();
     }
 }

@@ -97,6 +97,7 @@ impl World {
         let line = format!("vps clone {} {name}{}", vps.profile.name, option("with-trunks", with_trunks));
         let server = self.add(side, (&name, &line), messages::clone(vps.id, name.clone(), with_trunks))?;
         self.note_clone(server, (side, vps.id), with_trunks);
+        self.note_ports_of_copy(server, &vps.profile, Some((side, vps.id)));
         Some(())
     }
 
@@ -128,6 +129,7 @@ impl World {
         self.note_copy(server, (side, point.vps), &point.profile, with_trunks);
         let is_found = self.state(side).facts(point).is_none_or(|facts| facts.is_found);
         self.note_heir(server, (side, point.vps), is_found.then_some(&point.profile));
+        self.note_ports_of_copy(server, &point.profile, Some((side, point.vps)));
         self.give_up_left_behind(side, point);
         Some(server)
     }
@@ -159,6 +161,7 @@ impl World {
         self.cluster_mut(side).engine(place.host)?.archives.insert(server.1, (place.pool, data));
         self.note_copy(server, (from, manifest.id), &spec, with_trunks);
         self.note_heir(server, (from, manifest.id), Some(&spec));
+        self.note_ports_of_copy(server, &spec, None);
         Some(())
     }
 

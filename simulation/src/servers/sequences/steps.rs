@@ -101,6 +101,9 @@ const UPDATE_KINDS: &[(&str, u64, Play)] = &[("update", 24, World::update)];
 const NEWER_KINDS: &[(&str, u64, Play)] =
     &[("take_over_healthy", 12, World::take_over_healthy), ("old_disk", 12, World::old_disk)];
 
+/// The further kinds for the seeds that end in 160 to 199, and 860 to 899.
+const PORT_KINDS: &[(&str, u64, Play)] = &[("close_port", 30, World::close_port)];
+
 /// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
 const SET_UP: [&str; 11] = [
     "create",
@@ -161,6 +164,7 @@ fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
         SIZE_KINDS,
         UPDATE_KINDS,
         NEWER_KINDS,
+        PORT_KINDS,
         &[LAST_SHARED_KIND],
     ];
     all.into_iter().flatten().copied().find(|(own, ..)| *own == name)
@@ -177,6 +181,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let all = all.chain(SIZE_KINDS.iter().filter(|_| (200..300).contains(&(seed % 1_000))));
     let all = all.chain(UPDATE_KINDS.iter().filter(|_| matches!(seed % 1_000, 40..80 | 560..600 | 960..)));
     let all = all.chain(NEWER_KINDS.iter().filter(|_| (100..200).contains(&(seed % 1_000))));
+    let all = all.chain(PORT_KINDS.iter().filter(|_| matches!(seed % 1_000, 160..200 | 860..900)));
     let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance(650)));
     let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
     let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
@@ -235,6 +240,7 @@ pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
         .chain(FURTHER_KINDS)
         .chain(RETURN_KINDS)
         .chain(UPDATE_KINDS)
+        .chain(PORT_KINDS)
         .chain(fencing)
         .map(|(kind, ..)| {
             let before: &[&str] = match *kind {

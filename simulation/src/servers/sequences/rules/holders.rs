@@ -13,7 +13,7 @@ use crate::servers::sequences::world::{Server, Side, World};
 use crate::servers::sequences::{Check, Excuse};
 
 /// A server on the network, with its settings and the MAC address of its first card.
-type Speaker<'a> = (Guest, &'a RunConfig, Option<Mac>);
+pub(super) type Speaker<'a> = (Guest, &'a RunConfig, Option<Mac>);
 
 fn addresses<'a>((_, definition, mac): &Speaker<'a>) -> impl Iterator<Item = AllowedAddress> + use<'a> {
     let own = definition.addresses().map(|card| AllowedAddress::Range(card.address.addr().into()));
@@ -142,7 +142,7 @@ impl World {
     }
 
     /// The servers on the network, and perhaps those that are unplugged.
-    fn speakers(&self, with_unplugged: bool) -> impl Iterator<Item = Speaker<'_>> {
+    pub(super) fn speakers(&self, with_unplugged: bool) -> impl Iterator<Item = Speaker<'_>> {
         self.judge.guests.keys().filter_map(move |guest @ (side, host, id)| {
             let engine = self.cluster(*side).site.engines.get(host)?;
             (with_unplugged || engine.is_plugged_in(*id, self.now)).then_some(())?;

@@ -1,0 +1,68 @@
+//! Rule 2: a port that a person has closed stays closed, wherever its server and its copies run.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{InboundPorts, PortRange, Protocol, VpsOption, VpsSpec};
+
+use crate::servers::sequences::world::{Server, Side, World};
+use crate::servers::sequences::{Check, Excuse};
+
+/// The ports of TCP that people close.
+pub(in crate::servers::sequences) const CLOSABLE: PortRange = PortRange { first: 20, last: 35 };
+
+/// The closed ports of one server.
+#[derive(Default)]
+pub(super) struct Closed {
+    wanted: BTreeSet<u16>,
+    /// Those that a host was once seen to keep closed.
+    seen: BTreeSet<u16>,
+}
+
+fn closed_by(rules: &InboundPorts) -> BTreeSet<u16> {
+    (CLOSABLE.first..=CLOSABLE.last).filter(|port| rules.open_to(Protocol::Tcp, *port).is_empty()).collect()
+}
+
+impl World {
+    pub(in crate::servers::sequences) fn note_closed_port(&mut self, server: Server, port: u16) {
+        self.judge.closed.entry(server).or_default().wanted.insert(port);
+    }
+
+    /// A copy has closed what its settings had closed, and what its `original` has closed by now.
+    pub(in crate::servers::sequences) fn note_ports_of_copy(
+        &mut self,
+        new: Server,
+        then: &VpsSpec,
+        original: Option<Server>,
+    ) {
+        let mut wanted = closed_by(then.ports());
+        if let Some(original) = original
+            && self.vps(original).is_some_and(|vps| vps.profile.partition == then.partition)
+            && let Some(closed) = self.judge.closed.get(&original)
+        {
+            wanted.extend(&closed.wanted);
+        }
+        if new.0 == Side::Source {
+            self.judge.closed.insert(new, Closed { wanted, seen: BTreeSet::new() });
+        }
+    }
+
+    /// The order does not reach a host that is away, but a port that was once seen closed must stay
+    /// so.
+    pub(super) fn check_closed_ports(&mut self) {
+        let running = Vec::from_iter(self.speakers(false).map(|(guest, definition, _)| {
+            let rules = VpsOption::ports(&definition.options).unwrap_or(InboundPorts::OPEN);
+            (guest, definition.name.clone(), closed_by(rules))
+        }));
+        for ((side, host, id), name, enforced) in running {
+            let Some(closed) = self.judge.closed.get_mut(&(side, id)) else { continue };
+            closed.seen.extend(&enforced);
+            let open = Vec::from_iter(closed.wanted.difference(&enforced).copied());
+            let was_never_seen = open.iter().all(|port| !closed.seen.contains(port));
+            if !open.is_empty() {
+                let is_untold = was_never_seen && !self.source.follows(host);
+                let detail = format!("strangers reach the closed ports {open:?} of {name}");
+                self.find_unless(Check::PortReopened, &[(is_untold, Excuse::HostAway)], detail);
+            }
+        }
+    }
+}
