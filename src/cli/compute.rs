@@ -29,6 +29,7 @@ pub mod network;
 pub mod outages;
 pub mod own_protection;
 mod parting;
+mod ports;
 mod power;
 pub mod quotas;
 pub mod readiness;

@@ -22,8 +22,14 @@ pub(super) const WITHOUT_RESULT: [(&str, &str); 10] = [
 ];
 
 /// The commands that may be refused for their harm, beside those with a `--confirm` of their own.
-const NAMING_HARM: [&str; 5] =
-    ["calls keep", "settings set", "customer suspend", "backup dataset set", "server failback"];
+const NAMING_HARM: [&str; 6] = [
+    "calls keep",
+    "settings set",
+    "customer suspend",
+    "backup dataset set",
+    "server failback",
+    "server ports",
+];
 
 /// The options with a value that may stand in front of a command.
 const MOVABLE: [&str; 5] = ["--config", "--format", "--server", "--ca", "--token-file"];

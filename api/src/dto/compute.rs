@@ -12,6 +12,7 @@ mod image;
 mod network;
 mod overview;
 mod point;
+mod ports;
 mod quota;
 mod readiness;
 mod schedule;
@@ -36,6 +37,7 @@ pub(crate) use self::customer::{
 
 pub(crate) use self::health::{ServerRow, health_of_rows};
 pub(crate) use self::network::lost_reachability;
+pub(crate) use self::ports::{protocol_of_visit, vps_ports};
 pub(crate) use self::readiness::sees;
 pub(crate) use self::site::takeover_change;
 pub(crate) use self::task::{transfer_rate, vps_created};

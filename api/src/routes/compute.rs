@@ -26,6 +26,7 @@ pub(super) mod outages;
 pub(super) mod overview;
 pub(super) mod partition_protection;
 pub(super) mod phones;
+pub(super) mod ports;
 mod probes;
 pub(super) mod quotas;
 pub(super) mod readiness;

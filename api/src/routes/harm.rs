@@ -4,13 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use engine_protocol::PortVisits;
 use ipnet::IpNet;
-use log_format::event::{AddressList, CallRetention, Dataset, PortRange, ServiceCheck, Standing};
+use log_format::event::{
+    AddressList, CallRetention, Dataset, InboundPorts, PortRange, ServiceCheck, Standing,
+};
 use log_format::time::Timestamp;
 use projections::decide::precedence::names_one_address;
-use projections::decide::{PairStanding, RetentionChange, Vps};
+use projections::decide::{PairStanding, RetentionChange, Vps, VpsState};
 use projections::read::ReadModels;
 
+use crate::dto::compute::protocol_of_visit;
 use crate::error::{ApiError, Code};
 
 /// The most things that a refusal names; it counts the rest.
@@ -119,6 +123,43 @@ pub(super) fn of_sip_ports(views: &ReadModels, wanted: &[PortRange], now: Timest
         named.extend(systems.iter().map(|system| format!("the system at {system}")));
     }
     Some(format!("leave {} without protection, and without records of calls", listed(&named)?))
+}
+
+/// What these rules would do to those that a server has answered at its ports.
+pub(super) fn of_closed_ports(
+    views: &ReadModels,
+    vps: &Vps,
+    wanted: &InboundPorts,
+    seen: Option<&PortVisits>,
+    now: Timestamp,
+) -> Option<String> {
+    let present = vps.profile.ports();
+    let Some(seen) = seen else {
+        let may_have_users = views.compute.state_of(vps) == VpsState::Running && !vps.profile.nics.is_empty();
+        let unknown = format!("close ports of {} whose users are unknown at the moment", vps.profile.name);
+        return (may_have_users && wanted.is_narrower_than(present)).then_some(unknown);
+    };
+    // The filter knows the phones only once a rule names them.
+    let is_phone = |address: IpAddr| {
+        let mut pairs = views.standing.of(address, now);
+        seen.phones.contains(&address)
+            || pairs.any(|pair| 0 < pair.accounts && vps.profile.has_address(pair.system))
+    };
+    let mut answered = Vec::from_iter(seen.visits.iter().filter(|visit| !visit.is_refused));
+    answered.sort_by_key(|visit| visit.seconds_ago);
+    let mut users: BTreeMap<_, Vec<String>> = BTreeMap::new();
+    for visit in answered {
+        let protocol = protocol_of_visit(visit);
+        let admits =
+            |rules: &InboundPorts| rules.admits(protocol, visit.port, visit.from, is_phone(visit.from));
+        if admits(present) && !admits(wanted) {
+            users.entry((visit.port, protocol)).or_default().push(visit.from.to_string());
+        }
+    }
+    let named = users.iter().filter_map(|((port, protocol), addresses)| {
+        Some(format!("{port}/{} (used by {})", protocol.name(), listed(addresses)?))
+    });
+    Some(format!("shut out users of {} at {}", vps.profile.name, listed(&Vec::from_iter(named))?))
 }
 
 /// What these settings of a dataset would do to its backups.

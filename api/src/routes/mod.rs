@@ -107,6 +107,7 @@ const RESOURCES: [&[Route]; 73] = [
     compute::vps::ROUTES,
     compute::addresses::ROUTES,
     compute::forwards::ROUTES,
+    compute::ports::ROUTES,
     compute::certificates::ROUTES,
     compute::phones::ROUTES,
     compute::calls::ROUTES,

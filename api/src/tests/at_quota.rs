@@ -122,6 +122,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "DELETE /vps/{vps}/addresses/{address}"
         | "PUT /vps/{vps}/addresses/{address}"
         | "PUT /vps/{vps}/mac"
+        | "PATCH /vps/{vps}/ports"
         | "POST /vps-tasks/{task}/cancel"
         | "POST /vps-batches/{id}/cancel"
         | "PUT /partitions/{partition}/countries"

@@ -116,6 +116,7 @@ const READS: [(&str, &str); 81] = [
     ("/alerts?all=true", "ClusterAlertList"),
     ("/phones?q=10", "PhoneList"),
     ("/vps/pbx1/phones", "PhoneList"),
+    ("/vps/pbx1/ports", "VpsPorts"),
     ("/calls?vps=pbx1", "CallList"),
     ("/calls/trace?vps=pbx1&account=101", "CallTrace"),
     ("/calls/quality?vps=pbx1", "CallQuality"),

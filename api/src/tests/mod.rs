@@ -40,6 +40,7 @@ mod own_protection;
 mod partners;
 mod past;
 mod people;
+mod ports;
 mod preview;
 mod probes;
 mod projections;

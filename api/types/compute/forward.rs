@@ -20,6 +20,8 @@ pub struct VpsForward {
     pub host: Option<HostName>,
     /// Whether the address can move. A host's own address does not survive that host.
     pub follows: bool,
+    /// Whether the rules for the server's ports close what it leads to. SIP and RTP pass even so.
+    pub closed: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

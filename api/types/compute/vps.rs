@@ -29,6 +29,7 @@ pub struct Vps {
     pub state: ServerState,
     pub unreachable: Option<super::Unreachable>,
     pub forwards: Vec<super::VpsForward>,
+    pub ports: super::VpsPortRules,
     /// The names of its certificate.
     pub certificate_names: Vec<String>,
     pub lost: Option<super::LostReachability>,

@@ -124,6 +124,12 @@ fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
             plain(&owner.name)
         );
     }
+    for VpsForward { protocol, to_ports, .. } in after.forwards.iter().filter(|forward| forward.closed) {
+        let ports = plain(&format!("{to_ports}/{protocol}"));
+        println!(
+            "{ports} is closed at {name}; to open: palisade server ports {name} --open {ports} --from NETWORK"
+        );
+    }
     after.unreachable.iter().for_each(|own| println!("{}", plain(&own.detail)));
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use api_types::compute::{
     BackupExclusion, CheckState, EngineKind, Lack, Point, PointKind, ServerState, TaskKind, Trunks, Vps,
-    VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsTask, VpsWithUsage, WantedState,
+    VpsNic, VpsPortVisits, VpsProcess, VpsRecovery, VpsStop, VpsTask, VpsWithUsage, WantedState,
 };
 use engine_protocol::bytes_in_words;
 
@@ -215,7 +215,8 @@ fn copy_rows(vps: &Vps) -> Vec<(&str, String)> {
     ]
 }
 
-pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load, survival }: &VpsWithUsage) {
+pub(super) fn print_vps_details(shown: &VpsWithUsage, visits: Option<&VpsPortVisits>) {
+    let VpsWithUsage { vps, storage, load, survival } = shown;
     let some = |count: Option<u64>, after: &str| {
         count.map(|count| format!(", {} {after}", bytes_in_words(count))).unwrap_or_default()
     };
@@ -269,6 +270,7 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load, survival }: &
             super::service::rows(vps),
             place,
             network_rows(vps),
+            super::ports::rows(vps, visits),
             super::limits::rows(vps),
             last,
             super::safety::rows(vps, survival.as_ref()),
@@ -361,6 +363,9 @@ pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(),
             "its trunks are off, so that it takes no call of its original; once that is off, run `palisade server set {} --trunks on`",
             plain(&vps.name)
         );
+    }
+    if task.kind == TaskKind::Create {
+        super::ports::print_if_all_closed(&vps);
     }
     if task.awaits_phones && 0 < vps.service.phones.or(vps.service.at_least_phones).unwrap_or(0) {
         println!("`palisade tasks show {}` says when its phones are back", short_id(&task.id));

@@ -19,7 +19,7 @@ use super::several::Servers;
 use super::tasks::Wait;
 use super::{
     NameArguments, addresses, archives, calls, copy, deleted, exec, figures, forwards, image, listing, logs,
-    parse_size, parting, power, resource_path, shown, snapshots, submit, submit_empty, switch, word,
+    parse_size, parting, ports, power, resource_path, shown, snapshots, submit, submit_empty, switch, word,
 };
 use crate::address::seconds;
 use crate::ask::{Received, get, send};
@@ -151,6 +151,8 @@ pub enum Command {
     /// Forward ports of an outside address to a virtual server
     #[command(subcommand)]
     Forward(forwards::Command),
+    /// Show or change who may reach which port of a server, and show who has done so
+    Ports(ports::Arguments),
     /// Change the MAC address of a virtual server's first interface
     Mac {
         #[command(flatten)]
@@ -425,7 +427,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Show { format, vps: NameArguments { name, host } } => {
             let vps: Received<VpsWithUsage> = get(host, &resource_path("vps", name))?;
             match format {
-                Format::Text => shown::print_vps_details(&vps),
+                Format::Text => shown::print_vps_details(&vps, ports::visits_of(host, &vps.vps).as_ref()),
                 Format::Json => output::indented(&vps),
             }
             Ok(())
@@ -441,6 +443,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Set(arguments) => change_settings(arguments),
         Command::Address(command) => addresses::run(command),
         Command::Forward(command) => forwards::run(command),
+        Command::Ports(arguments) => ports::run(arguments),
         Command::Mac { vps: NameArguments { name, host }, mac, live } => {
             let form = PutVpsMac { mac: mac.clone(), live: *live };
             submit(host, "PUT", &format!("{}/mac", resource_path("vps", name)), &form)?;

@@ -82,6 +82,7 @@ impl ComputeView<'_> {
             at: own.outside.address.to_string(),
             host: self.compute.forwarding_host(own).map(|host| self.host(host)),
             follows: own.host.is_none(),
+            closed: self.leads_to_closed_port(vps, *forward),
         };
         own.outside.forwards.iter().map(shown).collect()
     }

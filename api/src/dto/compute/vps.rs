@@ -47,6 +47,7 @@ impl ComputeView<'_> {
             always_call: vps.profile.always_call().iter().map(ToString::to_string).collect(),
             unreachable: self.unreachable(vps),
             forwards: self.forwards(vps),
+            ports: super::ports::port_rules(vps.profile.ports()),
             certificate_names: vps.profile.reachability().names.clone(),
             lost: super::lost_reachability(vps),
             ..self.settings_and_state(vps)

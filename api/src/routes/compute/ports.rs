@@ -1,0 +1,117 @@
+//! Routes that show and change who may reach which port of a virtual server.
+
+use api_types::compute::{OtherPorts, PatchVpsPorts};
+use engine_protocol::PortVisits;
+use http::StatusCode;
+use log_format::event::{OpenTo, PortRange, Privilege, Protocol};
+use log_format::ids::VpsId;
+use projections::decide::{ComputeCommand, PortsChange, Refused, RoutingCommand, quoted};
+use projections::plan::inbound::sip_ports;
+use warp::reply::Response;
+
+use super::phones::answering_hosts;
+use super::{find_vps, parse_field};
+use crate::app::App;
+use crate::dto::compute::vps_ports;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::harm;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/vps/{vps}/ports", |call| Box::pin(show(call))).may(Privilege::VpsRead),
+    Route::patch("/vps/{vps}/ports", |call| Box::pin(change(call))).may(Privilege::VpsEdit).names_harm(),
+];
+
+const A_SOURCE: &str = "an address, a network such as 198.51.100.0/24, phones or everybody";
+
+async fn fetch_visits(app: &App, id: VpsId) -> Option<PortVisits> {
+    let host = app.ports.reads.views().compute.vps(id).filter(|vps| vps.is_on)?.place.host;
+    if !answering_hosts(app).contains(&host) {
+        return None;
+    }
+    app.ports.engines.port_visits(host, id).await
+}
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let rights = call.rights()?;
+    let id = context.view(|views| find_vps(views, rights, call.path_value("vps")))?;
+    let visits = fetch_visits(&call.app, id).await;
+    let shown = context
+        .view(|views| views.compute.vps(id).map(|vps| vps_ports(vps.profile.ports(), visits.as_ref())));
+    context.json(&shown.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
+}
+
+async fn change(mut call: Call) -> Result<Response, ApiError> {
+    let id = call.vps().await?;
+    let change = parse_change(call.json().await?)?;
+    let visits = if call.is_confirmed { None } else { fetch_visits(&call.app, id).await };
+    harm::check(checked_harm(&call.app, id, &change, visits.as_ref())?, call.is_confirmed)?;
+    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::ChangePorts(id, change)))
+        .await
+}
+
+/// Refuses a change that cannot hold, and says what a right one would do.
+fn checked_harm(
+    app: &App,
+    id: VpsId,
+    change: &PortsChange,
+    visits: Option<&PortVisits>,
+) -> Result<Option<String>, ApiError> {
+    let now = app.ports.reads.now();
+    let views = app.ports.reads.views();
+    let Some(vps) = views.compute.vps(id) else { return Ok(None) };
+    let wanted = change.applied_to(vps.profile.ports())?;
+    change.refuse_restricted_sip(&sip_ports(&views.settings.current().sip_ports, &vps.profile))?;
+    Ok(harm::of_closed_ports(&views, vps, &wanted, visits, now))
+}
+
+fn parse_change(form: PatchVpsPorts) -> Result<PortsChange, ApiError> {
+    // A script's empty variable must not open a port to everybody.
+    if form.from.as_ref().is_some_and(Vec::is_empty) {
+        return Err(ApiError::invalid_field("from", format!("is empty; name {A_SOURCE}")));
+    }
+    let sources = form.from.iter().flatten().map(|typed| parse_field::<OpenTo>("from", typed, A_SOURCE));
+    let closes_others = match form.others {
+        None => None,
+        Some(OtherPorts::Open) => Some(false),
+        Some(OtherPorts::Closed) => Some(true),
+        Some(OtherPorts::Other(typed)) => {
+            let advice = format!("{} is neither open nor closed", quoted(&typed));
+            return Err(ApiError::invalid_field("others", advice));
+        }
+    };
+    Ok(PortsChange {
+        open: parse_ports("open", &form.open)?,
+        close: parse_ports("close", &form.close)?,
+        forget: parse_ports("forget", &form.forget)?,
+        from: sources.collect::<Result<_, _>>()?,
+        closes_others,
+    })
+}
+
+fn parse_ports(field: &str, list: &[String]) -> Result<Vec<(Protocol, PortRange)>, ApiError> {
+    let mut all = Vec::new();
+    for typed in list {
+        all.extend(read_ports(typed).ok_or_else(|| {
+            let advice =
+                format!("{} is no port or range, such as 22, 69/udp or 8000-8099/tcp", quoted(typed));
+            ApiError::invalid_field(field, advice)
+        })?);
+    }
+    Ok(all)
+}
+
+fn read_ports(typed: &str) -> Option<Vec<(Protocol, PortRange)>> {
+    let mut protocols = vec![Protocol::Udp, Protocol::Tcp];
+    let mut numbers = typed;
+    if let Some((front, name)) = typed.split_once('/') {
+        protocols.retain(|protocol| protocol.name().eq_ignore_ascii_case(name.trim()));
+        numbers = front;
+    }
+    let (first, last) = numbers.split_once(['-', '–']).unwrap_or((numbers, numbers));
+    let range = PortRange { first: first.trim().parse().ok()?, last: last.trim().parse().ok()? };
+    (!protocols.is_empty()).then(|| protocols.iter().map(|protocol| (*protocol, range)).collect())
+}

@@ -1,0 +1,189 @@
+//! `palisade server ports`: who may reach which port of a virtual server, and who has done so.
+
+use api_types::compute::{
+    OtherPorts, PatchVpsPorts, PortVisitors, VisitedPort, Vps, VpsPortRule, VpsPortVisits, VpsPorts,
+    WantedState,
+};
+use clap::{ArgGroup, Args};
+
+use super::{NameArguments, format_seconds, resource_path, shown, submit};
+use crate::ask::{Received, get};
+use crate::print::plain;
+use crate::table::Table;
+use crate::{Failure, Host, output};
+
+/// The most addresses in a cell of the table. JSON has more.
+const MAX_NAMED: usize = 3;
+
+const RULES: Table<VpsPortRule, 2> = Table {
+    headings: ["PORTS", "OPEN TO"],
+    row: |rule| {
+        let from = if rule.from.is_empty() { "(closed)".to_owned() } else { rule.from.join(", ") };
+        [plain(&rule.ports), plain(&from)]
+    },
+    empty: "",
+};
+
+const VISITS: Table<VisitedPort, 3> = Table {
+    headings: ["PORT", "ANSWERED", "REFUSED"],
+    row: |port| [plain(&port.port), visitors_cell(&port.answered), visitors_cell(&port.refused)],
+    empty: "",
+};
+
+#[derive(Args)]
+#[command(group = ArgGroup::new("named").multiple(true).args(["open", "close"]))]
+pub struct Arguments {
+    #[command(flatten)]
+    vps: NameArguments,
+    /// Open these ports to the sources of --from, and to no others than were named before, such as
+    /// 22,443 or 69/udp or 8000-8099/tcp. A port without a protocol means both
+    #[arg(long, value_name = "PORTS", value_delimiter = ',')]
+    open: Vec<String>,
+    /// Close these ports; with --from, only for those sources
+    #[arg(long, value_name = "PORTS", value_delimiter = ',')]
+    close: Vec<String>,
+    /// Networks such as 198.51.100.0/24, addresses, or `phones` for those from which a phone of
+    /// this server is registered [default: everybody]
+    #[arg(long, value_name = "SOURCES", value_delimiter = ',', requires = "named")]
+    from: Option<Vec<String>>,
+    /// Remove the rules of these ports, so that they count among the others
+    #[arg(long, value_name = "PORTS", value_delimiter = ',')]
+    forget: Vec<String>,
+    /// Close all ports that no rule names. SIP, RTP, ICMP and answers to the server always pass
+    #[arg(long, conflicts_with = "open_others")]
+    close_others: bool,
+    /// Open all ports that no rule names
+    #[arg(long)]
+    open_others: bool,
+}
+
+impl Arguments {
+    fn form(&self) -> PatchVpsPorts {
+        let closed = self.close_others.then_some(OtherPorts::Closed);
+        PatchVpsPorts {
+            open: self.open.clone(),
+            close: self.close.clone(),
+            forget: self.forget.clone(),
+            from: self.from.clone(),
+            others: closed.or(self.open_others.then_some(OtherPorts::Open)),
+        }
+    }
+}
+
+fn path_of(name: &str) -> String {
+    resource_path("vps", name) + "/ports"
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let NameArguments { name, host } = &arguments.vps;
+    let form = arguments.form();
+    if form == PatchVpsPorts::default() {
+        return show(host, name);
+    }
+    submit(host, "PATCH", &path_of(name), &form)?;
+    let vps: Vps = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+    output::set("ports", &vps.ports);
+    print_rules(&vps.ports.rules, &vps.ports.others);
+    if vps.wanted == WantedState::Running {
+        shown::wait_until_settled(host, name)?;
+    }
+    Ok(())
+}
+
+fn show(host: &Host, name: &str) -> Result<(), Failure> {
+    let ports: Received<VpsPorts> = get(host, &path_of(name))?;
+    if output::is_json() {
+        output::indented(&ports);
+        return Ok(());
+    }
+    print_rules(&ports.rules, &ports.others);
+    println!("");
+    match &ports.visits {
+        Some(visits) => print_visits(name, visits),
+        None => println!("who has reached its ports is unknown: it does not run, or its host does not say"),
+    }
+    Ok(())
+}
+
+fn print_rules(rules: &[VpsPortRule], others: &OtherPorts) {
+    let from = if *others == OtherPorts::Closed { Vec::new() } else { vec!["everybody".to_owned()] };
+    let ports = if rules.is_empty() { "all" } else { "others" };
+    let mut rows = rules.to_vec();
+    rows.push(VpsPortRule { ports: ports.to_owned(), from });
+    RULES.print_text(&rows);
+    println!("SIP, RTP, ICMP, answers to its own connections and what its certificate needs always pass");
+}
+
+fn print_visits(name: &str, visits: &VpsPortVisits) {
+    let period = format_seconds(visits.watched_seconds.into());
+    if visits.ports.is_empty() {
+        println!("no other port was reached in the last {period}");
+    } else {
+        println!("in the last {period}:");
+        VISITS.print_text(&visits.ports);
+    }
+    if visits.partial {
+        println!("there were more ports or visitors than are listed");
+    }
+    if !visits.phones.is_empty() {
+        println!("its phones are at {}", plain(&visits.phones.join(", ")));
+    }
+    if let Some(exposed) = exposed_in_words(name, visits) {
+        println!("strangers reach {exposed}");
+    }
+}
+
+fn visitors_cell(visitors: &PortVisitors) -> String {
+    let named = Vec::from_iter(visitors.latest.iter().take(MAX_NAMED).map(|visitor| {
+        format!("{} ({} ago)", plain(&visitor.address), format_seconds(visitor.seconds_ago.into()))
+    }));
+    match visitors.count.saturating_sub(named.len()) {
+        0 => named.join(", "),
+        more => format!("{} and {more} more", named.join(", ")),
+    }
+}
+
+/// The ports at which the server answers everybody, with the command that closes them.
+fn exposed_in_words(name: &str, visits: &VpsPortVisits) -> Option<String> {
+    let ports = Vec::from_iter(visits.ports.iter().filter(|port| port.exposed).map(|port| plain(&port.port)));
+    (!ports.is_empty()).then(|| {
+        let command = format!("palisade server ports {} --close {}", plain(name), ports.join(","));
+        format!("{}; to close: {command}", ports.join(", "))
+    })
+}
+
+/// What the filter of a server has seen; `None` if that is unknown.
+pub(super) fn visits_of(host: &Host, vps: &Vps) -> Option<VpsPortVisits> {
+    // An older host has no rules, and does not know the request.
+    if matches!(vps.ports.others, OtherPorts::Other(_)) {
+        return None;
+    }
+    get::<VpsPorts>(host, &path_of(&vps.id)).ok()?.visits
+}
+
+/// The rows of `server show`.
+pub(super) fn rows(vps: &Vps, visits: Option<&VpsPortVisits>) -> Vec<(&'static str, String)> {
+    let mut parts = Vec::from_iter(vps.ports.rules.iter().map(|rule| match rule.from.as_slice() {
+        [] => format!("{} closed", plain(&rule.ports)),
+        from => format!("{} open to {}", plain(&rule.ports), plain(&from.join(", "))),
+    }));
+    let rest = if parts.is_empty() { "all" } else { "others" };
+    match vps.ports.others {
+        OtherPorts::Closed => parts.push(format!("{rest} closed, except for calls")),
+        OtherPorts::Open => parts.push(format!(
+            "{rest} open to everybody; to close all but those for calls: palisade server ports {} --close-others",
+            plain(&vps.name)
+        )),
+        OtherPorts::Other(_) => {}
+    }
+    let exposed = visits.and_then(|visits| exposed_in_words(&vps.name, visits));
+    vec![("ports", parts.join("; ")), ("strangers reach", exposed.unwrap_or_default())]
+}
+
+/// Says of a new server that it has no open port, before its owner looks for the fault elsewhere.
+pub(super) fn print_if_all_closed(vps: &Vps) {
+    if vps.ports.others == OtherPorts::Closed && vps.ports.rules.is_empty() {
+        let name = plain(&vps.name);
+        println!("only calls reach it; for SSH: palisade server ports {name} --open 22 --from NETWORK");
+    }
+}
