@@ -30,6 +30,7 @@ export function aServer(host: { id: string; name: string }, change: object = {})
     nics: [{ name: 'eth0', mac: '02:00:00:00:00:01', bridge: 'br0', addresses: [address] }],
     filtered: [],
     forwards: [],
+    ports: { rules: [], others: 'open' },
     move_warnings: [],
     replication_jobs: [],
     backup_jobs: [],
@@ -56,6 +57,7 @@ export async function withServer(page: Page, server: ReturnType<typeof aServer>)
     },
     [`/vps/${server.id}`]: server,
     [`/vps/${server.id}/phones`]: { ...list(), complete: true, failing: [] },
+    [`/vps/${server.id}/ports`]: { ...server.ports, visits: null },
     [`/vps/${server.id}/history`]: list(),
     '/outages': list(),
     [`/hosts/${server.host.id}/servers`]: {

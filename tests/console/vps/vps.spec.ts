@@ -116,6 +116,20 @@ test('the edit dialog shows the pool of a server and its sizes; its processors a
     `${primary} primary`,
     '10.77.0.203',
   ]);
+
+  const rules = page.getByRole('table', { name: 'Inbound ports' }).getByRole('row');
+  await press(page, 'Add a rule');
+  await dialog(page).getByLabel('Ports', { exact: true }).fill('8089/tcp');
+  await dialog(page).getByLabel('Networks or addresses').fill('198.51.100.0/24');
+  await dialog(page).getByLabel('Addresses from which a phone').check();
+  await submit(page, 'Save');
+  await expect(rules).toContainText([
+    /8089\/tcp.*Its phones, 198\.51\.100\.0\/24/s,
+    /All others.*Everybody/s,
+  ]);
+  await press(page, 'Remove the rule for 8089/tcp');
+  await submit(page, 'Remove');
+  await expect(rules.last()).toContainText('All ports');
 });
 
 test('a server keeps its row in the list through a rename and a move', async ({ watch }) => {

@@ -68,7 +68,10 @@
                   <div class="warn small">{say.endsWith(host?.name)}</div>
                 {/if}
               </td>
-              <td class="inner" data-label={say.toPort}><span class="mono">{forward.to_ports}</span></td>
+              <td class="inner" data-label={say.toPort}>
+                <span class="mono">{forward.to_ports}</span>
+                {#if forward.closed}<div class="warn small">{say.toClosed}</div>{/if}
+              </td>
               <td class="act">
                 {#if mayChange}
                   <Act

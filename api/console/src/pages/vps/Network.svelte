@@ -1,4 +1,4 @@
-<!-- The network cards of a server, each with its addresses, and its forwards. -->
+<!-- The network cards of a server, each with its addresses, its forwards and its inbound ports. -->
 <script lang="ts">
   import { words } from '../../words';
   import Act from '../../components/Act.svelte';
@@ -9,6 +9,7 @@
   import { ownNetworks } from '../compute/own-networks';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
+  import { Later } from '../dashboard/later.svelte';
   import Forwards from '../routing/Forwards.svelte';
   import { forms, removeAddress } from './asked.svelte';
   import { addressesOf, MAX_ADDRESSES } from './cards';
@@ -20,6 +21,8 @@
   const shared = words.compute;
   const networks = ownNetworks();
   $effect(() => networks.follow());
+  const inbound = new Later(() => import('../routing/Inbound.svelte'));
+  $effect(() => void inbound.load());
 
   const count = $derived(addressesOf(vps).length);
   const refused = $derived(isHeld(vps) ? say.busy : null);
@@ -102,6 +105,7 @@
     </p>{/if}
   {#if count > 0}<p class="dim">{say.macKept}</p>{/if}
   <Forwards {vps} {refused} />
+  {#if inbound.Component !== null}<inbound.Component {vps} />{/if}
 </div>
 
 <style>

@@ -1,4 +1,4 @@
-/** A server's forwards, and why its address does not lead to it, in German. */
+/** A server's forwards and inbound ports, and why its address does not lead to it, in German. */
 import type { Words } from '../en';
 
 export const routing: Words['routing'] = {
@@ -43,4 +43,48 @@ export const routing: Words['routing'] = {
   addTo: (name) => `Ports zu ${name} weiterleiten`,
   restarts: 'Eine Telefonanlage aus einer Vorlage startet dann ihren Dienst neu, was Gespräche beenden kann.',
   removeMore: (address) => `Diese Ports von ${address} führen dann nicht mehr zum Server.`,
+  toClosed: 'geschlossen: siehe Eingehende Ports',
+
+  inbound: {
+    title: 'Eingehende Ports',
+    always:
+      'SIP, RTP, ICMP, Antworten auf eigene Verbindungen und was sein Zertifikat braucht, kommen immer durch.',
+    openTo: 'Offen für',
+    all: 'Alle Ports',
+    others: 'Alle übrigen',
+    everybody: 'Alle',
+    phones: 'Seine Telefone',
+    closed: 'Geschlossen',
+    named: 'Genannte Netze oder seine Telefone',
+    add: 'Regel anlegen',
+    edit: 'Ändern',
+    editRule: (ports) => `Regel für ${ports} ändern`,
+    forget: (ports) => `Regel für ${ports} entfernen`,
+    closeOthers: 'Übrige schließen',
+    openOthers: 'Übrige öffnen',
+    closesOthers: 'Ports, die keine Regel nennt, werden geschlossen.',
+    closesPorts: 'Diese Ports werden geschlossen.',
+    opensToAll: 'Alle erreichen dann diese Ports, auch SSH und Weboberflächen.',
+    changed: (name) => `Die Regeln für die Ports von ${name} sind geändert.`,
+    ruleOf: (name) => `Regel für Ports von ${name}`,
+    portsHint: 'Etwa 22, 443 oder 69/udp oder 8000-8099/tcp. Ohne Protokoll: beide.',
+    noPorts: 'Geben Sie einen Port ein, etwa 22.',
+    networks: 'Netze oder Adressen',
+    networksHint: 'Etwa 198.51.100.0/24, 2001:db8::/48.',
+    noSource: 'Geben Sie ein Netz ein oder wählen Sie seine Telefone.',
+    alsoPhones: 'Adressen, von denen ein Telefon dieses Servers registriert ist',
+    visitors: 'Wer welchen Port erreicht hat',
+    visits: (period) => `Erreicht in den letzten ${period}:`,
+    noVisits: (period) => `In den letzten ${period} wurde kein anderer Port erreicht.`,
+    unknown: 'Wer seine Ports erreicht hat, ist unbekannt: Er läuft nicht, oder sein Host meldet es nicht.',
+    partial: 'Es gab mehr Ports oder Besucher als hier stehen.',
+    phonesAt: (count) => `Adressen, die jetzt als seine Telefone gelten: ${count}.`,
+    port: 'Port',
+    answered: 'Beantwortet',
+    refused: 'Abgewiesen',
+    ago: (time) => `vor ${time}`,
+    more: (count) => `und ${count} weitere`,
+    exposed: 'offen für Fremde',
+    restrict: 'Einschränken',
+  },
 };

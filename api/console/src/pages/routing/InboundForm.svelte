@@ -1,0 +1,79 @@
+<!-- A new rule about inbound ports, or the change of one. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import Check from '../../components/Check.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { PortRule, Vps } from '../compute/dto';
+  import { refuse } from '../compute/fields';
+  import { done } from '../compute/writes';
+  import { changeOf, itemsOf, sourcesOf, wishOf, type Wish } from './inbound';
+
+  interface Props {
+    vps: Vps;
+    /** The rule to change, or the ports of a new one. */
+    begin: PortRule | string;
+    onclose: () => void;
+  }
+
+  const { vps, begin, onclose }: Props = $props();
+
+  const say = words.routing.inbound;
+  const sending = new Sending();
+  const first = untrack(() => begin);
+  const replaces = typeof first !== 'string';
+  const wish = $state<Wish>(
+    typeof first === 'string' ? { ports: first, who: 'named', networks: '', phones: false } : wishOf(first),
+  );
+
+  function request(): object {
+    if (itemsOf(wish.ports).length === 0) refuse('open', say.noPorts);
+    if (wish.who === 'named' && sourcesOf(wish).length === 0) refuse('from', say.noSource);
+    return changeOf(wish, replaces);
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(() => api.write('PATCH', `/vps/${vps.id}/ports`, request()))) === null) return;
+    done(vps.name, say.changed(vps.name));
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={say.ruleOf(vps.name)}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Field
+    name="open"
+    autocapitalize="off"
+    label={words.routing.ports}
+    hint={say.portsHint}
+    readonly={replaces}
+    {sending}
+    bind:value={wish.ports}
+  />
+  <Select label={say.openTo} bind:value={wish.who}>
+    <option value="named">{say.named}</option>
+    <option value="everybody">{say.everybody}</option>
+    <option value="closed">{say.closed}</option>
+  </Select>
+  {#if wish.who === 'named'}
+    <Field
+      name="from"
+      autocapitalize="off"
+      label={say.networks}
+      hint={say.networksHint}
+      {sending}
+      bind:value={wish.networks}
+    />
+    <Check label={say.alsoPhones} bind:checked={wish.phones} />
+  {/if}
+</DialogForm>
