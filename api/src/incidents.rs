@@ -6,6 +6,7 @@ use api_types::cluster::{ClusterAlert, HostName};
 use log_format::envelope::Envelope;
 use log_format::event::{Event, MailEvent, SubjectKind, Topic};
 use log_format::ids::{HostId, LogIndex};
+use log_format::readers::Audience;
 use log_format::time::Timestamp;
 use projections::alerts::{AlertKind, DirectMessage};
 use projections::decide::Message;
@@ -69,11 +70,14 @@ impl Incident {
 
 /// The incidents of one entry of the log, in its order.
 pub fn of_entry(index: LogIndex, envelope: &Envelope, cluster: &ClusterView) -> Vec<Incident> {
-    (0..envelope.events.len()).filter_map(|ordinal| of_event((index, ordinal), envelope, cluster)).collect()
+    let shown = Audience::Viewer.copy_of(envelope);
+    (0..shown.events.len()).filter_map(|ordinal| of_event((index, ordinal), &shown, cluster)).collect()
 }
 
 /// The incident of a message in the outbox; `entry` queued it. `None`: its cause was erased.
 pub fn of_message(message: &Message, entry: Option<&Envelope>, cluster: &ClusterView) -> Option<Incident> {
+    let shown = entry.map(|entry| Audience::Viewer.copy_of(entry));
+    let entry = shown.as_ref();
     if let Topic::Incident { ordinal } = message.topic {
         return of_event((message.index, ordinal.into()), entry?, cluster);
     }

@@ -95,6 +95,7 @@ impl Viewer<'_> {
         (filter.fits(&envelope)
             && ((was_empty && self.rights.reaches(SYSTEM)) || !envelope.events.is_empty()))
         .then_some(())?;
+        self.rights.audience().hide(&mut envelope);
         let mut shown = crate::entry(index, &envelope, self.views);
         let mut fits =
             envelope.events.iter().map(|recorded| !only_matching || filter.fits_event(&recorded.event));

@@ -21,6 +21,7 @@ pub mod merkle;
 pub mod outcomes;
 #[cfg(bug)]
 pub mod planted;
+pub mod readers;
 pub mod recover;
 pub mod render;
 pub mod repair;

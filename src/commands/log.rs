@@ -13,6 +13,7 @@ use log_format::disk::StdDisk;
 use log_format::envelope::Envelope;
 use log_format::event::Class;
 use log_format::ids::LogIndex;
+use log_format::readers::Audience;
 use log_format::render;
 use log_format::seal::hex;
 use log_format::time::Timestamp;
@@ -302,15 +303,22 @@ fn dump(arguments: &Dump) -> Result<(), Failure> {
         (EntryFilter { of: arguments.of.clone(), ..EntryFilter::default() }, ReadModels::default());
     for entry in view.entries(LogIndex::new(arguments.from.max(1))) {
         let entry = entry.context("read an entry")?;
-        let envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
+        let mut envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
         if arguments.until.is_some_and(|until| until.is_before(&entry, envelope.as_ref())) {
             break;
         }
         if filter.of.is_some() && !envelope.as_ref().is_some_and(|envelope| filter.fits(envelope)) {
             continue;
         }
+        if let Some(envelope) = &mut envelope {
+            Audience::Administrator.hide(envelope);
+        }
+        let lines = || match &envelope {
+            Some(envelope) if !envelope.events.is_empty() => render::event_lines(entry.index, envelope),
+            Some(_) | None => render::entry_lines(&entry),
+        };
         match arguments.which.format {
-            Format::Text => render::entry_lines(&entry).iter().for_each(|line| println!("{line}")),
+            Format::Text => lines().iter().for_each(|line| println!("{line}")),
             Format::Json => output::item(&dumped(&entry, envelope.as_ref(), &views)),
         }
     }

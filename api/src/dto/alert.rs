@@ -38,7 +38,7 @@ pub(crate) fn for_reader(
         servers: servers.map(|server| VpsName::new(server.id, &server.name)).collect(),
         since: (alert.since != Timestamp::ZERO).then(|| alert.since.into()),
         ended_at: ended_at.map(Time::from),
-        text: escape_for_display(&sentence(alert, &sees)),
+        text: escape_for_display(&log_format::readers::without_secrets(&sentence(alert, &sees))),
         remedy: escape_for_display(&alert.remedy),
         silenced_until: None,
     }

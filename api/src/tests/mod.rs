@@ -46,6 +46,7 @@ mod probes;
 mod projections;
 mod protection_words;
 mod rations;
+mod readers;
 mod reads;
 mod reference;
 mod remotes;

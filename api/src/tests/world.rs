@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt};
 use ipnet::IpNet;
-use log_format::envelope::Envelope;
+use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     Actor, AttackEvent, AttackKind, AttackObserved, Country, Evidence, FileDigest, Rule, Sanction, Scope,
     SharedFile, TestOutcome, Text,
@@ -155,6 +155,20 @@ impl World {
         state.log.push((index, Arc::new(envelope)));
         self.applied.send_replace(index);
         Ok(index)
+    }
+
+    /// Stores an entry with an event that no rule has decided. Only readers of the log meet it.
+    pub(super) fn store(&self, event: log_format::event::Event) -> LogIndex {
+        let mut entry = self.last_entry();
+        entry.events.clear();
+        let mut state = self.state();
+        let index = self.applied.borrow().next();
+        state.model.evolve(index, &entry);
+        self.views.write().unwrap().evolve(index, &entry);
+        entry.events.push(Recorded { observed_at: entry.accepted_at, salt: Salt::default(), event });
+        state.log.push((index, Arc::new(entry)));
+        self.applied.send_replace(index);
+        index
     }
 
     /// Lets one of these commands reach the leader just before each of the API's next ones.

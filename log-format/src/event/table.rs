@@ -8,6 +8,7 @@
 use super::*;
 use crate::codec::{self, CodecError};
 use crate::ids::Level;
+use crate::readers::texts::{Rewrite, Rewriting};
 
 /// A family with large, rare events is boxed, so that the many attacks stay small.
 macro_rules! held {
@@ -54,6 +55,12 @@ macro_rules! events {
 
                 fn encode(&self) -> Result<Vec<u8>, CodecError> {
                     match self { $( Self::$variant(event) => codec::pack(Kind::$payload, event), )+ }
+                }
+
+                fn encode_rewritten(&self, rewrite: Rewrite<'_>) -> Result<Vec<u8>, CodecError> {
+                    match self {
+                        $( Self::$variant(event) => codec::pack(Kind::$payload, &Rewriting::new(event, rewrite)), )+
+                    }
                 }
             }
 
@@ -142,6 +149,14 @@ macro_rules! events {
             pub(super) fn encode_newest(&self) -> Result<Vec<u8>, CodecError> {
                 match self {
                     $( Self::$family(event) => event.encode(), )+
+                    Self::Erased(_) => Ok(Vec::new()),
+                }
+            }
+
+            /// The same with other texts.
+            pub(crate) fn encode_rewritten(&self, rewrite: Rewrite<'_>) -> Result<Vec<u8>, CodecError> {
+                match self {
+                    $( Self::$family(event) => event.encode_rewritten(rewrite), )+
                     Self::Erased(_) => Ok(Vec::new()),
                 }
             }

@@ -77,7 +77,7 @@ fn license(views: &ReadModels, now: Timestamp) -> Option<Alert> {
 fn feed(name: &Text, feed: &Feed, now: Timestamp) -> Option<Alert> {
     let (trouble, since) = match (&feed.failure, &feed.file) {
         _ if feed.mode == RuleMode::Off => return None,
-        (Some((since, reason)), _) => (reason.visible(), *since),
+        (Some((since, reason)), _) => (log_format::readers::without_secrets(&reason.visible()), *since),
         (None, Some(file)) if feed.live(now).is_none() => {
             ("its last file has expired".to_owned(), feed.until(file))
         }

@@ -1,13 +1,10 @@
-//! What an event changed, field by field. [`Event::fields`] has no secrets, so no change has one.
+//! What an event changed, field by field.
 
-use log_format::event::{
-    AccountEvent, Event, FeedEvent, Field, Kind, MailEvent, SettingChange, SettingsEvent, Text,
-};
+use log_format::event::{AccountEvent, Event, Field, Kind, MailEvent};
+use log_format::readers::HIDDEN;
 
 use crate::action::{account, audited, mail, texts};
 
-/// Stands for a secret.
-const HIDDEN: &str = "***";
 /// The fields with which an event names its user.
 const PERSON: [&str; 4] = ["user", "email", "name", "partitions"];
 
@@ -42,7 +39,7 @@ impl Change {
 pub(super) fn changes(event: &Event) -> Vec<Change> {
     let kind = event.kind();
     let Some(audited) = audited(kind).filter(|_| kind != Kind::ChangeRequested) else { return Vec::new() };
-    let all: Vec<Change> = without_keys(event).fields().iter().map(Change::of_field).collect();
+    let all: Vec<Change> = event.fields().iter().map(Change::of_field).collect();
     let is_named = |field: &str| field == "by" || audited.targets.iter().any(|(name, _)| *name == field);
     let own = all.iter().filter(|change| !is_named(&change.field)).cloned();
     let beside_user = own.clone().filter(|change| !PERSON.contains(&change.field.as_str()));
@@ -99,31 +96,4 @@ fn by_rule(change: Change) -> Change {
         Some((rule, mode)) if change.field == "rule" => Change::to(&format!("rules.{rule}"), mode.to_owned()),
         Some(_) | None => change,
     }
-}
-
-/// The event without the parts of URLs in which services put their keys.
-pub(super) fn without_keys(event: &Event) -> Event {
-    let mut event = event.clone();
-    if let Event::Settings(SettingsEvent::Changed(changed)) = &mut event {
-        for change in &mut changed.changes {
-            if let SettingChange::Webhook(url) = change {
-                *url = hidden_behind(url, &['/', '?']);
-            }
-        }
-    }
-    if let Event::Feed(FeedEvent::Subscribed(subscribed)) = &mut event {
-        subscribed.url = hidden_behind(&subscribed.url, &['?']);
-    }
-    event
-}
-
-/// Hides a password, which old logs may hold, and everything behind the first of these marks.
-fn hidden_behind(url: &Text, marks: &[char]) -> Text {
-    let text = url.visible();
-    let Some((scheme, rest)) = text.split_once("://") else { return url.clone() };
-    let rest =
-        rest.split_once('@').filter(|(user, _)| !user.contains(['/', '?'])).map_or(rest, |(_, rest)| rest);
-    let kept = rest.split_inclusive(marks).next().unwrap_or_default();
-    let hidden = if kept == rest { "" } else { HIDDEN };
-    Text::new(format!("{scheme}://{kept}{hidden}").as_bytes())
 }

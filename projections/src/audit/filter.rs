@@ -7,6 +7,7 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{AccessEvent, Event, Kind, SettingsEvent};
+use log_format::readers::Audience;
 use log_format::time::Timestamp;
 
 use super::carried::Carried;
@@ -22,6 +23,8 @@ use crate::subjects::{WantedSubject, customers};
 pub struct Filter {
     /// Its reader, who must have all its partitions; `None`: one who has all that there are.
     pub reader: Option<Reader>,
+    /// Which of its texts the reader may read.
+    pub audience: Audience,
     /// Its author's e-mail address or name, in lower case.
     pub user: Option<String>,
     /// What it mentions.
@@ -123,6 +126,14 @@ impl Filter {
                 .is_none_or(|reader| reader.sees(&partitions(envelope, main, &author), time_for_readers))
             && self.result.is_none_or(|result| result == Outcome::of(main))
             && self.user.as_ref().is_none_or(|user| names(author.who()).any(|name| name == *user))
+    }
+
+    /// Takes out the texts that the reader may not read. The records of one customer may be handed
+    /// to him, so they have only his texts.
+    pub(super) fn hide(&self, entry: &mut Envelope) {
+        let is_for_customer = matches!(self.of, Some(WantedSubject::Customer(_)));
+        let audience = if is_for_customer { Audience::Customer } else { self.audience };
+        audience.hide(entry);
     }
 
     /// The other conditions.

@@ -12,7 +12,7 @@ use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
 
 use super::carried::Carried;
-use super::change::{Change, without_keys};
+use super::change::Change;
 use super::values::Values;
 use super::who::{Author, Who};
 use crate::action::{
@@ -120,7 +120,7 @@ impl Outcome {
 
 impl Record {
     /// The record of an entry; `None` if it holds only observations or bookkeeping. `values` has
-    /// noted the entries before it.
+    /// noted the entries before it. The caller has hidden the texts that the reader may not read.
     pub fn of(seq: LogIndex, envelope: &Envelope, values: &Values, hosts: &HostsView) -> Option<Self> {
         let Some(carried) = Carried::within(envelope) else {
             return Self::of_events(seq, envelope, values, hosts);
@@ -213,7 +213,7 @@ fn note(event: &Event) -> Option<&RequestNoted> {
 }
 
 fn sentence(told: &[&Event], hosts: &HostsView) -> String {
-    let first = told.iter().take(MAX_SENTENCES).map(|event| hosts.describe(&without_keys(event)));
+    let first = told.iter().take(MAX_SENTENCES).map(|event| hosts.describe(event));
     let first = first.collect::<Vec<_>>().join(" ");
     match told.len() {
         0 => "The request was accepted and changed nothing.".to_owned(),

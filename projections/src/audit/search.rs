@@ -172,11 +172,12 @@ impl Index {
                 .filter(|_| is_backwards)
                 .map_or(0, |seal| span.first.get() - seal.first.index.get());
             read += passed + span.cost();
-            for (seq, envelope) in in_order(self.read(log, &span)?, query.order) {
+            for (seq, mut envelope) in in_order(self.read(log, &span)?, query.order) {
                 reached = envelope.accepted_at;
                 if !wanted.contains(&seq) || !query.filter.fits_entry(&envelope) {
                     continue;
                 }
+                query.filter.hide(&mut envelope);
                 let mut record = Record::of(seq, &envelope, &self.values, hosts);
                 if !record.as_ref().is_some_and(|record| query.filter.fits_record(record)) {
                     continue;
@@ -237,7 +238,7 @@ impl Index {
             }
         }
         for (index, envelope) in entries.iter().filter(|(index, _)| self.noted < *index) {
-            self.values.note(*index, envelope);
+            self.values.note_for_viewers(*index, envelope);
         }
         if (span.first..=span.last).contains(&self.noted.next()) {
             self.noted = span.last;

@@ -110,7 +110,8 @@ fn no_record_has_a_secret() {
         feed.into(),
     ] {
         let record = format!("{:?}", last_record(vec![vec![event.clone()], vec![event]]));
-        assert!(record.contains("***") && !record.contains("canary"), "{record}");
+        let has_gap = record.contains("***") || record.contains("example.net/...");
+        assert!(has_gap && !record.contains("canary"), "{record}");
     }
 }
 
@@ -261,7 +262,8 @@ impl Log for Sparse {
 fn last_record(entries: Vec<Vec<Event>>) -> Record {
     let (mut values, mut last) = (Values::of_new_cluster(), None);
     for (index, events) in (1..).zip(entries) {
-        let envelope = envelope(index, events);
+        let mut envelope = envelope(index, events);
+        Filter::default().hide(&mut envelope);
         values.note(LogIndex::new(index), &envelope);
         last = Record::of(LogIndex::new(index), &envelope, &values, &HostsView::default());
     }

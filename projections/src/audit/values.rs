@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use log_format::envelope::Envelope;
 use log_format::event::{Actor, Event, Kind, Rule, SettingChange, SettingsChanged};
 use log_format::ids::LogIndex;
+use log_format::readers::Audience;
 
 use super::carried::original;
 use super::change::{Change, changes};
@@ -56,6 +57,15 @@ impl Values {
         let noted =
             events(&envelope).filter(|event| is_followed(event) || event.kind() == Kind::PartitionRemoved);
         noted.for_each(|event| self.note_event(index, event));
+    }
+
+    /// The same for an entry as it is stored. All readers of a search share the values.
+    pub(super) fn note_for_viewers(&mut self, index: LogIndex, envelope: &Envelope) {
+        if Self::are_needed(envelope) {
+            self.note(index, &Audience::Viewer.copy_of(envelope));
+        } else {
+            self.note(index, envelope);
+        }
     }
 
     fn note_event(&mut self, index: LogIndex, event: &Event) {

@@ -19,6 +19,7 @@ mod tests;
 use log_format::envelope::Envelope;
 use log_format::event::{Event, Text, Topic};
 use log_format::ids::HostId;
+use log_format::readers::Audience;
 use log_format::time::Timestamp;
 
 pub use examples::EXAMPLES;
@@ -66,7 +67,10 @@ impl<'a> Writer<'a> {
 
     /// Renders the mail of a message; `None` if its cause was erased, or it is for the webhook.
     pub fn render(&self, message: &Message, context: &RenderContext) -> Option<RenderedMail> {
-        let (entry, at) = (context.entry.as_ref(), message.queued_at);
+        let audience = if message.is_for_customer { Audience::Customer } else { Audience::Viewer };
+        let shown = context.entry.as_ref().map(|entry| audience.copy_of(entry));
+        let entry = shown.as_ref();
+        let at = message.queued_at;
         let cause = |ordinal: &u16| Some((entry?, &entry?.events.get(usize::from(*ordinal))?.event));
         match &message.topic {
             Topic::Attack { ordinal, is_last, .. } => {

@@ -68,6 +68,7 @@ impl Search {
     /// As a query of a data directory.
     pub(super) fn query(&self, from: LogIndex) -> Query {
         let filter = Filter {
+            audience: log_format::readers::Audience::Administrator,
             user: self.user.as_deref().map(str::to_lowercase),
             sought: self.sought.as_deref().map(Sought::parse),
             of: self.customer.as_deref().map(short_name).map(WantedSubject::Customer),

@@ -52,6 +52,12 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
     if let Some(recent) = verified.recent {
         print_records(&verified, recent);
     }
+    if verified.redacted != 0 {
+        println!(
+            "{} events lack a secret, so NO seal proves their text: see the lines with \"leaf\"",
+            verified.redacted
+        );
+    }
     let Some(newest) = verified.seals.last() else {
         println!("no chapter was sealed yet");
         return Ok(());
@@ -113,6 +119,7 @@ struct Verdict<'a> {
     erased: u64,
     expired: u64,
     unproven: u64,
+    redacted: u64,
     events: u64,
     records: u64,
     sealed_index: u64,
@@ -153,6 +160,7 @@ fn verdict(verified: &Verified) -> Verdict<'_> {
         erased,
         expired: verified.expired,
         unproven: verified.unproven,
+        redacted: verified.redacted,
         events: events + recent.map_or(0, |recent| recent.events),
         records,
         sealed_index: verified.sealed,

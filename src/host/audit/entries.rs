@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use log_format::envelope::{Envelope, Recorded};
-use log_format::event::{ChapterEvent, Event, HostEvent};
+use log_format::event::{ChapterEvent, Event, HostEvent, Text};
 use log_format::ids::{CommandId, HostId, LogIndex, Origin, Salt};
+use log_format::readers::{HIDDEN, Place, rewrite_entry, shortened};
 use log_format::seal::hex;
 use log_format::time::Timestamp;
 use projections::audit::{Entry, Record, Values};
@@ -92,9 +93,45 @@ impl Entries {
     }
 
     fn close(&mut self) -> Option<Record> {
-        let (index, envelope) = self.open.take()?;
+        let (index, mut envelope) = self.open.take()?;
+        rewrite_entry(envelope.events.iter_mut().map(|recorded| &mut recorded.event), &url_in_record);
         self.closed = index;
         self.values.note(index, &envelope);
         Record::of(index, &envelope, &self.values, &HostsView::default())
+    }
+}
+
+/// Exports of earlier versions have whole URLs in their events, and this part of them in their
+/// records. What today's exports show of a URL stays as it is.
+fn url_in_record(place: Place, url: &[u8]) -> Option<String> {
+    let marks: &[char] = match (place.owner, place.variant, place.field) {
+        ("SettingChange", "Webhook", _) => &['/', '?'],
+        ("FeedSubscribed", _, "url") => &['?'],
+        _ => return None,
+    };
+    let text = Text::new(url).visible();
+    if shortened(&text) == text {
+        return None;
+    }
+    let (scheme, rest) = text.split_once("://")?;
+    let rest =
+        rest.split_once('@').filter(|(user, _)| !user.contains(['/', '?'])).map_or(rest, |(_, rest)| rest);
+    let kept = rest.split_inclusive(marks).next().unwrap_or_default();
+    let hidden = if kept == rest { "" } else { HIDDEN };
+    Some(format!("{scheme}://{kept}{hidden}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_records_of_earlier_exports_are_made_again_as_they_were() {
+        let feed = Place { owner: "FeedSubscribed", variant: "", field: "url" };
+        let webhook = Place { owner: "SettingChange", variant: "Webhook", field: "" };
+        let url = b"https://example.net/list?key=1";
+        assert_eq!(url_in_record(feed, url).as_deref(), Some("https://example.net/list?***"));
+        assert_eq!(url_in_record(webhook, url).as_deref(), Some("https://example.net/***"));
+        assert_eq!(url_in_record(webhook, b"https://example.net/..."), None);
     }
 }

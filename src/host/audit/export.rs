@@ -9,6 +9,7 @@ use log_format::disk::Disk;
 use log_format::event::Class;
 use log_format::ids::LogIndex;
 use log_format::merkle::Subtree;
+use log_format::readers::Audience;
 use log_format::seal::{Seal, hex};
 use log_format::verify::LogView;
 use projections::audit::{Log, Query, Record, Span, Values};
@@ -38,7 +39,7 @@ pub fn export<D: Disk + Clone>(
     let view = LogView::open(disk, data).with_context(|| format!("read the log in {}", data.display()))?;
     let log = StoredLog::written(disk, data, &view)?;
     let survey = Survey::of(&log)?;
-    let mut file = File::new(&log, &survey, wanted, out);
+    let mut file = File::new(&log, &survey, wanted, Audience::Administrator, out);
     file.chapters(ONE_CLASS, |file, seal| file.class(ChapterReader::open(disk, data, seal)?))?;
     file.end()
 }
@@ -52,7 +53,8 @@ pub fn prove<D: Disk>(
     out: &mut impl Write,
 ) -> anyhow::Result<Exported> {
     let wanted = range(log, query);
-    let (mut file, mut values) = (File::new(log, survey, wanted, out), wanted.first_values());
+    let mut file = File::new(log, survey, wanted, query.filter.audience, out);
+    let mut values = wanted.first_values();
     file.chapters(WITH_RECORDS, |file, seal| file.records(&Span::of(seal), &mut values))?;
     let sealed = file.totals.sealed;
     file.line(&Line::Unsealed {
@@ -89,14 +91,21 @@ struct File<'a, D: Disk, W> {
     log: &'a StoredLog<'a, D>,
     survey: &'a Survey,
     wanted: Wanted,
+    audience: Audience,
     out: W,
     digest: LineDigest,
     totals: Exported,
 }
 
 impl<'a, D: Disk, W: Write> File<'a, D, W> {
-    fn new(log: &'a StoredLog<'a, D>, survey: &'a Survey, wanted: Wanted, out: W) -> Self {
-        Self { log, survey, wanted, out, digest: LineDigest::new(), totals: Exported::default() }
+    fn new(
+        log: &'a StoredLog<'a, D>,
+        survey: &'a Survey,
+        wanted: Wanted,
+        audience: Audience,
+        out: W,
+    ) -> Self {
+        Self { log, survey, wanted, audience, out, digest: LineDigest::new(), totals: Exported::default() }
     }
 
     /// Writes the first line and all seals; `fill` writes the contents of a wanted chapter.
@@ -133,18 +142,19 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
         let class = self.wanted.class;
         while let Some(split) = reader.next_split()? {
             let events = Split::events(&split.record).unwrap_or_default();
-            for (event, payload) in events.iter().zip(&split.payloads) {
+            let lines = EventLine::all(&split, self.audience, |event| {
                 let is_of_kind = event.kind().is_some_and(|kind| kind.class() == class);
-                match (payload, event.class == class) {
-                    (Some(payload), true) => self.event(EventLine::new(event, payload)?)?,
+                event.class == class || (is_of_kind && class == Class::Control)
+            })?;
+            for (event, line) in events.iter().zip(lines) {
+                match (line, event.class == class) {
+                    (Some(line), true) => self.event(line)?,
                     (None, true) if class.is_erasable() => {
                         return self.line(&Line::Erased { chapter: reader.seal().chapter.get() });
                     }
                     (None, true) => self.expired(split.subtree_at(event.ordinal))?,
-                    (Some(payload), false) if is_of_kind && class == Class::Control => {
-                        self.event(EventLine::unproven(event, payload)?)?;
-                    }
-                    (_, false) => {}
+                    (Some(line), false) => self.event(line.unproven())?,
+                    (None, false) => {}
                 }
             }
         }
@@ -154,13 +164,15 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
     /// Writes a span's events, and each entry's record behind them.
     fn records(&mut self, span: &Span<'_>, values: &mut Values) -> anyhow::Result<()> {
         let log = self.log;
-        log.each((span, Wish::Lasting), |split, (index, envelope)| {
-            for (event, payload) in Split::events(&split.record).iter().flatten().zip(&split.payloads) {
-                match payload {
-                    Some(payload) => self.event(EventLine::new(event, payload)?)?,
+        log.each((span, Wish::Lasting), |split, (index, mut envelope)| {
+            let lines = EventLine::all(split, self.audience, |_| true)?;
+            for (event, line) in Split::events(&split.record).iter().flatten().zip(lines) {
+                match line {
+                    Some(line) => self.event(line)?,
                     None => self.expired(split.subtree_at(event.ordinal))?,
                 }
             }
+            self.audience.hide(&mut envelope);
             values.note(index, &envelope);
             let record = Record::of(index, &envelope, values, &self.survey.hosts);
             record.map_or(Ok(()), |record| self.line(&Line::record(&record, self.totals.sealed)))

@@ -1,10 +1,11 @@
 //! The lines of an export.
 
 use anyhow::Context;
-use log_format::chapter::EventPart;
+use log_format::chapter::{EventPart, Split};
 use log_format::event::{Class, Event, Kind};
 use log_format::ids::LogIndex;
 use log_format::merkle::{self, Hash};
+use log_format::readers::{Audience, may_have_secret};
 use log_format::seal::{Seal, hex};
 use log_format::time::Timestamp;
 use log_format::{codec, render};
@@ -97,6 +98,9 @@ pub(super) struct EventLine {
     /// `false` if no seal in the file proves it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) sealed: Option<bool>,
+    /// The hash of the stored event, if the payload here lacks a text of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    leaf: Option<String>,
 }
 
 /// What to export.
@@ -122,17 +126,61 @@ impl Wanted {
 }
 
 impl EventLine {
-    /// The line of a sealed event.
-    pub(super) fn new(event: &EventPart<'_>, payload: &[u8]) -> anyhow::Result<Self> {
-        let (line, _) = Self::of(event.header, event.accepted_at, payload)
-            .with_context(|| format!("decode event {}.{}", event.index, event.ordinal))?;
-        Ok(Self { index: event.index.get(), ordinal: event.ordinal, ..line })
+    /// The lines of an entry's events, without the texts that are hidden from the audience. `None`
+    /// stands for an event that is erased or not wanted.
+    pub(super) fn all(
+        split: &Split,
+        audience: Audience,
+        is_wanted: impl Fn(&EventPart<'_>) -> bool,
+    ) -> anyhow::Result<Vec<Option<Self>>> {
+        let parts = Split::events(&split.record).unwrap_or_default();
+        let mut stored = Vec::new();
+        for (part, payload) in parts.iter().zip(&split.payloads) {
+            let payload = payload.as_deref().filter(|_| is_wanted(part));
+            stored.push(payload.map(|payload| Self::new(part, payload)).transpose()?);
+        }
+        let mut shown = stored.clone();
+        audience.hide_in(shown.iter_mut().flatten().map(|(_, event)| event));
+        let mut lines = Vec::new();
+        for ((part, payload), pair) in parts.iter().zip(&split.payloads).zip(stored.into_iter().zip(shown)) {
+            lines.push(match (payload, pair) {
+                (Some(payload), (Some((_, whole)), Some((line, event)))) if whole != event => {
+                    Some(line.redacted(part, payload, &event)?)
+                }
+                (_, (stored, _)) => stored.map(|(line, _)| line),
+            });
+        }
+        Ok(lines)
+    }
+
+    fn new(part: &EventPart<'_>, payload: &[u8]) -> anyhow::Result<(Self, Event)> {
+        let (line, event) = Self::of(part.header, part.accepted_at, payload)
+            .with_context(|| format!("decode event {}.{}", part.index, part.ordinal))?;
+        Ok((Self { index: part.index.get(), ordinal: part.ordinal, ..line }, event))
+    }
+
+    /// The line with `shown` in place of the stored event, whose hash keeps the seal's tree whole.
+    fn redacted(self, part: &EventPart<'_>, stored: &[u8], shown: &Event) -> anyhow::Result<Self> {
+        // With the salt, the hash would let a reader test guesses of the text.
+        let mut payload = vec![0; if part.class.is_erasable() { SALT } else { 0 }];
+        payload.extend(codec::encode(shown)?);
+        Ok(Self {
+            schema: shown.schema(),
+            payload: hex(&payload),
+            text: render::event_text(shown),
+            leaf: Some(hex(&part.leaf(stored))),
+            ..self
+        })
+    }
+
+    pub(super) const fn is_redacted(&self) -> bool {
+        self.leaf.is_some()
     }
 
     /// The line of an event that expires, as if it were stored in the class of its kind.
-    pub(super) fn unproven(event: &EventPart<'_>, payload: &[u8]) -> anyhow::Result<Self> {
-        let unsalted = hex(payload.get(SALT..).unwrap_or_default());
-        Ok(Self { payload: unsalted, sealed: Some(false), ..Self::new(event, payload)? })
+    pub(super) fn unproven(self) -> Self {
+        let unsalted = self.payload.get(2 * SALT..).unwrap_or_default().to_owned();
+        Self { payload: unsalted, sealed: Some(false), ..self }
     }
 
     /// Decodes a header and a payload. The caller sets index and ordinal.
@@ -154,6 +202,7 @@ impl EventLine {
             payload: hex(payload),
             text: render::event_text(&event),
             sealed: None,
+            leaf: None,
         };
         Some((line, event))
     }
@@ -172,8 +221,12 @@ impl EventLine {
         let accepted_at = Timestamp::from_nanos(self.accepted_nanos);
         let (decoded, event) = Self::of(&header, accepted_at, &payload)?;
         let decoded = Self { index: self.index, ordinal: self.ordinal, sealed: self.sealed, ..decoded };
-        if decoded != *self {
+        if (Self { leaf: self.leaf.clone(), ..decoded }) != *self {
             return None;
+        }
+        if let Some(leaf) = &self.leaf {
+            let leaf = Hash::try_from(unhex(leaf)?).ok()?;
+            return may_have_secret(&event).then_some((event, class, leaf));
         }
         let (before, observed_at) = header.split_at_checked(5)?;
         let leaf = merkle::leaf([

@@ -41,6 +41,8 @@ pub struct Verified {
     pub expired: u64,
     /// Events that expire, which an export of class `Control` lists without proof.
     pub unproven: u64,
+    /// Events with a hidden text. A seal proves that an event stands there, but not what it says.
+    pub redacted: u64,
     /// Valid signatures.
     pub witnessed: u64,
     /// The keys that signed, in hexadecimal digits, by host as the file claims.
@@ -327,6 +329,7 @@ impl<'a> Reader<'a> {
             tree.push(leaf);
             self.verified.events += 1;
         }
+        self.verified.redacted += u64::from(line.is_redacted());
         if let Event::Membership(MembershipEvent::ClusterForced(forced)) = &event {
             self.passed.take_if(|passed| *passed == forced.previous);
         }

@@ -166,6 +166,7 @@ impl Export {
             let upto = query.upto.min(*applied.borrow_and_update());
             let rights = self.rights()?;
             query.filter.reader = Reader::of(&rights, &self.app.ports.reads.views().accounts);
+            query.filter.audience = rights.audience();
             let found = self.app.ports.audit.records(Query { upto, ..query.clone() }).await;
             let Found { records, next, sealed_upto, .. } = found.map_err(|_| Broken)?;
             self.send(audit::lines(format, records, sealed_upto, pseudonyms.as_ref()).into()).await?;

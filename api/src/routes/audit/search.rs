@@ -41,6 +41,7 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
     let rights = call.rights()?;
     let filter = Filter {
         reader: context.view(|views| Reader::of(rights, &views.accounts)),
+        audience: rights.audience(),
         user: given(user).as_deref().map(plain_email),
         sought: given(q).as_deref().map(Sought::parse),
         of: of.map(|typed| context.view(|views| find_subject(views, rights, &typed))).transpose()?,

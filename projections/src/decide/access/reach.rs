@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use log_format::event::{ApiTokenId, Credential, CredentialKind, Privilege, Role};
 use log_format::ids::UserId;
+use log_format::readers::Audience;
 use log_format::time::Timestamp;
 
 use super::accounts::{Accounts, ApiToken, User};
@@ -111,6 +112,17 @@ impl Rights {
     /// Whether the caller reaches every partition, also future ones.
     pub const fn reaches_all(&self) -> bool {
         self.partitions.is_none()
+    }
+
+    /// Which texts of events the caller may read.
+    pub fn audience(&self) -> Audience {
+        if !self.reaches(SYSTEM) {
+            Audience::Customer
+        } else if self.reaches_all() && self.privileges.len() == Privilege::ALL.len() {
+            Audience::Administrator
+        } else {
+            Audience::Viewer
+        }
     }
 
     /// The partitions whose rations the caller uses; none for the provider.

@@ -2,6 +2,7 @@
 //! the seals alone must expose them.
 
 use log_format::disk::{Disk, DiskFile};
+use log_format::event::{FeedSubscribed, RecordCarried, RuleMode};
 use log_format::seal::hex;
 use projections::audit::{Filter, Log, Query, Span};
 
@@ -149,6 +150,40 @@ fn parts_of_chapters_are_read_in_any_order() {
         let read = log.read(&Span { first, last: first.next(), seal }).unwrap();
         assert_eq!(read.iter().map(|(index, _)| *index).collect::<Vec<_>>(), [first]);
     }
+}
+
+#[test]
+fn no_export_has_the_key_in_a_url_and_each_verifies() {
+    let url = Text::new(b"https://chat.example.net/hooks/T0KEN");
+    let by = Actor::System;
+    let webhook: Event =
+        SettingsChanged { by: by.clone(), changes: vec![SettingChange::Webhook(url.clone())] }.into();
+    let feed = FeedSubscribed { feed: Text::new(b"f"), url, lasts_seconds: 60, mode: RuleMode::Off, by };
+    let bytes = entry(1, webhook.clone()).data;
+    let carried = RecordCarried { part: 0, host_name: "lost".into(), is_of_present_customers: false, bytes };
+    for event in [webhook, feed.into(), carried.into()] {
+        let class = event.kind().class();
+        let disk = disk_of([OURS; 2], event);
+        let with_records = proof(&disk, &Query::onwards(LogIndex::new(1), Filter::default())).join("\n");
+        for file in [with_records, String::from_utf8(exported(&disk, class, 1)).unwrap()] {
+            assert!(!file.contains("T0KEN") && !file.contains(&hex(b"T0KEN")), "{file}");
+            assert!(file.contains(&hex(b"chat.example.net")), "{file}");
+            assert_eq!(verify(file.as_bytes(), &witness::is_signed).unwrap().redacted, 1);
+        }
+    }
+}
+
+#[test]
+fn only_an_event_with_a_secret_can_stand_by_its_hash() {
+    let changes = vec![SettingChange::Webhook(Text::new(b"https://chat.example.net/hooks/T0KEN"))];
+    let disk = disk_of([OURS; 2], SettingsChanged { by: Actor::System, changes }.into());
+    let mut lines = proof(&disk, &Query::onwards(LogIndex::new(1), Filter::default()));
+    let at = record_at(&lines, 7);
+    let (_, leaf) = lines[at - 1].split_once(",\"leaf\":").unwrap();
+    let other = proof_of("eve");
+    lines[at - 1] = format!("{},\"leaf\":{leaf}", other[at - 1].strip_suffix('}').unwrap());
+    lines[at] = other[at].clone();
+    refused(&signed(lines, OWN), "columns do not match");
 }
 
 fn proof_of(name: &str) -> Vec<String> {

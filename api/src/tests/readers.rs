@@ -1,0 +1,229 @@
+//! A marker in every text of every kind of event reaches only the readers that it is marked for.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use http::{Method, StatusCode};
+use http_body_util::BodyExt;
+use log_format::envelope::Envelope;
+use log_format::event::{Event, Kind, QuotasSet, Topic};
+use log_format::ids::LogIndex;
+use log_format::readers::{Audience, Mark, Place, rewrite_entry};
+use projections::audit::{Filter, Query};
+use projections::decide::Channel;
+use projections::mail_text::{RenderContext, Writer};
+use serde_json::json;
+
+use super::host::{Client, Host};
+use crate::audit::{Format, syslog};
+use crate::incidents;
+use crate::ports::{AuditLog, Reads, Tail};
+
+/// Stands before and behind the place in a marker.
+const EDGE: &str = "zq";
+/// The customers in the samples.
+const CUSTOMERS: [&[u8]; 3] = [b"bank", b"city-bank", b"acme"];
+const REASON: &str = "PartitionSuspended.reason";
+
+/// The planted places by their names.
+struct Planted(BTreeMap<String, Place>);
+
+#[tokio::test]
+async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
+    let host = Host::with_partitions().await;
+    super::mail::set_up(&host.local()).await;
+    let mut readers = Vec::new();
+    for (role, partition, audience) in [
+        ("administrator", None, Audience::Administrator),
+        ("operator", None, Audience::Viewer),
+        ("auditor", None, Audience::Viewer),
+        ("viewer", None, Audience::Viewer),
+        ("partition-admin", Some("bank"), Audience::Customer),
+        ("partition-operator", Some("bank"), Audience::Customer),
+    ] {
+        readers.push((role, host.user(&format!("{role}@a.net"), role, partition.as_slice()).await, audience));
+    }
+    host.local().post("/api/v1/users/viewer@a.net/login-mail", &json!({})).await.ok();
+    let before = host.world.applied();
+    let planted = Planted::in_log_of(&host);
+    let last = host.world.store(QuotasSet { partition: "bank".to_owned(), quotas: Vec::new() }.into());
+
+    for (role, client, audience) in readers {
+        let mut ways = vec![
+            ("log", log(&client, "").await),
+            ("history", log(&client, "&of=customer:bank").await),
+            ("stream", stream(&client, audience, before, last).await),
+        ];
+        if ["administrator", "auditor", "partition-admin"].contains(&role) {
+            ways.push(("audit", get(&client, "audit?per=200").await));
+            for format in ["jsonl", "csv", "cef", "ocsf"] {
+                ways.push((format, get(&client, &format!("audit/export?format={format}")).await));
+            }
+            let for_customer = get(&client, "audit/export?customer=bank").await;
+            planted.check(Audience::Customer, "the records of one customer", &for_customer);
+        }
+        for (way, text) in &ways {
+            planted.check(audience, &format!("{way} of {role}"), text);
+            if ["jsonl", "log"].contains(way) && role != "viewer" && role != "operator" {
+                assert_eq!(text.contains(REASON), audience != Audience::Customer, "{way} of {role}");
+            }
+        }
+    }
+    let found = host.world.records(Query::onwards(before, Filter::default())).await.unwrap();
+    let frames = found.records.iter().map(|record| syslog::frames(record, last, Format::Jsonl, "a"));
+    planted.check(Audience::Viewer, "syslog", &String::from_iter(frames));
+    for audience in [Audience::Customer, Audience::Viewer] {
+        planted.check(audience, "mails", &messages(&host, before, audience));
+    }
+
+    // The control: a way out that hides nothing.
+    let views = host.world.views().clone();
+    let whole = stored(&host, before).into_iter().map(|(index, entry)| crate::entry(index, &entry, &views));
+    let whole = json!(Vec::from_iter(whole)).to_string();
+    assert!(planted.leaked(Audience::Customer, &whole).contains(REASON));
+    let leaked = planted.leaked(Audience::Administrator, &whole);
+    assert!(leaked.contains("SettingChange.Webhook") && leaked.contains("FeedSubscribed.url"), "{leaked:?}");
+}
+
+#[test]
+fn every_text_of_an_event_has_a_mark() {
+    let places = samples().into_iter().flat_map(|event| plant(event, false).1);
+    let unmarked = places.filter(|place| place.mark().is_none()).map(|place| place.to_string());
+    let unmarked = BTreeSet::from_iter(unmarked);
+    assert!(unmarked.is_empty(), "say in log-format/src/readers/marks.rs who may read {unmarked:?}");
+}
+
+impl Planted {
+    /// Stores each sample twice: once it keeps its customer, so that he gets to see it.
+    fn in_log_of(host: &Host) -> Self {
+        let mut all = BTreeMap::new();
+        let mut shapes = BTreeSet::new();
+        for sample in samples() {
+            let (marked, places) = plant(sample.clone(), false);
+            all.extend(places.iter().map(|place| (place.to_string(), *place)));
+            if !places.is_empty() && shapes.insert((sample.kind(), places)) {
+                host.world.store(marked);
+                host.world.store(plant(sample, true).0);
+            }
+        }
+        Self(all)
+    }
+
+    fn found_in<'a>(&'a self, text: &'a str) -> impl Iterator<Item = Place> + 'a {
+        text.split(EDGE).filter_map(|name| self.0.get(name).copied())
+    }
+
+    /// The places whose markers are in the text although the audience may not read them.
+    fn leaked(&self, audience: Audience, text: &str) -> BTreeSet<String> {
+        let may_read = |place: &Place| matches!(place.mark(), Some(Mark::For(least)) if least <= audience);
+        self.found_in(text).filter(|place| !may_read(place)).map(|place| place.to_string()).collect()
+    }
+
+    #[track_caller]
+    fn check(&self, audience: Audience, way: &str, text: &str) {
+        assert!(self.found_in(text).next().is_some(), "{way} has no marker at all");
+        assert_eq!(self.leaked(audience, text), BTreeSet::new(), "{way}");
+    }
+}
+
+/// The golden files of events, of all schemas.
+#[expect(clippy::disallowed_methods, reason = "reads golden files")]
+fn samples() -> Vec<Event> {
+    let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../log-format/golden")).unwrap();
+    let mut samples = Vec::new();
+    for path in BTreeSet::from_iter(files.map(|file| file.unwrap().path())) {
+        let Some(name) = path.file_name().unwrap().to_str().unwrap().strip_suffix(".bin") else { continue };
+        let mut parts = name.split('-');
+        let name = parts.next().unwrap();
+        let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.name() == name) else { continue };
+        let schema = parts.next().unwrap().parse().unwrap();
+        samples.push(log_format::codec::decode(kind, schema, &std::fs::read(&path).unwrap()).unwrap());
+    }
+    assert_eq!(BTreeSet::from_iter(samples.iter().map(Event::kind)).len(), Kind::ALL.len());
+    samples
+}
+
+/// The event with a marker in each text, and the places. A marker is the path of a quoted URL.
+fn plant(mut event: Event, keeps_customer: bool) -> (Event, BTreeSet<Place>) {
+    let places = RefCell::new(BTreeSet::new());
+    rewrite_entry([&mut event].into_iter(), &|place, text| {
+        places.borrow_mut().insert(place);
+        if keeps_customer && CUSTOMERS.contains(&text) {
+            return Some("bank".to_owned());
+        }
+        Some(format!("fetch https://a.example/{EDGE}{place}{EDGE}"))
+    });
+    assert!(!matches!(event, Event::Erased(_)), "{event:?} takes no markers");
+    (event, places.into_inner())
+}
+
+async fn get(client: &Client, path: &str) -> String {
+    let answer = client.get(&format!("/api/v1/{path}")).await;
+    assert_eq!(answer.status, StatusCode::OK, "{path}: {}", answer.body);
+    answer.body
+}
+
+async fn log(client: &Client, filter: &str) -> String {
+    let mut pages = String::new();
+    let mut next = Some(1);
+    while let Some(since) = next {
+        let page = get(client, &format!("log?sort=index&per=200&since={since}{filter}")).await;
+        next = serde_json::from_str::<serde_json::Value>(&page).unwrap()["next"].as_u64();
+        pages.push_str(&page);
+    }
+    pages
+}
+
+async fn stream(client: &Client, audience: Audience, after: LogIndex, last: LogIndex) -> String {
+    let topics = match audience {
+        Audience::Customer => "entry",
+        Audience::Viewer | Audience::Administrator => "entry,attack,block,release,denied,allowed,settings",
+    };
+    let client = client.clone().with("last-event-id", &after.to_string());
+    let mut body = client.open(Method::GET, &format!("/api/v1/events?topics={topics}"), "").await.into_body();
+    let end = format!("id:{last}\n");
+    let mut text = String::new();
+    loop {
+        let frame = body.frame().await.unwrap().unwrap();
+        let known = text.floor_char_boundary(text.len().saturating_sub(end.len()));
+        text.push_str(&String::from_utf8_lossy(frame.data_ref().unwrap()));
+        if text[known..].contains(&end) {
+            return text;
+        }
+    }
+}
+
+fn stored(host: &Host, after: LogIndex) -> Vec<(LogIndex, Arc<Envelope>)> {
+    let Tail::Entries { entries, .. } = host.world.events_after(after, usize::MAX) else { panic!() };
+    entries
+}
+
+/// The mails and the webhook's messages, also about alerts, that each entry could cause.
+fn messages(host: &Host, after: LogIndex, audience: Audience) -> String {
+    let cluster = host.world.cluster();
+    let entries = stored(host, after);
+    let views = host.world.views();
+    let mut message = views.mail.outbox.queue(Channel::Mail).waiting().next().unwrap().clone();
+    message.is_for_customer = audience == Audience::Customer;
+    let mut all = String::new();
+    for (index, entry) in entries {
+        let context = RenderContext { entry: Some((*entry).clone()), ..RenderContext::default() };
+        for topic in [
+            Topic::Incident { ordinal: 0 },
+            Topic::Security { ordinal: 0 },
+            Topic::Alerts { ordinal: 0, place: Some(0) },
+            Topic::PartitionAlerts { partition: "bank".to_owned() },
+        ] {
+            message.topic = topic;
+            all += &format!("{:?}", Writer::new(&views, "").render(&message, &context));
+            if audience == Audience::Viewer {
+                all += &format!("{:?}", incidents::of_message(&message, Some(&*entry), &cluster));
+            }
+        }
+        if audience == Audience::Viewer {
+            all += &format!("{:?}", incidents::of_entry(index, &entry, &cluster));
+        }
+    }
+    all
+}

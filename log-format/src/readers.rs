@@ -1,0 +1,222 @@
+//! Who may read which text of an event. A text is hidden unless `marks.rs` marks it for the reader.
+//!
+//! [`Audience::hide`] takes the texts out of the events themselves, before anything makes fields,
+//! sentences, records or files of them. So the rule also holds for stored events, and for every
+//! form in which they leave the cluster.
+
+mod marks;
+pub(crate) mod texts;
+
+use std::cell::Cell;
+
+use crate::codec::CodecError;
+use crate::envelope::Envelope;
+use crate::event::{ComputeEvent, Event, Kind, RecordCarried};
+
+pub use self::texts::{Place, Rewrite};
+
+/// Stands for a text that the reader may not see.
+pub const HIDDEN: &str = "***";
+/// Stands for the path and the query of a shortened URL.
+pub const LEFT_OUT: &str = "/...";
+
+/// A kind of reader. Each sees all that those before it see.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub enum Audience {
+    /// A user of customers' partitions only.
+    Customer,
+    /// The provider's staff, and what sends to them: syslog, mail and webhook.
+    #[default]
+    Viewer,
+    /// A user with every right, and root on a host.
+    Administrator,
+}
+
+/// Who may read a text.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mark {
+    /// This audience and those above it.
+    For(Audience),
+    /// A URL that may hold a key. Viewers see its scheme and host, and no reader sees more.
+    SecretUrl,
+    /// A text for this audience that may quote such a URL.
+    QuotesUrls(Audience),
+}
+
+impl Audience {
+    /// Takes out of an entry the texts that this audience may not read.
+    pub fn hide(self, entry: &mut Envelope) {
+        self.hide_in(entry.events.iter_mut().map(|recorded| &mut recorded.event));
+    }
+
+    /// An entry without them.
+    pub fn copy_of(self, entry: &Envelope) -> Envelope {
+        let mut shown = entry.clone();
+        self.hide(&mut shown);
+        shown
+    }
+
+    /// Takes them out of the events of one entry.
+    pub fn hide_in<'a>(self, events: impl Iterator<Item = &'a mut Event>) {
+        rewrite_entry(events, &|place, text| self.shown(place, text));
+    }
+
+    /// What this audience gets in place of a text; `None`: the text itself.
+    fn shown(self, place: Place, text: &[u8]) -> Option<String> {
+        match place.mark() {
+            _ if text.is_empty() => None,
+            Some(Mark::For(least)) if least <= self => None,
+            Some(Mark::SecretUrl) if Self::Viewer <= self => Some(shortened(&String::from_utf8_lossy(text))),
+            Some(Mark::QuotesUrls(least)) if least <= self => {
+                let whole = String::from_utf8_lossy(text);
+                Some(without_secrets(&whole)).filter(|shown| *shown != whole)
+            }
+            Some(Mark::For(_) | Mark::SecretUrl | Mark::QuotesUrls(_)) | None => Some(HIDDEN.to_owned()),
+        }
+    }
+}
+
+/// Whether an event has a text that some of the provider's staff may not read.
+pub fn may_have_secret(event: &Event) -> bool {
+    let has_secret = Cell::new(event.kind() == Kind::RecordCarried);
+    let encoded = event.encode_rewritten(&|place, _| {
+        if !matches!(place.mark(), Some(Mark::For(Audience::Customer | Audience::Viewer))) {
+            has_secret.set(true);
+        }
+        None
+    });
+    encoded.is_ok() && has_secret.get()
+}
+
+/// Rewrites the texts of one entry's events. An event that cannot take its new texts is erased.
+pub fn rewrite_entry<'a>(events: impl Iterator<Item = &'a mut Event>, rewrite: Rewrite<'_>) {
+    let mut parts = Vec::new();
+    for event in events {
+        match rewritten(event, rewrite) {
+            Ok(Some(new)) => *event = new,
+            Ok(None) => {}
+            Err(_) => *event = Event::Erased(event.kind()),
+        }
+        if let Event::Compute(event) = event
+            && let ComputeEvent::RecordCarried(part) = &mut **event
+        {
+            parts.push(part);
+        }
+    }
+    if !parts.is_empty() {
+        rewrite_carried(parts, rewrite);
+    }
+}
+
+/// The parts hold an entry of a lost cluster as bytes.
+fn rewrite_carried(parts: Vec<&mut RecordCarried>, rewrite: Rewrite<'_>) {
+    let stored = Vec::from_iter(parts.iter().flat_map(|part| part.bytes.iter().copied()));
+    let bytes = match Envelope::decode(&stored) {
+        Ok(whole) => {
+            let mut new = whole.clone();
+            rewrite_entry(new.events.iter_mut().map(|recorded| &mut recorded.event), rewrite);
+            if new == whole {
+                return;
+            }
+            new.encode().unwrap_or_default()
+        }
+        Err(_) => Vec::new(),
+    };
+    let mut pieces = bytes.chunks(bytes.len().div_ceil(parts.len()).max(1));
+    for part in parts {
+        part.bytes = pieces.next().unwrap_or_default().to_vec();
+    }
+}
+
+/// The event with other texts; `None` if all stay as they are.
+fn rewritten(event: &Event, rewrite: Rewrite<'_>) -> Result<Option<Event>, CodecError> {
+    let is_changed = Cell::new(false);
+    let payload = event.encode_rewritten(&|place, text| {
+        let new = rewrite(place, text).filter(|new| new.as_bytes() != text)?;
+        is_changed.set(true);
+        Some(new)
+    })?;
+    is_changed.get().then(|| event.kind().decode(&payload)).transpose()
+}
+
+/// The reason of a failed request without the path of the URL that it quotes.
+pub fn without_secrets(reason: &str) -> String {
+    let mut words = Vec::new();
+    let mut before = "";
+    for word in reason.split(' ') {
+        // As in "fetch URL: ..." and "the server leads to URL, ...".
+        let is_quoted = matches!(before, "fetch" | "to");
+        let url = word.trim_end_matches([',', ':']);
+        let mark = word.strip_prefix(url).unwrap_or_default();
+        words.push(match url {
+            _ if is_quoted && url.contains("://") => format!("{}{mark}", shortened(url)),
+            _ if is_quoted && url.starts_with('/') && reason.contains("the server leads to /") => {
+                format!("{LEFT_OUT}{mark}")
+            }
+            _ => word.to_owned(),
+        });
+        before = word;
+    }
+    words.join(" ")
+}
+
+/// What readers see of a web URL: its scheme and host, since services put keys into all other
+/// parts. A URL without other parts stays as it is, and so does a text that is no web URL.
+pub fn shortened(url: &str) -> String {
+    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
+    let authority = |rest: &str| rest.split(['/', '?', '#']).next().unwrap_or_default().to_owned();
+    // Old logs may hold a password, and that may have any character.
+    let first = authority(rest);
+    let port = first.rsplit(']').next().and_then(|host| host.split_once(':')).map_or("", |(_, port)| port);
+    let has_password = first.contains('@') || !port.bytes().all(|byte| byte.is_ascii_digit());
+    let host = match rest.rsplit_once('@') {
+        Some(_) if first.contains('@') => first.rsplit('@').next().unwrap_or_default().to_owned(),
+        Some((_, behind)) if has_password => authority(behind),
+        Some(_) | None => first,
+    };
+    let is_whole = matches!(rest.strip_prefix(&host), Some("" | "/"));
+    if is_whole { url.to_owned() } else { format!("{scheme}://{host}{LEFT_OUT}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_scheme_and_host_are_left_of_a_url() {
+        for (url, shown) in [
+            ("https://chat.example.net/hooks/key", "https://chat.example.net/..."),
+            ("https://me:key@example.net:8443/a@key", "https://example.net:8443/..."),
+            ("https://me:k/ey@example.net", "https://example.net/..."),
+            ("https://example.net?key=a@key", "https://example.net/..."),
+            ("http://[2001:db8::1]:8080/#a@key", "http://[2001:db8::1]:8080/..."),
+            ("https://example.net/", "https://example.net/"),
+            ("site:zagreb", "site:zagreb"),
+        ] {
+            assert_eq!(shortened(url), shown);
+            assert_eq!(shortened(shown), shown);
+        }
+    }
+
+    #[test]
+    fn a_reason_loses_the_path_of_its_url() {
+        for (reason, shown) in [
+            ("fetch https://a.net/key: no answer", "fetch https://a.net/...: no answer"),
+            ("the server leads to https://b.net/key, which", "the server leads to https://b.net/..., which"),
+            ("the server leads to /key, which", "the server leads to /..., which"),
+            ("cannot write to /srv/pool", "cannot write to /srv/pool"),
+        ] {
+            assert_eq!(without_secrets(reason), shown);
+            assert_eq!(without_secrets(shown), shown);
+        }
+    }
+
+    #[test]
+    fn a_text_without_a_mark_is_hidden_from_every_reader() {
+        let new = Place { owner: "PartitionSuspended", variant: "", field: "new" };
+        assert_eq!(Audience::Administrator.shown(new, b"text").as_deref(), Some(HIDDEN));
+        let marked = Place { field: "reason", ..new };
+        assert_eq!(Audience::Viewer.shown(marked, b"text"), None);
+        assert_eq!(Audience::Customer.shown(marked, b"text").as_deref(), Some(HIDDEN));
+    }
+}
