@@ -77,6 +77,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::SignedIn => ("session.sign-in", &[("session", "session")]),
         Kind::SignInsFailed => ("session.sign-in", HOST),
         Kind::SessionsEnded => ("session.end", &[("sessions", "session")]),
+        Kind::UrlSealed => ("url.seal", FEED),
         Kind::FeedSubscribed => ("feed.subscribe", FEED),
         Kind::FeedUnsubscribed => ("feed.unsubscribe", FEED),
         Kind::FeedRefreshed | Kind::FeedFailed => ("feed.refresh", FEED),

@@ -80,6 +80,7 @@ pub fn subjects(event: &Event) -> Vec<EventSubject<'_>> {
         Event::Settings(SettingsEvent::StandingRemoved(event)) => all.address(event.source),
         Event::Settings(SettingsEvent::EndpointNamed(_) | SettingsEvent::EndpointUnnamed(_)) => &mut all,
         Event::Settings(SettingsEvent::Changed(_) | SettingsEvent::GeoDatabaseChosen(_)) => &mut all,
+        Event::Settings(SettingsEvent::UrlSealed(_)) => &mut all,
         Event::Host(event) => all.host(event.host()),
         Event::Membership(MembershipEvent::ClusterForced(event)) => all.host(event.host),
         Event::Membership(MembershipEvent::TailLossAccepted(event)) => all.host(event.host),

@@ -196,6 +196,7 @@ impl Undo {
             | Kind::FeedUnsubscribed
             | Kind::FeedRefreshed
             | Kind::FeedFailed
+            | Kind::UrlSealed
             | Kind::AuditRetentionSet
             | Kind::OldEventsExpire
             | Kind::MailServerSet

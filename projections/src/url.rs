@@ -1,8 +1,14 @@
 //! The one check of URLs, for feeds, the webhook and downloads: a URL that the log accepts can be
-//! fetched.
+//! fetched. Also the part of a URL that is no secret.
 
 use http::Uri;
+use log_format::event::Text;
 use thiserror::Error;
+
+/// Stands for the path and the query of a shortened URL.
+const LEFT_OUT: &str = "/***";
+/// A shorter word of a URL is no key.
+const SHORTEST_KEY: usize = 8;
 
 /// An `https` or `http` URL with a host and without a password.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,9 +26,7 @@ pub enum UrlError {
     #[error("not a URL of fewer than 256 bytes, such as https://example.net/path")]
     Malformed,
     /// It has a user or a password.
-    #[error(
-        "the log keeps a URL for ever, so it must not hold a user or password; leave out the part up to the @"
-    )]
+    #[error("a URL must not hold a user or password; leave out the part up to the @")]
     HasPassword,
 }
 
@@ -44,9 +48,66 @@ impl WebUrl {
     }
 }
 
+/// What readers see of a web URL: its scheme and host, since services put keys into all other parts.
+/// A URL without other parts stays as it is, and so does a text that is no web URL.
+pub fn shortened(url: &Text) -> Text {
+    let whole = url.visible();
+    let Some((scheme, mut rest)) = whole.split_once("://") else { return url.clone() };
+    // Old logs may hold a password.
+    let has_password = WebUrl::parse(url.as_bytes()) == Err(UrlError::HasPassword);
+    if has_password {
+        rest = rest.rsplit('@').next().unwrap_or_default();
+    }
+    let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    if !has_password && matches!(path, "" | "/") {
+        return url.clone();
+    }
+    Text::new(format!("{scheme}://{host}{LEFT_OUT}").as_bytes())
+}
+
+/// Whether a URL is only what [`shortened`] has left of another.
+pub fn is_shortened(url: &Text) -> bool {
+    url.as_bytes().ends_with(LEFT_OUT.as_bytes()) && *url == shortened(url)
+}
+
+/// A text without the words of a URL's path and query. A server may quote them in its answer.
+pub fn without_keys_of(url: &str, text: &str) -> String {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let path = rest.find(['/', '?', '#']).and_then(|start| rest.get(start..)).unwrap_or_default();
+    let words = path.split(['/', '?', '#', '&', '=']);
+    let keys = [path].into_iter().chain(words).filter(|word| SHORTEST_KEY <= word.len());
+    keys.fold(text.to_owned(), |text, key| text.replace(key, "***"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn readers_see_only_the_scheme_and_the_host() {
+        for (url, expected) in [
+            ("https://chat.example.net/hooks/T0KEN", "https://chat.example.net/***"),
+            ("HTTP://[2001:db8::1]:8080?key=T0KEN", "HTTP://[2001:db8::1]:8080/***"),
+            ("https://example.net/a@T0KEN", "https://example.net/***"),
+            ("https://user:T0/KEN@example.net", "https://example.net/***"),
+            ("https://example.net/***", "https://example.net/***"),
+            ("https://example.net/", "https://example.net/"),
+            ("site:zagreb", "site:zagreb"),
+            ("", ""),
+        ] {
+            assert_eq!(shortened(&Text::new(url.as_bytes())).visible(), expected, "{url}");
+        }
+        assert!(is_shortened(&Text::new(b"https://example.net/***")));
+        assert!(!is_shortened(&Text::new(b"https://example.net/a/***")));
+        assert!(!is_shortened(&Text::new(b"https://example.net/")));
+    }
+
+    #[test]
+    fn an_answer_that_quotes_a_key_loses_it() {
+        let url = "https://lists.example.net/api/0123-4567-89ab/banned?key=T0KENT0KEN";
+        let said = "lists.example.net: 0123-4567-89ab and T0KENT0KEN are banned";
+        assert_eq!(without_keys_of(url, said), "lists.example.net: *** and *** are banned");
+    }
 
     #[test]
     fn only_web_urls_without_a_password_pass() {

@@ -46,8 +46,8 @@ pub struct List {
 pub struct Add {
     /// Name for the feed: lower-case letters, digits and hyphens
     name: String,
-    /// URL, beginning with https://. It is written to the log: write {key} for a key, and put the
-    /// key into outside.feed_keys of every host
+    /// URL, beginning with https://. It is stored sealed, and only its host is shown; for a change,
+    /// that shortened form is enough
     url: String,
     /// How long a file stays in use if no newer one can be fetched: 1h, 7d [default: as
     /// before, or 1d]

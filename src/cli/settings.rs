@@ -209,7 +209,8 @@ fn webhook(ToWebhook { url, form, test, host }: &ToWebhook) -> Result<(), Failur
 
 fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
     let wanted = if url == "off" { "" } else { url };
-    change(host, |put| put.webhook = Some(wanted.to_owned()), &format!("webhook: {url}"))?;
+    let shown = projections::url::shortened(&log_format::event::Text::new(url.as_bytes())).visible();
+    change(host, |put| put.webhook = Some(wanted.to_owned()), &format!("webhook: {shown}"))?;
     // Only its configuration says where a host may connect; the host raises an alert, too.
     if !host.is_remote()
         && !wanted.is_empty()

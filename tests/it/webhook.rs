@@ -135,4 +135,6 @@ fn incidents_are_sent_signed_and_repeated_until_accepted() {
     let again =
         server.received.lock().unwrap()[before..].iter().filter(|posted| posted.key == sent[0].key).count();
     assert_eq!(again, 0, "the new leader does not repeat delivered incidents");
+    let written = cluster.dump(follower) + &cluster.log(follower);
+    assert!(written.contains("UrlSealed") && !written.contains("room=7"));
 }

@@ -5,6 +5,7 @@ use api_types::protection::{Feed, FeedFailure, FeedFile};
 use log_format::event::Text;
 use log_format::time::Timestamp;
 use projections::decide;
+use projections::url::shortened;
 
 use super::block::actor_name;
 use super::shown;
@@ -21,7 +22,7 @@ pub(crate) fn feed((name, feed): (&Text, &decide::Feed), now: Timestamp) -> Feed
         |(since, reason): &(Timestamp, Text)| FeedFailure { since: (*since).into(), reason: shown(reason) };
     Feed {
         name: shown(name),
-        url: shown(&feed.url),
+        url: shown(&shortened(&feed.url)),
         lasts_seconds: feed.lasts.as_secs(),
         mode: feed.mode.name().into(),
         by: actor_name(&feed.by),

@@ -11,7 +11,7 @@ use log_format::event::{
 };
 use log_format::time::Timestamp;
 use projections::decide::{Preset, Settings};
-use projections::url::WebUrl;
+use projections::url::{WebUrl, shortened};
 use serde_json::{Map, Value};
 
 use crate::error::{ApiError, Code};
@@ -57,6 +57,7 @@ pub(crate) fn firewall_settings(settings: &Settings, is_chosen: bool, now: Times
         feed_quorum,
         geo_database: _, // `GET /geo` shows it.
         webhook,
+        sealed_webhook: _,
     } = settings;
     FirewallSettings {
         sip_ports: sip_ports
@@ -77,7 +78,7 @@ pub(crate) fn firewall_settings(settings: &Settings, is_chosen: bool, now: Times
             confirm_seconds: geo_trial.as_ref().map(|trial| trial.until.since(now).as_secs()),
         },
         feed_quorum: *feed_quorum,
-        webhook: webhook.visible(),
+        webhook: shortened(webhook).visible(),
         rules: Rule::ALL
             .into_iter()
             .map(|rule| (rule.name().into(), settings.mode_of(rule).name().into()))
@@ -239,8 +240,8 @@ fn parse_webhook(url: &str) -> Result<Text, ApiError> {
     if url.is_empty() || url.contains('@') || WebUrl::parse(url.as_bytes()).is_ok() {
         return text("webhook", url);
     }
-    let reason =
-        format!("'{url}' is not a URL such as https://example.net/incidents; leave it empty for none");
+    // It is not quoted, since it may be a mistyped secret.
+    let reason = "it is not a URL such as https://example.net/incidents; leave it empty for none";
     Err(ApiError::invalid_field("webhook", reason))
 }
 
@@ -380,7 +381,7 @@ mod tests {
                 "block_scope: 'all' is not a scope; use signalling, servers or everything",
                 "geo.policy: 'drop' is not a policy; use allow or deny",
                 "geo.countries: 'pl' is not a country code; use two letters, such as CN",
-                "webhook: 'example.net' is not a URL such as https://example.net/incidents; leave it empty for none",
+                "webhook: it is not a URL such as https://example.net/incidents; leave it empty for none",
             ]
         );
     }

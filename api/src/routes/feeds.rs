@@ -10,8 +10,8 @@ use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::respond;
 use super::route::{Audit, Route};
+use super::{respond, sealed_urls};
 use crate::authorize::Permission;
 use crate::dto::feeds::feed;
 use crate::dto::page::List;
@@ -44,24 +44,33 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 async fn follow(mut call: Call) -> Result<Response, ApiError> {
     let PostFeed { name, url, lasts_seconds, mode } = call.json().await?;
     let feed = text("name", &name)?;
-    let url = text("url", &url)?;
+    let mut url = text("url", &url)?;
     let held = call.app.ports.reads.views().feeds.get(&feed).cloned();
-    if held.as_ref().is_some_and(|held| held.url != url) {
-        let advice = format!(
-            "the feed '{}' has another URL; choose another name, or remove that feed first",
-            feed.visible()
-        );
-        return Err(ApiError::invalid_field("name", advice));
+    if let Some(held) = &held {
+        if !sealed_urls::is_same(&call.app, Some(&feed), &url, (&held.url, held.sealed_url.as_ref())).await {
+            let advice = format!(
+                "the feed '{}' has another URL; choose another name, or remove that feed first",
+                feed.visible()
+            );
+            return Err(ApiError::invalid_field("name", advice));
+        }
+        url.clone_from(&held.url);
     }
     let mode = match mode {
         Some(typed) => RuleMode::from_name(typed.as_str())
             .ok_or_else(|| ApiError::invalid_field("mode", "choose enforce, observe or off"))?,
         None => held.as_ref().map_or(RuleMode::Enforce, |held| held.mode),
     };
+    let sealing = match held {
+        Some(_) => None,
+        None => sealed_urls::seal(&call.app, Some(&feed), &mut url).await?,
+    };
     let lasts_before = held.map_or(USUAL_FEED_SECONDS, |held| held.lasts.as_secs());
     let lasts_seconds = lasts_seconds.unwrap_or(lasts_before);
     let subscribed = FeedSubscribed { feed, url, lasts_seconds, mode, by: call.actor()? };
-    let index = call.submit(CommandBody::Feed(FeedEvent::Subscribed(subscribed))).await?;
+    let parts = [CommandBody::Feed(FeedEvent::Subscribed(subscribed))].into_iter().chain(sealing);
+    let command = CommandBody::together(parts);
+    let index = call.submit(command).await?;
     respond::written(StatusCode::CREATED, index)
 }
 

@@ -46,6 +46,7 @@ mod read_context;
 mod respond;
 mod roles;
 mod route;
+mod sealed_urls;
 mod selftest;
 mod session;
 mod sessions;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use api_types::protection::{PutFirewallSettings, SettingsChanged};
 use http::header::{ETAG, HeaderValue, IF_MATCH};
 use http::{HeaderMap, StatusCode};
-use log_format::event::{GeoProtection, PortRange, Privilege, SettingChange};
+use log_format::event::{GeoProtection, PortRange, Privilege, SettingChange, Text};
 use projections::decide::{CommandBody, NO_TRIAL_NEEDED, Settings};
 use projections::{not_a_country, read_country};
 use serde::Deserialize;
@@ -17,7 +17,7 @@ use warp::reply::Response;
 use super::call::Call;
 use super::read_context::ReadContext;
 use super::route::Route;
-use super::{harm, respond};
+use super::{harm, respond, sealed_urls};
 use crate::app::App;
 use crate::dto::settings::{Wanted, check_version, firewall_settings, parse_preset, patched};
 use crate::error::{ApiError, Code};
@@ -206,15 +206,35 @@ async fn submit(
     // With another version this may be the repetition of a change that took effect: the leader
     // knows it by its key, and refuses any other.
     let is_new = expected == current.version;
-    let changes = if is_new { changes(&current)? } else { Vec::new() };
+    let mut changes = if is_new { changes(&current)? } else { Vec::new() };
+    let sealing = seal_webhook(app, &current, &mut changes).await?;
     if is_new && changes.is_empty() {
         let unchanged = SettingsChanged { version: expected, log_index: applied.get() };
         return tagged(respond::json(StatusCode::OK, &unchanged)?, expected);
     }
-    let command = CommandBody::ChangeSettings { expected_version: expected, changes };
+    let change = CommandBody::ChangeSettings { expected_version: expected, changes };
+    let command = CommandBody::together([change].into_iter().chain(sealing));
     let index = write.submit(&app.ports, command).await?;
     let version = expected.saturating_add(1);
     tagged(respond::json(StatusCode::OK, &SettingsChanged { version, log_index: index.get() })?, version)
+}
+
+/// Seals the URL of a new webhook. The URL that the webhook has already is no change.
+async fn seal_webhook(
+    app: &App,
+    current: &Settings,
+    changes: &mut Vec<SettingChange>,
+) -> Result<Option<CommandBody>, ApiError> {
+    let Some(url) = changes.iter_mut().find_map(webhook_of) else { return Ok(None) };
+    if !sealed_urls::is_same(app, None, url, (&current.webhook, current.sealed_webhook.as_ref())).await {
+        return sealed_urls::seal(app, None, url).await;
+    }
+    changes.retain(|change| !matches!(change, SettingChange::Webhook(_)));
+    Ok(None)
+}
+
+const fn webhook_of(change: &mut SettingChange) -> Option<&mut Text> {
+    if let SettingChange::Webhook(url) = change { Some(url) } else { None }
 }
 
 /// The changes can only be worked out from the version that the caller saw.

@@ -1,13 +1,18 @@
 //! Feeds of others, and the published one.
 
+use std::collections::BTreeSet;
+
 use http::{Method, StatusCode};
 use log_format::event::{
-    AddressList, Evidence, FeedEvent, FeedFailed, FeedRefreshed, FileDigest, SharedFile, Text,
+    Actor, AddressList, Evidence, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed, FileDigest, RuleMode,
+    Sealed, SharedFile, Text, UrlSealed,
 };
-use projections::decide::{CommandBody, Expiry, ListItem};
+use log_format::ids::SecretId;
+use projections::decide::{CommandBody, Expiry, ListItem, clear_url, keys_of_urls};
 use serde_json::json;
 
-use super::host::Host;
+use super::host::{Answer, Host};
+use crate::ports::Reads;
 
 /// Follows a feed that came once, and then did not.
 pub(super) async fn follow(host: &Host) {
@@ -50,6 +55,93 @@ async fn a_feed_can_be_followed_refreshed_and_removed() {
         let refused = client.post("/api/v1/feeds", &wanted).await;
         assert!(refused.json()["detail"].as_str().unwrap().starts_with(field), "{}", refused.body);
     }
+}
+
+const CHAT: &str = "https://chat.example.net/hooks/T0KEN";
+const SHORTENED: &str = "https://chat.example.net/***";
+
+async fn set_webhook(host: &Host, url: &str) -> Answer {
+    let patch = json!({ "webhook": url }).to_string();
+    host.local().send(Method::PATCH, "/api/v1/settings/firewall", &patch).await
+}
+
+fn keys(host: &Host) -> BTreeSet<SecretId> {
+    let views = host.world.views();
+    keys_of_urls(views.settings.current(), &views.feeds)
+}
+
+#[tokio::test]
+async fn a_new_url_is_sealed_and_stays_until_another_is_given() {
+    let host = Host::start();
+    let client = host.local();
+    let feed = |url: &str| json!({ "name": "drop", "url": url });
+    set_webhook(&host, CHAT).await.ok();
+    let of_webhook = host.world.last_entry();
+    client.post("/api/v1/feeds", &feed(CHAT)).await.ok();
+    for entry in [of_webhook, host.world.last_entry()] {
+        let bytes = entry.encode().unwrap();
+        let text = String::from_utf8_lossy(&bytes);
+        assert!(text.contains(SHORTENED) && !text.contains("T0KEN"), "{text}");
+    }
+    let first = keys(&host);
+    assert_eq!(first.len(), 2);
+
+    for same in [CHAT, SHORTENED] {
+        assert_eq!(set_webhook(&host, same).await.ok()["version"], 1, "{same}");
+        client.post("/api/v1/feeds", &feed(same)).await.ok();
+    }
+    client.post("/api/v1/feeds/drop/refresh", &json!({})).await.ok();
+    assert_eq!(keys(&host), first);
+    assert_eq!(client.get("/api/v1/settings/firewall").await.ok()["webhook"], SHORTENED);
+
+    set_webhook(&host, "https://chat.example.net/hooks/OTHER").await.ok();
+    assert_eq!(keys(&host).difference(&first).count(), 1);
+    set_webhook(&host, "").await.ok();
+    client.send(Method::DELETE, "/api/v1/feeds/drop", "").await.ok();
+    assert_eq!(keys(&host), BTreeSet::new());
+    for refused in [set_webhook(&host, SHORTENED).await, client.post("/api/v1/feeds", &feed(SHORTENED)).await]
+    {
+        assert!(refused.body.contains("give the whole URL"), "{}", refused.body);
+    }
+}
+
+#[tokio::test]
+async fn an_older_url_is_hidden_at_once_and_its_sealing_changes_nothing_else() {
+    let host = Host::start();
+    let name = Text::new(b"drop");
+    let url = Text::new(CHAT.as_bytes());
+    host.world.submit_command(CommandBody::Feed(FeedEvent::Subscribed(FeedSubscribed {
+        feed: name.clone(),
+        url: url.clone(),
+        lasts_seconds: 3_600,
+        mode: RuleMode::Enforce,
+        by: Actor::System,
+    })));
+    let file = SharedFile { digest: FileDigest::new([7; 32]), size: 700 };
+    let refreshed = FeedRefreshed { feed: name.clone(), file, entries: 70, left_out: 0 };
+    host.world.submit_command(CommandBody::Feed(FeedEvent::Refreshed(refreshed)));
+    let before = host.local().get("/api/v1/feeds").await.ok();
+    assert_eq!(before["items"][0]["url"], SHORTENED);
+
+    let still_clear = || {
+        let views = host.world.views();
+        clear_url(views.settings.current(), &views.feeds)
+    };
+    let seal = |shortened: &str, key: u8| {
+        host.world.submit_command(CommandBody::SealUrl(UrlSealed {
+            feed: Some(name.clone()),
+            shortened: Text::new(shortened.as_bytes()),
+            url: Sealed { key: SecretId::new([key; 16]), bytes: Vec::new() },
+            by: Actor::System,
+        }))
+    };
+    seal("https://former.example.net/***", 1);
+    assert_eq!(still_clear(), Some((Some(name.clone()), url)), "that was another URL");
+    seal(SHORTENED, 2);
+    seal(SHORTENED, 3);
+    assert_eq!(still_clear(), None);
+    assert_eq!(keys(&host), [SecretId::new([2; 16])].into());
+    assert_eq!(host.local().get("/api/v1/feeds").await.ok()["items"], before["items"]);
 }
 
 #[tokio::test]

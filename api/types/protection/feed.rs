@@ -11,6 +11,7 @@ use crate::Time;
 #[serde(default)]
 pub struct Feed {
     pub name: String,
+    /// The scheme and host of its URL; `/***` stands for the rest, which is sealed.
     pub url: String,
     /// How long a file stays valid without a new one.
     pub lasts_seconds: u64,
@@ -60,8 +61,8 @@ pub struct FeedFailure {
 pub struct PostFeed {
     #[cfg_attr(feature = "schemas", schemars(regex(pattern = "^[a-z0-9-]{1,32}$")))]
     pub name: String,
-    /// The log stores it, so it must not contain a secret. {key} stands for the server's key in
-    /// outside.feed_keys.
+    /// It is stored sealed. For a change, the shortened form that is shown is enough. {key} stands
+    /// for the server's key in outside.feed_keys.
     #[cfg_attr(feature = "schemas", schemars(length(max = 255)))]
     pub url: String,
     /// How long a file stays valid without a new one; by default 86400.

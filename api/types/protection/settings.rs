@@ -66,7 +66,8 @@ pub struct FirewallSettings {
     /// How many feeds must list an address before it is blocked. Unchanged if absent.
     #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 16)))]
     pub feed_quorum: u32,
-    /// The URL that gets a POST for each incident; empty: none. Unchanged if absent.
+    /// The URL that gets a POST for each incident; empty: none. Only its scheme and host are shown,
+    /// and `/***` for the rest, which is sealed. Unchanged if absent, or sent as it is shown.
     #[cfg_attr(feature = "schemas", schemars(length(max = 256)))]
     pub webhook: String,
     /// The mode of each rule, by its name: off detects nothing, observe only notes attacks, enforce

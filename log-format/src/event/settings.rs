@@ -4,7 +4,7 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Actor, Country, Fields, Rule, SettingsEvent, SharedFile, Text};
+use super::{Actor, Country, Fields, Rule, Sealed, SettingsEvent, SharedFile, Text};
 use crate::time::Timestamp;
 
 impl SettingsEvent {
@@ -16,6 +16,7 @@ impl SettingsEvent {
             Self::EndpointNamed(event) => &event.by,
             Self::EndpointUnnamed(event) => &event.by,
             Self::StandingRemoved(event) => &event.by,
+            Self::UrlSealed(event) => &event.by,
         }
     }
 }
@@ -95,6 +96,36 @@ impl EndpointUnnamed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { network, by } = self;
         out.word("network", network);
+        out.actor(by);
+    }
+}
+
+/// The whole URL of the webhook or of a feed. Its setting has only the shortened form from now on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UrlSealed {
+    /// The feed; `None`: the webhook.
+    pub feed: Option<Text>,
+    /// The URL's scheme and host, followed by `/***`.
+    pub shortened: Text,
+    /// The whole URL.
+    pub url: Sealed,
+    /// Who has set it; the cluster, for one that an older event holds in clear.
+    pub by: Actor,
+}
+
+impl UrlSealed {
+    /// The purpose for which the URL of this feed, or of the webhook, is sealed.
+    pub fn purpose(feed: Option<&Text>) -> String {
+        match feed {
+            Some(feed) => format!("URL of the feed {}", feed.visible()),
+            None => "URL of the webhook".to_owned(),
+        }
+    }
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let Self { feed, shortened, url: _, by } = self;
+        feed.iter().for_each(|feed| out.text("feed", feed));
+        out.text("shortened", shortened);
         out.actor(by);
     }
 }

@@ -211,6 +211,8 @@ events! {
         0x0304 EndpointUnnamed(EndpointUnnamed), schema 1, Audit, level 1;
         /// An administrator removed an address's standing at all telephone systems.
         0x0305 StandingRemoved(StandingRemoved), schema 1, Audit, level 6;
+        /// The cluster keeps the URL of the webhook or of a feed sealed.
+        0x0306 UrlSealed(UrlSealed), schema 1, Audit, level 18;
     }
     /// Hosts of the cluster.
     Host(HostEvent) {

@@ -10,7 +10,7 @@ use log_format::event::{
     HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRenumbered, HostRole,
     HostSwitched, HostVersionsReported, JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, MailEvent,
     PartitionRemoved, ProtectionTested, SealWitnessed, SessionsEnded, SettingChange, SettingsChanged,
-    SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, StandingRemoved, StateSaved, Text,
+    SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, StandingRemoved, StateSaved, Text, UrlSealed,
 };
 use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 
 use super::access::sessions;
 use super::cluster::{addresses, authorities, chapters, hosts, join_tokens};
-use super::protection::{denylist, endpoints, feeds, lists, release, settings, standing};
+use super::protection::{denylist, endpoints, feeds, lists, release, sealed_urls, settings, standing};
 use super::{Caller, ComputeCommand, Model, Refused, Rejection, Times};
 use crate::alert_kinds::AlertKind;
 
@@ -172,6 +172,8 @@ pub enum CommandBody {
     UnnameEndpoint(EndpointUnnamed),
     /// Remove an address's standing at all telephone systems.
     RemoveStanding(StandingRemoved),
+    /// Keep the URL of the webhook or of a feed sealed, unless that has changed meanwhile.
+    SealUrl(UrlSealed),
     /// Enrol a configured host, or correct its name and addresses. A member keeps its role.
     EnrolHost {
         /// The host.
@@ -373,6 +375,7 @@ impl CommandBody {
             Self::NameEndpoint(named) => named.clone().into(),
             Self::UnnameEndpoint(unnamed) => unnamed.clone().into(),
             Self::RemoveStanding(removed) => removed.clone().into(),
+            Self::SealUrl(sealed) => sealed.clone().into(),
             Self::AnnounceKey(announced) => Event::Host(HostEvent::KeyAnnounced(announced.clone())),
             Self::ReportVersions(reported) => reported.clone().into(),
             Self::ReportAddresses(reported) => reported.clone().into(),
@@ -427,6 +430,7 @@ impl CommandBody {
             Event::Settings(SettingsEvent::EndpointNamed(named)) => Self::NameEndpoint(named),
             Event::Settings(SettingsEvent::EndpointUnnamed(unnamed)) => Self::UnnameEndpoint(unnamed),
             Event::Settings(SettingsEvent::StandingRemoved(removed)) => Self::RemoveStanding(removed),
+            Event::Settings(SettingsEvent::UrlSealed(sealed)) => Self::SealUrl(sealed),
             Event::Host(HostEvent::KeyAnnounced(announced)) => Self::AnnounceKey(announced),
             Event::Host(HostEvent::VersionsReported(reported)) => Self::ReportVersions(reported),
             Event::Host(HostEvent::Renumbered(reported)) => Self::ReportAddresses(reported),
@@ -477,6 +481,7 @@ impl CommandBody {
             | Self::ChangeSettings { .. }
             | Self::ChooseGeoDatabase(_)
             | Self::NameEndpoint(_)
+            | Self::SealUrl(_)
             | Self::IssueJoinToken { .. }
             | Self::Feed(FeedEvent::Subscribed(_) | FeedEvent::Refreshed(_) | FeedEvent::Failed(_))
             | Self::RecordFailedSignIns(_)
@@ -567,6 +572,7 @@ impl Command {
             CommandBody::RemoveStanding(StandingRemoved { source, by: _ }) => {
                 standing::remove(&model.standing, StandingRemoved { source, by }, at)
             }
+            CommandBody::SealUrl(sealed) => Ok(sealed_urls::seal(model, UrlSealed { by, ..sealed })),
             CommandBody::EnrolHost { host, name, addresses, peer } => {
                 hosts::enrol(model, (host, name), addresses, peer, at)
             }

@@ -142,6 +142,7 @@ impl Model {
                 Event::Denylist(event) => self.evolve_denylist(event, envelope.origin.host, at),
                 Event::Settings(event) => {
                     self.settings.evolve(event);
+                    self.feeds.take_sealed_url(event);
                     self.endpoints.evolve(event, (index, at));
                 }
                 Event::Host(event) => {

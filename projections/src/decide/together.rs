@@ -35,7 +35,16 @@ pub(super) fn decide(
 
 fn decide_part(draft: &Model, part: &Command, now: Times) -> Result<Vec<Event>, Rejection> {
     // The leader has further checks for other commands, such as those of hosts and chapters.
-    if !matches!(part.body, CommandBody::Account(_) | CommandBody::Mail(_) | CommandBody::Compute(_)) {
+    let is_allowed = matches!(
+        part.body,
+        CommandBody::Account(_)
+            | CommandBody::Mail(_)
+            | CommandBody::Compute(_)
+            | CommandBody::ChangeSettings { .. }
+            | CommandBody::Feed(_)
+            | CommandBody::SealUrl(_)
+    );
+    if !is_allowed {
         return Err(Refused::Forbidden("this change cannot be made together with others".to_owned()).into());
     }
     rights::check(draft, part, now.clock)?;

@@ -431,6 +431,9 @@ fn settings(event: &SettingsEvent) -> String {
             let of = if customer.is_empty() { String::new() } else { format!(" of {}", quoted(customer)) };
             did(by, &format!("named the telephone system {} {}{of}", shown(network), quoted(name)))
         }
+        SettingsEvent::UrlSealed(sealed) => {
+            format!("The cluster keeps the URL {} sealed.", quoted(&sealed.shortened))
+        }
         SettingsEvent::StandingRemoved(StandingRemoved { source, by }) => {
             did(by, &format!("removed the standing of {source} at all telephone systems"))
         }

@@ -181,6 +181,7 @@ impl ReadModels {
             }
             Event::Settings(event) => {
                 self.settings.evolve(index, at, event);
+                self.feeds.take_sealed_url(event);
                 self.circumstances.set_geo_protection(index, self.settings.current().geo.is_on);
                 self.endpoints.evolve(event, (index, at));
             }

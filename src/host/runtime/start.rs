@@ -102,6 +102,7 @@ use super::tasks::sensor_policy::SensorPolicy;
 use super::tasks::sign_ins::SignInTask;
 use super::tasks::support::SupportNotes;
 use super::tasks::syslog::Syslog;
+use super::tasks::url_sealing::UrlSealingTask;
 use super::tasks::versions::VersionReporter;
 use super::urgent::Urgent;
 use super::workers::Workers;
@@ -374,7 +375,9 @@ impl Startup<'_> {
             firewall: orders.clone(),
             applied: None,
         });
-        self.start_task(FeedDownloadTask::new(host(), Arc::clone(&services.files), self.config));
+        let vault = || services.vault.clone();
+        self.start_task(FeedDownloadTask::new(host(), Arc::clone(&services.files), vault(), self.config));
+        self.start_task(UrlSealingTask { host: host(), vault: vault() });
         self.start_task(MailTask::new(Arc::clone(&services.post)));
         self.start_task(WebhookTask::new(Arc::clone(&services.post)));
         self.start_task(DirectAlertTask::new(Arc::clone(&services.post), self.config.alert_patience));

@@ -14,4 +14,5 @@ pub(crate) mod sensor_policy;
 pub(crate) mod sign_ins;
 pub(crate) mod support;
 pub(crate) mod syslog;
+pub(crate) mod url_sealing;
 pub(crate) mod versions;

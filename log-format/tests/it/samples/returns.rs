@@ -52,6 +52,13 @@ pub(super) fn events() -> Vec<Event> {
         PublicAddressesFound { host, addresses: vec![[203, 0, 113, 7].into()] }.into(),
         PacketsFiltered { subject: subject(), packets: vec![Filtered::Host(new, 22)] }.into(),
         PacketsFiltered { subject: subject(), packets: vec![Filtered::PrivateNetwork(old, 0)] }.into(),
+        UrlSealed {
+            feed: Some(Text::new(b"neighbours")),
+            shortened: Text::new(b"https://example.net/***"),
+            url: Sealed { key: SecretId::new([0x5e; 16]), bytes: vec![1, 2] },
+            by: Actor::System,
+        }
+        .into(),
         ReachabilityLost { subject: subject(), lost }.into(),
         ServerRemembered { vps: subject().id, profile: remembered }.into(),
         RenewalRescheduled { server: Some(subject()), names, serial: "3f".to_owned(), renew_at: AT }.into(),

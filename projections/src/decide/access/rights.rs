@@ -74,6 +74,7 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
         | CommandBody::ChooseGeoDatabase(_)
         | CommandBody::NameEndpoint(_)
         | CommandBody::UnnameEndpoint(_)
+        | CommandBody::SealUrl(_)
         | CommandBody::Feed(_) => rights.need(Privilege::SettingsEdit),
         CommandBody::TransferLeadership { .. } => rights.need(Privilege::HostOperate),
         CommandBody::SetHostMode(_) => rights.need(Privilege::HostEdit),

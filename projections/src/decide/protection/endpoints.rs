@@ -104,7 +104,8 @@ impl Endpoints {
             }
             SettingsEvent::Changed(_)
             | SettingsEvent::GeoDatabaseChosen(_)
-            | SettingsEvent::StandingRemoved(_) => {}
+            | SettingsEvent::StandingRemoved(_)
+            | SettingsEvent::UrlSealed(_) => {}
         }
     }
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Event, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, RuleMode,
-    SharedFile, Text,
+    Actor, Event, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, RuleMode, Sealed,
+    SettingsEvent, SharedFile, Text, UrlSealed,
 };
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -45,8 +45,11 @@ const FEW: u32 = 100;
 /// A feed that the cluster follows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Feed {
-    /// Its URL.
+    /// Its URL. It is shortened once it is sealed.
     pub url: Text,
+    /// The whole URL; `None`: `url` is all of it.
+    #[serde(default)]
+    pub sealed_url: Option<Sealed>,
     /// How long each fetched file is valid.
     pub lasts: Duration,
     /// What happens to the addresses that it lists.
@@ -157,15 +160,33 @@ impl Feeds {
         self.0.values().filter_map(|feed| feed.file.as_ref()).map(|held| &held.file)
     }
 
+    /// Folds the sealing of a feed's URL. It is the same list, so its file stays.
+    pub(crate) fn take_sealed_url(&mut self, event: &SettingsEvent) {
+        if let SettingsEvent::UrlSealed(UrlSealed { feed: Some(feed), shortened, url, by: _ }) = event
+            && let Some(held) = self.0.get_mut(feed)
+        {
+            held.url.clone_from(shortened);
+            held.sealed_url = Some(url.clone());
+        }
+    }
+
     /// Folds one event.
     pub(crate) fn evolve(&mut self, event: &FeedEvent, at: Timestamp) {
         match event {
             FeedEvent::Subscribed(FeedSubscribed { feed, url, lasts_seconds, mode, by }) => {
                 // Another URL is another list, so the old file does not count.
                 let held = self.0.remove(feed).filter(|held| held.url == *url);
-                let (lasts, file) = (Duration::from_secs(*lasts_seconds), held.and_then(|held| held.file));
-                let (url, mode, by) = (url.clone(), *mode, by.clone());
-                self.0.insert(feed.clone(), Feed { url, lasts, mode, by, asked_at: at, file, failure: None });
+                let subscribed = Feed {
+                    url: url.clone(),
+                    lasts: Duration::from_secs(*lasts_seconds),
+                    mode: *mode,
+                    by: by.clone(),
+                    asked_at: at,
+                    file: held.as_ref().and_then(|held| held.file),
+                    sealed_url: held.and_then(|held| held.sealed_url),
+                    failure: None,
+                };
+                self.0.insert(feed.clone(), subscribed);
             }
             FeedEvent::Unsubscribed(FeedUnsubscribed { feed, by: _ }) => drop(self.0.remove(feed)),
             FeedEvent::Refreshed(FeedRefreshed { feed, file, entries, left_out }) => {
@@ -252,8 +273,9 @@ impl Canonical for FeedFile {
 
 impl Canonical for Feed {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { url, lasts, mode, by, asked_at, file, failure } = self;
+        let Self { url, sealed_url, lasts, mode, by, asked_at, file, failure } = self;
         url.put(out);
+        sealed_url.iter().for_each(|sealed| sealed.key.get().put(out));
         lasts.as_secs().put(out);
         mode.put(out);
         by.put(out);

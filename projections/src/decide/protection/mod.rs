@@ -12,6 +12,7 @@ pub(super) mod pairs;
 pub mod precedence;
 pub(super) mod presets;
 pub(super) mod release;
+pub(super) mod sealed_urls;
 mod seen;
 pub(super) mod settings;
 pub(super) mod standing;
@@ -30,6 +31,7 @@ pub use self::lists::{SHORTEST_V4_PREFIX, SHORTEST_V6_PREFIX, too_wide};
 pub use self::owners::{Owners, Systems};
 pub use self::pairs::{Closed, Pair};
 pub use self::presets::Preset;
+pub use self::sealed_urls::{clear_url, keys_of_urls};
 pub use self::settings::{
     GEO_TRIAL, GeoTrial, MAX_BAD_REGISTRATIONS, MAX_BLOCK_SECONDS, MAX_BLOCK_STEPS, MAX_BLOCK_THRESHOLD,
     MAX_COUNTRIES, MAX_PORT_RANGES, MAX_USER_AGENTS, MIN_BLOCK_SECONDS, NO_TRIAL_NEEDED, Settings,

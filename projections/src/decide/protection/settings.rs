@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::{
     Actor, BlockScope, EnforcementMode, Event, GeoDatabaseChosen, GeoPolicy, GeoProtection, PortRange, Rule,
-    RuleMode, SettingChange, SettingsChanged, SettingsEvent, Text, begins_with_word,
+    RuleMode, Sealed, SettingChange, SettingsChanged, SettingsEvent, Text, UrlSealed, begins_with_word,
 };
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -72,8 +72,11 @@ pub struct Settings {
     pub feed_quorum: u32,
     /// The GeoIP database; `None`: each host has its own.
     pub geo_database: Option<GeoDatabaseChosen>,
-    /// The URL that receives incidents; empty: none.
+    /// The URL that receives incidents; empty: none. It is shortened once it is sealed.
     pub webhook: Text,
+    /// The whole URL; `None`: `webhook` is all of it.
+    #[serde(default)]
+    pub sealed_webhook: Option<Sealed>,
 }
 
 /// A change of countries that is not confirmed yet.
@@ -104,6 +107,7 @@ impl Default for Settings {
             feed_quorum: 1,
             geo_database: None,
             webhook: Text::default(),
+            sealed_webhook: None,
         }
     }
 }
@@ -113,6 +117,10 @@ impl Settings {
     pub fn evolve(&mut self, event: &SettingsEvent) {
         if let SettingsEvent::GeoDatabaseChosen(chosen) = event {
             self.geo_database = Some(chosen.clone());
+        }
+        if let SettingsEvent::UrlSealed(UrlSealed { feed: None, shortened, url, by: _ }) = event {
+            self.webhook.clone_from(shortened);
+            self.sealed_webhook = Some(url.clone());
         }
         let SettingsEvent::Changed(SettingsChanged { by: _, changes }) = event else { return };
         self.version = self.version.saturating_add(1);
@@ -142,7 +150,10 @@ impl Settings {
                     self.geo_trial = Some(GeoTrial { before, until: *until });
                 }
                 SettingChange::FeedQuorum(quorum) => self.feed_quorum = *quorum,
-                SettingChange::Webhook(url) => self.webhook.clone_from(url),
+                SettingChange::Webhook(url) => {
+                    self.webhook.clone_from(url);
+                    self.sealed_webhook = None;
+                }
             }
         }
     }
@@ -395,6 +406,7 @@ impl Canonical for Settings {
             feed_quorum,
             geo_database,
             webhook,
+            sealed_webhook,
         } = self;
         version.put(out);
         sip_ports.put(out);
@@ -410,6 +422,7 @@ impl Canonical for Settings {
         webhook.put(out);
         feed_quorum.put(out);
         geo_database.put(out);
+        sealed_webhook.iter().for_each(|sealed| sealed.key.get().put(out));
     }
 }
 

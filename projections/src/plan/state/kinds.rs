@@ -36,6 +36,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::EndpointUnnamed
         | Kind::FeedSubscribed
         | Kind::FeedUnsubscribed
+        | Kind::UrlSealed
         | Kind::AuditRetentionSet
         | Kind::MailServerSet
         | Kind::NotificationsSet

@@ -55,7 +55,8 @@ impl StateBackupTask {
             let views = host.views();
             let repositories = views.compute.repositories().map(|(_, own)| own.repository.secrets.key);
             let others = repositories.chain(views.compute.acme().map(|account| account.key.key));
-            &(&views.accounts.secret_keys() | &views.mail.secret_keys()) | &others.collect()
+            let urls = projections::decide::keys_of_urls(views.settings.current(), &views.feeds);
+            &(&views.accounts.secret_keys() | &views.mail.secret_keys()) | &others.chain(urls).collect()
         };
         let keys = self.vault.keys(wanted).await?;
         tokio::task::spawn_blocking(move || State { keys, ..read_state(&host, &files)? }.encode()).await?

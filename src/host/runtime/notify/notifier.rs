@@ -20,6 +20,7 @@ use projections::alerts::DirectMessage;
 use projections::decide::{Calendar, Day, Message};
 use projections::host_status::FirewallMode;
 use projections::mail_text::{DayOfAttacks, RenderContext, RenderedMail, Writer};
+use projections::url::without_keys_of;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
@@ -175,19 +176,22 @@ impl Notifier {
 
     /// The same as the attempt with this number.
     async fn post_again(&self, incident: &incidents::Incident, attempt: u32) -> Result<(), Undelivered> {
-        let (url, form) = {
-            let views = self.host.views();
-            (views.settings.current().webhook.visible(), views.mail.notifications.webhook_form)
-        };
-        if url.is_empty() {
+        let settings = self.host.views().settings.current().clone();
+        let form = self.host.views().mail.notifications.webhook_form;
+        if settings.webhook.is_empty() {
             return Err(Undelivered::by_server(
                 "the cluster has no webhook; set one with `palisade settings webhook URL`",
             ));
         }
         let request = webhook::request(incident, form, self.key.as_ref()).map_err(Undelivered::for_good)?;
+        let url = self.vault.whole_url(None, &settings.webhook, settings.sealed_webhook).await;
+        let url = url.map_err(Undelivered::by_server)?;
+        let posted = self.fetcher().post(&webhook::url(url.clone(), form), request, WEBHOOK_TIMEOUT).await;
         // The error leaves out the URL, since that of a chat's webhook is a secret.
-        let posted = self.fetcher().post(&webhook::url(url, form), request, WEBHOOK_TIMEOUT).await;
-        posted.map_err(|error| webhook::undelivered(&error.reason, attempt, self.host.clocks.system()))
+        posted.map_err(|error| {
+            let failed = webhook::undelivered(&error.reason, attempt, self.host.clocks.system());
+            Undelivered { reason: without_keys_of(&url, &failed.reason), ..failed }
+        })
     }
 
     async fn send_over_smtp(

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use log_format::ids::SecretId;
+use projections::decide::keys_of_urls;
 
 use super::store::{KeyStore, Stage};
 use super::vault::Vault;
@@ -112,7 +113,11 @@ impl SecretKeyTask {
 
     fn in_use(&self) -> BTreeSet<SecretId> {
         let views = self.vault.host.views();
-        &(&views.accounts.secret_keys() | &views.mail.secret_keys()) | &views.compute.secret_keys()
+        let mut keys = keys_of_urls(views.settings.current(), &views.feeds);
+        keys.extend(views.accounts.secret_keys());
+        keys.extend(views.mail.secret_keys());
+        keys.extend(views.compute.secret_keys());
+        keys
     }
 
     fn now(&self) -> Duration {

@@ -13,7 +13,7 @@ use consensus::rt::bulk::BulkClient;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use log_format::event::{HostRole, Sealed};
+use log_format::event::{HostRole, Sealed, Text, UrlSealed};
 use log_format::ids::{HostId, SecretId};
 use projections::decide::HostState;
 use tokio::sync::Semaphore;
@@ -109,6 +109,21 @@ impl Vault {
         wanted.retain(|id| !keys.contains_key(id));
         keys.extend(timeout(PATIENCE, self.fetch(&wanted)).await.unwrap_or_default());
         Ok(keys.into_iter().map(|(id, key)| (id, key.0)).collect())
+    }
+
+    /// The whole URL of a feed, or of the webhook, from what the state has of it.
+    pub(crate) async fn whole_url(
+        &self,
+        feed: Option<&Text>,
+        held: &Text,
+        sealed: Option<Sealed>,
+    ) -> Result<String, String> {
+        let Some(sealed) = sealed else { return Ok(held.visible()) };
+        let purpose = UrlSealed::purpose(feed);
+        match self.open(sealed, purpose.clone()).await {
+            Ok(url) => Ok(String::from_utf8_lossy(&url).into_owned()),
+            Err(error) => Err(format!("the {purpose} cannot be read: {error}")),
+        }
     }
 
     /// Whether this host may have keys.

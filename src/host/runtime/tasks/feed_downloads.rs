@@ -20,9 +20,11 @@ use log_format::ids::{CommandId, Term};
 use log_format::time::Timestamp;
 use projections::decide::{Caller, CommandBody, Feed, HostState};
 use projections::feeds::{Pages, provider};
+use projections::url::without_keys_of;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::secrets::vault::Vault;
 use crate::shared_files::{MAX_FILE_BYTES, SharedFiles};
 
 /// How often to check for feeds that are due.
@@ -65,6 +67,7 @@ struct Download {
 pub(crate) struct FeedDownloadTask {
     host: Arc<HostHandle>,
     files: Arc<SharedFiles>,
+    vault: Vault,
     outside: Outside,
     keys: BTreeMap<String, SharedKey>,
     tried: BTreeMap<Text, Tried>,
@@ -96,7 +99,7 @@ impl BackgroundTask for FeedDownloadTask {
             tried.wait = tried.wait.max(feed.waits_until());
             let goes_on = tried.begun.as_ref().and_then(|begun| begun.goes_on);
             if goes_on.or(feed.due(tried.at, office.1)).is_some_and(|due| due <= self.now()) {
-                let result = self.download(name, &mut tried).await;
+                let result = self.open_and_download(name, feed, &mut tried).await;
                 tried.at = Some(self.now());
                 if let Some(result) = result.transpose() {
                     self.record(name, feed, result).await;
@@ -109,22 +112,38 @@ impl BackgroundTask for FeedDownloadTask {
 }
 
 impl FeedDownloadTask {
-    pub(crate) fn new(host: Arc<HostHandle>, files: Arc<SharedFiles>, config: &Config) -> Self {
+    pub(crate) fn new(host: Arc<HostHandle>, files: Arc<SharedFiles>, vault: Vault, config: &Config) -> Self {
         let (outside, keys) = (config.outside.clone(), config.feed_keys.clone());
-        Self { host, files, outside, keys, tried: BTreeMap::new(), office: None }
+        Self { host, files, vault, outside, keys, tried: BTreeMap::new(), office: None }
     }
 
     fn now(&self) -> Timestamp {
         self.host.views().log_time(self.host.clocks.now().wall)
     }
 
+    /// Downloads from a feed's whole URL. The reason of a failure goes into the log, so it has none
+    /// of that URL's keys.
+    async fn open_and_download(
+        &self,
+        name: &Text,
+        feed: &Feed,
+        tried: &mut Tried,
+    ) -> Result<Option<FeedRefreshed>, String> {
+        let url = self.vault.whole_url(Some(name), &feed.url, feed.sealed_url.clone()).await?;
+        self.download(name, &url, tried).await.map_err(|reason| without_keys_of(&url, &reason))
+    }
+
     /// Fetches a feed's pages; `None` if more of them come after a pause.
-    async fn download(&self, name: &Text, tried: &mut Tried) -> Result<Option<FeedRefreshed>, String> {
+    async fn download(
+        &self,
+        name: &Text,
+        url: &str,
+        tried: &mut Tried,
+    ) -> Result<Option<FeedRefreshed>, String> {
         if let Some(until) = tried.wait.filter(|until| self.now() < *until) {
             return Err(provider::with_wait("the server was not asked", until));
         }
-        let fresh =
-            || Download { url: tried.url.visible(), pages: Pages::default(), count: 0, goes_on: None };
+        let fresh = || Download { url: url.to_owned(), pages: Pages::default(), count: 0, goes_on: None };
         let (mut download, began) = (tried.begun.take().unwrap_or_else(fresh), self.now());
         let pause = provider::least_pause(&download.url).map_or(Duration::ZERO, |_| BETWEEN_ROWS);
         for _ in 0..PAGES_IN_A_ROW {

@@ -29,6 +29,7 @@ export const KINDS = {
     'FeedUnsubscribed',
     'FeedRefreshed',
     'FeedFailed',
+    'UrlSealed',
     'PartitionListed',
     'PartitionDelisted',
   ],

@@ -64,6 +64,7 @@
       type="url"
       autocomplete="off"
       maxlength="255"
+      readonly={before !== null}
       aria-describedby="{id}-url-hint"
       bind:value={wish.url}
     />

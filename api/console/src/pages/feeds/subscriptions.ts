@@ -1,9 +1,10 @@
-/** The feeds that the cluster follows. Each change has its way back. */
+/** The feeds that the cluster follows. Each change has its way back, or is asked about. */
 
 import type { components } from '$openapi';
 import * as api from '../../lib/api';
 import type { Page, Written } from '../../lib/dto';
 import { attempt } from '../../state/attempt';
+import { questions } from '../../state/questions.svelte';
 import { Resource } from '../../state/resource.svelte';
 import { toasts } from '../../state/toasts.svelte';
 import { words } from '../../words';
@@ -16,6 +17,8 @@ export type Subscription = Pick<Feed, 'name' | 'url' | 'lasts_seconds' | 'mode'>
 export const MODES: readonly Mode[] = ['enforce', 'observe', 'off'];
 /** Downloads end without an event. */
 const EVERY_MS = 5000;
+/** Stands for the sealed part of a URL, which no reader gets. */
+const SEALED_REST = '/***';
 
 export class Subscriptions extends Resource<Page<Feed>> {
   constructor() {
@@ -38,10 +41,15 @@ export class Subscriptions extends Resource<Page<Feed>> {
   }
 
   async unsubscribe(from: Subscription): Promise<void> {
+    const text = words.feeds;
+    const canUndo = !from.url.endsWith(SEALED_REST);
+    const question = { title: text.unsubscribeNamed(from.name), text: text.erasesUrl, yes: text.unsubscribe };
+    if (!canUndo && !(await questions.ask(question))) return;
     const done = await attempt(from.name, () => api.write<Written>('DELETE', pathOf(from.name)));
     if (done === null) return;
-    const run = () => void this.subscribe(from, null);
-    toasts.say(from.name, words.feeds.unsubscribed(from.name), { label: words.addressMenu.undo, run });
+    const undo = { label: words.addressMenu.undo, run: () => void this.subscribe(from, null) };
+    if (canUndo) toasts.say(from.name, text.unsubscribed(from.name), undo);
+    else toasts.say(from.name, text.unsubscribed(from.name));
     await this.load();
   }
 

@@ -285,6 +285,7 @@ export const events: Words['events'] = {
     FeedUnsubscribed: (event) => `${who(event)} bestellte den Feed „${event.of('feed')}“ ab.`,
     FeedRefreshed: ({ of }) =>
       `Der Feed „${of('feed')}“ hat jetzt ${many(Number(of('entries')), 'Eintrag', 'Einträge')}.`,
+    UrlSealed: ({ of }) => `Der Cluster bewahrt die URL ${of('shortened')} verschlüsselt auf.`,
     FeedFailed: ({ of }) => `Der Feed „${of('feed')}“ ließ sich nicht abrufen: ${of('reason')}.`,
     HostEnrolled: ({ of }) => `Der Host ${of('name')} gehört als Nummer ${of('host')} zum Cluster.`,
     HostActive: ({ of, host }) => `${host(of('host'))} antwortet wieder.`,

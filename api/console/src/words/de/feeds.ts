@@ -34,6 +34,7 @@ export const feeds: Words['feeds'] = {
   unsubscribe: 'Abbestellen',
   unsubscribeNamed: (name) => `${name} abbestellen`,
   unsubscribed: (name) => `${name} ist abbestellt; was nur dort stand, ist frei.`,
+  erasesUrl: 'Die Adresse wird gelöscht. Um den Feed wieder zu abonnieren, brauchen Sie die ganze Adresse.',
   subscribed: (name) => `${name} ist abonniert und wird geholt.`,
 
   none: 'Der Cluster folgt keiner Sperrliste anderer.',
@@ -47,7 +48,7 @@ export const feeds: Words['feeds'] = {
     nameWrong: 'Der Name darf nur kleine Buchstaben, Ziffern und Bindestriche haben',
     url: 'Adresse der Liste',
     urlHint:
-      'Beginnt mit https://. Jeder Host kann sie im Log lesen: Schreiben Sie {key} für einen Schlüssel, und tragen Sie ihn auf jedem Host in outside.feed_keys ein.',
+      'Beginnt mit https://. Sie wird verschlüsselt gespeichert, danach ist nur ihr Host zu sehen. Für eine andere Adresse abonnieren Sie neu.',
     urlWrong: 'Geben Sie zuerst die Adresse der Liste ein',
     lasts: 'Eine Datei gilt für',
     lastsHint:

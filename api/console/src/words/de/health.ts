@@ -144,6 +144,7 @@ export const health: Words['health'] = {
     ca_key: 'Schlüssel der CA',
     certificates: 'Erneuerung der Zertifikate',
     country_blocks: 'Sperren nach Land',
+    url_sealing: 'Verschlüsselung älterer URLs',
     feed_downloads: 'Abruf der Sperrlisten-Feeds',
     feeds: 'Sperrlisten-Feeds',
     file_sync: 'Dateiaustausch zwischen Hosts',

@@ -120,7 +120,8 @@ export const notifications: Words['notifications'] = {
   consoleUrl: 'Adresse der Konsole',
 
   url: 'URL',
-  urlMore: 'An sie werden Alarme und Vorfälle sofort gesendet. Leer lassen für keine.',
+  urlMore:
+    'An sie werden Alarme und Vorfälle sofort gesendet. Leer lassen für keine. Nach dem Speichern ist nur ihr Host zu sehen.',
   notUrl: (text) => `„${text}“ ist keine URL wie https://example.net/incidents.`,
   noUrl: 'Es ist keine URL gesetzt.',
   form: 'Format',

@@ -34,6 +34,7 @@ export const feeds = {
   unsubscribeNamed: (name: string) => `Unsubscribe from ${name}`,
   unsubscribed: (name: string) =>
     `${name} is not followed any more; addresses that only this feed listed are unblocked.`,
+  erasesUrl: 'Its address is erased. To follow it again, you need the whole address.',
   subscribed: (name: string) => `${name} is followed, and being fetched.`,
 
   none: 'No blocklist of others is followed.',
@@ -47,7 +48,7 @@ export const feeds = {
     nameWrong: 'The name may have small letters, digits and hyphens only',
     url: 'Address of the list',
     urlHint:
-      'Begins with https://. Every host can read it in the log, so write {key} for a key, and put the key into outside.feed_keys of every host.',
+      'Begins with https://. It is stored sealed, and only its host is shown afterwards. For another address, subscribe again.',
     urlWrong: 'Enter the address of the list first',
     lasts: 'A file is used for',
     lastsHint: 'If no new one comes. A new one is looked for 24 times in that time, at most once an hour.',

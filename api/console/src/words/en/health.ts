@@ -143,6 +143,7 @@ export const health = {
     ca_key: 'Key of the CA',
     certificates: 'Renewal of certificates',
     country_blocks: 'Country blocking',
+    url_sealing: 'Sealing of older URLs',
     feed_downloads: 'Download of blocklist feeds',
     feeds: 'Blocklist feeds',
     file_sync: 'File exchange between hosts',

@@ -115,7 +115,8 @@ export const notifications = {
   consoleUrl: 'Address of the console',
 
   url: 'URL',
-  urlMore: 'Alerts and incidents are posted to it as they happen. Leave it empty for none.',
+  urlMore:
+    'Alerts and incidents are posted to it as they happen. Leave it empty for none. Once it is saved, only its host is shown.',
   notUrl: (text: string) => `“${text}” is not a URL such as https://example.net/incidents.`,
   noUrl: 'No URL is set.',
   form: 'Form',

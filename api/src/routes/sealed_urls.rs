@@ -1,0 +1,46 @@
+//! Seals a new URL of the webhook or of a feed before it leaves this host.
+
+use log_format::event::{Actor, Sealed, Text, UrlSealed};
+use projections::decide::CommandBody;
+use projections::url::{WebUrl, is_shortened, shortened};
+
+use crate::app::App;
+use crate::error::ApiError;
+
+/// Whether `typed` is the URL that the state has, whole or as readers see it. Without its key, a
+/// sealed URL is like no other, so that it can be set again.
+pub(super) async fn is_same(
+    app: &App,
+    feed: Option<&Text>,
+    typed: &Text,
+    (held, sealed): (&Text, Option<&Sealed>),
+) -> bool {
+    if typed == held || *typed == shortened(held) {
+        return true;
+    }
+    let Some(sealed) = sealed else { return false };
+    let whole = app.ports.secrets.open(sealed.clone(), UrlSealed::purpose(feed)).await;
+    whole.is_ok_and(|whole| whole == typed.as_bytes())
+}
+
+/// Shortens a new URL, and returns the command that has to follow the one that sets it. There is
+/// none for a URL that hides nothing, or that the leader will refuse.
+pub(super) async fn seal(
+    app: &App,
+    feed: Option<&Text>,
+    url: &mut Text,
+) -> Result<Option<CommandBody>, ApiError> {
+    if is_shortened(url) {
+        let field = if feed.is_some() { "url" } else { "webhook" };
+        return Err(ApiError::invalid_field(field, "this is the shortened form; give the whole URL"));
+    }
+    let short = shortened(url);
+    if short == *url || WebUrl::parse(url.as_bytes()).is_err() {
+        return Ok(None);
+    }
+    let sealed = app.ports.secrets.seal(url.as_bytes().to_vec(), UrlSealed::purpose(feed)).await?;
+    url.clone_from(&short);
+    // The leader names the author.
+    let event = UrlSealed { feed: feed.cloned(), shortened: short, url: sealed, by: Actor::System };
+    Ok(Some(CommandBody::SealUrl(event)))
+}

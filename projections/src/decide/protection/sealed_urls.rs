@@ -1,0 +1,52 @@
+//! The URLs of the webhook and of feeds. Services put their keys into them, so they are sealed.
+//!
+//! The event that sets a URL has its shortened form, and `UrlSealed` follows in the same entry.
+//! For a URL that an older event holds in clear, the leader writes `UrlSealed` alone.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{Event, Sealed, Text, UrlSealed};
+use log_format::ids::SecretId;
+
+use super::feeds::Feeds;
+use super::settings::Settings;
+use crate::decide::Model;
+use crate::url::shortened;
+
+/// A URL as the state has it.
+struct Held<'a> {
+    /// `None`: the webhook.
+    feed: Option<&'a Text>,
+    url: &'a Text,
+    sealed: Option<&'a Sealed>,
+}
+
+fn held<'a>(settings: &'a Settings, feeds: &'a Feeds) -> impl Iterator<Item = Held<'a>> {
+    let webhook = Held { feed: None, url: &settings.webhook, sealed: settings.sealed_webhook.as_ref() };
+    let of_feeds = feeds.iter().map(|(name, feed)| Held {
+        feed: Some(name),
+        url: &feed.url,
+        sealed: feed.sealed_url.as_ref(),
+    });
+    [webhook].into_iter().chain(of_feeds)
+}
+
+/// The keys of the sealed URLs that are in use.
+pub fn keys_of_urls(settings: &Settings, feeds: &Feeds) -> BTreeSet<SecretId> {
+    held(settings, feeds).filter_map(|held| Some(held.sealed?.key)).collect()
+}
+
+/// A URL that is still in clear, after the name of its feed; `None` for the webhook.
+pub fn clear_url(settings: &Settings, feeds: &Feeds) -> Option<(Option<Text>, Text)> {
+    let clear =
+        held(settings, feeds).find(|held| held.sealed.is_none() && *held.url != shortened(held.url))?;
+    Some((clear.feed.cloned(), clear.url.clone()))
+}
+
+/// Seals a URL, unless another one has taken its place since the command was made.
+pub(in crate::decide) fn seal(model: &Model, sealed: UrlSealed) -> Vec<Event> {
+    let is_awaited = held(&model.settings, &model.feeds).any(|held| {
+        held.feed == sealed.feed.as_ref() && held.sealed.is_none() && shortened(held.url) == sealed.shortened
+    });
+    if is_awaited { vec![sealed.into()] } else { Vec::new() }
+}

@@ -1,0 +1,53 @@
+//! Background task that seals the URLs which events of older versions hold in clear.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::ports::{RunsOn, Secrets};
+use log_format::event::{Actor, Kind, Text, UrlSealed};
+use projections::decide::{Caller, CommandBody, HOUSEKEEPING, clear_url};
+use projections::url::shortened;
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::secrets::vault::Vault;
+
+const RETRY_DELAY: Duration = Duration::from_secs(10);
+
+pub(crate) struct UrlSealingTask {
+    pub(crate) host: Arc<HostHandle>,
+    pub(crate) vault: Vault,
+}
+
+impl BackgroundTask for UrlSealingTask {
+    const NAME: &'static str = "url_sealing";
+    const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let Some((feed, url)) = self.due() else { return TaskOutcome::ok(Next::OnLog) };
+        match self.seal(feed, &url).await {
+            Ok(()) => TaskOutcome::ok(Next::OnLogOrAfter(RETRY_DELAY)),
+            Err(problem) => {
+                TaskOutcome::failed(Next::After(RETRY_DELAY), format!("cannot seal a URL: {problem}"))
+            }
+        }
+    }
+}
+
+impl UrlSealingTask {
+    fn due(&self) -> Option<(Option<Text>, Text)> {
+        let views = self.host.views();
+        if views.level() < Kind::UrlSealed.level() {
+            return None;
+        }
+        clear_url(views.settings.current(), &views.feeds)
+    }
+
+    async fn seal(&self, feed: Option<Text>, url: &Text) -> Result<(), String> {
+        let sealed = self.vault.seal(url.as_bytes().to_vec(), UrlSealed::purpose(feed.as_ref())).await;
+        let sealed = sealed.map_err(|error| error.to_string())?;
+        let event = UrlSealed { feed, shortened: shortened(url), url: sealed, by: Actor::System };
+        let written = self.host.submit(HOUSEKEEPING, Caller::SYSTEM, CommandBody::SealUrl(event)).await;
+        written.map(drop).map_err(|error| error.to_string())
+    }
+}
