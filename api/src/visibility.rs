@@ -261,6 +261,9 @@ impl Viewer<'_> {
                 event.hook_problem.is_none() && event.server.as_ref().is_some_and(subject)
             }
             E::CertificateInstalled(event) => subject(&event.subject),
+            E::CertificateNoted(event) => subject(&event.subject),
+            E::KeysExposed(event) => subject(&event.subject),
+            E::CertificateRevoked(event) => subject(&event.subject),
             E::BatchOrdered(event) => batch(event.batch),
             E::BatchAdvanced(event) => batch(event.batch),
             E::UpdateDefined(event) => batch(event.batch),

@@ -67,6 +67,9 @@ pub enum RepositoryRequest {
         pool: String,
         /// The backup.
         point: PointId,
+        /// As [`crate::GuestSetup::has_new_owner`].
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        has_new_owner: bool,
     },
     /// Fails unless the repository has this backup, and the pool can take it. It changes nothing.
     Find {

@@ -37,6 +37,9 @@ pub struct GuestSetup {
     pub accounts: Vec<SipAccount>,
     /// Whether the volume is a copy of another server, whose identity the new one must not keep.
     pub is_clone: bool,
+    /// Whether a container is restored for another customer, who must not get the original's keys.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_new_owner: bool,
     /// Whether the server moves within its host, and so has a volume in another pool there.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_second_volume: bool,

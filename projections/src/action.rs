@@ -143,6 +143,8 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::CertificateNamesGiven => ("certificate.give-names", &[("partition", "partition")]),
         Kind::CertificateChanged => ("certificate.change", &[("dns_name", "certificate"), ("vps", "vps")]),
         Kind::CertificateIssued | Kind::CertificateFailed | Kind::CertificateInstalled => return None,
+        Kind::CertificateNoted | Kind::KeysExposed => return None,
+        Kind::CertificateRevoked => ("certificate.revoke", &[("serial", "certificate")]),
         Kind::BatchAdvanced => return None,
         Kind::ReachabilityLost | Kind::RenewalRescheduled | Kind::HookLimitFound => return None,
         Kind::CallHabitsLearned => return None,

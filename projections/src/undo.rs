@@ -109,6 +109,9 @@ impl Undo {
             | Kind::CertificateFailed
             | Kind::CertificateInstalled
             | Kind::RenewalRescheduled
+            | Kind::CertificateNoted
+            | Kind::KeysExposed
+            | Kind::CertificateRevoked
             | Kind::RunClaimed
             | Kind::RoundClaimed
             | Kind::SlotsReset

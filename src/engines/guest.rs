@@ -10,6 +10,7 @@ mod identity;
 mod managed;
 mod name_servers;
 mod network;
+mod own_keys;
 pub(crate) mod time_zone;
 
 use std::path::Path;
@@ -21,6 +22,7 @@ use self::config_files::{ConfigFiles, Entry};
 pub(crate) use self::fitting::fit_machine;
 use self::managed::ManagedFiles;
 pub(crate) use self::managed::RECORD_FILE;
+pub(crate) use self::own_keys::withhold_keys;
 use crate::engine::VolumeSource;
 use crate::problem::IoContext;
 use crate::records;
@@ -38,9 +40,10 @@ pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Prob
             .doing("write root's authorized_keys")?;
     }
     if !is_new && !source.setup.is_clone {
-        return Ok(());
+        return if source.setup.has_new_owner { withhold_keys(draft) } else { Ok(()) };
     }
     let mut managed = ManagedFiles::open(draft)?;
+    own_keys::withhold_tls_keys(&managed.files)?;
     identity::renew(&managed.files).doing("give the server its own machine id")?;
     host_keys::renew(&managed.files).doing("give the server its own SSH host keys")?;
     managed.allow_replacing(&[HOST_NAME_FILE, hosts::FILE]);

@@ -150,6 +150,10 @@ class Lab(Rack):
     def listed(self, name: str) -> Row:
         return self.host.read(f"/certificates/{name}")
 
+    def status_of(self, serial: str) -> str:
+        """Whether pebble holds a certificate for `Valid` or for `Revoked`."""
+        return str(json.loads(self.ask(MANAGEMENT, "GET", f"/cert-status-by-serial/{serial}", b"", {})[2])["Status"])
+
     def await_shown(self, name: str, address: str, port: int, source: str = "") -> None:
         """Until a client that trusts only pebble sees the listed certificate there."""
         def is_shown() -> bool:

@@ -8,6 +8,7 @@ from rack import GATEWAY, run, wait
 
 CONSOLE, PBX = "console.example.com", "pbx.example.com"
 SMALL = "--memory 128M --grace 1"
+KEY = "/etc/palisade/tls/key.pem"
 
 
 def add_console(lab: Lab) -> None:
@@ -30,9 +31,17 @@ def proofs(lab: Lab) -> None:
         expect("its state", lab.listed(PBX)["state"], "installed")
         wait("the record is removed", lambda: "cleanup _acme-challenge.pbx.example.net." in (lab.hosts[1].engines / "hook.log").read_text())
     with lab.that("no host has the server's key in the clear"):
-        line = lab.host.inside("pbx", "cat", "/etc/palisade/tls/key.pem").splitlines()[10]
+        line = lab.host.inside("pbx", "cat", KEY).splitlines()[10]
         files = [path for host in lab.hosts for path in (*host.data().rglob("*"), *host.folder.glob("*.log"))]
         expect("files", lab.host.run("sh", "-c", 'grep -lsF -- "$@" || true', "sh", line, *files), "")
+    with lab.that("the server's next owner gets a new key, and the former certificate is revoked"):
+        former = lab.listed(PBX)["serial"]
+        expect("the former certificate", lab.status_of(former), "Valid")
+        lab.do("customer add bank")
+        lab.do("server set pbx --customer bank")
+        wait("the revocation", lambda: lab.status_of(former) == "Revoked")
+        expect("the new certificate", lab.status_of(lab.listed(PBX)["serial"]), "Valid")
+        expect("the former key in the server", line in lab.host.inside("pbx", "cat", KEY), False)
 
 
 def guests(lab: Lab) -> None:
@@ -47,10 +56,10 @@ def guests(lab: Lab) -> None:
             order.result()
         expect("the pages, and what the program was told", (pages, lab.host.inside("pbx", "cat", "/told")), ({"page\n"}, "told\n"))
         wait("the rules go", lambda: "acme" not in lab.host.run("nft", "list", "tables"))
-    with lab.that("a clone has no key"):
+    with lab.that("a clone has another key"):
         lab.do("server clone pbx other")
         lab.do("server start other")
-        expect("keys", lab.host.inside("other", "find", "/etc/palisade", "-name", "key.pem"), "")
+        expect("different keys", len({lab.host.inside(name, "cat", KEY) for name in ("pbx", "other")}), 2)
     with lab.that("a program that fails in the server is an alert"):
         lab.host.inside("pbx", "sh", "-c", "echo '; echo no room; exit 1' >>/etc/palisade/reload-certificate")
         lab.refuses(f"certificate renew {PBX}", "no room")

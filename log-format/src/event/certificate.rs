@@ -208,3 +208,68 @@ impl CertificateInstalled {
         out.string("problem", self.problem.as_deref().unwrap_or_default());
     }
 }
+
+/// The public part of a server's certificate. With it the certificate can be revoked, also after
+/// its key is erased in the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CertificateNoted {
+    /// The server.
+    pub subject: Subject,
+    /// Its names.
+    pub names: Vec<String>,
+    /// The authority's directory.
+    pub directory: String,
+    /// Its serial number.
+    pub serial: String,
+    /// Its end.
+    pub expires_at: Timestamp,
+    /// The certificate without its chain, as DER.
+    pub certificate: Vec<u8>,
+}
+
+impl CertificateNoted {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.strings("names", &self.names);
+        out.string("serial", &self.serial);
+        self.subject.list_fields(out);
+    }
+}
+
+/// The keys of a server's certificates could not be withheld from a copy, or from a new owner. The
+/// certificates are to be replaced and revoked.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeysExposed {
+    /// The server.
+    pub subject: Subject,
+    /// Whether another customer gets them.
+    pub has_new_owner: bool,
+}
+
+impl KeysExposed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.word("new_owner", self.has_new_owner);
+    }
+}
+
+/// An authority has revoked a certificate whose key was exposed, or will not do so.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CertificateRevoked {
+    /// The server, as it was when it got the certificate.
+    pub subject: Subject,
+    /// The certificate's names.
+    pub names: Vec<String>,
+    /// Its serial number.
+    pub serial: String,
+    /// Why it stays valid; `None`: it is revoked.
+    pub problem: Option<String>,
+}
+
+impl CertificateRevoked {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.strings("names", &self.names);
+        out.string("serial", &self.serial);
+        out.string("problem", self.problem.as_deref().unwrap_or_default());
+        self.subject.list_fields(out);
+    }
+}

@@ -642,5 +642,11 @@ events! {
         0x0c84 NetworkReachSet(NetworkReachSet), schema 1, Audit, level 18;
         /// A host has found other public addresses on its machine.
         0x0c85 PublicAddressesFound(PublicAddressesFound), schema 1, Control, level 18;
+        /// The log has the public part of a server's certificate.
+        0x0c80 CertificateNoted(CertificateNoted), schema 1, Control, level 18;
+        /// The keys of a server's certificates have gone to a copy, or to another customer.
+        0x0c81 KeysExposed(KeysExposed), schema 1, Audit, level 18;
+        /// An authority has answered the revocation of a certificate.
+        0x0c8a CertificateRevoked(CertificateRevoked), schema 1, Audit, level 18;
     }
 }

@@ -98,6 +98,8 @@ pub enum Feature {
     AddressProbes,
     /// Restarts and moves wait for a gap between calls, and a cancelled failover changes nothing.
     CallsSpared,
+    /// A certificate whose key has left its server is replaced and revoked.
+    Revocation,
     /// The log records who chose a setting, and an upgrade applies the defaults to the others.
     ChosenSettings,
     /// Guests reach the hosts, and private networks through NAT, only where that is opened.
@@ -141,6 +143,7 @@ impl Feature {
             | Self::ReservedRoom
             | Self::JobsOnlyAdd
             | Self::AddressProbes
+            | Self::Revocation
             | Self::CallsSpared
             | Self::GuardedHosts
             | Self::InboundPorts

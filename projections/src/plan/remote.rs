@@ -107,6 +107,11 @@ fn repository_request(manifests: Manifests<'_>, job: &Job) -> Option<RepositoryR
         let is_drill = matches!(job.work, JobKind::Drill { .. });
         let fence = if is_drill { drill_copy_fence(job) } else { fence(compute, job.vps()?)? };
         let point = job.source_point().filter(|_| step == Step::MakeVolume)?;
-        Some(RepositoryRequest::Restore { fence, pool, point })
+        Some(RepositoryRequest::Restore {
+            fence,
+            pool,
+            point,
+            has_new_owner: compute.restores_for_new_owner(job),
+        })
     }
 }

@@ -622,6 +622,7 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
     let id_at_source = source.and_then(|own| Some(compute.site(&own.site)?.site.other_id(fence.vps)));
     let setup = GuestSetup {
         is_clone,
+        has_new_owner: compute.restores_for_new_owner(job),
         is_second_volume: job.stays_on_host(),
         id_at_source,
         options,

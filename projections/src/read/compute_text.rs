@@ -189,6 +189,21 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::ReachabilityLost(own) => {
             format!("{} has come without {}.", named(&own.subject.name), named(&own.lost.to_string()))
         }
+        ComputeEvent::CertificateNoted(noted) => {
+            format!("The log has the public part of the certificate for {}.", named(&noted.names.join(", ")))
+        }
+        ComputeEvent::KeysExposed(exposed) => format!(
+            "The certificates of {} will be replaced and revoked, since {} gets their keys.",
+            named(&exposed.subject.name),
+            if exposed.has_new_owner { "another customer" } else { "a copy" }
+        ),
+        ComputeEvent::CertificateRevoked(revoked) => {
+            let names = named(&revoked.names.join(", "));
+            match &revoked.problem {
+                None => format!("The CA has revoked a certificate for {names}."),
+                Some(problem) => format!("A certificate for {names} was not revoked: {}.", named(problem)),
+            }
+        }
         ComputeEvent::RenewalRescheduled(new) => {
             format!(
                 "The CA wants the certificate for {} renewed at {}.",

@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use instant_acme::{
     Account, AccountBuilder, AuthorizationStatus, ChallengeType, Error, ExternalAccountKey, Identifier, Key,
-    NewAccount, NewOrder, OrderStatus, Problem, RetryPolicy,
+    NewAccount, NewOrder, OrderStatus, Problem, RetryPolicy, RevocationReason, RevocationRequest,
 };
 use log_format::event::AcmeSettings;
 use log_format::time::Timestamp;
@@ -129,6 +129,24 @@ impl Authority {
         .map(|(account, _)| account)
     }
 
+    /// Revokes a certificate, as DER, whose key others have. Returns the reason of a refusal that no
+    /// further attempt would change.
+    pub async fn revoke(&self, account_key: &[u8], certificate: &[u8]) -> anyhow::Result<Option<String>> {
+        let account = self.account(account_key).await.map_err(explain)?;
+        let certificate = CertificateDer::from(certificate);
+        let request =
+            RevocationRequest { certificate: &certificate, reason: Some(RevocationReason::KeyCompromise) };
+        let Err(error) = account.revoke(&request).await else { return Ok(None) };
+        let Error::Api(Problem { status: Some(400..=404), r#type, .. }) = &error else {
+            return Err(explain(error));
+        };
+        match r#type.as_deref().and_then(|kind| kind.rsplit(':').next()) {
+            Some("alreadyRevoked") => Ok(None),
+            Some("badNonce") => Err(explain(error)),
+            _ => Ok(Some(explain(error).to_string())),
+        }
+    }
+
     /// Orders one certificate for these names, in place of the `former` one.
     pub async fn order(
         &self,
@@ -218,6 +236,11 @@ impl Order {
         let chain = self.order.poll_certificate(&POLLING).await.map_err(explain)?;
         checked(&chain, &key, &self.names).context("the authority's certificate cannot be used")
     }
+}
+
+/// The first certificate of a PEM text, as DER.
+pub fn first_certificate(pem: &[u8]) -> anyhow::Result<Vec<u8>> {
+    Ok(CertificateDer::from_pem_slice(pem)?.to_vec())
 }
 
 /// Authorities show the key in either alphabet of Base64, with or without padding.

@@ -3,6 +3,7 @@
 //! The kernel resolves each folder inside the container's root. Owners and modes are set through
 //! open descriptors, so a link that the guest puts in place meanwhile cannot lead to a host's file.
 
+use std::collections::VecDeque;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
@@ -22,6 +23,9 @@ use crate::volume::files::GuestFiles;
 const DRAFT_NAME: &str = ".palisade-new";
 /// The most entries of a folder that are looked at.
 const MAX_FOLDER_ENTRIES: usize = 4_096;
+/// The most entries below a folder that are searched, and the largest file that is found.
+const MAX_SEARCHED_ENTRIES: usize = 50_000;
+const MAX_FOUND_BYTES: u64 = 64 << 10;
 /// The ids that the container's root has on the host.
 const ROOT_USER: Option<Uid> = Some(Uid::from_raw_unchecked(FIRST_ID));
 const ROOT_GROUP: Option<Gid> = Some(Gid::from_raw_unchecked(FIRST_ID));
@@ -87,6 +91,36 @@ impl ConfigFiles {
             names.filter(|name| is_wanted(name)).map(|name| format!("{folder}/{name}")).collect();
         paths.sort();
         paths
+    }
+
+    /// The paths of the small regular files below a folder whose names `is_wanted` accepts, the
+    /// nearest first. No link below the folder is followed.
+    pub(super) fn small_files_below(&self, top: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+        let mut folders = VecDeque::from([top.to_owned()]);
+        let mut found = Vec::new();
+        let mut entries_left = MAX_SEARCHED_ENTRIES;
+        while let Some(folder) = folders.pop_front() {
+            let Ok(open) = self.0.root.find(Path::new(&folder), OFlags::DIRECTORY) else { continue };
+            let entries = fs::read_dir(records::path_of(&open)).into_iter().flatten();
+            for entry in entries.take(entries_left).flatten() {
+                entries_left -= 1;
+                let Ok(name) = entry.file_name().into_string() else { continue };
+                let is_small = |file: fs::Metadata| file.is_file() && file.len() <= MAX_FOUND_BYTES;
+                if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                    folders.push_back(format!("{folder}/{name}"));
+                } else if is_wanted(&name) && entry.metadata().is_ok_and(is_small) {
+                    found.push(format!("{folder}/{name}"));
+                }
+            }
+        }
+        found
+    }
+
+    /// Replaces the contents of a regular file. Its owner, its mode and its other names stay. Only
+    /// for files on which no container runs.
+    pub(super) fn overwrite(&self, path: &str, text: &str) -> io::Result<()> {
+        let regular_file = self.0.find(Path::new(path))?.open_file()?;
+        fs::write(records::path_of(&regular_file), text)
     }
 
     /// Replaces what is at a path by a file or a link of the container's root, in one step.

@@ -35,6 +35,14 @@ struct HostKey {
     secret: Vec<u8>,
 }
 
+/// Whether the keys look like those that [`renew`] writes. `ssh-keygen` gives a key a comment, and
+/// Dropbear's packages make more than one.
+pub(super) fn are_generated(files: &ConfigFiles) -> bool {
+    let has_no_comment = |path| files.read_text(&format!("{path}.pub")).split_whitespace().count() == 2;
+    let of_dropbear = files.list("etc/dropbear", |name| name.ends_with("_host_key"));
+    DEFAULT_KEY_FILES.into_iter().any(has_no_comment) || of_dropbear == [DROPBEAR_KEY]
+}
+
 pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
     let ed25519 = HostKey::ed25519()?;
     let of_dropbear =

@@ -10,8 +10,6 @@ use crate::volume::accounts::Accounts;
 const MACHINE_ID: &str = "etc/machine-id";
 /// The machine id of D-Bus. It is either a link to [`MACHINE_ID`] or a copy.
 const DBUS_MACHINE_ID: &str = "var/lib/dbus/machine-id";
-/// The key of the certificate that the cluster has got for the original.
-const TLS_KEY: &str = "etc/palisade/tls/key.pem";
 /// Random seeds and DHCP identities. The programs that use them make new ones.
 const RANDOM_SEED_FILES: [&str; 6] = [
     "var/lib/systemd/random-seed",
@@ -28,7 +26,7 @@ pub(super) fn random<const N: usize>() -> io::Result<[u8; N]> {
     Ok(bytes)
 }
 
-/// Replaces the machine id, and removes the seeds and the key that two machines must not share.
+/// Replaces the machine id, and removes the seeds that two machines must not share.
 pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
     let id = Entry::text(format!("{}\n", HEXLOWER.encode(&random::<16>()?)));
     if files.entry(MACHINE_ID) != Entry::Other {
@@ -37,7 +35,7 @@ pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
     if matches!(files.entry(DBUS_MACHINE_ID), Entry::File(_)) {
         files.write(DBUS_MACHINE_ID, &id, 0o444)?;
     }
-    RANDOM_SEED_FILES.iter().chain([&TLS_KEY]).try_for_each(|path| files.remove(path))
+    RANDOM_SEED_FILES.iter().try_for_each(|path| files.remove(path))
 }
 
 /// Adds public keys to root's `authorized_keys`, with the modes that sshd demands.

@@ -10,13 +10,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use engine_protocol::{ArchiveRequest, ArchiveSession, EngineResponse, Manifest};
-use log_format::event::Problem;
+use log_format::event::{EngineKind, Problem};
 
 pub(super) use self::import::Imports;
 use self::import::Sent;
 use super::Service;
 use super::session::Session;
 use crate::context::CallContext;
+use crate::guest;
 use crate::images::archive;
 use crate::stores::manifests;
 
@@ -54,13 +55,17 @@ impl Service {
     }
 
     /// Accepts the session, and sends the archive of a folder in the layout of a volume or of a
-    /// snapshot. A container's files may have the host's ids or the guest's.
+    /// snapshot. A container's files may have the host's ids or the guest's. They must be a
+    /// temporary copy, since the keys that Palisade has put there are replaced.
     pub(super) fn send_archive(
         &self,
         folder: &Path,
         manifest: &Manifest,
         session: &Session,
     ) -> Result<(), Problem> {
+        if manifest.engine == EngineKind::Lxc {
+            guest::withhold_keys(folder)?;
+        }
         session.accept()?;
         session.cancelling(|context| archive::write(folder, manifest, session, context))
     }

@@ -20,9 +20,9 @@ use crate::images::export::{Import, export};
 use crate::images::{self, Base};
 use crate::problem::{IoContext, invalid, missing, quoted};
 use crate::qemu::iso;
-use crate::records;
 use crate::stores::{ISO, VolumeStore, copy_snapshot, parts_of};
 use crate::volume::launch::Launch;
+use crate::{guest, records};
 
 /// The draft of a new server.
 pub(super) struct Draft {
@@ -81,7 +81,9 @@ impl Service {
             if let Some(ServerSource(vps)) = server {
                 return self.with_copy_of_volume(vps, context, |volume| {
                     self.store_image(image, pool, context, |draft| {
-                        images::copy_server(volume, draft, context).and_then(|()| measure(draft))
+                        images::copy_server(volume, draft, context)?;
+                        guest::withhold_keys(draft)?;
+                        measure(draft)
                     })
                 });
             }

@@ -38,8 +38,10 @@ impl Service {
                 let copy = self.open_snapshot(&pool, (manifest.id, snapshot), context)?;
                 repository.back_up(copy.path(), &manifest, limit_mbps).map(EngineResponse::Bytes)
             }
-            RepositoryRequest::Restore { fence, pool, point } => {
-                self.restore(&repository, (fence, &pool), point, context).map(|()| EngineResponse::Done)
+            RepositoryRequest::Restore { fence, pool, point, has_new_owner } => {
+                let setup = GuestSetup { has_new_owner, ..GuestSetup::default() };
+                self.restore(&repository, (fence, &pool), (point, &setup), context)?;
+                Ok(EngineResponse::Done)
             }
             RepositoryRequest::Find { pool, point, .. } => {
                 self.replacing_backup(&repository, point, &pool).map(|_| EngineResponse::Done)
@@ -95,7 +97,7 @@ impl Service {
         &self,
         repository: &Repository<'_>,
         (fence, pool): (Fence, &str),
-        point: PointId,
+        (point, setup): (PointId, &GuestSetup),
         context: &CallContext,
     ) -> Result<(), Problem> {
         let draft = || {
@@ -107,7 +109,7 @@ impl Service {
         let source = VolumeSource {
             contents: &Contents::Point { of: fence.vps, point },
             password: None,
-            setup: &GuestSetup::default(),
+            setup,
             reader: self.user,
             cache: &self.places.directory.join(folder::CACHE),
         };

@@ -32,6 +32,7 @@ use super::compute::bridges::BridgeTask;
 use super::compute::certificates::console::ConsoleCertificateTask;
 use super::compute::certificates::guests::GuestCertificateTask;
 use super::compute::certificates::orders::CertificateOrderTask;
+use super::compute::certificates::revocations::RevocationTask;
 use super::compute::certificates::windows::RenewalWindowTask;
 use super::compute::host::EngineHost;
 use super::compute::isolation::IsolationTask;
@@ -404,6 +405,7 @@ impl Startup<'_> {
         self.start_task(SiteTask::new(engines()));
         self.start_task(CertificateOrderTask(engines()));
         self.start_task(RenewalWindowTask::new(engines()));
+        self.start_task(RevocationTask::new(engines()));
         self.start_task(GuestCertificateTask::new(engines()));
         let (vault, files) = (services.vault.clone(), Arc::clone(&services.files));
         self.start_task(StateBackupTask { engines: engines(), vault, files });

@@ -62,6 +62,23 @@ pub(super) fn events() -> Vec<Event> {
         ReachabilityLost { subject: subject(), lost }.into(),
         ServerRemembered { vps: subject().id, profile: remembered }.into(),
         RenewalRescheduled { server: Some(subject()), names, serial: "3f".to_owned(), renew_at: AT }.into(),
+        CertificateNoted {
+            subject: subject(),
+            names: vec!["pbx.example.com".to_owned()],
+            directory: "https://ca.example.com/directory".to_owned(),
+            serial: "3f".to_owned(),
+            expires_at: AT,
+            certificate: vec![0x30, 0],
+        }
+        .into(),
+        KeysExposed { subject: subject(), has_new_owner: true }.into(),
+        CertificateRevoked {
+            subject: subject(),
+            names: vec!["pbx.example.com".to_owned()],
+            serial: "3f".to_owned(),
+            problem: Some("the authority says unauthorized".to_owned()),
+        }
+        .into(),
         HookLimitFound { host, hook: "switch".to_owned(), requests_an_hour: Some(50) }.into(),
         CallHabitsLearned { subject: subject(), habits }.into(),
         PartitionTollsSet { partition: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),

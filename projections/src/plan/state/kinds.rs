@@ -108,6 +108,9 @@ pub fn keeping(kind: Kind) -> Keeping {
             Keeping::Not("ServerRemembered has the settings, and a backup the data")
         }
         Kind::ChoicesFound => Keeping::Not("a recovered cluster gets the settings themselves"),
+        Kind::CertificateNoted | Kind::KeysExposed | Kind::CertificateRevoked => {
+            Keeping::Not("it is about the certificates of the lost cluster's servers")
+        }
         Kind::RecordCarried => Keeping::Not("it is carried on with the audit log"),
         Kind::AttackObserved
         | Kind::StrikesCounted

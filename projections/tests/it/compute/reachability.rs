@@ -5,6 +5,8 @@ use projections::plan::manifests::Manifests;
 use projections::readiness::GapKind;
 
 use super::routing::{PUBLIC, add_public, forward};
+use engine_protocol::EngineRequest;
+
 use super::*;
 
 const NAME: &str = "pbx.example.com";
@@ -71,6 +73,25 @@ fn a_restored_server_gets_what_was_last_granted_and_a_trial_beside_it_nothing() 
     assert!(!cluster.state().secret_keys().contains(&SecretId::new([0xce; 16])));
     cluster.restore_named(point, "pbx");
     assert_eq!([cluster.has_and_lacks("pbx"), cluster.has_and_lacks("trial")], [[BOTH, ""], ["", BOTH]]);
+}
+
+#[test]
+fn only_a_restore_for_another_customer_goes_without_the_keys() {
+    let (mut cluster, point) = Cluster::reachable();
+    cluster.order(CommandBody::account(PartitionCreated { partition: "alpha".to_owned() }));
+    for (name, partition) in [("same", None), ("other", Some("alpha".to_owned()))] {
+        let expected = partition.is_some();
+        let new =
+            NewRestore { point, name: Some(name.to_owned()), card: None, with_trunks: false, partition };
+        cluster.ask_remote(RemoteCommand::RestoreInto(new)).unwrap();
+        let host = cluster.vps(name).place.host;
+        let withholds = cluster.actions(host).into_iter().find_map(|action| {
+            let Action::Request(EngineRequest::MakeVolume { setup, .. }, _) = action else { return None };
+            Some(setup.has_new_owner)
+        });
+        assert_eq!(withholds, Some(expected));
+        cluster.work_until(None);
+    }
 }
 
 #[test]

@@ -157,7 +157,7 @@ impl World {
                 self.repository.insert(manifest.point.ok_or_else(missing)?, data);
                 return Ok(Output::Uploaded(1));
             }
-            RepositoryRequest::Restore { fence, pool, point } => {
+            RepositoryRequest::Restore { fence, pool, point, .. } => {
                 let engine = self.source.site.engines.get_mut(&host).ok_or_else(missing)?;
                 engine.fill_volume(
                     &mut self.source.site.ceph,

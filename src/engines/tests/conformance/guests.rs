@@ -4,13 +4,18 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::process::{Child, Command, Stdio};
 
-use engine_protocol::{Contents, EngineRequest, GuestSetup, Password, RunConfig, SipAccount};
+use engine_protocol::session::SessionRequest;
+use engine_protocol::{
+    ArchiveSession, Contents, EngineRequest, GuestSetup, Password, RunConfig, ServerSource, SipAccount,
+};
 use log_format::event::{EngineKind, ProblemCode, StoreKind, VpsOption};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 use tar::EntryType;
 
+use crate::cloud_images::shell;
 use crate::host::{Host, POOL, fence, image, make_template, need_root, output_of, point, vps, wait_until};
+use crate::image_files::{add_image, image_id};
 use crate::layout::{Layer, Layout};
 
 const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA a@b";
@@ -47,6 +52,7 @@ fn a_container_gets_its_basics_and_keeps_what_was_changed_by_hand() {
     a_new_server_replaces_what_its_image_brought(&host);
     a_running_server_follows_its_settings_until_a_change_by_hand(&host);
     a_clone_gets_its_own_identity_and_a_restored_server_does_not(&host);
+    the_keys_that_it_was_given_reach_no_copy(&host);
     an_earlier_volume_only_gets_what_it_lacks_and_odd_files_do_no_harm(&host);
     the_first_process_has_its_groups_and_its_console(&host);
 }
@@ -185,6 +191,71 @@ fn a_clone_gets_its_own_identity_and_a_restored_server_does_not(host: &Host) {
         hosts.contains("trunk") && hosts.contains("10.9.0.2 pbx2") && !hosts.contains("127.0.1.1"),
         "{hosts}"
     );
+}
+
+/// Files as a certificate's installation, a program for reloads and a template leave them, and one
+/// pair of the owner's.
+const PUT_KEYS: &str = r"
+    pair() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a -keyout $1 -out $2 2>/dev/null; }
+    mkdir -p etc/palisade/tls etc/asterisk/tls etc/kamailio/tls opt/pbx
+    pair etc/palisade/tls/key.pem etc/palisade/tls/certificate.pem
+    cat etc/palisade/tls/key.pem etc/palisade/tls/certificate.pem >opt/pbx/combined.pem
+    chmod 640 opt/pbx/combined.pem
+    cp etc/palisade/tls/key.pem etc/copy
+    (cd etc/asterisk/tls; pair key.pem.before certificate.pem.before
+        sha256sum certificate.pem.before >self-signed.sha256
+        ln -s /etc/palisade/tls/key.pem /etc/palisade/tls/certificate.pem .)
+    (cd etc/kamailio/tls; pair key.pem certificate.pem; cp ../../asterisk/tls/self-signed.sha256 .)
+    chown -hR --reference=. etc/palisade etc/asterisk etc/kamailio etc/copy opt";
+
+fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
+    let original = host.volume(1).join("rootfs");
+    shell(&original, PUT_KEYS);
+    let given = ["etc/palisade/tls/key.pem", "etc/asterisk/tls/key.pem.before", IDENTITY[1]];
+    let before = given.map(|path| file(host, 1, path));
+    host.ok(EngineRequest::Snapshot(fence(1), point(2)));
+    let snapshot = || Contents::Point { of: vps(1), point: point(2) };
+    host.ok(make_with(11, snapshot(), GuestSetup { is_clone: true, ..GuestSetup::default() }));
+    host.ok(make_with(12, snapshot(), GuestSetup { has_new_owner: true, ..GuestSetup::default() }));
+    host.ok(make_with(13, snapshot(), GuestSetup::default()));
+
+    host.ok(add_image(14, ServerSource(vps(1)).named("pbx1")));
+    let image = host.session(SessionRequest::ExportImage(image_id(14), POOL.to_owned()), b"").bytes();
+    fs::write(host.scratch.0.join("image.bin"), image).unwrap();
+    shell(&host.scratch.0, "mkdir -p imaged/rootfs; tail -n +3 image.bin | tar -C imaged/rootfs --zstd -x");
+    let manifest = json!({
+        "format": 1, "name": "pbx1", "id": vps(1).to_string(), "point": point(2).to_string(),
+        "taken_at": "2027-01-31T02:30:00Z", "cluster": vps(1).to_string(), "label": null, "answers_sip": false,
+        "partition": "system", "engine": "lxc", "origin": "", "memory_bytes": 0, "may_emulate": false,
+        "grace_seconds": 0, "cards": [], "exclusion": "never", "options": [],
+        "rules": log_format::event::OwnRules::default(),
+    });
+    let export = ArchiveSession::Export(POOL.to_owned(), serde_json::from_value(manifest).unwrap());
+    let export = host.session(SessionRequest::Archive(export), b"").bytes();
+    fs::write(host.scratch.0.join("export.tar.zst"), export).unwrap();
+    shell(&host.scratch.0, "mkdir exported; tar -C exported -xf export.tar.zst");
+
+    // The first line of a key's text is nearly the same in every key.
+    let secrets = before.each_ref().map(|key| key.lines().nth(2).unwrap());
+    let owners_key = file(host, 1, "etc/kamailio/tls/key.pem");
+    let unpacked = ["imaged", "exported"].map(|folder| host.scratch.0.join(folder));
+    for copy in [host.volume(11), host.volume(12)].into_iter().chain(unpacked) {
+        let root = copy.join("rootfs");
+        for secret in secrets {
+            assert_eq!(shell(&root, &format!("grep -rlF -e '{secret}' etc opt srv || true")), "", "{root:?}");
+        }
+        let public_key = shell(&root, "openssl x509 -noout -pubkey -in etc/palisade/tls/certificate.pem");
+        for reader in ["pkey -pubout -in etc/copy", "x509 -noout -pubkey -in opt/pbx/combined.pem"] {
+            assert_eq!(shell(&root, &format!("openssl {reader}")), public_key, "{root:?}");
+        }
+        let left = shell(&root, "stat -c %a opt/pbx/combined.pem; ls etc/asterisk/tls");
+        assert_eq!(left, "640\nself-signed.sha256\n");
+        shell(&root, &format!("ssh-keygen -yf {}", IDENTITY[1]));
+        assert_eq!(fs::read_to_string(root.join("etc/kamailio/tls/key.pem")).unwrap(), owners_key);
+    }
+    for kept in [1, 13] {
+        assert_eq!(given.map(|path| file(host, kept, path)), before);
+    }
 }
 
 fn an_earlier_volume_only_gets_what_it_lacks_and_odd_files_do_no_harm(host: &Host) {

@@ -95,8 +95,12 @@ fn upload(host: &Host, to: &RepositoryAccess, backup: u8) -> EngineRequest {
 }
 
 fn restore(from: &RepositoryAccess, backup: u8, server: u8) -> EngineRequest {
-    let request =
-        RepositoryRequest::Restore { fence: fence(server), pool: POOL.to_owned(), point: point(backup) };
+    let request = RepositoryRequest::Restore {
+        fence: fence(server),
+        pool: POOL.to_owned(),
+        point: point(backup),
+        has_new_owner: false,
+    };
     EngineRequest::Repository(from.clone(), request)
 }
 

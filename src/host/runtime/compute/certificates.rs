@@ -5,6 +5,7 @@ pub(crate) mod console;
 pub(crate) mod guests;
 pub(crate) mod orders;
 mod proofs;
+pub(crate) mod revocations;
 pub(crate) mod windows;
 
 use std::time::Duration;

@@ -481,6 +481,13 @@ export const events: Words['events'] = {
     RepositoryLocated: ({ of }) =>
       `Der Ordner des Repositorys ${of('name')} liegt ${of('remote') === 'true' ? 'auf einem anderen Rechner' : 'auf dem Host selbst'}.`,
     ReachabilityLost: ({ of }) => `${of('vps')} hat nicht mehr alle Weiterleitungen und Zertifikatsnamen.`,
+    CertificateNoted: ({ of }) => `Das Log hat den öffentlichen Teil des Zertifikats für ${of('names')}.`,
+    KeysExposed: ({ of }) =>
+      `Die Zertifikate von ${of('vps')} werden ersetzt und widerrufen, weil andere ihre Schlüssel erhalten.`,
+    CertificateRevoked: ({ of }) =>
+      of('problem') === ''
+        ? `Die CA widerrief ein Zertifikat für ${of('names')}.`
+        : `Ein Zertifikat für ${of('names')} ließ sich nicht widerrufen: ${of('problem')}.`,
     RenewalRescheduled: ({ of }) => `Die CA wünscht eine andere Zeit für die Erneuerung von ${of('names')}.`,
     CallHabitsLearned: ({ of }) =>
       `Der Host hat gelernt, welche Auslandsanrufe bei ${of('vps')} üblich sind.`,

@@ -178,6 +178,7 @@ export const health: Words['health'] = {
     address_conflicts: 'Suche nach Adresskonflikten',
     vps_bridges: 'Bridges der Netze',
     certificate_orders: 'Bestellung von Zertifikaten',
+    certificate_revocations: 'Widerruf von Zertifikaten',
     certificate_windows: 'Erneuerungshinweise der CA',
     console_certificates: 'Zertifikate der Konsole',
     vps_certificates: 'Zertifikate in Servern',

@@ -177,6 +177,7 @@ export const health = {
     address_conflicts: 'Search for address conflicts',
     vps_bridges: 'Bridges of the networks',
     certificate_orders: 'Orders of certificates',
+    certificate_revocations: 'Revocation of certificates',
     certificate_windows: 'Renewal information of the CA',
     console_certificates: 'Certificates of the console',
     vps_certificates: 'Certificates in servers',

@@ -1,7 +1,8 @@
 //! The commands about certificates.
 
 use log_format::event::{
-    AcmeSet, CertificateFailed, CertificateInstalled, CertificateIssued, RenewalRescheduled,
+    AcmeSet, CertificateFailed, CertificateInstalled, CertificateIssued, CertificateNoted,
+    CertificateRevoked, RenewalRescheduled,
 };
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
@@ -27,4 +28,8 @@ pub enum CertificateCommand {
     Installed(CertificateInstalled),
     /// The leader has heard of another time for a renewal.
     Rescheduled(RenewalRescheduled),
+    /// The leader has read the public part of a server's certificate.
+    Noted(CertificateNoted),
+    /// The leader has asked for a revocation.
+    Revoked(CertificateRevoked),
 }

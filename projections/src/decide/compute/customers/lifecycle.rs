@@ -338,7 +338,9 @@ impl Rules<'_> {
         let named = name_all_endpoints(&after);
         let (removals, lost) = self.leave_names_behind(vps, &after.partition);
         let changed = VpsChanged { vps: id, after, before: vps.profile.clone(), is_live: false };
-        Ok([removals, vec![changed.into()], named, Vec::from_iter(lost)].concat())
+        // The server's snapshots and backups go with it, and have its keys too.
+        let exposed = self.compute.keys_exposed(vps.subject(), true, self.now.clock);
+        Ok([removals, vec![changed.into()], named, Vec::from_iter(lost), Vec::from_iter(exposed)].concat())
     }
 
     fn power(&self, vps: &Vps, is_on: bool) -> Event {

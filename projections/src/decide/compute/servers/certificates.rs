@@ -105,6 +105,16 @@ impl<'a> Rules<'a> {
                     own.names.iter().find_map(|name| self.compute.certificate(name)?.record.issued.as_ref());
                 report(known.is_some_and(|known| known.serial == own.serial), own.into())
             }
+            CertificateCommand::Noted(noted) => {
+                let is_news = self.compute.certificate_of(noted.subject.id).is_some_and(|known| {
+                    let present = known.record.issued.as_ref().map(|issued| &issued.serial);
+                    present == Some(&noted.serial) && known.record.noted.as_ref() != present
+                });
+                report(is_news, noted.into())
+            }
+            CertificateCommand::Revoked(revoked) => {
+                report(self.compute.has_noted(revoked.subject.id, &revoked.serial), revoked.into())
+            }
             CertificateCommand::Failed(own) => report(is_wanted(&own.server, &own.names), own.into()),
             CertificateCommand::Installed(own) => {
                 let is_news = |known: Certificate<'_>| {

@@ -31,7 +31,12 @@ impl Rules<'_> {
         let access = if is_console { GuestAccess::Console } else { access };
         Self::check_engine(&subject.name, engine, &access)?;
         check_access(&access)?;
-        Ok(vec![VpsEntered { subject, access }.into()])
+        let is_export = matches!(access, GuestAccess::Export(_));
+        let mut events = vec![VpsEntered { subject: subject.clone(), access }.into()];
+        if is_export {
+            events.extend(self.compute.keys_copied(subject, engine, self.now.clock));
+        }
+        Ok(events)
     }
 
     /// Refuses a kind of access that this kind of server does not have.

@@ -138,6 +138,7 @@ impl<'a> Rules<'a> {
         if let Some(name) = replicate {
             events.extend(self.add_to_replication_job(&name, &clone)?);
         }
+        events.extend(self.compute.keys_copied(original.subject(), original.profile.engine, self.now.clock));
         Ok(events)
     }
 
@@ -197,9 +198,14 @@ impl<'a> Rules<'a> {
         self.add_customers_limits(&mut profile, &place, Some(point.vps));
         let brought =
             self.bring_reachability((self.new_id(), &profile), &point.profile, self.origin_of(point));
+        let exposed = if profile.engine == EngineKind::Qemu && profile.partition != point.profile.partition {
+            self.compute.keys_exposed(self.compute.subject_of(point), true, self.now.clock)
+        } else {
+            None
+        };
         let added =
             self.add_server(profile, place, true, JobKind::Restore { of: point.vps, point: point.id })?;
-        Ok([added, brought].concat())
+        Ok([added, brought, Vec::from_iter(exposed)].concat())
     }
 
     /// The pool in which a volume is made from a snapshot: the snapshot's own. Any host can fetch a

@@ -1,5 +1,7 @@
 //! The certificates that the cluster keeps, and when each needs an order.
 
+mod exposure;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -12,6 +14,7 @@ use log_format::ids::{SecretId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use self::exposure::Placed;
 use super::{Compute, Vps};
 use crate::decide::SYSTEM;
 
@@ -55,6 +58,15 @@ pub struct CertificateRecord {
     failures: u32,
     wants_renewal: bool,
     installed: Option<CertificateInstalled>,
+    /// The serial number of the last certificate whose public part the log has got.
+    #[serde(default)]
+    pub(in crate::decide::compute) noted: Option<String>,
+    /// When `issued` is to be replaced, because its key has left the server.
+    #[serde(default)]
+    replace_at: Option<Timestamp>,
+    /// That time for the last certificate which had one.
+    #[serde(default)]
+    last_replace_at: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -68,6 +80,9 @@ pub(in crate::decide::compute) struct Certificates {
     /// Until when the authority takes no first order below each domain.
     #[serde(default)]
     limited: BTreeMap<String, Timestamp>,
+    /// The certificates whose keys a server or its copies may hold, the oldest first.
+    #[serde(default)]
+    placed: BTreeMap<VpsId, Vec<Placed>>,
 }
 
 /// The names that a customer was given, and the times of the orders that count against him.
@@ -111,6 +126,7 @@ impl<'a> Certificate<'a> {
             .as_ref()
             .and_then(|failed| pause.map(|pause| failed.at.after(pause)).max(failed.not_before));
         let renewal = issued.as_ref().filter(suits).map(|issued| issued.renew_at);
+        let renewal = renewal.map(|usual| self.record.replace_at.map_or(usual, |early| early.min(usual)));
         renewal.max(retry).max(self.limited_until()).unwrap_or(Timestamp::ZERO)
     }
 
@@ -216,6 +232,7 @@ impl Certificates {
         self.all.entry(Owner::of(issued.server.as_ref(), &issued.names)).and_modify(|own| {
             (own.issued, own.failed, own.failures, own.wants_renewal) =
                 (Some(issued.clone()), None, 0, false);
+            own.last_replace_at = own.replace_at.take().or(own.last_replace_at);
         });
     }
 

@@ -18,7 +18,7 @@ use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// The purpose for which the account's key is sealed.
-const ACCOUNT_KEY: &str = "key of the account for certificates";
+pub(super) const ACCOUNT_KEY: &str = "key of the account for certificates";
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 /// An order that the log has not taken must not be repeated at once: the authority counts it.
 const PAUSE_WITHOUT_LOG: Duration = Duration::from_secs(300);

@@ -1,0 +1,155 @@
+//! Certificates whose keys have left their server: in the disk of a virtual machine, which no host
+//! opens, or with the server and its snapshots to another customer. They are replaced, and then
+//! revoked.
+
+use std::time::Duration;
+
+use log_format::event::{
+    CertificateIssued, CertificateNoted, CertificateRevoked, EngineKind, Event, Feature, JobKind,
+    KeysExposed, Point, Subject,
+};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::{Certificates, Owner};
+use crate::decide::compute::state::{Compute, Job};
+
+/// The least time between two replacements that copies cause. Let's Encrypt issues five
+/// certificates a week for the same names, and a machine may be exported every night.
+const BETWEEN_REPLACEMENTS: Duration = Duration::from_secs(3 * 86_400);
+/// The most valid certificates of one server that can be revoked.
+const MAX_PLACED: usize = 64;
+
+/// Who else has a certificate's key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Exposure {
+    Copy,
+    NewOwner,
+}
+
+/// A certificate that a server has got.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Placed {
+    noted: CertificateNoted,
+    exposure: Option<Exposure>,
+}
+
+impl Certificates {
+    pub(in crate::decide::compute::state) fn apply_noted(&mut self, noted: &CertificateNoted, at: Timestamp) {
+        self.forget_placed(|known| known.expires_at <= at);
+        let Some(record) = self.all.get_mut(&Owner::Server(noted.subject.id)) else { return };
+        record.noted = Some(noted.serial.clone());
+        // The key may have left before its certificate was noted.
+        let exposure = record.replace_at.map(|_| Exposure::Copy);
+        let placed = self.placed.entry(noted.subject.id).or_default();
+        placed.push(Placed { noted: noted.clone(), exposure });
+        placed.drain(..placed.len().saturating_sub(MAX_PLACED));
+    }
+
+    pub(in crate::decide::compute::state) fn apply_exposed(&mut self, exposed: &KeysExposed, at: Timestamp) {
+        let exposure = if exposed.has_new_owner { Exposure::NewOwner } else { Exposure::Copy };
+        for placed in self.placed.get_mut(&exposed.subject.id).into_iter().flatten() {
+            placed.exposure = placed.exposure.max(Some(exposure));
+        }
+        let record = self.all.get_mut(&Owner::Server(exposed.subject.id));
+        let Some(record) = record.filter(|record| record.issued.is_some()) else { return };
+        let after_pause = record.last_replace_at.map_or(at, |last| last.after(BETWEEN_REPLACEMENTS).max(at));
+        record.replace_at = Some(match exposure {
+            Exposure::NewOwner => at,
+            Exposure::Copy => record.replace_at.unwrap_or(after_pause),
+        });
+    }
+
+    pub(in crate::decide::compute::state) fn apply_revoked(&mut self, revoked: &CertificateRevoked) {
+        self.forget_placed(|known| known.subject.id == revoked.subject.id && known.serial == revoked.serial);
+    }
+
+    fn forget_placed(&mut self, is_over: impl Fn(&CertificateNoted) -> bool) {
+        self.placed.retain(|_, of_server| {
+            of_server.retain(|placed| !is_over(&placed.noted));
+            !of_server.is_empty()
+        });
+    }
+
+    fn placed_in(&self, vps: VpsId) -> &[Placed] {
+        self.placed.get(&vps).map_or(&[], Vec::as_slice)
+    }
+}
+
+impl Compute {
+    /// Whether the log has the public part of a server's certificate, and no end of it.
+    pub(in crate::decide::compute) fn has_noted(&self, vps: VpsId, serial: &str) -> bool {
+        self.certificates.placed_in(vps).iter().any(|placed| placed.noted.serial == serial)
+    }
+
+    /// A server's present certificate whose public part the log still lacks.
+    pub fn certificate_to_note(&self, now: Timestamp) -> Option<(Subject, &CertificateIssued)> {
+        if !self.has(Feature::Revocation) {
+            return None;
+        }
+        self.certificates().find_map(|certificate| {
+            let (vps, issued) = certificate.server.zip(certificate.record.issued.as_ref())?;
+            let is_due = now < issued.expires_at && certificate.record.noted.as_ref() != Some(&issued.serial);
+            is_due.then(|| (vps.subject(), issued))
+        })
+    }
+
+    /// The exposed certificates that their servers can do without.
+    pub fn certificates_to_revoke(&self, now: Timestamp) -> impl Iterator<Item = &CertificateNoted> {
+        let valid =
+            self.certificates.placed.values().flatten().filter(move |placed| now < placed.noted.expires_at);
+        valid.filter(|placed| self.is_to_be_revoked(placed)).map(|placed| &placed.noted)
+    }
+
+    /// Phones may check a certificate, so it stays valid until the server has another. A new owner
+    /// gets no such time with a name that is not his.
+    fn is_to_be_revoked(&self, Placed { noted, exposure }: &Placed) -> bool {
+        let Some(exposure) = exposure else { return false };
+        let Some(vps) = self.vps(noted.subject.id) else { return true };
+        let has_lost_a_name = noted.names.iter().any(|name| !vps.profile.reachability().names.contains(name));
+        let installed = self.certificate_of(vps.id).and_then(|certificate| certificate.installed());
+        let is_replaced =
+            installed.is_some_and(|newest| newest.serial != noted.serial && newest.problem.is_none());
+        is_replaced || (*exposure == Exposure::NewOwner && has_lost_a_name)
+    }
+
+    /// The event for a server whose keys cannot be withheld; `None` if it has got no valid ones.
+    pub(in crate::decide::compute) fn keys_exposed(
+        &self,
+        subject: Subject,
+        has_new_owner: bool,
+        now: Timestamp,
+    ) -> Option<Event> {
+        let present =
+            self.certificate_of(subject.id).and_then(|certificate| certificate.record.issued.as_ref());
+        let former = self.certificates.placed_in(subject.id).iter().map(|placed| placed.noted.expires_at);
+        let has_valid = former.chain(present.map(|issued| issued.expires_at)).any(|end| now < end);
+        (has_valid && self.has(Feature::Revocation)).then(|| KeysExposed { subject, has_new_owner }.into())
+    }
+
+    /// The same for a copy of a server. That of a container gets other keys.
+    pub(in crate::decide::compute) fn keys_copied(
+        &self,
+        subject: Subject,
+        engine: EngineKind,
+        now: Timestamp,
+    ) -> Option<Event> {
+        match engine {
+            EngineKind::Lxc => None,
+            EngineKind::Qemu => self.keys_exposed(subject, false, now),
+        }
+    }
+
+    /// Whether a job restores a container for another customer than the one whose copy it reads.
+    pub(crate) fn restores_for_new_owner(&self, job: &Job) -> bool {
+        let JobKind::Restore { of, point } = job.work else { return false };
+        let Some(vps) = job.vps().and_then(|id| self.vps(id)) else { return false };
+        let is_of_another =
+            |copy: &Point| copy.id == point && copy.profile.partition != vps.profile.partition;
+        // A site runs a source's server for the same people.
+        vps.profile.engine == EngineKind::Lxc
+            && self.source_server(vps.id).is_none()
+            && self.points_of(of).iter().any(is_of_another)
+    }
+}

@@ -1,0 +1,127 @@
+//! A certificate whose key has left its server is replaced, and then revoked.
+
+use std::time::Duration;
+
+use super::*;
+
+const NAME: &str = "phones.example.com";
+const DIRECTORY: &str = "https://ca.example.com";
+const DAY: u64 = 86_400;
+
+fn tell(cluster: &mut Cluster, command: CertificateCommand) {
+    cluster.grant(ComputeCommand::Certificate(command));
+}
+
+/// A cluster whose server "phones" has the certificate "first", for a name of the provider.
+fn certified(engine: EngineKind) -> (Cluster, VpsId) {
+    let mut cluster = Cluster::new();
+    let mut survey = survey();
+    survey.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..survey.pools[0].clone() });
+    cluster.report(ONE, Report::Survey(Some(survey), 20));
+    for partition in ["alpha", "bravo"] {
+        cluster.order(CommandBody::account(PartitionCreated { partition: partition.to_owned() }));
+    }
+    let source = Source::Image("/srv/pbx.ova".to_owned());
+    let vps = cluster.create(match engine {
+        EngineKind::Lxc => new("phones"),
+        EngineKind::Qemu => NewVps { engine: Some(engine), may_emulate: true, source, ..new("phones") },
+    });
+    tell(cluster.certify(), CertificateCommand::Add(NAME.to_owned(), Some(vps)));
+    issue(&mut cluster, "first");
+    install(&mut cluster, "first", None);
+    (cluster, vps)
+}
+
+fn issue(cluster: &mut Cluster, serial: &str) {
+    let subject = cluster.vps("phones").subject();
+    let expires_at = cluster.world.now.after(Duration::from_secs(90 * DAY));
+    let issued = CertificateIssued {
+        server: Some(subject.clone()),
+        names: vec![NAME.to_owned()],
+        directory: DIRECTORY.to_owned(),
+        serial: serial.to_owned(),
+        renew_at: cluster.world.now.after(Duration::from_secs(60 * DAY)),
+        expires_at,
+        pem: sealed(),
+    };
+    tell(cluster, CertificateCommand::Issued(issued.clone()));
+    assert_eq!(cluster.state().certificate_to_note(cluster.world.now), Some((subject.clone(), &issued)));
+    let CertificateIssued { names, directory, serial, .. } = issued;
+    let noted = CertificateNoted { subject, names, directory, serial, expires_at, certificate: Vec::new() };
+    tell(cluster, CertificateCommand::Noted(noted));
+    assert_eq!(cluster.state().certificate_to_note(cluster.world.now), None);
+}
+
+fn install(cluster: &mut Cluster, serial: &str, problem: Option<&str>) {
+    let installed = CertificateInstalled {
+        subject: cluster.vps("phones").subject(),
+        serial: serial.to_owned(),
+        run: cluster.vps("phones").condition.1,
+        is_in_use: problem.is_none(),
+        problem: problem.map(str::to_owned),
+    };
+    tell(cluster, CertificateCommand::Installed(installed));
+}
+
+fn to_revoke(cluster: &Cluster) -> Vec<&str> {
+    cluster.state().certificates_to_revoke(cluster.world.now).map(|noted| noted.serial.as_str()).collect()
+}
+
+fn days_to_order(cluster: &Cluster) -> u64 {
+    let next = cluster.state().certificate(NAME).unwrap().next_order();
+    (next.since(cluster.world.now).as_secs() + DAY / 2) / DAY
+}
+
+fn give(cluster: &mut Cluster, vps: VpsId, partition: &str) {
+    cluster.grant(ComputeCommand::Partition(partition.to_owned(), PartitionCommand::TakeServer(vps)));
+}
+
+#[test]
+fn a_new_owner_gets_a_new_key_and_the_older_ones_are_revoked_once_that_is_in_use() {
+    let (mut cluster, vps) = certified(EngineKind::Lxc);
+    issue(&mut cluster, "second");
+    install(&mut cluster, "second", None);
+    assert!(to_revoke(&cluster).is_empty(), "a renewal revokes nothing");
+    give(&mut cluster, vps, "alpha");
+    assert_eq!(days_to_order(&cluster), 0);
+    assert_eq!(to_revoke(&cluster), ["first"], "its key is in the snapshots");
+    issue(&mut cluster, "third");
+    install(&mut cluster, "third", Some("no room"));
+    assert!(!to_revoke(&cluster).contains(&"second"), "phones may still be shown it");
+    install(&mut cluster, "third", None);
+    assert_eq!(to_revoke(&cluster), ["first", "second"]);
+    assert_eq!(days_to_order(&cluster), 60);
+
+    let subject = cluster.vps("phones").subject();
+    let revoked =
+        CertificateRevoked { subject, names: Vec::new(), serial: "first".to_owned(), problem: None };
+    tell(&mut cluster, CertificateCommand::Revoked(revoked));
+    assert_eq!(to_revoke(&cluster), ["second"]);
+}
+
+#[test]
+fn a_name_that_the_new_owner_does_not_get_is_revoked_at_once_also_if_it_was_removed_before() {
+    let (mut cluster, vps) = certified(EngineKind::Lxc);
+    tell(&mut cluster, CertificateCommand::Remove(NAME.to_owned()));
+    assert!(to_revoke(&cluster).is_empty());
+    give(&mut cluster, vps, "bravo");
+    assert_eq!(to_revoke(&cluster), ["first"]);
+}
+
+#[test]
+fn only_the_copies_of_a_machine_cost_a_certificate_and_at_most_one_in_three_days() {
+    let (mut cluster, container) = certified(EngineKind::Lxc);
+    cluster.grant(ComputeCommand::Enter(container, GuestAccess::Export(None)));
+    cluster.complete(clone_of(container, "copy"));
+    assert_eq!(days_to_order(&cluster), 60);
+
+    let (mut cluster, machine) = certified(EngineKind::Qemu);
+    cluster.complete(clone_of(machine, "copy"));
+    assert_eq!(days_to_order(&cluster), 0);
+    assert!(to_revoke(&cluster).is_empty());
+    issue(&mut cluster, "second");
+    install(&mut cluster, "second", None);
+    assert_eq!(to_revoke(&cluster), ["first"]);
+    cluster.grant(ComputeCommand::Enter(machine, GuestAccess::Export(None)));
+    assert_eq!(days_to_order(&cluster), 3);
+}

@@ -1,0 +1,108 @@
+//! The leader revokes the certificates whose keys have left their servers. Before that, it puts the
+//! public part of each server's certificate into the log.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actuators::fetch::acme::first_certificate;
+use anyhow::anyhow;
+use api::ports::RunsOn;
+use log_format::event::{AcmeSet, CertificateNoted, CertificateRevoked};
+use log_format::time::Timestamp;
+use projections::decide::{CertificateCommand, ComputeCommand};
+use tokio::time::timeout;
+
+use super::one_line;
+use super::orders::ACCOUNT_KEY;
+use crate::runtime::compute::host::EngineHost;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+const LOOK_EVERY: Duration = Duration::from_secs(60);
+/// The pause before a revocation that has failed is tried again.
+const RETRY_DELAY: Duration = Duration::from_secs(300);
+const MAX_REVOCATION_TIME: Duration = Duration::from_secs(120);
+
+pub(crate) struct RevocationTask {
+    engines: Arc<EngineHost>,
+    /// The due revocations that have failed, by serial number: their next attempt, and the reason.
+    failed: BTreeMap<String, (Timestamp, String)>,
+}
+
+impl BackgroundTask for RevocationTask {
+    const NAME: &'static str = "certificate_revocations";
+    const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let now = self.engines.host.clocks.now().wall;
+        let noting = self.note(now).await;
+        if let Some((account, noted)) = self.due(now)
+            && let Err(error) = self.revoke(account, noted.clone()).await
+        {
+            let names = noted.names.join(", ");
+            let problem = one_line(&format!("cannot revoke a certificate for {names}: {error:#}"));
+            self.failed.insert(noted.serial, (now.after(RETRY_DELAY), problem));
+        }
+        if let Err(error) = noting {
+            let problem = format!("cannot read a server's certificate: {error:#}");
+            return TaskOutcome::failed(Next::After(LOOK_EVERY), problem);
+        }
+        let next = Next::OnLogOrAfter(LOOK_EVERY);
+        match self.failed.values().next() {
+            Some((_, problem)) => TaskOutcome::failed(next, problem.clone()),
+            None => TaskOutcome::ok(next),
+        }
+    }
+}
+
+impl RevocationTask {
+    pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
+        Self { engines, failed: BTreeMap::new() }
+    }
+
+    async fn note(&self, now: Timestamp) -> anyhow::Result<()> {
+        let due = {
+            let views = self.engines.host.views();
+            views.compute.certificate_to_note(now).map(|(subject, issued)| (subject, issued.clone()))
+        };
+        let Some((subject, issued)) = due else { return Ok(()) };
+        let certificate = first_certificate(&self.engines.open_certificate(&issued).await?)?;
+        let noted = CertificateNoted {
+            subject,
+            names: issued.names,
+            directory: issued.directory,
+            serial: issued.serial,
+            expires_at: issued.expires_at,
+            certificate,
+        };
+        self.report(CertificateCommand::Noted(noted)).await
+    }
+
+    fn due(&mut self, now: Timestamp) -> Option<(AcmeSet, CertificateNoted)> {
+        let views = self.engines.host.views();
+        let due = Vec::from_iter(views.compute.certificates_to_revoke(now));
+        self.failed.retain(|serial, _| due.iter().any(|noted| noted.serial == *serial));
+        let is_ready =
+            |noted: &&CertificateNoted| self.failed.get(&noted.serial).is_none_or(|(retry, _)| *retry <= now);
+        Some((views.compute.acme()?.clone(), due.into_iter().find(is_ready)?.clone()))
+    }
+
+    async fn revoke(&self, account: AcmeSet, noted: CertificateNoted) -> anyhow::Result<()> {
+        let problem = if noted.directory == account.settings.directory {
+            let key = self.engines.secrets.open(account.key, ACCOUNT_KEY.to_owned()).await?;
+            let authority = self.engines.authority(&account.settings);
+            let answer = timeout(MAX_REVOCATION_TIME, authority.revoke(&key, &noted.certificate)).await;
+            answer.map_err(|_| anyhow!("the authority has not answered in time"))??
+        } else {
+            Some(format!("the cluster has no account at {} any more", noted.directory))
+        };
+        let CertificateNoted { subject, names, serial, .. } = noted;
+        let problem = problem.as_deref().map(one_line);
+        self.report(CertificateCommand::Revoked(CertificateRevoked { subject, names, serial, problem })).await
+    }
+
+    async fn report(&self, command: CertificateCommand) -> anyhow::Result<()> {
+        let written = self.engines.submit_and_await(ComputeCommand::Certificate(command)).await;
+        written.map(drop).map_err(|problem| anyhow!(problem.detail))
+    }
+}
