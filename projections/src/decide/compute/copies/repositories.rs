@@ -379,8 +379,9 @@ impl Rules<'_> {
         // The machine that prunes may remove what the dataset's rule does not keep.
         let has_expired = |point: &&Point| {
             let all = Vec::from_iter(self.compute.peers_of(point));
-            state.keeps_all()
-                && self.indices_kept_by(dataset, &all).iter().all(|place| all.get(*place) != Some(point))
+            // That machine knows of no restore test.
+            let kept = || self.compute.indices_kept_by(dataset, &all, |_| None);
+            state.keeps_all() && kept().iter().all(|place| all.get(*place) != Some(point))
         };
         let (expired, lost): (Vec<_>, Vec<_>) =
             self.compute.points().filter(is_lost).take(MAX_LOST_BACKUPS_PER_ENTRY).partition(has_expired);

@@ -20,11 +20,7 @@ const MAX_EXPIRED_PER_ENTRY: usize = 256;
 
 /// The indices of the backups to keep, given their times from newest to oldest. The newest is
 /// always kept. A day, week or month that already has a kept backup is not counted again.
-pub(in crate::decide::compute) fn indices_to_keep(
-    times: &[Timestamp],
-    retention: Retention,
-    calendar: Calendar,
-) -> BTreeSet<usize> {
+fn indices_to_keep(times: &[Timestamp], retention: Retention, calendar: Calendar) -> BTreeSet<usize> {
     let mut kept: BTreeSet<usize> = (0..usize::from(retention.newest()).min(times.len())).collect();
     if retention.keeps_recent()
         && let Some(newest) = times.first()
@@ -113,12 +109,21 @@ impl Compute {
                 && !self.is_left_to_others(point)
         };
         let all = Vec::from_iter(self.points_of(vps).iter().rev().filter(may_go));
+        let kept = self.indices_kept_by(dataset, &all, |point| self.has_passed(point));
+        all_but(all, &kept)
+    }
+
+    /// The indices of those of a server's backups (newest first) that a dataset keeps.
+    pub(in crate::decide::compute) fn indices_kept_by(
+        &self,
+        dataset: &Dataset,
+        all: &[&Point],
+        has_passed: impl Fn(&Point) -> Option<bool>,
+    ) -> BTreeSet<usize> {
         let times = Vec::from_iter(all.iter().map(|point| point.taken_at));
         let mut kept = indices_to_keep(&times, dataset.retention, self.calendar());
-        let newest = |wanted| all.iter().position(|point| self.has_passed(point) == wanted);
-        kept.extend(newest(Some(true)).or_else(|| newest(None)));
-        let surplus = all.into_iter().enumerate().filter(|(place, _)| !kept.contains(place));
-        surplus.map(|(_, point)| point).collect()
+        kept.extend(best_proven(all, has_passed));
+        kept
     }
 
     fn expired_backups_in(&self, dataset: &Dataset, vps: VpsId, elapsed: Duration) -> Vec<&Point> {
@@ -131,12 +136,21 @@ impl Compute {
         let times = Vec::from_iter(all.iter().map(|point| point.taken_at));
         let mut kept = indices_to_keep_of_deleted(&times, dataset.retention, self.calendar(), elapsed);
         if !kept.is_empty() {
-            let newest = |wanted| all.iter().position(|point| self.has_passed(point) == wanted);
-            kept.extend(newest(Some(true)).or_else(|| newest(None)));
+            kept.extend(best_proven(&all, |point| self.has_passed(point)));
         }
-        let expired = all.into_iter().enumerate().filter(|(place, _)| !kept.contains(place));
-        expired.map(|(_, point)| point).collect()
+        all_but(all, &kept)
     }
+}
+
+/// The index of the newest backup that passed its check, or else of the newest unchecked one.
+fn best_proven(all: &[&Point], has_passed: impl Fn(&Point) -> Option<bool>) -> Option<usize> {
+    let newest = |wanted| all.iter().position(|point| has_passed(point) == wanted);
+    newest(Some(true)).or_else(|| newest(None))
+}
+
+fn all_but<'a>(all: Vec<&'a Point>, kept: &BTreeSet<usize>) -> Vec<&'a Point> {
+    let others = all.into_iter().enumerate().filter(|(place, _)| !kept.contains(place));
+    others.map(|(_, point)| point).collect()
 }
 
 impl Rules<'_> {

@@ -11,7 +11,6 @@ use log_format::event::{
 use log_format::ids::{Epoch, JobId, PointId};
 
 use super::moves::vps_moved_event;
-use crate::decide::compute::copies::retention;
 use crate::decide::compute::copies::snapshots::temporary_snapshots_of;
 use crate::decide::compute::failover::last_changes::last_snapshots_of;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
@@ -21,7 +20,7 @@ use crate::decide::compute::servers::trunks::trunks_off_after_export;
 use crate::decide::compute::state::Vps;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::routine::BASE_SNAPSHOTS_PER_TARGET;
-use crate::decide::{Calendar, Refused, Rejection, SYSTEM};
+use crate::decide::{Refused, Rejection, SYSTEM};
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn cancel(&self, id: JobId) -> Decided {
@@ -309,19 +308,7 @@ impl Rules<'_> {
         if all.first().is_some_and(|backup| self.compute.is_left_to_others(backup)) {
             return Vec::new();
         }
-        let mut kept = self.indices_kept_by(dataset, all);
-        let newest = |wanted| all.iter().position(|point| has_passed(point) == wanted);
-        kept.extend(newest(Some(true)).or_else(|| newest(None)));
-        self.points_not_kept(all, &kept)
-    }
-
-    pub(in crate::decide::compute) fn indices_kept_by(
-        &self,
-        dataset: &Dataset,
-        all: &[&Point],
-    ) -> BTreeSet<usize> {
-        let times: Vec<_> = all.iter().map(|point| point.taken_at).collect();
-        retention::indices_to_keep(&times, dataset.retention, Calendar::of(&self.model.mail.notifications))
+        self.points_not_kept(all, &self.compute.indices_kept_by(dataset, all, has_passed))
     }
 
     fn points_not_kept(&self, all: &[&Point], kept: &BTreeSet<usize>) -> Vec<Leftover> {
