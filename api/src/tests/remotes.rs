@@ -300,7 +300,7 @@ async fn a_chosen_retention_stays_as_it_is_and_the_state_can_be_left_out() {
     let local = host.local();
     for form in [
         json!({ "name": "a", "keep_last": 65_535 }),
-        json!({ "name": "a", "keep_last": 2, "keep_recent": true }),
+        json!({ "name": "a", "keep_last": 65, "keep_recent": true }),
     ] {
         assert!(local.post("/api/v1/datasets", &form).await.status.is_client_error(), "{form}");
     }
@@ -310,6 +310,8 @@ async fn a_chosen_retention_stays_as_it_is_and_the_state_can_be_left_out() {
         (json!({ "check": true }), json!([false, 0, 3, 0, false])),
         (json!({ "keep_recent": true }), json!([true, 0, 3, 0, false])),
         (json!({ "keep_last": 5 }), json!([false, 5, 3, 0, false])),
+        (json!({ "keep_recent": true, "keep_last": 7 }), json!([true, 7, 3, 0, false])),
+        (json!({ "keep_weekly": 2 }), json!([true, 7, 3, 2, false])),
     ] {
         work(&host);
         local.patch("/api/v1/datasets/cloud", &change).await.ok();

@@ -16,7 +16,7 @@ pub struct Dataset {
     pub name: String,
     pub host: HostName,
     pub pool: String,
-    /// Whether all backups of two days stay, in place of a number in `keep_last`.
+    /// Whether all backups of two days stay, besides the newest ones that `keep_last` counts.
     pub keep_recent: bool,
     pub keep_last: u16,
     pub keep_daily: u16,
@@ -76,7 +76,7 @@ pub struct PostDataset {
     pub host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pool: Option<String>,
-    /// Whether all backups of two days stay, in place of a number in `keep_last`.
+    /// Whether all backups of two days stay. It replaces `keep_last`, unless both are given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_recent: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -118,7 +118,7 @@ pub struct PatchDataset {
     pub host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pool: Option<String>,
-    /// Whether all backups of two days stay, in place of a number in `keep_last`.
+    /// Whether all backups of two days stay. It replaces `keep_last`, unless both are given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_recent: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]

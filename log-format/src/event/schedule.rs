@@ -83,7 +83,7 @@ impl PointKept {
 /// earlier counts did not keep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
-    /// How many of the newest backups stay, or [`Self::RECENT`].
+    /// How many of the newest backups stay, or a value of [`Self::recent_and`].
     pub last: u16,
     /// The number of days for which one backup, the day's newest, is kept.
     pub daily: u16,
@@ -97,14 +97,23 @@ impl Retention {
     /// In place of a number of newest backups: all backups of two days stay.
     pub const RECENT: u16 = u16::MAX;
 
+    /// What a dataset keeps unless a person chooses otherwise.
+    pub const BY_TIME: Self = Self { last: Self::RECENT, daily: 14, weekly: 8, monthly: 6 };
+
+    /// The value of `last` that keeps all backups of two days, and at least so many of the newest.
+    /// An older host takes it for a count, and so removes nothing.
+    pub fn recent_and(newest: u8) -> u16 {
+        Self::RECENT - u16::from(newest)
+    }
+
     /// Whether all backups of two days stay.
-    pub const fn keeps_recent(self) -> bool {
-        self.last == Self::RECENT
+    pub fn keeps_recent(self) -> bool {
+        Self::recent_and(u8::MAX) <= self.last
     }
 
     /// How many of the newest backups stay, whatever their age.
-    pub const fn newest(self) -> u16 {
-        if self.keeps_recent() { 0 } else { self.last }
+    pub fn newest(self) -> u16 {
+        if self.keeps_recent() { Self::RECENT - self.last } else { self.last }
     }
 }
 

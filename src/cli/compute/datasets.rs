@@ -169,8 +169,8 @@ pub enum Command {
 /// Which backups a dataset keeps.
 #[derive(Args)]
 pub struct Keep {
-    /// Keep all backups of two days, in place of a number of the newest
-    #[arg(long = "keep-recent", conflicts_with = "last")]
+    /// Keep all backups of two days. It replaces --keep-last, unless both are given
+    #[arg(long = "keep-recent")]
     recent: bool,
     /// Keep the N newest backups of each server
     #[arg(long = "keep-last", visible_alias = "keep", value_name = "N")]

@@ -39,30 +39,24 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::delete("/points/{point}", |call| Box::pin(remove_point(call))).may(Privilege::ReplicationEdit),
 ];
 
-/// Which backups a dataset keeps if the request does not say.
-const DEFAULT_RETENTION: Retention = Retention { last: Retention::RECENT, daily: 14, weekly: 8, monthly: 6 };
-
-/// [`Retention::last`] after a request. `keep_recent` and `keep_last` replace each other.
+/// [`Retention::last`] after a request. If it names only one of `keep_recent` and `keep_last`, that
+/// one replaces the other.
 pub(super) fn last_kept(before: Retention, recent: Option<bool>, last: Option<u16>) -> Result<u16, ApiError> {
-    match (recent, last) {
-        (_, Some(Retention::RECENT)) => {
-            Err(ApiError::invalid_field("keep_last", "use a number from 0 to 64"))
-        }
-        (Some(true), Some(1..)) => Err(ApiError::invalid_field(
-            "keep_last",
-            "keep either all backups of two days or a number of the newest",
-        )),
-        (Some(true), _) => Ok(Retention::RECENT),
-        (None, None | Some(0)) if before.keeps_recent() => Ok(Retention::RECENT),
-        (Some(false) | None, _) => Ok(last.unwrap_or(before.newest())),
-    }
+    let too_many = |_| ApiError::invalid_field("keep_last", "use a number from 0 to 64");
+    let last = last.map(u8::try_from).transpose().map_err(too_many)?;
+    Ok(match (recent, last) {
+        (None, None) => before.last,
+        (Some(true), _) => Retention::recent_and(last.unwrap_or(0)),
+        (None, Some(0)) if before.keeps_recent() => Retention::RECENT,
+        (Some(false) | None, _) => last.map_or(before.newest(), u16::from),
+    })
 }
 
 fn retention_in(form: &PostDataset) -> Result<Retention, ApiError> {
     let counts = [form.keep_last, form.keep_daily, form.keep_weekly, form.keep_monthly];
     let [_, daily, weekly, monthly] = counts.map(Option::unwrap_or_default);
     let asked =
-        if counts == [None; 4] { DEFAULT_RETENTION } else { Retention { last: 0, daily, weekly, monthly } };
+        if counts == [None; 4] { Retention::BY_TIME } else { Retention { last: 0, daily, weekly, monthly } };
     Ok(Retention { last: last_kept(asked, form.keep_recent, form.keep_last)?, ..asked })
 }
 

@@ -330,6 +330,9 @@ pub struct Compute {
     /// The order, size and last check of each snapshot; copies in several pools share one entry.
     pub(super) facts: BTreeMap<PointId, PointFacts>,
     pub(super) datasets: BTreeMap<String, Dataset>,
+    /// The datasets that were defined since backups are kept by time. Their retention is meant.
+    #[serde(default)]
+    pub(super) meant_retentions: BTreeSet<String>,
     /// The repositories of the datasets that have one, under the keys of `datasets`.
     pub(super) repositories: BTreeMap<String, RepositoryState>,
     pub(super) sites: Sites,

@@ -151,6 +151,27 @@ fn change_setting(cluster: &mut Cluster, change: SettingChange) -> Event {
 }
 
 #[test]
+fn only_the_former_default_retention_is_widened_and_it_keeps_its_count() {
+    let mut cluster = began_at(17);
+    let add = |cluster: &mut Cluster, name: &str, retention| {
+        let place = cluster.vps("pbx").place.clone();
+        let dataset = Dataset { name: name.to_owned(), place, retention, is_checked: false };
+        cluster.grant(ComputeCommand::AddDataset(dataset));
+    };
+    let chosen = Retention { weekly: 1, ..last(7) };
+    add(&mut cluster, "unchosen", last(7));
+    add(&mut cluster, "chosen", chosen);
+    assert_eq!(lead(&mut cluster), []);
+    raise(&mut cluster, 18);
+    add(&mut cluster, "later", last(7));
+    assert!(lead(&mut cluster).contains(&Kind::DatasetDefined));
+    let widened = Retention { last: Retention::recent_and(7), ..Retention::BY_TIME };
+    for (name, retention) in [("unchosen", widened), ("chosen", chosen), ("later", last(7))] {
+        assert_eq!(cluster.state().dataset(name).unwrap().retention, retention, "{name}");
+    }
+}
+
+#[test]
 fn the_scope_gets_its_default_unless_it_was_set_before_or_after_the_upgrade() {
     let there_and_back = [BlockScope::Everything, BlockScope::Signalling].map(SettingChange::BlockScope);
     let other = [SettingChange::FeedQuorum(2)];

@@ -37,7 +37,6 @@
   const places = $derived(placesOf(storage.value?.items ?? []));
   const wish = $state(untrack(() => wishOf(dataset)));
   let keys = $state<Keys>({});
-  const periods = $derived(PERIODS.filter((period) => period !== 'last' || !wish.recent));
   const name = $derived(wish.name.trim());
   /** The password that the cluster has made. Another attempt sends it, since the failed one may have made the repository. */
   let made = $state<string | null>(null);
@@ -92,7 +91,7 @@
   function request() {
     const elsewhere = wish.kind !== 'pool' && repository(wish.kind);
     const place = places.get(wish.place) ?? refuse('pool', (elsewhere ? remote : say).poolMissing);
-    const counts = periods.map((period) => [
+    const counts = PERIODS.map((period) => [
       `keep_${period}`,
       whole(period, wish[period].trim() || '0', 0, MOST),
     ]);
@@ -196,7 +195,7 @@
     <Check label={say.keepRecent} bind:checked={wish.recent} />
     <p class="dim">{say.retentionMore}</p>
     <div>
-      {#each periods as period (period)}<Field
+      {#each PERIODS as period (period)}<Field
           name={period}
           inputmode="numeric"
           label={say.periods[period]}

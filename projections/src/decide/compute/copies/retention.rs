@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use log_format::event::{Dataset, Event, Point, Retention};
+use log_format::event::{Dataset, DatasetDefined, Event, Feature, Point, Retention};
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 
@@ -17,6 +17,8 @@ const DAY: Duration = Duration::from_secs(86_400);
 const RECENT_TIME: Duration = DAY.saturating_mul(2);
 /// The most backups of deleted servers that one log entry gives up.
 const MAX_EXPIRED_PER_ENTRY: usize = 256;
+/// How many of the newest backups a dataset kept by default up to version 0.3.0.
+const FORMER_COUNT: u8 = 7;
 
 /// The indices of the backups to keep, given their times from newest to oldest. The newest is
 /// always kept. A day, week or month that already has a kept backup is not counted again.
@@ -79,6 +81,25 @@ fn indices_to_keep_of_deleted(
 }
 
 impl Compute {
+    pub(in crate::decide::compute) fn apply_dataset_defined(&mut self, dataset: &Dataset) {
+        self.datasets.insert(dataset.name.clone(), dataset.clone());
+        if self.has(Feature::RetentionByTime) {
+            self.meant_retentions.insert(dataset.name.clone());
+        }
+    }
+
+    /// A dataset that still has the default of earlier versions. A repository that another machine
+    /// prunes keeps it, since that machine's removals would count as losses under a wider rule.
+    pub(in crate::decide::compute) fn dataset_awaiting_retention(&self) -> Option<&Dataset> {
+        let former = Retention { last: FORMER_COUNT.into(), daily: 0, weekly: 0, monthly: 0 };
+        self.datasets().find(|dataset| {
+            dataset.retention == former
+                && self.has(Feature::RetentionByTime)
+                && !self.meant_retentions.contains(&dataset.name)
+                && self.repository(&dataset.name).is_none_or(|state| !state.keeps_all())
+        })
+    }
+
     /// The backups of deleted servers whose time is over. None expires while its server can be
     /// undeleted.
     pub(super) fn expired_backups(&self, now: Timestamp) -> impl Iterator<Item = &Point> {
@@ -154,6 +175,13 @@ fn all_but<'a>(all: Vec<&'a Point>, kept: &BTreeSet<usize>) -> Vec<&'a Point> {
 }
 
 impl Rules<'_> {
+    /// The former count stays beside the new rule, so that all backups stay that would have.
+    pub(in crate::decide::compute) fn keep_older_dataset_by_time(&self) -> Option<Vec<Event>> {
+        let retention = Retention { last: Retention::recent_and(FORMER_COUNT), ..Retention::BY_TIME };
+        let dataset = Dataset { retention, ..self.compute.dataset_awaiting_retention()?.clone() };
+        Some(vec![DatasetDefined { dataset }.into()])
+    }
+
     pub(in crate::decide::compute) fn remove_expired_backups(&self) -> Option<Vec<Event>> {
         let unused =
             self.compute.expired_backups(self.now.clock).filter(|point| !self.is_used_by_open_job(point));
@@ -166,7 +194,7 @@ impl Rules<'_> {
 mod tests {
     use super::*;
 
-    const BY_TIME: Retention = Retention { last: Retention::RECENT, daily: 14, weekly: 8, monthly: 6 };
+    const BY_TIME: Retention = Retention::BY_TIME;
 
     fn only(times: &[Timestamp], kept: &BTreeSet<usize>) -> Vec<Timestamp> {
         kept.iter().map(|place| times[*place]).collect()
@@ -188,6 +216,16 @@ mod tests {
         let by_hand = (1..=100).rev().map(|minutes| nightly[0].after(Duration::from_secs(60) * minutes));
         let times = Vec::from_iter(by_hand.chain(nightly.iter().copied()));
         assert_eq!(indices_to_keep(&times, BY_TIME, Calendar::UTC).len(), times.len());
+    }
+
+    #[test]
+    fn a_count_beside_the_two_days_keeps_old_backups_of_one_day() {
+        let newest = Timestamp::parse("2026-03-18T02:30:00Z").unwrap();
+        let by_hand = (0..6).map(|minutes| newest.before(DAY * 5 + Duration::from_secs(60) * minutes));
+        let times = Vec::from_iter([newest].into_iter().chain(by_hand));
+        let both = Retention { last: Retention::recent_and(FORMER_COUNT), ..BY_TIME };
+        assert_eq!(indices_to_keep(&times, both, Calendar::UTC).len(), 7);
+        assert_eq!(indices_to_keep(&times, BY_TIME, Calendar::UTC).len(), 2);
     }
 
     #[test]

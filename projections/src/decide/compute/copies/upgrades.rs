@@ -19,6 +19,7 @@ impl Model {
         compute.awaits_defaults()
             || self.awaits_block_scope()
             || compute.networks_awaiting_fence().next().is_some()
+            || compute.dataset_awaiting_retention().is_some()
             || self.server_awaiting_restarts().is_some()
     }
 
@@ -61,7 +62,10 @@ impl Rules<'_> {
             events.push(SettingsChanged { by: Actor::System, changes }.into());
         }
         if events.is_empty() {
-            return self.fence_older_networks().or_else(|| self.switch_restarts_on());
+            return self
+                .fence_older_networks()
+                .or_else(|| self.keep_older_dataset_by_time())
+                .or_else(|| self.switch_restarts_on());
         }
         Some(events)
     }

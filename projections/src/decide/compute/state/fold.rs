@@ -317,12 +317,11 @@ impl Compute {
                 });
             }
             ComputeEvent::PointChecked(checked) => self.record_check(checked, at),
-            ComputeEvent::DatasetDefined(defined) => {
-                self.datasets.insert(defined.dataset.name.clone(), defined.dataset.clone());
-            }
+            ComputeEvent::DatasetDefined(defined) => self.apply_dataset_defined(&defined.dataset),
             ComputeEvent::DatasetRemoved(removed) => {
                 self.forget_repository(&removed.name);
                 self.datasets.remove(&removed.name);
+                self.meant_retentions.remove(&removed.name);
             }
             ComputeEvent::ScheduleDefined(defined) => self.apply_schedule_defined(&defined.schedule, at),
             ComputeEvent::ScheduleRemoved(removed) => {
