@@ -345,6 +345,19 @@ async fn wrong_settings_of_a_repository_are_refused_without_quoting_a_secret() {
             refused.body
         );
     }
-    let of_pool = host.local().patch("/api/v1/datasets/vault", &json!({ "keep_last": 1 })).await;
+    let of_pool = host.local().patch("/api/v1/datasets/vault", &json!({ "password": "s3cret" })).await;
     assert_eq!(refusal(&of_pool), "409 no_repository");
+}
+
+#[tokio::test]
+async fn a_dataset_in_a_pool_gets_another_retention_and_keeps_its_pool() {
+    let host = host().await;
+    let local = host.local();
+    let path = "/api/v1/datasets/vault";
+    let moved = local.patch(path, &json!({ "keep_weekly": 9, "pool": "other" })).await;
+    assert_eq!(refusal(&moved), "409 target_fixed");
+    local.patch(path, &json!({ "keep_monthly": 11 })).await.ok();
+    let vault = &local.get("/api/v1/datasets").await.ok()["items"][0];
+    assert_eq!(vault["keep_monthly"], 11);
+    assert_ne!(vault["keep_weekly"], 9);
 }

@@ -124,8 +124,8 @@ pub enum Command {
         #[arg(long, requires = "restic")]
         never_delete: bool,
     },
-    /// Change the settings or keys of a dataset in a restic repository, and open the repository
-    /// again
+    /// Change which backups a dataset keeps and tests, or the keys and the host of its restic
+    /// repository
     Set {
         #[command(flatten)]
         dataset: NameArguments,

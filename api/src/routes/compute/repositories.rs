@@ -1,5 +1,5 @@
-//! Adds and changes datasets whose backups are in a restic repository. Their secrets are sealed
-//! here, and reach no answer, record or log.
+//! Changes datasets, and adds those whose backups are in a restic repository. A repository's
+//! secrets are sealed here, and reach no answer, record or log.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,9 @@ use api_types::compute::{DatasetWritten, PatchDataset};
 use engine_protocol::{Password, RepositorySecrets};
 use http::StatusCode;
 use log_format::event::{Dataset, PoolRef, Privilege, Repository, Retention, Sealed};
-use projections::decide::{ComputeCommand, Refused, RemoteCommand, check_repository_location, quoted};
+use projections::decide::{
+    CommandBody, ComputeCommand, Refused, RemoteCommand, check_repository_location, quoted,
+};
 use warp::reply::Response;
 
 use super::backups::{first_pool, last_kept};
@@ -96,19 +98,31 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     check_rights(&mut call, false).await?;
     call.catch_up_with_log().await;
     let (app, write, name) = (call.app.clone(), call.write()?, call.path_value("dataset").to_owned());
-    let (before, mut repository) = {
+    let (before, repository) = {
         let compute = &app.ports.reads.views().compute;
         let dataset = compute.dataset(&name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
-        let detail = format!("{name} has its backups in a pool, and keeps its settings; add another dataset");
-        let state = compute.repository(&name).ok_or(Refused::Conflict("no_repository", detail))?;
-        (dataset.clone(), state.repository.clone())
+        (dataset.clone(), compute.repository(&name).map(|state| state.repository.clone()))
     };
+    let has_keys = form.password.is_some() || form.variables.is_some();
+    if repository.is_none() && (has_keys || form.with_state == Some(true) || form.never_delete == Some(true))
+    {
+        let detail = format!(
+            "{name} has its backups in a pool; a password, variables, the state and never_delete need a repository"
+        );
+        return Err(Refused::Conflict("no_repository", detail).into());
+    }
     let dataset = changed_dataset(&form, &app, before)?;
     if form.never_delete != Some(true) {
         let now = app.ports.reads.now();
         let harm = harm::of_retention(&app.ports.reads.views(), &dataset, now);
         harm::check(harm, call.is_confirmed)?;
     }
+    let Some(mut repository) = repository else {
+        let index =
+            write.submit(&app.ports, CommandBody::compute(ComputeCommand::ChangeDataset(dataset))).await?;
+        let answer = DatasetWritten { log_index: index.get(), ..DatasetWritten::default() };
+        return respond::json(StatusCode::OK, &answer);
+    };
     repository.keeps_state = form.with_state.unwrap_or(repository.keeps_state);
     let password = form.password.map(checked_password).transpose()?;
     let secrets = match (password, form.variables.map(checked_variables).transpose()?) {

@@ -424,6 +424,8 @@ pub enum ComputeCommand {
     Run(String),
     /// Add a dataset.
     AddDataset(Dataset),
+    /// Change which backups a dataset in a pool keeps, and whether it tests them.
+    ChangeDataset(Dataset),
     /// Remove a dataset. The flag says whether its backups are removed too.
     RemoveDataset(String, bool),
     /// Give a server another address, on its card on that network's bridge or on a new card.

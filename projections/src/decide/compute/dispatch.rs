@@ -124,6 +124,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::RemoveSchedule(name) => rules.remove_schedule(&name),
         ComputeCommand::Run(name) => rules.run_now(&name),
         ComputeCommand::AddDataset(dataset) => rules.add_dataset_in_pool(dataset),
+        ComputeCommand::ChangeDataset(dataset) => rules.change_dataset_in_pool(dataset),
         ComputeCommand::RemoveDataset(name, with_backups) => rules.remove_dataset(&name, with_backups),
     }
 }

@@ -427,6 +427,12 @@ fn commands() -> Vec<ComputeCommand> {
                 claim: AddressClaim::Undelete(VPS, None),
                 answers: Vec::new(),
             })),
+            ComputeCommand::ChangeDataset(Dataset {
+                name: text("vault"),
+                place: PoolRef { host: HostId::new(3), pool: text("main") },
+                retention: last(2),
+                is_checked: true,
+            }),
         ],
     ]
     .concat()

@@ -78,6 +78,7 @@ commands! {
     "RemoveSchedule": Asked::RemoveSchedule(_) => DRAWN;
     "Run": Asked::Run(_) => DRAWN;
     "AddDataset": Asked::AddDataset(_) => DRAWN;
+    "ChangeDataset": Asked::ChangeDataset(_) => NO_SERVER;
     "RemoveDataset": Asked::RemoveDataset(..) => DRAWN;
     "AddAddress": Asked::AddAddress(..) => DRAWN;
     "Probed": Asked::Probed(_) => NO_STRANGERS;

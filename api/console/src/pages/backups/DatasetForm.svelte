@@ -1,4 +1,4 @@
-<!-- A new dataset: where backups go, and which of them stay. Also changes a `dataset` with a repository. -->
+<!-- A new dataset: where backups go, and which of them stay. Also changes a `dataset`. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
@@ -90,7 +90,10 @@
 
   function request() {
     const elsewhere = wish.kind !== 'pool' && repository(wish.kind);
-    const place = places.get(wish.place) ?? refuse('pool', (elsewhere ? remote : say).poolMissing);
+    const place =
+      dataset !== null && !elsewhere
+        ? {}
+        : (places.get(wish.place) ?? refuse('pool', (elsewhere ? remote : say).poolMissing));
     const counts = PERIODS.map((period) => [
       `keep_${period}`,
       whole(period, wish[period].trim() || '0', 0, MOST),
@@ -188,10 +191,16 @@
         bind:value={wish.password}
       />
     {/if}
-    <Select label={shared.pool} hint={(wish.kind === 'pool' ? say : remote).poolHint} bind:value={wish.place}>
-      <option value="">{words.jobs.choose}</option>
-      {#each places.keys() as place (place)}<option>{place}</option>{/each}
-    </Select>
+    {#if dataset === null || wish.kind !== 'pool'}
+      <Select
+        label={shared.pool}
+        hint={(wish.kind === 'pool' ? say : remote).poolHint}
+        bind:value={wish.place}
+      >
+        <option value="">{words.jobs.choose}</option>
+        {#each places.keys() as place (place)}<option>{place}</option>{/each}
+      </Select>
+    {/if}
     <Check label={say.keepRecent} bind:checked={wish.recent} />
     <p class="dim">{say.retentionMore}</p>
     <div>

@@ -10,6 +10,7 @@
   import type { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
+  import { reachesAll } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
@@ -119,7 +120,7 @@
                   >
                     {say.verify}
                   </Act>{/if}
-                {#if dataset.repository && mayAct('storage.edit')}<Act
+                {#if mayAct('storage.edit') && reachesAll()}<Act
                     kind="small"
                     label={shared.named(shared.edit, dataset.name)}
                     onclick={() => (editing = dataset)}

@@ -128,6 +128,7 @@ pub(super) enum WireCommand {
     LeaveBehind(PoolRef, VpsId),
     SetTolls(log_format::event::PartitionTollsSet),
     Probed(Box<super::Probed>),
+    ChangeDataset(Dataset),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -173,7 +174,7 @@ macro_rules! convert {
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
             BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
             Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b), SetTolls(a),
-            Probed(a),
+            Probed(a), ChangeDataset(a),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

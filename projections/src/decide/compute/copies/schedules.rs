@@ -214,6 +214,21 @@ impl<'a> Rules<'a> {
         self.add_dataset(dataset).and_then(|events| is_local.map(|()| events))
     }
 
+    pub(in crate::decide::compute) fn change_dataset_in_pool(&self, dataset: Dataset) -> Decided {
+        self.need_replication_privilege()?;
+        self.rights.need(Privilege::StorageEdit)?;
+        self.need_all_partitions()?;
+        let name = &dataset.name;
+        let before = self.compute.dataset(name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
+        if before.place != dataset.place || self.compute.repository(name).is_some() {
+            let detail = format!("{name} keeps its host and its pool; add another dataset");
+            return Err(Refused::Conflict("target_fixed", detail));
+        }
+        self.check_dataset(&dataset)?;
+        let is_changed = *before != dataset;
+        Ok(Vec::from_iter(is_changed.then(|| DatasetDefined { dataset }.into())))
+    }
+
     pub(super) fn check_dataset(&self, dataset: &Dataset) -> Result<(), Refused> {
         check_name("name", &dataset.name)?;
         let Retention { daily, weekly, monthly, .. } = dataset.retention;
