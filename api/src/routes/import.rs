@@ -1,9 +1,9 @@
 //! Lists imported from a file and exported as one.
 //!
-//! An import reads the whole file before it writes anything; a host reads one at a time. Entries go
-//! into the log in batches, each a command with its own id. An import that is repeated with the
-//! same `Idempotency-Key` takes effect once; with another key it leaves existing entries as they
-//! are.
+//! An import reads and checks the whole file before it writes anything; a host reads one at a time.
+//! Its changes are one command if a log entry holds them, and else batches, each a command with its
+//! own id. An import that is repeated with the same `Idempotency-Key` takes effect once; with
+//! another key it leaves existing entries as they are.
 
 mod file;
 
@@ -33,6 +33,7 @@ use crate::dto::list_entry::{is_same_end, leave_out};
 use crate::error::{ApiError, Code};
 use crate::list_file::{self, Format};
 use crate::request::Request;
+use crate::write::IdempotentWrite;
 
 /// Rows that are written at once, so that the read models are never locked for long.
 const ROWS_AT_ONCE: usize = 1_024;
@@ -80,14 +81,52 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
     }
     call.set_body_hash(hash);
     let write = call.write()?;
+    answer.log_index = match answer.new + answer.changed <= MAX_LISTED {
+        true => write_at_once(&app, &write, &file).await?,
+        false => write_in_batches(&app, &write, &file).await?,
+    };
+    respond::json(StatusCode::OK, &answer)
+}
+
+/// Returns the index of the log entry, if anything has changed.
+async fn write_at_once(app: &App, write: &IdempotentWrite, file: &File) -> Result<Option<u64>, ApiError> {
+    let mut items = Vec::new();
+    for batch in file.entries.chunks(MAX_LISTED) {
+        items.extend(changed_items(app, file.list, batch));
+        tokio::task::yield_now().await;
+    }
+    if items.is_empty() {
+        return Ok(None);
+    }
+    let command = CommandBody::ListNetworks { list: file.list, items };
+    Ok(Some(write.submit(&app.ports, command).await?.get()))
+}
+
+/// Only a lost leader or another request's change can stop a later batch. The error then says how
+/// much is in the list.
+async fn write_in_batches(app: &App, write: &IdempotentWrite, file: &File) -> Result<Option<u64>, ApiError> {
+    let mut last_index = None;
+    let mut written = 0;
     for (place, batch) in file.entries.chunks(MAX_LISTED).enumerate() {
-        let items = changed_items(&app, list, batch);
-        if !items.is_empty() {
-            let command = CommandBody::ListNetworks { list, items };
-            answer.log_index = Some(write.part(place).submit(&app.ports, command).await?.get());
+        let items = changed_items(app, file.list, batch);
+        let count = items.len();
+        if 0 < count {
+            let command = CommandBody::ListNetworks { list: file.list, items };
+            let submitted = write.part(place).submit(&app.ports, command).await;
+            last_index = Some(submitted.map_err(|error| with_progress(error, written))?.get());
+            written += count;
         }
     }
-    respond::json(StatusCode::OK, &answer)
+    Ok(last_index)
+}
+
+fn with_progress(error: ApiError, written: usize) -> ApiError {
+    if written == 0 {
+        return error;
+    }
+    let progress = format!("before that, the import has written {written} of its entries");
+    let detail = format!("{}; {progress}. Import the file again for the rest", error.detail());
+    error.with(|problem| problem.detail = detail)
 }
 
 /// Reads a file, and hashes it for the identity of the write.

@@ -19,6 +19,9 @@ use crate::dto::page::List;
 use crate::dto::session::open_session;
 use crate::error::{ApiError, Code};
 
+/// The most sessions that one log entry ends: their ids fill three quarters of an event.
+const MAX_ENDED_AT_ONCE: usize = 3 * MAX_SESSIONS;
+
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/sessions", |call| Box::pin(list(call))).needs(Permission::SignedIn),
     Route::delete("/sessions", |call| Box::pin(end_others(call))).needs(Permission::SignedIn),
@@ -60,18 +63,21 @@ async fn end_one(mut call: Call) -> Result<Response, ApiError> {
     end(call, &[found]).await
 }
 
-/// Sessions of this host end at once, even without a leader; the others end through the log.
+/// Sessions of this host end even without a leader. If others are among them, all end through the
+/// log first, so that a refusal ends none.
 async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
     let this = call.app.ports.reads.cluster().this;
-    let [here, elsewhere]: [Vec<_>; 2] = [true, false].map(|is_here| {
-        chosen.iter().filter(|began| (began.host == this) == is_here).map(|began| began.session).collect()
-    });
-    end_here(&call, &here, SessionEnd::Revoked)?;
-    let (write, by) = (call.write()?, call.actor()?);
-    for (place, part) in elsewhere.chunks(MAX_SESSIONS).enumerate() {
-        let ended = SessionsEnded { sessions: part.to_vec(), cause: SessionEnd::Revoked, by: by.clone() };
-        write.part(place).submit(&call.app.ports, CommandBody::EndSessions(ended)).await?;
+    let here = Vec::from_iter(chosen.iter().filter(|began| began.host == this).map(|began| began.session));
+    if here.len() < chosen.len() {
+        let write = call.write()?;
+        for (place, part) in chosen.chunks(MAX_ENDED_AT_ONCE).enumerate() {
+            let sessions = part.iter().map(|began| began.session).collect();
+            let ended = SessionsEnded { sessions, cause: SessionEnd::Revoked, by: call.actor()? };
+            write.part(place).submit(&call.app.ports, CommandBody::EndSessions(ended)).await?;
+        }
     }
+    // The log may not have heard of the newest ones yet.
+    end_here(&call, &here, SessionEnd::Revoked)?;
     respond::json(StatusCode::OK, &access::SessionsEnded { ended: chosen.len() })
 }
 

@@ -1,8 +1,8 @@
 //! The route that adds a partition, and with it a whole customer: quotas, first user, server and
 //! its copies.
 //!
-//! Customer, quotas, user and server are one command, so a refusal leaves nothing of them. The
-//! copies and the mail only add to a customer who works, so their refusals become notes.
+//! All that is one command, so a refusal leaves nothing of it. The answer has a note for each thing
+//! that the customer works without, and has not got.
 
 use std::sync::Arc;
 
@@ -12,13 +12,13 @@ use api_types::compute::{
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
-    BackupTo, CopyEvery, Destination, LoginMailOrdered, PartitionCreated, Privilege, Profile, Source,
-    UserCreated, VpsOption,
+    BackupTo, CopyEvery, LoginMailOrdered, PartitionCreated, Privilege, Profile, Source, UserCreated,
+    VpsOption,
 };
 use log_format::ids::{LogIndex, UserId, VpsId};
 use projections::decide::{
-    CommandBody, Compute, ComputeCommand, NewVps, NicRequest, Part, PartitionCommand, Rights, SYSTEM,
-    ScheduleState, Vps, VpsChange, plain_email, plain_name, short_name,
+    CommandBody, ComputeCommand, CopiesLack, NewVps, NicRequest, Part, PartitionCommand, Rights, SYSTEM,
+    plain_email, plain_name, short_name,
 };
 use projections::read::ReadModels;
 use warp::reply::Response;
@@ -32,7 +32,7 @@ use super::{
     LONGEST_NAME, anywhere, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by,
 };
 use crate::app::App;
-use crate::dto::compute::{ComputeView, vps_created};
+use crate::dto::compute::vps_created;
 use crate::error::ApiError;
 use crate::ports::MAILED_LINK;
 use crate::proofs;
@@ -44,9 +44,6 @@ use crate::write::IdempotentWrite;
 
 pub(in crate::routes) const ROUTES: &[Route] =
     &[Route::post("/partitions", |call| Box::pin(add(call))).may(Privilege::PartitionEdit).waits()];
-
-/// The minutes between the copies of a new customer's server that no job would copy.
-const COPY_MINUTES: u16 = 60;
 
 /// The commands of one request.
 struct Steps {
@@ -90,6 +87,8 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         let made = server_command(&mut call, &steps, server).await;
         let (command, setup) = made.map_err(|error| error.within("server"))?;
         parts.push(Part { member: "server".to_owned(), body: CommandBody::compute(command) });
+        let equip = ComputeCommand::Partition(steps.partition.clone(), PartitionCommand::Equip(wants_jobs));
+        parts.push(Part::from(CommandBody::compute(equip)));
         accounts = Some(setup.accounts);
         request_missing_bridge_reports(&steps.app).await;
     }
@@ -108,7 +107,8 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         ..Default::default()
     };
     let within = call.wait();
-    complete(&steps, &mut added, wants_jobs).await;
+    note_what_server_has(&steps.app.ports.reads.views(), call.rights()?, &mut added, wants_jobs);
+    mail_first_user(&steps, &mut added).await;
     if added.admin.is_some() || added.server.is_some() {
         added.log_index = steps.app.ports.reads.views().applied().get();
     }
@@ -236,20 +236,63 @@ fn check_template(views: &ReadModels, name: &str) -> Result<(), ApiError> {
     Err(ApiError::invalid_field("template", advice))
 }
 
-/// Offers the server's network to the customer, has the server copied, and mails the link.
-async fn complete(steps: &Steps, added: &mut PartitionAdded, wants_jobs: bool) {
+/// Names the jobs that copy the first server, and notes what it lacks.
+fn note_what_server_has(views: &ReadModels, rights: &Rights, added: &mut PartitionAdded, wants_jobs: bool) {
+    let compute = &views.compute;
     let id = added.server.as_ref().and_then(|server| VpsId::parse(server.started.vps.as_deref()?));
-    let reads = &steps.app.ports.reads;
-    let commands = id.map(|id| further_commands(&reads.views(), id, wants_jobs, added)).unwrap_or_default();
-    for (name, code, command) in commands {
-        if let Err(error) = steps.submit(name, CommandBody::compute(command)).await {
-            add_note(added, code, &format!("no {name}"), error.detail());
+    let Some(vps) = id.and_then(|id| compute.vps(id)) else { return };
+    match compute.networks_of(&vps.profile).next() {
+        None => {
+            let advice = "add a network, and then run `palisade server address add`";
+            add_note(added, NoteCode::NoAddress, "the server has no address", advice);
+        }
+        Some(network) if network.partition == SYSTEM && !compute.is_offered(network, &added.name) => {
+            let why = why_left_out(rights, Privilege::StorageEdit);
+            add_note(added, NoteCode::NoOffer, "no offer of the network", &why);
+        }
+        Some(_) => {}
+    }
+    if wants_jobs {
+        for is_backup in [false, true] {
+            match compute.job_that_protects(vps, is_backup) {
+                Some(job) => added.jobs.push(job),
+                None => note_missing_job(
+                    compute.option_that_protects(vps, is_backup).err(),
+                    is_backup,
+                    rights,
+                    added,
+                ),
+            }
         }
     }
-    if let Some(vps) = id.filter(|_| wants_jobs).and_then(|id| reads.views().compute.vps(id).cloned()) {
-        added.jobs =
-            [false, true].into_iter().filter_map(|kind| job_of(&reads.views(), &vps, kind)).collect();
+}
+
+fn note_missing_job(lack: Option<CopiesLack>, is_backup: bool, rights: &Rights, added: &mut PartitionAdded) {
+    let (what, code) = match is_backup {
+        true => ("no backup job", NoteCode::NoBackupJob),
+        false => ("no replication job", NoteCode::NoReplicationJob),
+    };
+    match lack {
+        Some(CopiesLack::CopiesOff) => add_note(added, code, what, "the defaults say that copies are off"),
+        Some(CopiesLack::BackupsOff) => add_note(added, code, what, "the defaults say that backups are off"),
+        Some(CopiesLack::NoOtherHost) => {
+            add_note(added, NoteCode::NoOtherHost, what, "there is no other host with a pool");
+        }
+        Some(CopiesLack::NoDataset) => add_note(added, NoteCode::NoDataset, what, "there is no dataset"),
+        None => add_note(added, code, what, &why_left_out(rights, Privilege::ReplicationEdit)),
     }
+}
+
+/// Why the leader has left out something that needs this privilege.
+fn why_left_out(rights: &Rights, privilege: Privilege) -> String {
+    match rights.need(privilege) {
+        Ok(()) => "it could not be set up with the customer; ask for it by itself".to_owned(),
+        Err(refused) => ApiError::from(refused).detail().to_owned(),
+    }
+}
+
+/// A mail that cannot be queued becomes a note, since the answer has the link too.
+async fn mail_first_user(steps: &Steps, added: &mut PartitionAdded) {
     if let Some(admin) = &mut added.admin {
         match mail_link(steps, admin).await {
             Ok(is_mailed) => admin.mailed = is_mailed,
@@ -258,106 +301,11 @@ async fn complete(steps: &Steps, added: &mut PartitionAdded, wants_jobs: bool) {
     }
 }
 
-/// The job that backs a server up, or that copies it to another host.
-fn job_of(views: &ReadModels, vps: &Vps, is_backup: bool) -> Option<String> {
-    let compute = &views.compute;
-    let copies_it = |plan: &&ScheduleState| {
-        let is_own_host =
-            matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host);
-        // With defaults, a job to a site does not stand for copies to a host.
-        let is_of_kind = plan.is_replication() != is_backup
-            && (is_backup || compute.defaults().is_none() || plan.schedule.destination.is_host());
-        plan.schedule.is_enabled && plan.selects(vps) && is_of_kind && !is_own_host && !plan.is_of_cluster()
-    };
-    let of_cluster = match is_backup {
-        true => vps.safety.backups.clone(),
-        false => vps.safety.copies.clone().map(|(job, _)| job).filter(|_| has_other_host(views, vps)),
-    };
-    compute.plans().find(copies_it).map(|plan| plan.schedule.name.clone()).or(of_cluster)
-}
-
 /// Notes what could not be set up. For some codes `why` is the refusal of a command.
 fn add_note(added: &mut PartitionAdded, code: NoteCode, what: &str, why: &str) {
     let is_refusal = !matches!(code, NoteCode::NoAddress | NoteCode::NoOtherHost | NoteCode::NoDataset);
     added.notes.push(format!("{what}: {why}"));
     added.note_causes.push(Cause { code, name: None, error: is_refusal.then(|| why.to_owned()) });
-}
-
-/// Each command has a name, and the code of the note that its refusal gets.
-fn further_commands(
-    views: &ReadModels,
-    id: VpsId,
-    wants_jobs: bool,
-    added: &mut PartitionAdded,
-) -> Vec<(&'static str, NoteCode, ComputeCommand)> {
-    let Some(vps) = views.compute.vps(id) else { return Vec::new() };
-    let (partition, network) = (&vps.profile.partition, views.compute.networks_of(&vps.profile).next());
-    let offer = network.filter(|network| network.partition == SYSTEM).map(|network| {
-        (
-            "offer of the network",
-            NoteCode::NoOffer,
-            ComputeCommand::Partition(
-                partition.clone(),
-                PartitionCommand::OfferNetwork(network.name.clone()),
-            ),
-        )
-    });
-    if network.is_none() {
-        let advice = "add a network, and then run `palisade server address add`";
-        add_note(added, NoteCode::NoAddress, "the server has no address", advice);
-    }
-    let jobs = [false, true].into_iter().filter(|_| wants_jobs);
-    offer.into_iter().chain(jobs.filter_map(|is_backup| copy_command(views, vps, is_backup, added))).collect()
-}
-
-/// The command that has a server copied or backed up, unless a job does that or none can.
-fn copy_command(
-    views: &ReadModels,
-    vps: &Vps,
-    is_backup: bool,
-    added: &mut PartitionAdded,
-) -> Option<(&'static str, NoteCode, ComputeCommand)> {
-    let (kind, code) = match is_backup {
-        true => ("backup job", NoteCode::NoBackupJob),
-        false => ("replication job", NoteCode::NoReplicationJob),
-    };
-    job_of(views, vps, is_backup).is_none().then_some(())?;
-    let option = if is_backup { backup_option(&views.compute) } else { copy_option(views, vps) };
-    let option = option.map_err(|(lack, why)| {
-        add_note(added, lack.unwrap_or_else(|| code.clone()), &format!("no {kind}"), why)
-    });
-    Some((kind, code, ComputeCommand::Change(vps.id, VpsChange::default(), vec![option.ok()?])))
-}
-
-/// The code and the words for what a copy lacks.
-type Lack = (Option<NoteCode>, &'static str);
-
-fn copy_option(views: &ReadModels, vps: &Vps) -> Result<VpsOption, Lack> {
-    if views.compute.defaults().is_some_and(|defaults| defaults.copy_minutes.is_none()) {
-        return Err((None, "the defaults say that copies are off"));
-    }
-    let option = has_other_host(views, vps).then_some(VpsOption::CopyEvery(CopyEvery::Minutes(COPY_MINUTES)));
-    option.ok_or((Some(NoteCode::NoOtherHost), "there is no other host with a pool"))
-}
-
-fn backup_option(compute: &Compute) -> Result<VpsOption, Lack> {
-    let name = match compute.defaults().map(|defaults| &defaults.backup) {
-        Some(BackupTo::Off) => return Err((None, "the defaults say that backups are off")),
-        Some(BackupTo::Dataset(name)) => Some(name),
-        Some(BackupTo::Default) | None => compute.datasets().next().map(|first| &first.name),
-    };
-    let option = name.map(|name| VpsOption::Backup(BackupTo::Dataset(name.clone())));
-    option.ok_or((Some(NoteCode::NoDataset), "there is no dataset"))
-}
-
-/// Whether another host that answers has a pool of the server's kind.
-fn has_other_host(views: &ReadModels, vps: &Vps) -> bool {
-    let (compute, shown) = (&views.compute, ComputeView::new(views, views.last_accepted_at()));
-    let has_pool = |host| {
-        let mut pools = compute.host(host).into_iter().flat_map(|known| &known.survey.pools);
-        pools.any(|pool| Some(pool.kind) == compute.store_of(vps))
-    };
-    compute.engine_hosts().any(|host| host != vps.place.host && shown.is_active(host) && has_pool(host))
 }
 
 /// Returns whether there was a link, and a mail server to send it.

@@ -35,6 +35,7 @@ pub use copies::rate::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 pub use copies::repositories::check_repository_location;
 pub(crate) use copies::routine::MAX_RESULTS;
 pub use copies::slots::{MIN_CYCLE_WITH_START_TIME, Slots};
+pub use customers::first_server::CopiesLack;
 pub use customers::lifecycle::Contents;
 pub use customers::partition_lists::MAX_PARTITION_ENTRIES;
 pub(in crate::decide) use customers::quotas::check_account_quotas;

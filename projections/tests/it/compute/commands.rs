@@ -368,6 +368,7 @@ fn partition_commands() -> Vec<ComputeCommand> {
         PartitionCommand::OfferNetwork(text("lan")),
         PartitionCommand::SetLimits(vec![VpsOption::Io(5)]),
         PartitionCommand::Describe(DescriptionChange { note: Some(text("a")), ..Default::default() }),
+        PartitionCommand::Equip(true),
     ];
     commands.map(|command| ComputeCommand::Partition(text("acme"), command)).into()
 }

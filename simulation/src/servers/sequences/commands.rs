@@ -122,6 +122,7 @@ commands! {
     "UndeletePartition": Asked::Partition(_, PartitionCommand::Undelete(..)) => DRAWN;
     "TakeServer": Asked::Partition(_, PartitionCommand::TakeServer(_)) => DRAWN;
     "OfferNetworkTo": Asked::Partition(_, PartitionCommand::OfferNetwork(_)) => ONLY_REFUSES;
+    "Equip": Asked::Partition(_, PartitionCommand::Equip(_)) => Some("it has the rules of OfferNetworkTo and Change");
     "SetLimits": Asked::Partition(_, PartitionCommand::SetLimits(_)) => ONLY_LIMITS;
     "Unblock": Asked::Partition(_, PartitionCommand::Unblock(_)) => NO_SERVER;
     "List": Asked::Partition(_, PartitionCommand::List { .. }) => NO_SERVER;

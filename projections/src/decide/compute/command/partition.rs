@@ -46,6 +46,8 @@ pub enum PartitionCommand {
     Purge(Option<Timestamp>),
     /// Bring back the customer of this name who was removed at this time, perhaps under a new name.
     Undelete(Timestamp, Option<String>),
+    /// Offer it the network of its first server. The flag says whether that server gets copies.
+    Equip(bool),
 }
 
 /// New texts about a customer. `None` keeps one, and an empty text removes it.

@@ -185,6 +185,7 @@ impl Rules<'_> {
             }
             PartitionCommand::TakeServer(vps) => self.give_server(partition, vps),
             PartitionCommand::OfferNetwork(network) => self.offer_network_to(partition, &network),
+            PartitionCommand::Equip(wants_copies) => self.equip_first_server(&partition, wants_copies),
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod calls;
 mod description;
+pub(super) mod first_server;
 pub(super) mod lifecycle;
 mod limits;
 pub(super) mod partition_lists;

@@ -1,0 +1,107 @@
+//! What a new customer's first server gets besides its settings: the offer of its network to the
+//! customer, and copies.
+
+use log_format::event::{BackupTo, CopyEvery, Destination, Privilege, VpsOption};
+
+use crate::decide::SYSTEM;
+use crate::decide::compute::command::VpsChange;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+
+/// The minutes between the copies of a new customer's server that no job would copy.
+const COPY_MINUTES: u16 = 60;
+
+/// Why a new server can get no copies of one kind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CopiesLack {
+    /// The defaults say that copies to another host are off.
+    CopiesOff,
+    /// The defaults say that backups are off.
+    BackupsOff,
+    /// No other host that answers has a pool of the server's kind.
+    NoOtherHost,
+    /// No dataset takes backups.
+    NoDataset,
+}
+
+impl Compute {
+    /// The job that backs a server up, or that copies it to another host.
+    pub fn job_that_protects(&self, vps: &Vps, is_backup: bool) -> Option<String> {
+        let copies_it = |plan: &&ScheduleState| {
+            let is_own_host =
+                matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host);
+            // With defaults, a job to a site does not stand for copies to a host.
+            let is_of_kind = plan.is_replication() != is_backup
+                && (is_backup || self.defaults().is_none() || plan.schedule.destination.is_host());
+            plan.schedule.is_enabled
+                && plan.selects(vps)
+                && is_of_kind
+                && !is_own_host
+                && !plan.is_of_cluster()
+        };
+        let of_cluster = if is_backup {
+            vps.safety.backups.clone()
+        } else if self.has_other_host_for(vps) {
+            vps.safety.copy_job().cloned()
+        } else {
+            None
+        };
+        self.plans().find(copies_it).map(|plan| plan.schedule.name.clone()).or(of_cluster)
+    }
+
+    /// The setting that gives a server such a job.
+    pub fn option_that_protects(&self, vps: &Vps, is_backup: bool) -> Result<VpsOption, CopiesLack> {
+        if is_backup {
+            return self.first_dataset().map(|name| VpsOption::Backup(BackupTo::Dataset(name.clone())));
+        }
+        if self.defaults().is_some_and(|defaults| defaults.copy_minutes.is_none()) {
+            return Err(CopiesLack::CopiesOff);
+        }
+        let option = VpsOption::CopyEvery(CopyEvery::Minutes(COPY_MINUTES));
+        self.has_other_host_for(vps).then_some(option).ok_or(CopiesLack::NoOtherHost)
+    }
+
+    fn first_dataset(&self) -> Result<&String, CopiesLack> {
+        let is_open = |name: &&String| self.repository(name).is_none_or(|state| state.is_open);
+        match self.defaults().map(|defaults| &defaults.backup) {
+            Some(BackupTo::Off) => Err(CopiesLack::BackupsOff),
+            Some(BackupTo::Dataset(name)) => Ok(name),
+            Some(BackupTo::Default) | None => {
+                self.datasets().map(|dataset| &dataset.name).find(is_open).ok_or(CopiesLack::NoDataset)
+            }
+        }
+    }
+
+    fn has_other_host_for(&self, vps: &Vps) -> bool {
+        let has_pool = |host| {
+            let mut pools = self.host(host).into_iter().flat_map(|known| &known.survey.pools);
+            pools.any(|pool| Some(pool.kind) == self.store_of(vps))
+        };
+        self.engine_hosts().any(|host| host != vps.place.host && !self.is_away(host) && has_pool(host))
+    }
+}
+
+impl Rules<'_> {
+    /// A customer works without the offer and the copies. So what the caller may not give is left
+    /// out, and does not refuse him.
+    pub(super) fn equip_first_server(&self, partition: &str, wants_copies: bool) -> Decided {
+        self.need_customer(partition, Privilege::PartitionEdit)?;
+        let Some(vps) = self.compute.servers().find(|vps| vps.profile.partition == partition) else {
+            return Ok(Vec::new());
+        };
+        let mut events = Vec::new();
+        let network = self.compute.networks_of(&vps.profile).next();
+        if let Some(network) = network.filter(|network| network.partition == SYSTEM) {
+            events.extend(self.offer_network_to(partition.to_owned(), &network.name).unwrap_or_default());
+        }
+        let is_missing = |is_backup: &bool| self.compute.job_that_protects(vps, *is_backup).is_none();
+        let missing = [false, true].into_iter().filter(is_missing);
+        let options = Vec::from_iter(
+            missing.filter_map(|is_backup| self.compute.option_that_protects(vps, is_backup).ok()),
+        );
+        if wants_copies && !options.is_empty() {
+            events.extend(self.change(vps.id, VpsChange::default(), options).unwrap_or_default());
+        }
+        Ok(events)
+    }
+}
