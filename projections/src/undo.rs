@@ -59,6 +59,7 @@ impl Undo {
             | Kind::FailoverSet
             | Kind::DefaultsFollowed
             | Kind::ForwardSet
+            | Kind::PartitionUnblocked
             | Kind::CertificateChanged => Self::Repeated,
             Kind::AttackObserved
             | Kind::NoteObserved
@@ -133,7 +134,6 @@ impl Undo {
             | Kind::ApiTokensUsed
             | Kind::SessionsUsed
             | Kind::SessionsEnded => Self::Lost("a removal destroys the secrets of its users"),
-            Kind::PartitionUnblocked => Self::Lost("the address may have attacked again while he was away"),
             Kind::MailChosen | Kind::AlertMailsChosen => {
                 Self::Lost("a user who comes back is a new one, and chooses his mails again")
             }

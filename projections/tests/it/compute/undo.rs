@@ -172,6 +172,22 @@ fn each_kind_that_is_said_to_be_restored_comes_back_and_reaches_no_namesake() {
 }
 
 #[test]
+fn an_unblock_comes_back_unless_its_address_was_blocked_again() {
+    let (mut cluster, _) = Cluster::with_acme();
+    let attacker = IpAddr::from([203, 0, 113, 8]);
+    let block =
+        |source, seconds| CommandBody::BlockAddress { source, seconds: Some(seconds), note: Text::default() };
+    cluster.order(block(OFFICE, 36_000));
+    cluster.order(block(attacker, 36_000));
+    cluster.ask_about_acme(PartitionCommand::Unblock(vec![OFFICE, attacker]));
+    let removed_at = cluster.remove_acme();
+    cluster.order(block(attacker, 72_000));
+    cluster.bring_back(removed_at, "former");
+    let unblocks = cluster.state().lists_of("former").unblocks(cluster.world.now);
+    assert_eq!(Vec::from_iter(unblocks.map(|(address, _)| address)), [OFFICE]);
+}
+
+#[test]
 fn a_suspended_customer_returns_suspended_and_resuming_starts_what_ran() {
     for reason in ["", "toll fraud"] {
         let (mut cluster, _) = Cluster::with_acme();

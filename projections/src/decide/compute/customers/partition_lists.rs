@@ -74,6 +74,25 @@ impl Rules<'_> {
         }
     }
 
+    /// The unblocks that a returning customer had, if their addresses are still under the blocks
+    /// that he has lifted. A block that outlasts the unblock has come since.
+    pub(super) fn unblock_again(&self, partition: &str, former: &PartitionLists) -> Vec<Event> {
+        let now = self.now.log;
+        let blocks = &self.model.addresses.blocks;
+        let still_applies = |(source, unblock): &(IpAddr, Unblock)| {
+            let whole = self.model.held(*source, None, now).block.map(|block| block.until);
+            let ports = blocks.port_blocks(*source, now).map(|(_, block)| block.until);
+            match ports.chain(whole).max() {
+                Some(end) => end <= unblock.until,
+                None => blocks.at_systems(*source, now).any(|block| block.until <= unblock.until),
+            }
+        };
+        let event = |(source, unblock): (IpAddr, Unblock)| {
+            Event::from(PartitionUnblocked { partition: partition.to_owned(), source, until: unblock.until })
+        };
+        former.unblocks(now).filter(still_applies).map(event).collect()
+    }
+
     fn unblock_one(&self, partition: &str, source: IpAddr) -> Decided {
         let (now, network, partition) = (self.now.log, IpNet::from(source), partition.to_owned());
         let held = self.model.held(source, None, now);

@@ -155,8 +155,9 @@ impl<'a> Rules<'a> {
             let running = customer.servers.iter().filter(|(_, ran)| **ran).map(|(id, _)| *id).collect();
             PartitionSuspended { partition: partition.clone(), reason, running, is_removed: false }.into()
         });
+        let unblocked = self.unblock_again(&partition, customer.lists());
         let undeleted = PartitionUndeleted { partition, removed_at, is_complete: false }.into();
-        Ok(created.into_iter().chain([undeleted]).chain(suspended).collect())
+        Ok(created.into_iter().chain([undeleted]).chain(suspended).chain(unblocked).collect())
     }
 
     /// The next step for a removed customer: of his return, or of the erasure of his data.

@@ -144,6 +144,10 @@ impl KeptCustomer {
         self.settings.description.as_mut()
     }
 
+    pub(in crate::decide::compute) const fn lists(&self) -> &PartitionLists {
+        &self.settings.lists
+    }
+
     pub(super) fn call_retention(&self) -> Option<CallRetention> {
         self.settings.call_records.as_ref().map(|set| set.retention)
     }

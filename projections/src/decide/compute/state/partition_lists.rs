@@ -111,7 +111,7 @@ impl AllLists {
         lists
     }
 
-    /// Gives a partition that comes back its lists and countries. Its unblocks are over.
+    /// Gives a partition that comes back its lists and countries. Its unblocks are decided again.
     pub(super) fn give_back(&mut self, partition: &str, old: PartitionLists) {
         self.change(partition, Timestamp::ZERO, |lists| (lists.entries, lists.geo) = (old.entries, old.geo));
     }
