@@ -103,6 +103,7 @@ use super::tasks::sensor_policy::SensorPolicy;
 use super::tasks::sign_ins::SignInTask;
 use super::tasks::support::SupportNotes;
 use super::tasks::syslog::Syslog;
+use super::tasks::time_zone::DefaultTimeZone;
 use super::tasks::url_sealing::UrlSealingTask;
 use super::tasks::versions::VersionReporter;
 use super::urgent::Urgent;
@@ -552,6 +553,7 @@ impl Startup<'_> {
         }
         self.start_task(LogUpkeep { host: host() });
         self.start_task(EarlierChoices::new(host()));
+        self.start_task(DefaultTimeZone { host: host() });
         self.start_task(SupportNotes { host: host() });
         self.start_task(SignInTask { host: host(), reporter: server.sign_in_reporter() });
         self.start_task(AlertTask {

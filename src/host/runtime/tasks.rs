@@ -14,5 +14,6 @@ pub(crate) mod sensor_policy;
 pub(crate) mod sign_ins;
 pub(crate) mod support;
 pub(crate) mod syslog;
+pub(crate) mod time_zone;
 pub(crate) mod url_sealing;
 pub(crate) mod versions;

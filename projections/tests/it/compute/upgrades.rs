@@ -172,6 +172,22 @@ fn only_the_former_default_retention_is_widened_and_it_keeps_its_count() {
 }
 
 #[test]
+fn a_cluster_takes_a_time_zone_only_while_no_backup_depends_on_its_days() {
+    for (retention, can_take) in [(last(7), true), (Retention { daily: 7, ..last(1) }, false)] {
+        let mut cluster = Cluster::new();
+        for command in backups(retention, false) {
+            cluster.grant(command);
+        }
+        for _ in 0..2 {
+            assert!(cluster.state().can_take_time_zone());
+            cluster.world.pass(86_400);
+            cluster.run("nightly");
+        }
+        assert_eq!(cluster.state().can_take_time_zone(), can_take);
+    }
+}
+
+#[test]
 fn the_scope_gets_its_default_unless_it_was_set_before_or_after_the_upgrade() {
     let there_and_back = [BlockScope::Everything, BlockScope::Signalling].map(SettingChange::BlockScope);
     let other = [SettingChange::FeedQuorum(2)];

@@ -174,6 +174,7 @@ export const health: Words['health'] = {
     sites: 'Kontakt zu den Standorten',
     state_backup: 'Sicherung des Cluster-Zustands',
     earlier_choices: 'Einstellungen, die vor einem Upgrade gewählt wurden',
+    time_zone: 'Zeitzone des Clusters, falls keine gewählt wurde',
     log_upkeep: 'Gespeicherte Zustände und alte Kapitel des Logs',
     address_conflicts: 'Suche nach Adresskonflikten',
     vps_bridges: 'Bridges der Netze',

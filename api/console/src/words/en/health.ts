@@ -173,6 +173,7 @@ export const health = {
     sites: 'Contact with sites',
     state_backup: 'Backup of the cluster’s state',
     earlier_choices: 'Settings that were chosen before an upgrade',
+    time_zone: 'Time zone of the cluster, if none was chosen',
     log_upkeep: 'Saved states and old chapters of the log',
     address_conflicts: 'Search for address conflicts',
     vps_bridges: 'Bridges of the networks',

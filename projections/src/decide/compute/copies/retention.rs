@@ -109,6 +109,17 @@ impl Compute {
         })
     }
 
+    /// Whether no event has set the cluster's time zone, and another one would cost no backup. Two
+    /// backups of different days can be of one day there, unless a count keeps them both.
+    pub fn can_take_time_zone(&self) -> bool {
+        let is_safe = |point: &Point| {
+            self.dataset_of(point).is_none_or(|dataset| {
+                self.peers_of(point).count() <= usize::from(dataset.retention.newest().max(1))
+            })
+        };
+        !self.has_time_zone() && self.points().all(is_safe)
+    }
+
     /// The backups that a dataset keeps, and that it would give up with these settings.
     pub fn backups_lost_with(&self, wanted: &Dataset, now: Timestamp) -> Vec<&Point> {
         let Some(current) = self.dataset(&wanted.name) else { return Vec::new() };

@@ -96,6 +96,10 @@ impl Compute {
         self.time_zone.as_deref().and_then(Calendar::named).unwrap_or(Calendar::UTC)
     }
 
+    pub(in crate::decide::compute) const fn has_time_zone(&self) -> bool {
+        self.time_zone.is_some()
+    }
+
     /// The cluster's own backup jobs follow its time zone, unless a person has given them another.
     pub(super) fn follow_time_zone(&mut self, zone: &str) {
         let before = self.calendar().name();

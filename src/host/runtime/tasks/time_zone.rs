@@ -1,0 +1,54 @@
+//! Background task that gives a cluster the time zone of its leader, so that its backups run at
+//! night. A cluster whose notifications were ever set keeps the zone that those name.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use log_format::event::{Feature, Notifications, NotificationsSet};
+use projections::decide::{Calendar, Caller, CommandBody, HOUSEKEEPING};
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+const LOOK_INTERVAL: Duration = Duration::from_secs(10);
+/// Between two runs once nothing is left to do.
+const REST: Duration = Duration::from_secs(86_400);
+
+pub(crate) struct DefaultTimeZone {
+    pub(crate) host: Arc<HostHandle>,
+}
+
+impl DefaultTimeZone {
+    fn may_write(&self) -> bool {
+        self.host.is_leader() && Feature::ChosenSettings.is_in(self.host.views().level())
+    }
+
+    /// The command that sets the zone, if the cluster can take one.
+    fn command(&self, zone: &str) -> Option<(Caller, CommandBody)> {
+        let views = self.host.views();
+        let before = views.mail.notifications.clone();
+        let after = Notifications { time_zone: zone.to_owned(), ..before.clone() };
+        // The leader then refuses it if a person has changed the notifications meanwhile.
+        let by = Caller { read_at: Some(views.applied()), ..Caller::SYSTEM };
+        views
+            .compute
+            .can_take_time_zone()
+            .then(|| (by, CommandBody::mail(NotificationsSet { after, before })))
+    }
+}
+
+impl BackgroundTask for DefaultTimeZone {
+    const NAME: &'static str = "time_zone";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let calendar = engines::host_time_zone().as_deref().and_then(Calendar::named);
+        let zone = calendar.unwrap_or(Calendar::UTC).name();
+        let command = if zone.ends_with(Calendar::UTC.name()) { None } else { self.command(zone) };
+        let Some((by, body)) = command else { return TaskOutcome::ok(Next::After(REST)) };
+        if self.may_write() {
+            // The next run sees whether it holds.
+            drop(self.host.submit(HOUSEKEEPING, by, body).await);
+        }
+        TaskOutcome::ok(Next::OnLogOrAfter(LOOK_INTERVAL))
+    }
+}
