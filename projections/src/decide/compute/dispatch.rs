@@ -200,6 +200,7 @@ fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
             rules.snapshot_for_source(&site, (vps, point), is_last)
         }
         RemoteReport::Failbacks { site, open, done } => rules.follow_failbacks(&site, &open, &done),
+        RemoteReport::BuiltOn(site, vps, base) => rules.hold_bypassed_point(&site, vps, base),
         RemoteReport::ServersTold(site, servers) => rules.record_told_servers(&site, servers),
         RemoteReport::PowerAtSite(site, servers) => Ok(rules.record_power_at_site(&site, &servers)),
         RemoteReport::SiteAnswered { site, told, taken_over } => {

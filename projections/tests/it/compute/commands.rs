@@ -346,6 +346,7 @@ fn remote_reports() -> Vec<RemoteReport> {
             refuses_removal: true,
             integrity: Some(Integrity::Whole),
         }),
+        RemoteReport::BuiltOn(site(), VPS, None),
     ]
 }
 

@@ -118,6 +118,33 @@ fn an_invitation_pairs_one_key_within_a_day() {
 }
 
 #[test]
+fn a_point_that_the_next_one_does_not_build_on_is_held_for_a_week() {
+    for (base, kept) in [(Some(2), vec![1, 4]), (Some(1), vec![1, 2, 4]), (None, vec![1, 2, 4])] {
+        let mut site = Cluster::as_site(None);
+        site.receive(1).unwrap();
+        site.receive(2).unwrap();
+        let base = base.map(|point| site.copy_of_source(point).point);
+        site.learn(RemoteReport::BuiltOn(name(), THEIRS, base)).unwrap();
+        site.receive(3).unwrap();
+        site.receive(4).unwrap();
+        assert_eq!(site.kept(), kept);
+        site.world.pass(8 * 86_400);
+        site.receive(5).unwrap();
+        assert_eq!(site.kept(), [5]);
+    }
+}
+
+#[test]
+fn a_source_that_sends_only_whole_points_has_a_bounded_number_held() {
+    let mut site = Cluster::as_site(None);
+    for point in 1..=20 {
+        site.receive(point).unwrap();
+        site.learn(RemoteReport::BuiltOn(name(), THEIRS, None)).unwrap();
+    }
+    assert_eq!(site.kept(), [1, 2, 3, 4, 5, 6, 7, 8, 20]);
+}
+
+#[test]
 fn a_source_that_floods_the_site_displaces_no_first_point_of_an_hour_or_a_day() {
     let mut site = Cluster::as_site(None);
     site.receive(1).unwrap();

@@ -284,6 +284,8 @@ pub enum RemoteReport {
     PowerAtSite(String, Vec<(VpsId, bool)>),
     /// The task that tidies a repository has found this.
     Examined(RepositoryExamined),
+    /// The source with this name has sent a point of a server as changes to this one, or whole.
+    BuiltOn(String, VpsId, Option<PointId>),
 }
 
 impl FoundCopy {

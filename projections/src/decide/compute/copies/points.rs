@@ -123,7 +123,12 @@ impl Compute {
             && self
                 .point(point.vps, point.id, &point.place)
                 .is_some_and(|known| known.keeper != point.keeper);
+        let is_bypassed = self.has(Feature::NewerDataWins)
+            && self
+                .points_from_site(point.vps)
+                .any(|known| known.id == point.id && known.keeper == point.keeper);
         let facts = self.facts.entry(point.id).or_insert(facts);
+        facts.bypassed_at = facts.bypassed_at.or(is_bypassed.then_some(at));
         facts.is_newer_than_disk |= is_newer_than_disk;
         facts.is_unseen |= is_newer_than_disk;
         let (gives_new_purpose, points) =

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    Event, Leftover, LeftoverKind, Point, PointKept, PoolRef, SitePointExpected, SitePointReceived,
+    Event, Feature, Leftover, LeftoverKind, Point, PointKept, PoolRef, SitePointExpected, SitePointReceived,
     SnapshotPurpose, SourceTerms, StoreKind, VpsSpec,
 };
 use log_format::ids::{JobId, PointId, VpsId};
@@ -27,6 +27,10 @@ use crate::decide::compute::state::sites::SourceServer;
 
 /// The most recovery points of one source that are on their way, or lie unfinished in a pool.
 pub const MAX_OFFERS: usize = 8;
+/// The most points of one server that are held because later ones do not build on them.
+const MAX_BYPASSED: usize = 8;
+/// The fewest days for which such a point is held.
+const BYPASSED_DAYS: u16 = 7;
 const HOUR: Duration = Duration::from_secs(3_600);
 const DAY: Duration = Duration::from_secs(86_400);
 
@@ -58,7 +62,27 @@ impl Compute {
     /// the source cannot displace it.
     pub fn held_points(&self, vps: VpsId, terms: &SourceTerms) -> Vec<(&Point, Timestamp)> {
         let arrivals = Vec::from_iter(self.points_from_site(vps).map(|point| self.arrival_of(point).0));
-        self.points_from_site(vps).zip(holds(&arrivals, terms.keep_days)).collect()
+        let longer = DAY * u32::from(terms.keep_days.max(BYPASSED_DAYS));
+        let held = self.points_from_site(vps).zip(holds(&arrivals, terms.keep_days));
+        held.map(|(point, until)| {
+            (point, self.bypassed_at(point).map_or(until, |at| until.max(at.after(longer))))
+        })
+        .collect()
+    }
+
+    fn bypassed_at(&self, point: &Point) -> Option<Timestamp> {
+        self.facts(point)?.bypassed_at
+    }
+
+    /// The newest point of a source's server, if a stream with this base does not build on it and
+    /// it can be held. The source's disk may then have gone back to a time before that point.
+    pub fn point_bypassed_by(&self, vps: VpsId, base: Option<PointId>) -> Option<&Point> {
+        let newest = self.points_from_site(vps).next_back()?;
+        let held = self.points_from_site(vps).filter(|point| self.bypassed_at(point).is_some());
+        let can_hold = self.has(Feature::NewerDataWins)
+            && self.bypassed_at(newest).is_none()
+            && held.count() < MAX_BYPASSED;
+        (can_hold && base != Some(newest.id)).then_some(newest)
     }
 
     /// The most bytes that a source's points can take: for each server all of its oldest point,
@@ -191,6 +215,21 @@ impl Rules<'_> {
             .pool_of(terms.host, store)
             .map_err(|lack| self.host_not_ready_error(terms.host, &lack))?;
         Ok(PoolRef { host: terms.host, pool: pool.name.clone() })
+    }
+
+    /// Holds the point that a stream does not build on. To keep a point again says that.
+    pub(in crate::decide::compute) fn hold_bypassed_point(
+        &self,
+        name: &str,
+        vps: VpsId,
+        base: Option<PointId>,
+    ) -> Decided {
+        self.source(name)?;
+        if self.compute.source_server(vps).is_none_or(|server| server.site != name) {
+            return Err(Refused::NotFound("virtual server", vps.to_string()));
+        }
+        let bypassed = self.compute.point_bypassed_by(vps, base);
+        Ok(Vec::from_iter(bypassed.map(|point| PointKept { point: point.clone() }.into())))
     }
 
     /// Keeps the expected recovery point, and drops those whose time is over.

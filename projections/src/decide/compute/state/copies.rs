@@ -42,6 +42,9 @@ pub struct PointFacts {
     /// Whether it is kept because its server's disk may have gone back to a time before it.
     #[serde(default)]
     pub is_newer_than_disk: bool,
+    /// When a source has sent a point that does not build on this one, its newest until then.
+    #[serde(default)]
+    pub bypassed_at: Option<Timestamp>,
 }
 
 /// The server from which a server was restored, and whether it ever had schedules and copies.

@@ -359,6 +359,10 @@ impl SiteDesk {
         {
             bytes = whole;
         }
+        let has_bypassed = self.engines.host.views().compute.point_bypassed_by(vps, arrival.base).is_some();
+        if has_bypassed && !is_kept {
+            self.engines.report_remote(RemoteReport::BuiltOn(site.name.clone(), vps, arrival.base)).await?;
+        }
         let copy = Box::new(FoundCopy { bytes: Some(bytes), ..offer.copy.clone() });
         let (site, answers_sip, keep) = (site.name.clone(), offer.answers_sip, offer.keep);
         self.engines.report_remote(RemoteReport::Received { site, copy, answers_sip, keep }).await
