@@ -98,7 +98,7 @@ pub(super) fn served(key: &str) -> Result<Vec<u8>, LicenseFetchError> {
 }
 
 /// A licence for four hosts that ends 40 days after the tests' start.
-fn file(key: &str, issued_at: Timestamp) -> String {
+pub(super) fn file(key: &str, issued_at: Timestamp) -> String {
     let authority = Ed25519KeyPair::from_seed_unchecked(&[1; 32]).unwrap();
     let terms = LicenseTerms {
         key: key.to_owned(),

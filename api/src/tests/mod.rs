@@ -59,6 +59,7 @@ mod tasks;
 mod types;
 mod users;
 mod visibility;
+mod walk;
 mod whole;
 mod world;
 mod writes;

@@ -1,0 +1,319 @@
+//! Every writing route that takes a body gets good members beside one bad member, and changes
+//! nothing when it refuses them.
+//!
+//! `walk.json` has a row for each route, and a route without one fails the test:
+//!
+//! | member | |
+//! |---|---|
+//! | `good` | a request that changes something; with a `file`, its query |
+//! | `path` | the route's path with real names, if it has any in braces |
+//! | `file` | the body, if that is no JSON: see `file_named` |
+//! | `before` | what the request needs: `[method, path, body]`, or a name in `Scene::arrange` |
+//! | `caller` | `user` or `stranger`, in place of the command line |
+//! | `writes_nothing` | why the good request leaves no event |
+//! | `refused` | the code of the good request's refusal, if it cannot succeed here |
+//!
+//! A text such as `<</items/0/id>>` stands for that part of the last answer in `before`.
+
+use std::time::Duration;
+
+use engine_protocol::Manifest;
+use http::{Method, StatusCode};
+use log_format::event::{AlertsRaised, StoreKind};
+use log_format::ids::{PointId, VpsId};
+use projections::decide::{CommandBody, ComputeCommand, FoundCopy, RemoteReport, totp_step};
+use serde_json::{Map, Value, json};
+
+use super::failover::{A, Site};
+use super::host::{Answer, Client};
+use super::remotes::{SECRET_HASH, archive, manifest_of};
+use super::whole::changes_since;
+use super::world::START;
+use crate::auth::totp;
+use crate::ports::Reads;
+use crate::routes::PREFIX;
+
+const JSON: &str = "application/json";
+const BYTES: &str = "application/octet-stream";
+
+/// Reads a file of this package when the test runs, so that a new row needs no build.
+fn read(path: &str) -> Value {
+    serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
+}
+
+#[tokio::test]
+async fn no_route_changes_anything_when_one_member_is_refused() {
+    let document = read("golden/openapi.json");
+    let mut rows = read("src/tests/walk.json");
+    let rows = rows.as_object_mut().unwrap();
+    let mut faults = Vec::new();
+    for (path, operations) in document["paths"].as_object().unwrap() {
+        for (method, operation) in operations.as_object().unwrap() {
+            let Some(content) = operation["requestBody"]["content"].as_object() else { continue };
+            let method = method.to_uppercase();
+            let name = format!("{method} {path}");
+            let Some(row) = rows.remove(&name) else {
+                faults.push(format!("{name}: walk.json has no row for it"));
+                continue;
+            };
+            let (media_type, schema) = match row.get("file") {
+                Some(_) if content.contains_key(BYTES) => (BYTES, query_of(&document, operation)),
+                Some(_) => ("text/plain", query_of(&document, operation)),
+                None => (JSON, content[JSON]["schema"].clone()),
+            };
+            let route = Route { method: &method, path, media_type, row: &row };
+            faults.extend(route.walk(&document, &schema).await.err().map(|fault| format!("{name}: {fault}")));
+        }
+    }
+    faults.extend(rows.keys().map(|name| format!("{name}: there is no such route")));
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
+}
+
+struct Route<'a> {
+    method: &'a str,
+    path: &'a str,
+    media_type: &'a str,
+    row: &'a Value,
+}
+
+impl Route<'_> {
+    async fn walk(&self, document: &Value, schema: &Value) -> Result<(), String> {
+        let mut scene = Scene::of(self.row).await?;
+        let mut refusals = 0;
+        for members in spoiled(document, schema, &self.row["good"]) {
+            let before = scene.site.host.world.applied();
+            let answer = self.send(&scene, &members).await;
+            let changes = changes_since(&scene.site.host, before);
+            if answer.status.is_success() {
+                // It was no mistake, such as any text as a note, and has used the good members up.
+                scene = Scene::of(self.row).await?;
+            } else if changes.is_empty() {
+                refusals += 1;
+            } else {
+                return Err(format!("{members} has written {changes:?}, and was refused: {}", answer.body));
+            }
+        }
+        if refusals == 0 {
+            return Err("it refuses nothing".to_owned());
+        }
+        self.prove_good(&scene).await
+    }
+
+    async fn prove_good(&self, scene: &Scene) -> Result<(), String> {
+        let before = scene.site.host.world.applied();
+        let answer = self.send(scene, &self.row["good"]).await;
+        let is_as_expected = match self.row["refused"].as_str() {
+            // These two are the answers to a mistake in the body.
+            Some(_)
+                if [StatusCode::BAD_REQUEST, StatusCode::UNPROCESSABLE_ENTITY].contains(&answer.status) =>
+            {
+                false
+            }
+            Some(code) => !answer.status.is_success() && answer.code() == code,
+            None => {
+                let is_unchanged = changes_since(&scene.site.host, before).is_empty();
+                answer.status.is_success() && is_unchanged == self.row.get("writes_nothing").is_some()
+            }
+        };
+        is_as_expected
+            .then_some(())
+            .ok_or_else(|| format!("the good request got {} {}", answer.status, answer.body))
+    }
+
+    async fn send(&self, scene: &Scene, members: &Value) -> Answer {
+        let path = self.row["path"].as_str().unwrap_or(self.path);
+        let client = scene.caller.clone().with("content-type", self.media_type);
+        match self.row["file"].as_str() {
+            Some(name) => {
+                let path = format!("{path}?{}", query_text(members));
+                scene.send(&client, self.method, &path, scene.file_named(name)).await
+            }
+            None => {
+                scene.send(&client, self.method, path, scene.filled(&members.to_string()).into_bytes()).await
+            }
+        }
+    }
+}
+
+/// The two hosts of [`Site`], with what one row needs.
+struct Scene {
+    site: Site,
+    caller: Client,
+    last_answer: Value,
+}
+
+impl Scene {
+    async fn of(row: &Value) -> Result<Self, String> {
+        let site = Site::start().await;
+        let caller = match row["caller"].as_str() {
+            Some("user") => site.host.user("ana@a.net", "administrator", &[]).await,
+            _ => site.host.local(),
+        };
+        let mut scene = Self { site, caller, last_answer: Value::Null };
+        for step in row["before"].as_array().into_iter().flatten() {
+            match step.as_str() {
+                Some(name) => scene.arrange(name).await,
+                None => scene.request(step).await?,
+            }
+        }
+        if row["caller"] == "stranger" {
+            scene.caller = scene.site.host.client();
+        }
+        Ok(scene)
+    }
+
+    async fn request(&mut self, step: &Value) -> Result<(), String> {
+        let (media_type, body) = match &step[2] {
+            Value::Null => (JSON, Vec::new()),
+            Value::String(name) => (BYTES, self.file_named(name)),
+            form => (JSON, self.filled(&form.to_string()).into_bytes()),
+        };
+        let client = self.caller.clone().with("content-type", media_type);
+        let answer = self.send(&client, step[0].as_str().unwrap(), step[1].as_str().unwrap(), body).await;
+        if !answer.status.is_success() {
+            return Err(format!("{step} got {}", answer.body));
+        }
+        self.last_answer = serde_json::from_str(&answer.body).unwrap_or_default();
+        self.site.work();
+        Ok(())
+    }
+
+    /// Brings about what no request can.
+    async fn arrange(&mut self, name: &str) {
+        let world = &self.site.host.world;
+        match name {
+            "pbx-b is lost" => self.site.lose_host(60),
+            "alerts are raised" => {
+                let findings =
+                    projections::alerts::findings(&world.views(), &Reads::cluster(&**world), world.now());
+                world.submit_as(
+                    A,
+                    CommandBody::mail(AlertsRaised { alerts: findings.found, is_silenced: false }),
+                );
+            }
+            "a licence is issued" => {
+                self.last_answer = json!({ "file": super::license::file("D14D7D0E", START) })
+            }
+            "an app shows a code" => {
+                let offer = self.caller.post("/api/v1/me/totp", &json!({})).await.ok();
+                let seed = totp::read_seed(offer["secret"].as_str().unwrap()).unwrap();
+                world.advance(Duration::from_secs(30));
+                let code = totp::code(&seed, totp_step(world.now())).unwrap();
+                self.last_answer = json!({ "secret": offer["secret"], "code": code });
+            }
+            "main sends a server" => self.receive_server(),
+            "offsite takes bare over" => {
+                let taken_over = Ok(vec![world.views().compute.named("bare").unwrap().id]);
+                self.learn(RemoteReport::SiteAnswered {
+                    site: "offsite".to_owned(),
+                    told: Vec::new(),
+                    taken_over,
+                });
+            }
+            other => panic!("nothing arranges that {other}"),
+        }
+    }
+
+    /// The source `main` accepts its invitation, and sends a twin of `bare`.
+    fn receive_server(&self) {
+        let site = || "main".to_owned();
+        let world = &self.site.host.world;
+        self.learn(RemoteReport::Paired { site: site(), secret_hash: SECRET_HASH, pin: [8; 32] });
+        let spec = world.views().compute.named("bare").unwrap().profile.clone();
+        let copy = Box::new(FoundCopy {
+            vps: VpsId::new([0xcd; 16]),
+            point: PointId::new([0xef; 16]),
+            taken_at: world.now(),
+            label: None,
+            spec,
+            bytes: Some(1 << 20),
+        });
+        self.learn(RemoteReport::Offered {
+            site: site(),
+            copy: copy.clone(),
+            store: StoreKind::Btrfs,
+            keep: 2,
+        });
+        self.learn(RemoteReport::Received { site: site(), copy, answers_sip: false, keep: 2 });
+    }
+
+    fn learn(&self, report: RemoteReport) {
+        self.site.host.world.submit_as(A, CommandBody::compute(ComputeCommand::RemoteReport(report)));
+    }
+
+    /// Any other name is the file's text.
+    fn file_named(&self, name: &str) -> Vec<u8> {
+        match name {
+            "export" => archive(Manifest::FILE, &manifest_of(&self.site.host, "bare")),
+            "root" => archive("etc/hosts", &json!({})),
+            text => text.into(),
+        }
+    }
+
+    /// Replaces each `<<POINTER>>`. Of a link it takes the secret.
+    fn filled(&self, text: &str) -> String {
+        let Some((start, rest)) = text.split_once("<<") else { return text.to_owned() };
+        let (pointer, end) = rest.split_once(">>").unwrap();
+        let found = self.last_answer.pointer(pointer).and_then(Value::as_str).unwrap_or(pointer);
+        let quoted = json!(found.trim_start_matches("/set-password#")).to_string();
+        format!("{start}{}{}", quoted.trim_matches('"'), self.filled(end))
+    }
+
+    async fn send(&self, client: &Client, method: &str, path: &str, body: Vec<u8>) -> Answer {
+        client.send(method.parse::<Method>().unwrap(), &format!("{PREFIX}{}", self.filled(path)), body).await
+    }
+}
+
+/// The good value with one mistake in it, for each place that the schema has. A mistake has the
+/// right type where that allows one, so that a rule refuses it and not the parser.
+fn spoiled(document: &Value, schema: &Value, good: &Value) -> Vec<Value> {
+    let schema = resolved(document, schema);
+    if let Some(members) = schema["properties"].as_object() {
+        let with = |name: &str, bad: Value| {
+            let mut whole = good.as_object().cloned().unwrap_or_default();
+            whole.insert(name.to_owned(), bad);
+            Value::Object(whole)
+        };
+        let mut all = vec![with("no_such_member", json!(1))];
+        for (name, member) in members {
+            all.extend(spoiled(document, member, &good[name]).into_iter().map(|bad| with(name, bad)));
+        }
+        return all;
+    }
+    match schema["type"].as_str().or(schema["type"][0].as_str()) {
+        Some("integer" | "number") => vec![json!(60_000), json!(4_000_000_000_u64)],
+        Some("array") => {
+            let items = good.as_array().cloned().unwrap_or_default();
+            let after_the_good = |bad| Value::Array([items.clone(), vec![bad]].concat());
+            spoiled(document, &schema["items"], &good[0]).into_iter().map(after_the_good).collect()
+        }
+        _ => vec![json!("no such\u{1}thing!")],
+    }
+}
+
+fn resolved<'a>(document: &'a Value, schema: &'a Value) -> &'a Value {
+    if let Some(reference) = schema["$ref"].as_str() {
+        return resolved(document, document.pointer(reference.trim_start_matches('#')).unwrap());
+    }
+    let choices = schema.get("anyOf").or(schema.get("oneOf")).and_then(Value::as_array);
+    let chosen = choices.into_iter().flatten().find(|choice| choice["type"] != "null");
+    chosen.map_or(schema, |choice| resolved(document, choice))
+}
+
+/// The parameters in an operation's query, as the schema of an object.
+fn query_of(document: &Value, operation: &Value) -> Value {
+    let all =
+        operation["parameters"].as_array().unwrap().iter().map(|parameter| resolved(document, parameter));
+    let in_query = all.filter(|parameter| parameter["in"] == "query");
+    let member =
+        |parameter: &Value| (parameter["name"].as_str().unwrap().to_owned(), parameter["schema"].clone());
+    json!({ "properties": Map::from_iter(in_query.map(member)) })
+}
+
+fn query_text(members: &Value) -> String {
+    let pairs = members.as_object().unwrap().iter().map(|(name, value)| {
+        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        format!("{name}={}", String::from_iter(text.bytes().map(|byte| format!("%{byte:02x}"))))
+    });
+    Vec::from_iter(pairs).join("&")
+}
