@@ -314,6 +314,7 @@ impl Viewer<'_> {
             E::ReachabilityLost(event) => subject(&event.subject),
             E::RenewalRescheduled(event) => event.server.as_ref().is_some_and(subject),
             E::HookLimitFound(_) => false,
+            E::EncryptionSet(_) | E::EncryptionObserved(_) => false,
             E::CallHabitsLearned(event) => subject(&event.subject),
             E::PartitionTollsSet(set) => partition(&set.partition),
             E::BridgeObserved(event) => network(&event.network),

@@ -56,8 +56,8 @@ pub use self::repository::{
     RepositorySecrets, RepositorySession, StoredBackup,
 };
 pub use self::routing::{
-    Claim, ForwardedServer, HookResult, NAT_PORTS, Outside, Routing, RoutingReport, TunnelledNetwork,
-    is_hook_name, tunnel_address, tunnel_number,
+    Claim, EncryptedPeer, Encryption, ForwardedServer, HookResult, NAT_PORTS, Outside, Routing,
+    RoutingReport, TunnelledNetwork, is_hook_name, tunnel_address, tunnel_number,
 };
 pub use self::sentences::{FailureSentence, FallbackSentence, LackSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};

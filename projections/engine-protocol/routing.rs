@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::IpNet;
 pub use log_format::event::Outside;
-use log_format::event::{PortRange, Protocol};
+use log_format::event::{HostEncryption, Lane, PortRange, Protocol, TunnelKey};
 use log_format::ids::{HostId, VpsId};
 use serde::{Deserialize, Serialize};
 
@@ -54,6 +54,33 @@ pub struct Routing {
     /// How many other hosts have hooks that fail. All of them share the provider's limit.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub failing_hosts: u32,
+    /// `None`: no tunnel of this host is to be encrypted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub encryption: Option<Encryption>,
+}
+
+/// What a host needs to encrypt its tunnels. It makes its own keys.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Encryption {
+    /// The generation that its keys should reach.
+    pub generation: u32,
+    /// The hosts to which its tunnels are to be encrypted.
+    pub peers: Vec<EncryptedPeer>,
+}
+
+/// The other end of a tunnel that is to be encrypted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct EncryptedPeer {
+    /// The host.
+    pub host: HostId,
+    /// Its keys; none while it cannot encrypt.
+    pub keys: Vec<TunnelKey>,
+    /// The lane by which it sends to this host; `None`: it sends in clear text.
+    pub lane: Option<Lane>,
+    /// Whether both hosts have reported that they encrypt.
+    pub refuses_clear: bool,
 }
 
 const fn is_zero(count: &u32) -> bool {
@@ -63,7 +90,7 @@ const fn is_zero(count: &u32) -> bool {
 impl Routing {
     /// Whether there is nothing to do.
     pub const fn is_empty(&self) -> bool {
-        self.networks.is_empty() && self.hooks.is_empty()
+        self.networks.is_empty() && self.hooks.is_empty() && self.encryption.is_none()
     }
 
     /// The servers whose outside address this host holds.
@@ -147,6 +174,9 @@ pub struct RoutingReport {
     pub silent: Vec<HostId>,
     /// The ports that are not forwarded, since a program of the host listens on them.
     pub taken_ports: Vec<(Protocol, u16)>,
+    /// The keys and lanes that the kernel has; `None`: that is not known.
+    #[serde(default)]
+    pub encryption: Option<HostEncryption>,
     /// Why the kernel does not have all of it.
     pub problem: Option<String>,
 }

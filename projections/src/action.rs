@@ -132,6 +132,8 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::UnblockEnded | Kind::UsageRecorded => return None,
         Kind::QuotasSet => ("partition.set-quotas", &[("partition", "partition")]),
         Kind::OverbookingSet => ("capacity.set-overbooking", &[]),
+        Kind::EncryptionSet => ("network.set-encryption", &[]),
+        Kind::EncryptionObserved => return None,
         Kind::LimitsImposed => ("partition.set-limits", &[("partition", "partition")]),
         Kind::ChoicesFound => ("cluster.keep-choices", &[]),
         Kind::DefaultsSet => ("readiness.set-defaults", &[]),

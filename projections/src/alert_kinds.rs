@@ -117,6 +117,7 @@ kinds! {
     TrunksOff = "trunks-off", Warning, SET_UP, "Trunks Off";
     RouteMissing = "route-missing", Warning, SET_UP, "Route Missing";
     NetworkSplit = "network-split", Warning, SET_UP, "Network Split";
+    TunnelExposed = "tunnel-exposed", Warning, Some(60), "Tunnel Not Encrypted";
     FenceUnheard = "fence-unheard", Warning, Some(30), "Broadcasts Between Hosts Lost";
     CertificateFailing = "certificate-failing", Warning, SET_UP, "Certificate Failing";
     CertificateNameLost = "certificate-name-lost", Warning, Some(10), "Name of a Certificate Lost";

@@ -45,7 +45,7 @@ pub use self::own::{
 };
 pub use self::phones::{PhoneFacts, Side};
 pub use self::reachability::{forwards_lost_in_words, names_lost_in_words};
-pub use self::routes::{move_warning_in_words, unreachable_in_words};
+pub use self::routes::{exposure_in_words, move_warning_in_words, unreachable_in_words};
 pub use self::tracker::{Changes, Findings, Tracker};
 pub use crate::alert_kinds::{AlertKind, fits_an_event};
 use crate::decide::SYSTEM;

@@ -272,6 +272,8 @@ impl<'a> Subjects<'a> {
             E::ReachabilityLost(event) => self.server(&event.subject),
             E::RenewalRescheduled(event) => self.servers(&event.server),
             E::HookLimitFound(event) => self.host(event.host),
+            E::EncryptionObserved(event) => self.host(event.host),
+            E::EncryptionSet(_) => self,
             E::CallHabitsLearned(event) => self.server(&event.subject),
             E::PartitionTollsSet(event) => self.customers([&event.partition]),
             E::CertificateInstalled(event) => self.server(&event.subject),

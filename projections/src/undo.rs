@@ -223,6 +223,8 @@ impl Undo {
             | Kind::ImageUnpacked
             | Kind::CapacityMeasured
             | Kind::PoolJudged
+            | Kind::EncryptionSet
+            | Kind::EncryptionObserved
             | Kind::OverbookingSet
             | Kind::LeaseTermsSet
             | Kind::DrainSet

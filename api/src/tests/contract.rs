@@ -103,6 +103,7 @@ const READS: [(&str, &str); 81] = [
     ("/storage", "HostStorageList"),
     ("/templates", "TemplateList"),
     ("/networks", "VpsNetworkList"),
+    ("/tunnels", "Tunnels"),
     ("/schedules", "ScheduleList"),
     ("/schedules/nightly", "Schedule"),
     ("/schedules/nightly/runs", "RunList"),

@@ -147,6 +147,7 @@ words! {
         NotAContainer = "not_a_container",
         NotAMachine = "not_a_machine",
         CannotMoveLive = "cannot_move_live",
+        CannotEncrypt = "cannot_encrypt",
         TooManySnapshots = "too_many_snapshots",
         GuestUnreachable = "guest_unreachable",
         SiteUnreachable = "site_unreachable",

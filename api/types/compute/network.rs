@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::is_false;
+use crate::Time;
 use crate::cluster::HostName;
 
 /// An IP range from which virtual servers get their addresses.
@@ -215,4 +216,66 @@ pub struct PatchVpsNetwork {
     /// What keeps its copied servers on the wire. Only the provider chooses it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fence: Option<Fence>,
+}
+
+words! {
+    /// Which tunnels the hosts encrypt: those with a public address at one end, all, or none.
+    Encrypt { Public = "public", Always = "always", Never = "never" }
+}
+
+words! {
+    /// What the hosts have seen of a tunnel. An `exposed` one should be encrypted, and is not.
+    TunnelState {
+        Encrypted = "encrypted",
+        Clear = "clear",
+        Exposed = "exposed",
+        Down = "down",
+        Unknown = "unknown",
+    }
+}
+
+/// The tunnels between the hosts, and their encryption.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Tunnels {
+    pub encrypt: Encrypt,
+    /// One for each pair of hosts. Empty while no network needs a tunnel.
+    pub tunnels: Vec<Tunnel>,
+    /// The newest key of each host that has one.
+    pub keys: Vec<TunnelKey>,
+    /// The generation of keys that every host should reach.
+    pub generation: u32,
+}
+
+/// The tunnel between two hosts.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Tunnel {
+    pub hosts: Vec<HostName>,
+    pub state: TunnelState,
+    /// Why it is exposed, and what to do about it.
+    pub detail: Option<String>,
+}
+
+/// A host's newest key for WireGuard.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct TunnelKey {
+    pub host: HostName,
+    pub generation: u32,
+    pub since: Time,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PatchTunnels {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub encrypt: Option<Encrypt>,
+    /// Whether every host replaces its keys now. Calls go on meanwhile.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub rotate: bool,
 }

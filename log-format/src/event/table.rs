@@ -648,5 +648,9 @@ events! {
         0x0c81 KeysExposed(KeysExposed), schema 1, Audit, level 18;
         /// An authority has answered the revocation of a certificate.
         0x0c8a CertificateRevoked(CertificateRevoked), schema 1, Audit, level 18;
+        /// A user has chosen which tunnels are encrypted, or has asked for new keys.
+        0x0c82 EncryptionSet(EncryptionSet), schema 1, Audit, level 18;
+        /// A host has new keys, or its tunnels have changed their encryption.
+        0x0c83 EncryptionObserved(EncryptionObserved), schema 1, Control, level 18;
     }
 }

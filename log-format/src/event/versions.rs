@@ -106,6 +106,8 @@ pub enum Feature {
     GuardedHosts,
     /// Servers have rules for their inbound ports, and the telephone templates begin closed.
     InboundPorts,
+    /// Hosts encrypt their tunnels.
+    EncryptedTunnels,
 }
 
 impl Feature {
@@ -147,6 +149,7 @@ impl Feature {
             | Self::CallsSpared
             | Self::GuardedHosts
             | Self::InboundPorts
+            | Self::EncryptedTunnels
             | Self::ChosenSettings => 18,
         };
         Level::new(first) <= level

@@ -1,5 +1,6 @@
 //! Addresses that do not lead to their servers, and hosts that could not route them.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use log_format::event::{Alert, VpsNetwork};
 use log_format::ids::HostId;
 
 use super::{About, AlertKind, Findings, is_working};
-use crate::decide::{Follows, MoveWarning, Unreachable, Vps, VpsState};
+use crate::decide::{Follows, MoveWarning, TunnelState, Unreachable, Vps, VpsState, lack_in_words};
 use crate::read::Hosting;
 
 /// How long after a server's start a hook may be at work without an alert.
@@ -81,6 +82,47 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     {
         findings.found.extend(split(shown, network));
     }
+    find_exposed(shown, findings);
+}
+
+/// Why the tunnel between two hosts is not encrypted although it should be: the host to look at,
+/// the cause, and the remedy.
+pub fn exposure_in_words(shown: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, &'static str) {
+    let [first, _] = pair;
+    let Some((host, lack)) = shown.compute.first_lack(pair) else {
+        let remedy = "open the UDP ports 4787 and 4788 between the hosts, also in the provider's firewall, \
+            and let each host's firewall take port 4789 from the devices palisade-wg0 and palisade-wg1";
+        return (first, "no answer has come through WireGuard".to_owned(), remedy);
+    };
+    let (what, remedy) = lack_in_words(lack);
+    (host, format!("{} {what}", shown.host_name(host)), remedy)
+}
+
+/// One alert for each host to look at.
+fn find_exposed(shown: Hosting<'_>, findings: &mut Findings) {
+    let about = |host: HostId| About::host(host, &shown.host_name(host));
+    let mut exposed = BTreeMap::new();
+    for (pair, state) in shown.compute.tunnels() {
+        match state {
+            TunnelState::Exposed => {
+                let (host, cause, remedy) = exposure_in_words(shown, pair);
+                let (peers, ..) = exposed.entry(host).or_insert((Vec::new(), cause, remedy));
+                peers.extend(pair.into_iter().filter(|peer| *peer != host).map(|peer| shown.host_name(peer)));
+            }
+            TunnelState::Down | TunnelState::Unknown => {
+                let (host, ..) = exposure_in_words(shown, pair);
+                findings.undecided.insert(about(host).id(AlertKind::TunnelExposed));
+            }
+            TunnelState::Encrypted | TunnelState::Clear => {}
+        }
+    }
+    for (host, (peers, cause, remedy)) in exposed {
+        let about = about(host);
+        let text =
+            format!("calls between {} and {} travel in clear text: {cause}", about.name(), peers.join(", "));
+        findings.undecided.remove(&about.id(AlertKind::TunnelExposed));
+        findings.found.push(about.alert(AlertKind::TunnelExposed, &text, remedy));
+    }
 }
 
 fn unreachable(vps: &Vps, address: IpAddr, cause: Unreachable) -> Alert {
@@ -94,7 +136,7 @@ fn unreachable(vps: &Vps, address: IpAddr, cause: Unreachable) -> Alert {
         Unreachable::HostDown => {
             format!("bring that host back, or add the forwards of {forwards} at another address")
         }
-        Unreachable::TunnelDown => "let the hosts reach each other on UDP port 4789".to_owned(),
+        Unreachable::TunnelDown => "let the hosts reach each other on the UDP ports 4787 to 4789".to_owned(),
         Unreachable::PortInUse => format!("compare {forwards} with `ss -lnptu` on the host"),
         Unreachable::NoNetwork => format!("give it its former address, or remove the forwards of {forwards}"),
     };
@@ -122,7 +164,7 @@ fn tunnel(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
         about.alert(
             AlertKind::TunnelDown,
             &text,
-            "open UDP port 4789 between the hosts, also in the provider's firewall; if the task vps_routing fails, fix that first",
+            "open the UDP ports 4787 to 4789 between the hosts, also in the provider's firewall; if the task vps_routing fails, fix that first",
         )
     })
 }

@@ -4,11 +4,35 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use engine_protocol::{Claim, ForwardedServer, Routing, RoutingReport, TunnelledNetwork};
-use log_format::event::{Forwards, HostFault, VpsNetwork};
+use engine_protocol::{
+    Claim, EncryptedPeer, Encryption, ForwardedServer, Routing, RoutingReport, TunnelledNetwork,
+};
+use ipnet::IpNet;
+use log_format::event::{Encrypt, Feature, Forwards, HostFault, VpsNetwork};
 use log_format::ids::HostId;
 
 use crate::decide::{Compute, Holder, Report, Vps};
+
+/// The ranges that the internet does not route: private ones, those of carriers' NAT, of one link
+/// or machine, and those for documentation and benchmarks.
+const UNROUTED: [&str; 16] = [
+    "10.0.0.0/8",
+    "172.16.0.0/12",
+    "192.168.0.0/16",
+    "100.64.0.0/10",
+    "127.0.0.0/8",
+    "169.254.0.0/16",
+    "192.0.2.0/24",
+    "198.51.100.0/24",
+    "203.0.113.0/24",
+    "198.18.0.0/15",
+    "0.0.0.0/8",
+    "fc00::/7",
+    "fe80::/10",
+    "::/127",
+    "2001:db8::/32",
+    "3fff::/20",
+];
 
 /// The routing of one host. `peers` has the hosts' addresses in the cluster.
 pub fn routing(
@@ -52,6 +76,7 @@ pub fn routing(
     Routing {
         host,
         host_name,
+        encryption: encryption(compute, host, &peers),
         peers,
         networks: tunnelled.into_iter().map(network).collect(),
         masqueraded: with_nat.map(|network| network.range).collect(),
@@ -60,6 +85,36 @@ pub fn routing(
         hooks: hooks.into_iter().collect(),
         failing_hosts: compute.others_with_failing_hooks(host),
     }
+}
+
+fn is_public(address: IpAddr) -> bool {
+    let mut ranges = UNROUTED.iter().filter_map(|range| range.parse::<IpNet>().ok());
+    !ranges.any(|range| range.contains(&address.to_canonical()))
+}
+
+/// It is planned before any network needs a tunnel, so that the log knows what a host lacks.
+fn encryption(compute: &Compute, host: HostId, hosts: &[(HostId, IpAddr)]) -> Option<Encryption> {
+    if !compute.has(Feature::EncryptedTunnels) {
+        return None;
+    }
+    let is_here_public = hosts.iter().any(|(other, address)| *other == host && is_public(*address));
+    let is_wanted = |address: IpAddr| match compute.encrypts() {
+        Encrypt::Public => is_here_public || is_public(address),
+        Encrypt::Always => true,
+        Encrypt::Never => false,
+    };
+    let peer = |other: HostId| {
+        let lane = compute.lane_between(other, host);
+        EncryptedPeer {
+            host: other,
+            keys: compute.encryption_of(other).map(|seen| seen.keys.clone()).unwrap_or_default(),
+            lane,
+            refuses_clear: lane.is_some() && compute.lane_between(host, other).is_some(),
+        }
+    };
+    let wanted = hosts.iter().filter(|(other, address)| *other != host && is_wanted(*address));
+    let peers = Vec::from_iter(wanted.map(|(other, _)| peer(*other)));
+    (!peers.is_empty()).then(|| Encryption { generation: compute.key_generation(), peers })
 }
 
 /// The addresses that should lead to a host, by the priority of their servers.
@@ -121,11 +176,13 @@ pub fn news(compute: &Compute, host: HostId, seen: RoutingReport) -> Vec<Report>
         let limit = seen.hook_limits.iter().find(|(name, _)| *name == hook).map(|(_, limit)| *limit);
         compute.is_limit_news(host, &hook, limit).then_some(Report::HookLimit(hook, limit))
     });
+    let encryption = seen.encryption.filter(|encryption| compute.is_encryption_news(host, encryption));
     seen.results
         .into_iter()
         .filter(|result| compute.is_hook_news(host, result))
         .map(Report::Hook)
         .chain(faults)
         .chain(limits)
+        .chain(encryption.map(Report::Encryption))
         .collect()
 }

@@ -2,16 +2,17 @@
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    Absence, BridgeState, CertificateChange, ComputeEvent, Condition, FaultObserved, GuestAccess, HostFault,
-    ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, OutageEnded, PoolChange, PurgeCause, Resource,
-    RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, VpsChanged, VpsEntered, Whereabouts,
+    Absence, BridgeState, CertificateChange, ComputeEvent, Condition, Encrypt, FaultObserved, GuestAccess,
+    HostFault, ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, OutageEnded, PoolChange, PurgeCause,
+    Resource, RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, VpsChanged, VpsEntered,
+    Whereabouts,
 };
 use log_format::ids::{HostId, JobId};
 use log_format::time::seconds_in_words;
 
 use super::account_text::named;
 use super::event_text::{counted, did};
-use crate::decide::{amount_in_words, link_mbps};
+use crate::decide::{amount_in_words, lack_in_words, link_mbps};
 use crate::moment::moment;
 
 const fn why(cause: PurgeCause) -> &'static str {
@@ -220,6 +221,21 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             set.mode.map_or("the cluster's mode", |mode| mode.name()),
             set.always_call.0.len()
         ),
+        ComputeEvent::EncryptionSet(set) => {
+            let which = match set.encrypt {
+                Encrypt::Public => "Tunnels over public addresses are",
+                Encrypt::Always => "All tunnels are",
+                Encrypt::Never => "No tunnel is",
+            };
+            format!("{which} to be encrypted, with keys from generation {} on.", set.generation)
+        }
+        ComputeEvent::EncryptionObserved(observed) => {
+            let encrypted = observed.seen.tunnels.iter().filter(|end| end.lane.is_some()).count();
+            match observed.seen.lack {
+                Some(lack) => format!("{} {}.", host(observed.host), lack_in_words(lack).0),
+                None => format!("{} encrypts {}.", host(observed.host), counted(encrypted as u64, "tunnel")),
+            }
+        }
         ComputeEvent::HookLimitFound(found) => {
             let limit = found
                 .requests_an_hour

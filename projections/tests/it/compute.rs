@@ -13,6 +13,7 @@ mod commands;
 mod copies;
 mod defaults;
 mod drain;
+mod encryption;
 mod exposed_keys;
 mod failover;
 mod faults;

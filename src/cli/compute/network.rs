@@ -1,10 +1,13 @@
 //! `palisade network`: the ranges from which virtual servers get their addresses.
 
-use api_types::compute::{Fence, Follows, PatchVpsNetwork, PostVpsNetwork, VpsNetwork};
+use api_types::compute::{
+    Encrypt, Fence, Follows, PatchTunnels, PatchVpsNetwork, PostVpsNetwork, Tunnel, Tunnels, VpsNetwork,
+};
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::Opening;
 
 use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty, word};
+use crate::ask::{Received, get};
 use crate::print::plain;
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format, Host, output};
@@ -51,6 +54,15 @@ const TABLE: Table<VpsNetwork, 16> = Table {
     empty: "no networks; `palisade network add LAN 10.1.0.0/24` adds one",
 };
 
+const TUNNEL_TABLE: Table<Tunnel, 3> = Table {
+    headings: ["BETWEEN", "STATE", "DETAIL"],
+    row: |tunnel| {
+        let names = Vec::from_iter(tunnel.hosts.iter().map(|host| host.name.as_str()));
+        [plain(&names.join(" and ")), plain(tunnel.state.as_str()), text_or_empty(tunnel.detail.as_ref())]
+    },
+    empty: "no tunnels; they come with a second host and a network of the cluster's own",
+};
+
 #[derive(Subcommand)]
 pub enum Command {
     /// Add a network for virtual servers
@@ -67,8 +79,8 @@ pub enum Command {
         /// Whether guests reach other networks under their host's address
         #[arg(long, value_parser = ["on", "off"], group = "changes")]
         nat: Option<String>,
-        /// Join the hosts' bridges over VXLAN, which is not encrypted. For your own bridge: whether
-        /// the hosts share a switch
+        /// Join the hosts' bridges by tunnels. For your own bridge: whether the hosts share a
+        /// switch
         #[arg(long, value_parser = ["on", "off"], group = "changes")]
         span: Option<String>,
         /// What keeps a replicated server on the network. gateway: it stays while the gateway's
@@ -96,6 +108,18 @@ pub enum Command {
     },
     /// Remove a network that no server uses. Its bridge stays until the host's next boot
     Remove(NameArguments),
+    /// Show the tunnels between the hosts and whether each is encrypted, or change that
+    Tunnels {
+        /// Which tunnels the hosts encrypt with WireGuard. public, the default: those with a public
+        /// address at one end
+        #[arg(long, value_parser = ["public", "always", "never"])]
+        encrypt: Option<String>,
+        /// Replace the keys of all hosts now, which they otherwise do every 30 days. Calls go on
+        #[arg(long)]
+        rotate: bool,
+        #[command(flatten)]
+        list: List,
+    },
 }
 
 #[derive(Args)]
@@ -239,6 +263,36 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             submit_empty(host, "DELETE", &resource_path("networks", name))?;
             println!("removed the network {name}");
         }
+        Command::Tunnels { encrypt, rotate, list } => {
+            tunnels(&PatchTunnels { encrypt: word(encrypt), rotate: *rotate }, list)?;
+        }
+    }
+    Ok(())
+}
+
+fn tunnels(form: &PatchTunnels, List { format, host }: &List) -> Result<(), Failure> {
+    if *form != PatchTunnels::default() {
+        submit(host, "PATCH", "/tunnels", form)?;
+        if *format == Format::Text {
+            println!("the hosts follow within seconds; `palisade network tunnels` shows what they see");
+            return Ok(());
+        }
+    }
+    if *format == Format::Json {
+        output::indented(&get::<Received<Tunnels>>(host, "/tunnels")?);
+        return Ok(());
+    }
+    let Tunnels { encrypt, tunnels, keys, generation } = get(host, "/tunnels")?;
+    TUNNEL_TABLE.print_text(&tunnels);
+    match encrypt {
+        Encrypt::Public => println!("tunnels over public addresses are to be encrypted"),
+        Encrypt::Always => println!("all tunnels are to be encrypted"),
+        Encrypt::Never => println!("no tunnel is to be encrypted"),
+        Encrypt::Other(_) => {}
+    }
+    for key in keys {
+        let waits = if key.generation < generation { ", and is to get new ones" } else { "" };
+        println!("{} has its keys since {}{waits}", plain(&key.host.name), plain(&key.since.0));
     }
     Ok(())
 }
@@ -353,7 +407,9 @@ fn print_following(network: &VpsNetwork) {
             "an address follows its server if BIRD or FRR announces the kernel's table 7100 on each host"
         );
     } else if network.follows == Follows::Tunnel {
-        println!("it spans the hosts by VXLAN on UDP port 4789, which is not encrypted");
+        println!(
+            "it spans the hosts by tunnels on the UDP ports 4787 to 4789; see `palisade network tunnels`"
+        );
     } else if network.follows == Follows::No {
         let when =
             if network.own == Some(true) { "to join the hosts" } else { "if the hosts share a switch" };

@@ -55,6 +55,7 @@ const RTN_UNICAST: u8 = 1;
 const RTM_F_CLONED: u32 = 0x200;
 const NDA_DST: u16 = 1;
 const NDA_LLADDR: u16 = 2;
+const NUD_REACHABLE: u16 = 2;
 const NETNSA_NSID: u16 = 1;
 const NETNSA_FD: u16 = 3;
 /// Selects the type in a netlink attribute's type field; the two highest bits are flags.
@@ -172,6 +173,17 @@ pub(super) fn neighbours() -> io::Result<Vec<(IpAddr, Mac)>> {
         let attributes = body.get(NEIGHBOUR_BYTES..)?;
         let mac = attribute(attributes, NDA_LLADDR)?.try_into().ok().map(Mac)?;
         Some((parse_prefix(attribute(attributes, NDA_DST)?, 0)?.addr(), mac))
+    })
+}
+
+/// Those of one interface, each with whether it has lately answered a request of this host.
+pub(super) fn neighbours_on(link: u32) -> io::Result<Vec<(IpAddr, bool)>> {
+    query_kernel((RTM_GETNEIGH, NLM_F_DUMP), &[0; NEIGHBOUR_BYTES], |body| {
+        let attributes = body.get(NEIGHBOUR_BYTES..)?;
+        attribute(attributes, NDA_LLADDR)?;
+        let address = parse_prefix(attribute(attributes, NDA_DST)?, 0)?.addr();
+        let state = u16::from_ne_bytes(*body.get(8..)?.first_chunk()?);
+        (read_u32(body.get(4..))? == link).then_some((address, state == NUD_REACHABLE))
     })
 }
 

@@ -2,20 +2,25 @@
 //! docs/internals/routing.md gives the reasons.
 
 pub(crate) mod announced;
+mod encryption;
 mod errors;
 mod flows;
 mod routes;
 mod rules;
 pub(crate) mod tunnels;
+mod wireguard;
 
 use std::io::Write;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use engine_protocol::Routing;
-use log_format::event::{Problem, Protocol};
+use log_format::event::{HostEncryption, Problem, Protocol};
 
+use self::encryption::Encryptor;
 use self::routes::Routes;
 use self::tunnels::Underlay;
+use self::wireguard::Layout;
 use super::netlink::{self, Link};
 use super::{nat, nftables, sockets};
 use crate::context::CallContext;
@@ -36,6 +41,9 @@ pub(crate) struct Kernel {
     /// What `nft` listed just after that script.
     listing: String,
     routes: Routes,
+    encryptor: Encryptor,
+    /// The encryption that the kernel was last given in full.
+    encryption: Option<HostEncryption>,
 }
 
 /// All on which the kernel's state depends.
@@ -44,11 +52,13 @@ struct Seen {
     routing: Routing,
     links: Vec<Link>,
     taken_ports: Vec<(Protocol, u16)>,
+    lanes: Layout,
 }
 
 impl Kernel {
-    /// `tag` tells this service's tables from those of other services on the machine.
-    pub(crate) fn new(tag: &str) -> Self {
+    /// `tag` tells this service's tables from those of other services on the machine. `keys` is the
+    /// file for the private keys of the tunnels.
+    pub(crate) fn new(tag: &str, keys: PathBuf) -> Self {
         let table = format!("palisade_routing_{tag}");
         Self {
             table,
@@ -56,20 +66,36 @@ impl Kernel {
             script: String::new(),
             listing: String::new(),
             routes: Routes::default(),
+            encryptor: Encryptor::open(keys),
+            encryption: None,
         }
+    }
+
+    /// What this host sees of its encryption; `None`: the kernel has not taken it yet.
+    pub(crate) fn encryption(&self) -> Option<HostEncryption> {
+        self.encryption.clone()
+    }
+
+    /// Why keys or lanes could not be renewed. The tunnels go on with the present ones.
+    pub(crate) fn problem_with_keys(&self) -> Option<Problem> {
+        self.encryptor.problem.clone()
     }
 
     /// It starts no program unless something has changed, or a repair is due.
     pub(crate) fn follow(&mut self, routing: &Routing) -> Result<(), Problem> {
-        let seen = Seen { routing: routing.clone(), links: links()?, taken_ports: taken_ports(routing) };
+        let present = links()?;
+        let underlay = Underlay::of(routing, &present)?;
+        let (lanes, encryption) = self.encryptor.plan(routing.encryption.as_ref(), &underlay, &present);
+        let seen =
+            Seen { routing: routing.clone(), links: present, taken_ports: taken_ports(routing), lanes };
         let has_tables = nftables::chains(&self.table).is_ok_and(|chains| !chains.is_empty());
         let is_flushed = !has_tables && !self.listing.is_empty();
         let last = self.applied.take().filter(|(_, at)| at.elapsed() < REPAIR_INTERVAL && !is_flushed);
         if last.as_ref().is_some_and(|(last, _)| *last == seen) {
             self.applied = last;
+            self.encryption = Some(encryption);
             return Ok(());
         }
-        let underlay = Underlay::of(routing, &seen.links)?;
         let mut outcome = tunnels::shape_bridges(routing, &underlay, &seen.links);
         let routed = routing
             .networks
@@ -79,9 +105,13 @@ impl Kernel {
         let is_needed = !underlay.peers.is_empty() || !routed.is_empty();
         if is_needed {
             // No tunnel opens its port before the rules guard it.
-            let script = rules::script(&self.table, routing, &underlay, &seen.links, &seen.taken_ports);
+            let script = rules::script(&self.table, routing, &underlay, &seen.links, &seen.taken_ports)
+                + &rules::of_lanes(&self.table, &seen.lanes, &underlay);
             self.load(script, last.is_none(), routing)?;
         }
+        let encrypted = wireguard::follow(&seen.lanes, &underlay, &seen.links);
+        self.encryption = encrypted.is_ok().then_some(encryption);
+        outcome = outcome.and(encrypted);
         if is_needed || has_tables {
             outcome = outcome
                 .and(tunnels::follow(routing, &underlay, &seen.links))

@@ -23,6 +23,8 @@ use crate::records::{self, held};
 
 /// The file in the service's folder with the last routing.
 const FILE: &str = "routing.json";
+/// The file there with the private keys of the tunnels.
+const KEY_FILE: &str = "tunnel-keys.json";
 /// How often the service looks whether interfaces or rules have changed.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// How often it looks whether a server has started or ended, or its lease.
@@ -45,7 +47,7 @@ impl Router {
             // The host sends it again, if a power cut has damaged the record.
             wanted: Mutex::new(records::read(&path).ok().flatten().map(Arc::new)),
             path,
-            kernel: Mutex::new(Kernel::new(&places.tag)),
+            kernel: Mutex::new(Kernel::new(&places.tag, places.directory.join(KEY_FILE))),
             hooks: Mutex::new(Hooks::new(places.directory.join(folder::HOOKS))),
             unannounced: Mutex::default(),
         }
@@ -71,6 +73,8 @@ impl Router {
             outcome = records::replace_without_sync(&self.path, &*routing);
         }
         let problem = outcome.and(self.follow()).err().or_else(|| held(&self.unannounced).clone());
+        let problem = problem.or_else(|| held(&self.kernel).problem_with_keys());
+        let encryption = held(&self.kernel).encryption();
         let (results, missing_hooks, hook_limits) = {
             let hooks = held(&self.hooks);
             (
@@ -86,6 +90,7 @@ impl Router {
             has_bgp: routing.networks.iter().any(|network| network.is_routed) && sockets::has_bgp_session(),
             silent: tunnels::silent_hosts(&routing)?,
             taken_ports: routing::taken_ports(&routing),
+            encryption,
             problem: problem.map(|problem| problem.detail),
         })
     }

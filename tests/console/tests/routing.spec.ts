@@ -81,7 +81,8 @@ test(
     await write(page, 'POST', '/networks', { name: 'INNER', range: '10.79.0.0/24' });
     await page.reload();
     const inner = page.getByRole('row', { name: /^INNER/ });
-    await expect(inner).toContainText('VXLAN, not encrypted');
+    await expect(inner).toContainText('by tunnels');
+    await expect(page.getByRole('region', { name: 'Tunnels' })).toContainText('over public addresses');
     await page.getByRole('button', { name: 'Edit INNER' }).click();
     await dialog.getByLabel('Join the hosts by tunnels').uncheck();
     await dialog.getByRole('button', { name: 'Save' }).click();

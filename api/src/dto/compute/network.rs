@@ -1,13 +1,16 @@
 //! API responses about the IP networks of virtual servers.
 
 use api_types::compute::{
-    Fence, MissingBridge, MoveWarning, NetworkPath, Unreachable, VpsForward, VpsNetwork,
+    Fence, MissingBridge, MoveWarning, NetworkPath, Tunnel, TunnelKey, Tunnels, Unreachable, VpsForward,
+    VpsNetwork,
 };
 use log_format::event;
+use log_format::ids::HostId;
 use projections::alerts::{
-    forwards_lost_in_words, move_warning_in_words, names_lost_in_words, unreachable_in_words,
+    exposure_in_words, forwards_lost_in_words, move_warning_in_words, names_lost_in_words,
+    unreachable_in_words,
 };
-use projections::decide::Vps;
+use projections::decide::{TunnelState, Vps};
 
 use super::{ComputeView, escape_for_display, hosts_for_servers};
 
@@ -33,6 +36,28 @@ impl ComputeView<'_> {
             decoys: false,
             next_free_address: None,
             ..shown
+        }
+    }
+
+    pub(crate) fn tunnels(self) -> Tunnels {
+        let compute = self.compute;
+        let tunnel = |(pair, state): ([HostId; 2], TunnelState)| Tunnel {
+            hosts: pair.map(|host| self.host(host)).into(),
+            state: state.name().into(),
+            detail: (state == TunnelState::Exposed).then(|| {
+                let (_, cause, remedy) = exposure_in_words(*self, pair);
+                format!("{cause}; {remedy}")
+            }),
+        };
+        let key = |host| {
+            let generation = compute.encryption_of(host)?.generation()?;
+            Some(TunnelKey { host: self.host(host), generation, since: compute.key_since(host)?.into() })
+        };
+        Tunnels {
+            encrypt: compute.encrypts().name().into(),
+            tunnels: compute.tunnels().into_iter().map(tunnel).collect(),
+            keys: compute.tunnel_hosts().filter_map(key).collect(),
+            generation: compute.key_generation(),
         }
     }
 

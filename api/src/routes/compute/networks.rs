@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
-use api_types::compute::{Fence, PatchVpsNetwork, PostVpsNetwork};
+use api_types::compute::{Fence, PatchTunnels, PatchVpsNetwork, PostVpsNetwork};
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::ImageOffer;
 use log_format::event::{
-    AddressSpan, NetworkFence, NetworkPolicy, NetworkServices, Opening, Privilege, VpsNetwork,
+    AddressSpan, Encrypt, NetworkFence, NetworkPolicy, NetworkServices, Opening, Privilege, VpsNetwork,
 };
 use projections::decide::{
     ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand, SYSTEM, quoted,
@@ -30,6 +30,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/networks", |call| Box::pin(add_network(call))).may(Privilege::StorageEdit),
     Route::patch("/networks/{name}", |call| Box::pin(change_network(call))).may(Privilege::StorageEdit),
     Route::delete("/networks/{name}", |call| Box::pin(remove_network(call))).may(Privilege::StorageEdit),
+    Route::get("/tunnels", |call| Box::pin(show_tunnels(call))).may(Privilege::HostRead),
+    Route::patch("/tunnels", |call| Box::pin(change_tunnels(call))).may(Privilege::StorageEdit),
 ];
 
 async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
@@ -221,4 +223,22 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
 async fn remove_network(call: Call) -> Result<Response, ApiError> {
     let name = call.path_value("name").to_owned();
     call.submit_compute(StatusCode::OK, ComputeCommand::RemoveNetwork(name)).await
+}
+
+async fn show_tunnels(mut call: Call) -> Result<Response, ApiError> {
+    let context = ReadContext::of_provider(&mut call).await?;
+    let now = context.now();
+    context.json(&context.view(|views| ComputeView::new(views, now).tunnels()))
+}
+
+fn parse_encrypt(typed: &str) -> Result<Encrypt, ApiError> {
+    let advice = || format!("{} is not public, always or never", quoted(typed));
+    Encrypt::from_name(typed).ok_or_else(|| ApiError::invalid_field("encrypt", advice()))
+}
+
+async fn change_tunnels(mut call: Call) -> Result<Response, ApiError> {
+    let PatchTunnels { encrypt, rotate } = call.json().await?;
+    let encrypt = encrypt.map(|typed| parse_encrypt(typed.as_str())).transpose()?;
+    let command = RoutingCommand::SetEncryption { encrypt, rotates: rotate };
+    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(command)).await
 }

@@ -100,8 +100,15 @@ pub(super) fn events() -> Vec<Event> {
         OutageEnded { outage, until: Timestamp::from_seconds(1_767_323_073), calls_cut: Some(2) }.into()
     });
     let (job, output) = (JobId::new([0xe2; 16]), Output::UnpackedExport(541 << 20));
-    [&others[..], &purges, &outages, &updates(), &[JobStepDone { job, step: Step::Unpack, output }.into()]]
-        .concat()
+    [
+        &others[..],
+        &purges,
+        &outages,
+        &updates(),
+        &encryption(),
+        &[JobStepDone { job, step: Step::Unpack, output }.into()],
+    ]
+    .concat()
 }
 
 pub(super) fn inbound_ports() -> Vec<Event> {
@@ -139,4 +146,18 @@ fn updates() -> Vec<Event> {
         JobPlanned { job, steps, cause: None }.into(),
         JobStepDone { job, step: Step::RunCommand, output: Output::Ran(Box::new(run)) }.into(),
     ]
+}
+
+fn encryption() -> Vec<Event> {
+    let host = HostId::new(4);
+    let keys = vec![TunnelKey { generation: 3, public: [0x6b; 32] }];
+    let lanes = (1..).zip([Some(Lane::Even), Some(Lane::Odd), None]);
+    let tunnels = lanes.map(|(peer, lane)| TunnelEnd { peer: HostId::new(peer), lane }).collect();
+    let working = EncryptionObserved { host, seen: HostEncryption { lack: None, keys, tunnels } };
+    let lacking = EncryptionLack::ALL.map(|lack| {
+        EncryptionObserved { host, seen: HostEncryption { lack: Some(lack), ..HostEncryption::default() } }
+            .into()
+    });
+    let chosen = Encrypt::ALL.map(|encrypt| EncryptionSet { encrypt, generation: 5 }.into());
+    [&[working.into()][..], &lacking, &chosen].concat()
 }

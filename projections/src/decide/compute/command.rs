@@ -345,6 +345,8 @@ pub enum Choice {
     Restart(VpsId),
     /// The public addresses of the reporting host's machine.
     PublicAddresses(Vec<IpAddr>),
+    /// The keys of the reporting host, and which of its tunnels it encrypts.
+    Encryption(log_format::event::HostEncryption),
 }
 
 /// A command about virtual servers.

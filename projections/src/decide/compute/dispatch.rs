@@ -135,6 +135,7 @@ fn dispatch_routing(rules: &Rules<'_>, asked: RoutingCommand) -> Decided {
             rules.add_network(network, services, policy, routing)
         }
         RoutingCommand::Change { name, spans, on_move } => rules.change_routing(&name, spans, on_move),
+        RoutingCommand::SetEncryption { encrypt, rotates } => rules.set_encryption(encrypt, rotates),
         RoutingCommand::SetFence(name, fence) => rules.set_fence(&name, fence),
         RoutingCommand::SetReach(name, reaches) => rules.set_reach(&name, reaches),
         RoutingCommand::AddForward(vps, forward, at) => rules.add_forward(vps, forward, at),

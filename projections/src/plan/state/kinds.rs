@@ -44,6 +44,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::AlertMailsChosen
         | Kind::LicenseApplied
         | Kind::LicenseRemoved
+        | Kind::EncryptionSet
         | Kind::OverbookingSet
         | Kind::BillingZoneSet => Keeping::History,
         // Users and their rights.
@@ -195,6 +196,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::CapacityMeasured
         | Kind::PoolJudged
         | Kind::PathProbed
+        | Kind::EncryptionObserved
         | Kind::HookLimitFound
         | Kind::RepositoryCheckBegun
         | Kind::RepositoryExamined

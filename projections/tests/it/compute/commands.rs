@@ -445,7 +445,7 @@ fn move_batch() -> ComputeCommand {
     ComputeCommand::Batch(BatchCommand::Order(work, vec![VPS]))
 }
 
-fn further_routing_commands() -> [ComputeCommand; 5] {
+fn further_routing_commands() -> [ComputeCommand; 7] {
     let ports = projections::decide::PortsChange {
         open: vec![(Protocol::Tcp, PortRange::single(22))],
         from: vec![log_format::event::OpenTo::Phones],
@@ -459,6 +459,11 @@ fn further_routing_commands() -> [ComputeCommand; 5] {
         ComputeCommand::Routing(remove),
         ComputeCommand::Routing(RoutingCommand::MoveForwards(VPS, Some(routing::PUBLIC))),
         ComputeCommand::Routing(RoutingCommand::ChangePorts(VPS, ports)),
+        ComputeCommand::Routing(RoutingCommand::SetEncryption {
+            encrypt: Some(Encrypt::Always),
+            rotates: true,
+        }),
+        ComputeCommand::Report(super::encryption::sending(TWO, Some(Lane::Odd))),
     ]
 }
 

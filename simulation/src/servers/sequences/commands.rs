@@ -42,6 +42,7 @@ commands! {
     "RemoveForward": Asked::Routing(RoutingCommand::RemoveForward(..)) => DRAWN;
     "MoveForwards": Asked::Routing(RoutingCommand::MoveForwards(..)) => DRAWN;
     "ChangePorts": Asked::Routing(RoutingCommand::ChangePorts(..)) => DRAWN;
+    "SetEncryption": Asked::Routing(RoutingCommand::SetEncryption { .. }) => NO_SERVER;
     "Create": Asked::Create(..) => DRAWN;
     "CreateAnywhere": Asked::CreateAnywhere(..) => DRAWN;
     "SetDefaults": Asked::SetDefaults(_) => DRAWN;

@@ -10,6 +10,7 @@ use log_format::event::{Forward, NetworkRouting, Protocol};
 
 use super::errors::{self, Sender};
 use super::tunnels::{BETWEEN_HOSTS, Underlay, VNI_PREFIX};
+use super::wireguard::Layout;
 use crate::network::netlink::Link;
 use crate::network::ports::TUNNEL_GROUP;
 
@@ -75,7 +76,7 @@ pub(super) fn script(
         ("$FROM_HOSTS", underlay.peers.values().map(to_own).collect()),
         ("$ANSWERING", by_server("iifgroup $GROUP ip saddr", "answer", routing.held().collect())),
         ("$LEAVING", leaving(routing)),
-        ("$IS_TUNNEL", format!("udp dport {} @th,96,8 {VNI_PREFIX}", NetworkRouting::PORT)),
+        ("$IS_TUNNEL", is_tunnel()),
         ("$BETWEEN_HOSTS", BETWEEN_HOSTS.to_owned()),
         ("$TUNNELS", TUNNEL_GROUP.to_string()),
         ("$GROUP", NetworkRouting::DEVICE_GROUP.to_string()),
@@ -86,6 +87,15 @@ pub(super) fn script(
         + &words
             .iter()
             .fold(include_str!("rules.nft").to_owned(), |text, (word, value)| text.replace(word, value))
+}
+
+/// The commands that follow [`script`] where tunnels are encrypted.
+pub(super) fn of_lanes(table: &str, lanes: &Layout, underlay: &Underlay) -> String {
+    lanes.rules(underlay).replace("$IS_TUNNEL", &is_tunnel()).replace("$TABLE", table)
+}
+
+fn is_tunnel() -> String {
+    format!("udp dport {} @th,96,8 {VNI_PREFIX}", NetworkRouting::PORT)
 }
 
 fn name(chain: &str, address: IpAddr) -> String {

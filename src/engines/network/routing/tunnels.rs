@@ -29,17 +29,21 @@ const MIN_MTU: u32 = 1_280;
 /// The bytes that VXLAN adds over IPv4, and over IPv6.
 const OVERHEAD: (u32, u32) = (50, 70);
 /// The entry of a tunnel's table that gets broadcasts, and frames for unknown addresses.
-const FLOODED: &str = "00:00:00:00:00:00";
-const DISCARD_PORT: u16 = 9;
+pub(super) const FLOODED: &str = "00:00:00:00:00:00";
+pub(super) const DISCARD_PORT: u16 = 9;
 
 /// The network between the hosts.
 pub(super) struct Underlay {
+    /// This host.
+    pub(super) host: HostId,
     /// This host's address in the cluster; `None` behind a provider's NAT.
     pub(super) local: Option<IpAddr>,
     /// The hosts on other machines. Those on this one share its bridges.
     pub(super) peers: BTreeMap<HostId, IpAddr>,
     /// The MTU that is left for guests.
     pub(super) mtu: u32,
+    /// That of the interface with this host's address.
+    pub(super) link_mtu: u32,
 }
 
 impl Underlay {
@@ -59,13 +63,13 @@ impl Underlay {
             .iter()
             .find(|link| local.is_some_and(|own| own.link == Some(link.number)) && link.name != "lo");
         let overhead = if own.is_some_and(|own| own.is_ipv6()) { OVERHEAD.1 } else { OVERHEAD.0 };
+        let link_mtu = device.map_or(ETHERNET_MTU, |link| link.mtu);
         Ok(Self {
+            host: routing.host,
             local: local.map(|own| own.net.addr()),
             peers: routing.peers.iter().copied().filter(is_remote).collect(),
-            mtu: device
-                .map_or(ETHERNET_MTU, |link| link.mtu)
-                .saturating_sub(overhead)
-                .clamp(MIN_MTU, ETHERNET_MTU),
+            mtu: link_mtu.saturating_sub(overhead).clamp(MIN_MTU, ETHERNET_MTU),
+            link_mtu,
         })
     }
 
@@ -148,7 +152,7 @@ pub(super) fn follow(routing: &Routing, underlay: &Underlay, links: &[Link]) -> 
     let (mut kept, mut outcome) = (BTreeSet::new(), Ok(()));
     if !underlay.peers.is_empty() {
         kept.insert(BETWEEN_HOSTS.to_owned());
-        outcome = join_hosts(routing.host, underlay, links);
+        outcome = join_hosts(underlay, links);
         for (number, bridge) in bridges_of(routing, links) {
             let name = format!("palx{number}");
             let found = ports::named(links, &name).filter(|link| link.master == Some(bridge.number));
@@ -165,7 +169,8 @@ pub(super) fn follow(routing: &Routing, underlay: &Underlay, links: &[Link]) -> 
     outcome.and(batch("ip", &Vec::from_iter(others.map(|link| format!("link delete dev {}", link.name)))))
 }
 
-fn join_hosts(host: HostId, underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
+fn join_hosts(underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
+    let host = underlay.host;
     let (Mac([a, b, c, d, ..]), [e, f]) = (NetworkRouting::GATEWAY_MAC, tunnel_number(host).to_be_bytes());
     let (mac, mtu) = (Mac([a, b, c, d, e, f]), underlay.mtu);
     let mut set_up = vec![
@@ -188,7 +193,7 @@ pub(super) fn link_local(host: HostId) -> IpAddr {
     [0xfe80, 0, 0, 0, 0, 0, 0x7100, tunnel_number(host)].into()
 }
 
-fn set(setting: &str, value: &str) {
+pub(super) fn set(setting: &str, value: &str) {
     let _missing_without_its_family = fs::write(format!("/proc/sys/net/{setting}"), value);
 }
 

@@ -34,6 +34,7 @@ fn spanning(host: HostId) -> Routing {
         claims: Vec::new(),
         hooks: Vec::new(),
         failing_hosts: 0,
+        encryption: None,
     }
 }
 

@@ -53,6 +53,7 @@ const PLACES: Record<string, Place> = {
   'route-missing': ['networks', '/networks'],
   'fence-unheard': ['networks', '/networks'],
   'network-split': ['networks', '/networks'],
+  'tunnel-exposed': ['networks', '/networks'],
   'certificate-expired': ['certificates', '/certificates'],
   'certificate-failing': ['certificates', '/certificates'],
   'certificate-name-lost': ['certificates', '/certificates'],

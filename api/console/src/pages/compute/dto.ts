@@ -33,6 +33,7 @@ export type Capacity = Schemas['ClusterCapacity'];
 export type Quotas = Schemas['PartitionQuotas'];
 export type Templates = Schemas['TemplateList'];
 export type Network = Schemas['VpsNetwork'];
+export type Tunnels = Schemas['Tunnels'];
 export type Image = Schemas['Image'];
 export type Job = Schemas['Schedule'];
 export type Run = Schemas['Run'];

@@ -126,6 +126,8 @@ export const KINDS = {
     'ForwardSet',
     'ReachabilityLost',
     'HookLimitFound',
+    'EncryptionSet',
+    'EncryptionObserved',
     'AcmeSet',
     'CertificateNamesGiven',
     'CertificateChanged',

@@ -9,6 +9,7 @@
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
+  import { isProvider, may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Head from '../../components/Head.svelte';
   import HostText from '../../components/HostText.svelte';
@@ -67,6 +68,8 @@
   $effect(() => (adding ? void addForm.load() : undefined));
   const changeForm = new Later(() => import('./ChangeNetworkForm.svelte'));
   $effect(() => (editing !== null ? void changeForm.load() : undefined));
+  const tunnels = new Later(() => import('./Tunnels.svelte'));
+  $effect(() => (isProvider() && may('host.read') ? void tunnels.load() : undefined));
 </script>
 
 <Head title={words.titles.networks}>
@@ -138,7 +141,6 @@
           </td>
           <td data-label={say.addressFollows}>
             <span class:warn={network.follows === 'no'}>{say.follows[network.follows]}</span>
-            {#if network.follows === 'tunnel'}<div class="dim small">{say.notEncrypted}</div>{/if}
             {#if network.on_move !== null}<div class="dim small">{network.on_move}</div>{/if}
             <div class="dim small">{say.fence}: {say.fences[network.fence]}</div>
             {#if network.not_routing.length > 0}
@@ -187,6 +189,8 @@
     {/each}
   {/each}
 {/if}
+
+{#if networks.value !== null && tunnels.Component !== null}<tunnels.Component />{/if}
 
 {#if adding && addForm.Component !== null}<addForm.Component onclose={() => (adding = false)} />{/if}
 {#if editing !== null && changeForm.Component !== null}<changeForm.Component

@@ -48,7 +48,11 @@ export const alerts: Words['alerts'] = {
     ],
     'tunnel-down': [
       (hosts) => `Ein Tunnel von ${hosts} ist ausgefallen.`,
-      'Server dort erreichen die eines anderen Hosts nicht. Öffnen Sie UDP-Port 4789 zwischen den Hosts.',
+      'Server dort erreichen die eines anderen Hosts nicht. Öffnen Sie die UDP-Ports 4787 bis 4789 zwischen den Hosts.',
+    ],
+    'tunnel-exposed': [
+      (hosts) => `Ein Tunnel von ${hosts} ist unverschlüsselt.`,
+      'Andere können unterwegs Gespräche mithören. Die Seite der Netze nennt, was dem Host fehlt.',
     ],
     'route-missing': [
       (hosts, n) => `${hosts} ${verb(n, 'kann', 'können')} die Adressen eines Netzes nicht routen.`,

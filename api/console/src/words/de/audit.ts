@@ -160,6 +160,7 @@ export const audit: Words['audit'] = {
     'network.set-services': 'Nameserver und NAT geändert',
     'network.route': 'Routing des Netzes geändert',
     'network.fence': 'Fencing des Netzes gewählt',
+    'network.set-encryption': 'Verschlüsselung der Tunnel geändert',
     'vps.run-alone': 'Server ohne Mehrheit gestartet',
     'vps.forward': 'Weiterleitungen geändert',
     'network.set-policy': 'Regeln des Netzes geändert',

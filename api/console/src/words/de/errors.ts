@@ -129,6 +129,7 @@ export const errors: Words['errors'] = {
     cannot_move_live: 'Für diesen Server ist keine Live-Migration möglich.',
     too_many_snapshots: 'Der Server hat zu viele Snapshots. Entfernen Sie einen.',
     guest_unreachable: 'Der Host des Servers antwortet nicht.',
+    cannot_encrypt: 'Ein Host kann die Tunnel dieses Netzes nicht verschlüsseln.',
     never_moved: 'Dieser Server war nie auf einem anderen Host.',
     no_job: 'Kein Auftrag kann diesen Server jetzt replizieren oder sichern.',
     no_recovery_point: 'Dort gibt es keinen Wiederherstellungspunkt dieses Servers.',

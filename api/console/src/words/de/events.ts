@@ -492,6 +492,9 @@ export const events: Words['events'] = {
     CallHabitsLearned: ({ of }) =>
       `Der Host hat gelernt, welche Auslandsanrufe bei ${of('vps')} üblich sind.`,
     PartitionTollsSet: ({ of }) => `Für ${of('partition')} ist gewählt, was auf Gebührenbetrug folgt.`,
+    EncryptionSet: () =>
+      'Die Verschlüsselung der Tunnel wurde geändert, oder neue Schlüssel wurden verlangt.',
+    EncryptionObserved: () => 'Ein Host hat neue Schlüssel, oder seine Tunnel sind anders verschlüsselt.',
     HookLimitFound: ({ of }) => `Der Hook ${of('hook')} nennt ein anderes Limit seines Anbieters.`,
     WebhookTested: ({ of }) =>
       `Der Webhook hat eine Testnachricht ${of('accepted') === 'true' ? '' : 'nicht '}angenommen.`,

@@ -34,7 +34,11 @@ const kinds = {
   ],
   'tunnel-down': [
     (hosts) => `A tunnel of ${hosts} is down.`,
-    'Its servers do not reach those of another host. Open UDP port 4789 between the hosts.',
+    'Its servers do not reach those of another host. Open the UDP ports 4787 to 4789 between the hosts.',
+  ],
+  'tunnel-exposed': [
+    (hosts) => `A tunnel of ${hosts} is not encrypted.`,
+    'Others on the path can listen to calls. The page of the networks says what the host needs.',
   ],
   'route-missing': [
     (hosts) => `${hosts} cannot route the addresses of a network.`,

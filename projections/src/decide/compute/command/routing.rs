@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Forward, NetworkFence, NetworkPolicy, NetworkServices, Opening, PortRange, Protocol, VpsNetwork,
+    Encrypt, Forward, NetworkFence, NetworkPolicy, NetworkServices, Opening, PortRange, Protocol, VpsNetwork,
 };
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
@@ -45,4 +45,11 @@ pub enum RoutingCommand {
     SetReach(String, Vec<Opening>),
     /// Change who may reach which port of a server.
     ChangePorts(VpsId, PortsChange),
+    /// Change the encryption of the tunnels.
+    SetEncryption {
+        /// Which ones are encrypted; `None` leaves that as it is.
+        encrypt: Option<Encrypt>,
+        /// Whether every host gets new keys.
+        rotates: bool,
+    },
 }

@@ -187,7 +187,7 @@ impl<'a> Rules<'a> {
             let name = network.name.clone();
             let opened = (!reaches.is_empty()).then(|| NetworkReachSet { name, reaches }.into());
             let network = VpsNetwork { partition: partition.clone(), ..network };
-            let mut events = self.add_network(network, services, policy, routing).ok()?;
+            let mut events = self.define_network(network, services, policy, routing).ok()?;
             events.extend(fenced);
             events.extend(opened);
             Some(events)

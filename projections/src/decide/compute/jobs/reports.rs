@@ -49,6 +49,7 @@ impl Rules<'_> {
             Report::Fault(observed) => self.record_fault(observed),
             Report::Hook(result) => self.record_hook(result),
             Report::HookLimit(hook, limit) => self.record_hook_limit(hook, limit),
+            Report::Encryption(seen) => self.record_encryption(seen),
             Report::Habits(vps, habits) => self.record_habits(vps, *habits),
             Report::Fraud(vps) => self.stop_fraud(vps),
             Report::Fencing(report) => self.record_fencing(report),

@@ -82,6 +82,17 @@ impl<'a> Rules<'a> {
         policy: NetworkPolicy,
         routing: NewRouting,
     ) -> Decided {
+        self.refuse_exposed_tunnel(self.define_network(network, services, policy, routing)?)
+    }
+
+    /// An undo brings a network back also where its tunnels cannot be encrypted.
+    pub(in crate::decide::compute) fn define_network(
+        &self,
+        network: VpsNetwork,
+        services: NetworkServices,
+        policy: NetworkPolicy,
+        routing: NewRouting,
+    ) -> Decided {
         self.rights.need(Privilege::StorageEdit)?;
         let VpsNetwork { name, partition, range, bridge, .. } = &network;
         check_name("name", &name.to_ascii_lowercase())?;

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use engine_protocol::NAT_PORTS;
 use log_format::event::{
-    Forward, ForwardSet, Forwards, NetworkRouting, PortRange, Privilege, Protocol, Reachability, VpsNetwork,
-    VpsSpec,
+    Forward, ForwardSet, Forwards, Lane, NetworkRouting, PortRange, Privilege, Protocol, Reachability,
+    VpsNetwork, VpsSpec,
 };
 use log_format::ids::{HostId, VpsId};
 
@@ -17,8 +17,13 @@ use crate::decide::{Refused, SYSTEM};
 /// From here on, Linux gives ports to the connections that the host's own programs open.
 const FIRST_LOCAL_PORT: u16 = 32_768;
 /// SSH, BGP and the tunnels, whether they are in use at the moment or not.
-const HOST_PORTS: [(Protocol, u16); 3] =
-    [(Protocol::Tcp, 22), (Protocol::Tcp, 179), (Protocol::Udp, NetworkRouting::PORT)];
+const HOST_PORTS: [(Protocol, u16); 5] = [
+    (Protocol::Tcp, 22),
+    (Protocol::Tcp, 179),
+    (Protocol::Udp, NetworkRouting::PORT),
+    (Protocol::Udp, Lane::Even.port()),
+    (Protocol::Udp, Lane::Odd.port()),
+];
 
 /// Whether two forwards at one address share a port: outside, or at the server that has both.
 pub(in crate::decide::compute) fn collides(one: Forward, other: Forward, is_same_server: bool) -> bool {

@@ -4,6 +4,7 @@ pub(super) mod addresses;
 mod bridges;
 mod claims;
 mod definition;
+pub(super) mod encryption;
 pub(super) mod following;
 pub(super) mod forwards;
 mod holders;

@@ -161,7 +161,7 @@ impl Rules<'_> {
                 events.push(NetworkRoutingSet { name: other.name.clone(), routing }.into());
             }
         }
-        Ok(events)
+        self.refuse_exposed_tunnel(events)
     }
 
     fn check_parting(&self, network: &VpsNetwork) -> Result<(), Refused> {

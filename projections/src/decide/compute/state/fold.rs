@@ -234,6 +234,8 @@ impl Compute {
             ComputeEvent::ForwardSet(set) => self.apply_forward(set),
             ComputeEvent::ReachabilityLost(lost) => self.apply_lost(lost),
             ComputeEvent::HookLimitFound(found) => self.apply_hook_limit(found),
+            ComputeEvent::EncryptionSet(set) => self.routes.encryption = *set,
+            ComputeEvent::EncryptionObserved(observed) => self.apply_encryption(observed, at),
             ComputeEvent::CallHabitsLearned(learned) => self.apply_habits(learned),
             ComputeEvent::PartitionTollsSet(set) => self.apply_customer_tolls(set),
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use log_format::event::{BridgeState, NetworkRouting};
+use log_format::event::{BridgeState, EncryptionSet, HostEncryption, NetworkRouting};
 use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// What is known of the bridge of one network.
@@ -26,6 +27,11 @@ pub(in crate::decide::compute) struct Routes {
     pub(in crate::decide::compute) limits: BTreeMap<String, BTreeMap<HostId, u32>>,
     /// The addresses in use of the networks that are routed or have a hook.
     pub(in crate::decide::compute) holders: BTreeMap<IpAddr, Holder>,
+    #[serde(default)]
+    pub(in crate::decide::compute) encryption: EncryptionSet,
+    /// What each host has reported of its encryption, and since when it has these keys.
+    #[serde(default)]
+    pub(in crate::decide::compute) encrypting: BTreeMap<HostId, (HostEncryption, Timestamp)>,
 }
 
 /// The host to which an address should lead.

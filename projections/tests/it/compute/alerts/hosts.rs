@@ -28,6 +28,17 @@ pub(super) const ROWS: &[Row] = &[
         |scene| report_fault(scene, HostFault::Tunnel(TWO), true),
         |scene| report_fault(scene, HostFault::Tunnel(TWO), false),
     ),
+    (
+        AlertKind::TunnelExposed,
+        |scene| {
+            scene.cluster.see(&[BridgeState::Missing; 3]);
+            scene.cluster.report(ONE, encryption::sending(TWO, None));
+        },
+        |scene| {
+            scene.cluster.report(ONE, encryption::sending(TWO, Some(Lane::Odd)));
+            scene.cluster.report(TWO, encryption::sending(ONE, Some(Lane::Odd)));
+        },
+    ),
     (AlertKind::RouteMissing, lack_a_hook, |scene| {
         report_fault(scene, HostFault::Route("public".to_owned()), false)
     }),

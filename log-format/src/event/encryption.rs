@@ -1,0 +1,141 @@
+//! The encryption of the tunnels between the hosts. The log has only public keys.
+
+use serde::{Deserialize, Serialize};
+
+use super::Fields;
+use super::named::named;
+use crate::ids::HostId;
+
+named! {
+    /// Which tunnels the hosts encrypt.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+    pub enum Encrypt {
+        /// Those with a public address at one end.
+        #[default]
+        Public = "public",
+        /// All.
+        Always = "always",
+        /// None.
+        Never = "never",
+    }
+}
+
+named! {
+    /// Why a host cannot encrypt.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum EncryptionLack {
+        /// Its kernel has no WireGuard.
+        Kernel = "kernel",
+        /// The program `wg` is not installed.
+        Program = "program",
+        /// None of its interfaces has its address in the cluster, as behind NAT.
+        Address = "address",
+    }
+}
+
+/// One of a host's two WireGuard devices. Tunnels use one while the other gets a new key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Lane {
+    /// That of the keys with an even generation.
+    Even,
+    /// That of the others.
+    Odd,
+}
+
+impl Lane {
+    /// Both.
+    pub const ALL: [Self; 2] = [Self::Even, Self::Odd];
+
+    /// The lane of the keys of a generation.
+    pub const fn of(generation: u32) -> Self {
+        if generation.is_multiple_of(2) { Self::Even } else { Self::Odd }
+    }
+
+    /// Its UDP port.
+    pub const fn port(self) -> u16 {
+        match self {
+            Self::Even => 4_787,
+            Self::Odd => 4_788,
+        }
+    }
+}
+
+/// A host's public key for WireGuard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TunnelKey {
+    /// Rises with each rotation.
+    pub generation: u32,
+    /// The key.
+    pub public: [u8; 32],
+}
+
+/// A host's end of a tunnel that is to be encrypted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TunnelEnd {
+    /// The host at the other end.
+    pub peer: HostId,
+    /// The lane by which this one sends, once the other has answered through it.
+    pub lane: Option<Lane>,
+}
+
+/// What a host sees of its encryption. It is empty while none of its tunnels is to be encrypted.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct HostEncryption {
+    /// Why it cannot encrypt.
+    pub lack: Option<EncryptionLack>,
+    /// Its key of each lane, the newer one last.
+    pub keys: Vec<TunnelKey>,
+    /// Its tunnels that are to be encrypted.
+    pub tunnels: Vec<TunnelEnd>,
+}
+
+impl HostEncryption {
+    /// The generation of its newer key.
+    pub fn generation(&self) -> Option<u32> {
+        self.keys.last().map(|key| key.generation)
+    }
+
+    /// The lane by which it sends to a host; `None`: it does not encrypt for that one.
+    pub fn lane_to(&self, peer: HostId) -> Option<Lane> {
+        self.tunnels.iter().find(|end| end.peer == peer)?.lane
+    }
+}
+
+/// A host has new keys, or its tunnels have changed their encryption.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EncryptionObserved {
+    /// The host.
+    pub host: HostId,
+    /// What it sees.
+    pub seen: HostEncryption,
+}
+
+impl EncryptionObserved {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let peers = |is_encrypted: bool| {
+            let chosen = self.seen.tunnels.iter().filter(move |end| end.lane.is_some() == is_encrypted);
+            chosen.map(|end| end.peer)
+        };
+        out.word("host", self.host);
+        out.word("lack", self.seen.lack.map_or("none", EncryptionLack::name));
+        out.word("generation", self.seen.generation().unwrap_or_default());
+        out.list("encrypted", peers(true));
+        out.list("clear", peers(false));
+    }
+}
+
+/// A user has chosen which tunnels are encrypted, or has asked for new keys.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct EncryptionSet {
+    /// Which tunnels are encrypted.
+    pub encrypt: Encrypt,
+    /// The hosts rotate their keys until they have at least this generation.
+    pub generation: u32,
+}
+
+impl EncryptionSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("encrypt", self.encrypt.name());
+        out.word("generation", self.generation);
+    }
+}

@@ -1,0 +1,206 @@
+//! Which tunnels are encrypted, and what the hosts have seen of that.
+
+use log_format::event::{
+    ComputeEvent, Encrypt, EncryptionLack, EncryptionObserved, EncryptionSet, Event, Feature, HostEncryption,
+    Lane, NetworkRoutingSet, Privilege, VpsNetwork,
+};
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+
+use crate::decide::Refused;
+use crate::decide::access::reach::allow;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+
+/// What is known of the tunnel between two hosts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TunnelState {
+    /// Each host has had an answer through WireGuard, and sends by it.
+    Encrypted,
+    /// It is not encrypted, and need not be.
+    Clear,
+    /// It is not encrypted, although it should be.
+    Exposed,
+    /// It carries nothing.
+    Down,
+    /// One of the hosts does not answer.
+    Unknown,
+}
+
+impl TunnelState {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Encrypted => "encrypted",
+            Self::Clear => "clear",
+            Self::Exposed => "exposed",
+            Self::Down => "down",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+/// What a host lacks, in words that follow its name, and the remedy.
+pub const fn lack_in_words(lack: EncryptionLack) -> (&'static str, &'static str) {
+    match lack {
+        EncryptionLack::Kernel => {
+            ("has no WireGuard in its kernel", "boot it with Debian's kernel, or another from Linux 5.6 on")
+        }
+        EncryptionLack::Program => ("lacks the program wg", "run `apt install wireguard-tools` there"),
+        EncryptionLack::Address => (
+            "has its cluster address on none of its interfaces, as behind NAT",
+            "give the hosts cluster addresses that their interfaces have",
+        ),
+    }
+}
+
+impl Compute {
+    /// Which tunnels are to be encrypted.
+    pub const fn encrypts(&self) -> Encrypt {
+        self.routes.encryption.encrypt
+    }
+
+    /// What a host has last reported of its encryption.
+    pub fn encryption_of(&self, host: HostId) -> Option<&HostEncryption> {
+        self.routes.encrypting.get(&host).map(|(seen, _)| seen)
+    }
+
+    /// When the log got a host's newer key.
+    pub fn key_since(&self, host: HostId) -> Option<Timestamp> {
+        self.routes.encrypting.get(&host).map(|(_, since)| *since)
+    }
+
+    /// The generation of keys that every host should reach. One that rotates draws the others on.
+    pub fn key_generation(&self) -> u32 {
+        let reached = self.tunnel_hosts().filter_map(|host| self.encryption_of(host)?.generation());
+        reached.fold(self.routes.encryption.generation, u32::max)
+    }
+
+    /// The lane by which one host sends to another; `None`: it sends in clear text.
+    pub fn lane_between(&self, from: HostId, to: HostId) -> Option<Lane> {
+        self.encryption_of(from)?.lane_to(to)
+    }
+
+    /// Whether the log should get what a host sees of its encryption.
+    pub fn is_encryption_news(&self, host: HostId, seen: &HostEncryption) -> bool {
+        self.has(Feature::EncryptedTunnels) && self.encryption_of(host).cloned().unwrap_or_default() != *seen
+    }
+
+    /// The hosts that have tunnels as soon as a network needs them.
+    pub fn tunnel_hosts(&self) -> impl Iterator<Item = HostId> {
+        self.engine_hosts().filter(|host| !self.is_removed(*host))
+    }
+
+    /// Each pair of hosts with a tunnel, the lower id first.
+    pub fn tunnels(&self) -> Vec<([HostId; 2], TunnelState)> {
+        if !self.networks().any(|network| self.has_tunnel(network)) {
+            return Vec::new();
+        }
+        let pairs = self.tunnel_hosts().flat_map(|one| self.tunnel_hosts().map(move |other| [one, other]));
+        pairs.filter(|[one, other]| one < other).map(|pair| (pair, self.tunnel_state(pair))).collect()
+    }
+
+    fn tunnel_state(&self, [one, other]: [HostId; 2]) -> TunnelState {
+        let ways = [(one, other), (other, one)];
+        let is_wanted = |(from, to): (HostId, HostId)| {
+            self.encryption_of(from).is_some_and(|seen| seen.tunnels.iter().any(|end| end.peer == to))
+        };
+        if self.is_away(one) || self.is_away(other) {
+            TunnelState::Unknown
+        } else if ways.into_iter().any(|(from, to)| self.beyond_tunnels(from).any(|peer| peer == to)) {
+            TunnelState::Down
+        } else if ways.into_iter().all(|(from, to)| self.lane_between(from, to).is_some()) {
+            TunnelState::Encrypted
+        } else if ways.into_iter().any(is_wanted) {
+            TunnelState::Exposed
+        } else {
+            TunnelState::Clear
+        }
+    }
+
+    /// The first of these hosts that cannot encrypt, and why.
+    pub fn first_lack(&self, hosts: impl IntoIterator<Item = HostId>) -> Option<(HostId, EncryptionLack)> {
+        hosts.into_iter().find_map(|host| Some((host, self.encryption_of(host)?.lack?)))
+    }
+
+    pub(in crate::decide::compute) fn apply_encryption(
+        &mut self,
+        observed: &EncryptionObserved,
+        at: Timestamp,
+    ) {
+        let since = match self.routes.encrypting.get(&observed.host) {
+            Some((before, since)) if before.keys == observed.seen.keys => *since,
+            Some(_) | None => at,
+        };
+        self.routes.encrypting.insert(observed.host, (observed.seen.clone(), since));
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn set_encryption(
+        &self,
+        encrypt: Option<Encrypt>,
+        rotates: bool,
+    ) -> Decided {
+        self.rights.need(Privilege::StorageEdit)?;
+        allow(self.is_provider(), "only the provider changes the encryption of the tunnels")?;
+        let before = self.compute.routes.encryption;
+        let mut set = EncryptionSet { encrypt: encrypt.unwrap_or(before.encrypt), ..before };
+        if rotates {
+            // Two generations, so that neither lane keeps its key.
+            set.generation = self.compute.key_generation().saturating_add(2);
+        }
+        Ok(Vec::from_iter((set != before).then(|| set.into())))
+    }
+
+    pub(in crate::decide::compute) fn record_encryption(&self, seen: HostEncryption) -> Option<Vec<Event>> {
+        let host = self.command.origin.host;
+        self.compute.host(host)?;
+        let is_bounded =
+            seen.keys.len() <= Lane::ALL.len() && seen.tunnels.len() <= self.compute.engine_hosts().count();
+        let is_news = is_bounded && self.compute.is_encryption_news(host, &seen);
+        is_news.then(|| vec![EncryptionObserved { host, seen }.into()])
+    }
+
+    /// Passes a command's events on, unless they make a tunnel that a host could not encrypt.
+    pub(super) fn refuse_exposed_tunnel(&self, events: Vec<Event>) -> Decided {
+        let compute = self.compute;
+        let Some((host, lack)) = compute.first_lack(compute.tunnel_hosts()) else { return Ok(events) };
+        if compute.encrypts() == Encrypt::Never || !self.makes_tunnel(&events) {
+            return Ok(events);
+        }
+        let (what, remedy) = lack_in_words(lack);
+        let detail = match self.is_provider() {
+            true => format!(
+                "the tunnels of this network must be encrypted, but {} {what}; {remedy}, or accept clear \
+                 text with `palisade network tunnels --encrypt never`",
+                self.host_name(host)
+            ),
+            false => "a host cannot encrypt the tunnels of this network; ask your provider".to_owned(),
+        };
+        Err(Refused::Conflict("cannot_encrypt", detail))
+    }
+
+    /// Whether the hosts make a bridge of another name is known only after their reports.
+    fn makes_tunnel(&self, events: &[Event]) -> bool {
+        let mut has_default_bridge = false;
+        for event in events {
+            let Event::Compute(event) = event else { continue };
+            if let ComputeEvent::NetworkDefined(defined) = &**event {
+                has_default_bridge =
+                    defined.network.bridge == VpsNetwork::default_bridge(&defined.network.name);
+            }
+            let ComputeEvent::NetworkRoutingSet(NetworkRoutingSet { name, routing }) = &**event else {
+                continue;
+            };
+            let gets_own_bridges = match self.compute.network(name) {
+                Some(known) => self.compute.is_own(known) == Some(true) && !self.compute.has_tunnel(known),
+                None => routing.is_routed || has_default_bridge,
+            };
+            if routing.spans && gets_own_bridges {
+                return true;
+            }
+        }
+        false
+    }
+}

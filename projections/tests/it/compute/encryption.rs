@@ -1,0 +1,85 @@
+//! Which tunnels are encrypted, and what is refused where a host cannot do that.
+
+use engine_protocol::Encryption;
+use projections::plan::routing::routing;
+
+use super::routing::{add_public, span};
+use super::*;
+
+const PUBLIC: [&str; 3] = ["192.88.99.1", "192.88.99.2", "192.88.99.3"];
+
+fn choose(encrypt: Encrypt) -> ComputeCommand {
+    ComputeCommand::Routing(RoutingCommand::SetEncryption { encrypt: Some(encrypt), rotates: false })
+}
+
+/// A host with keys that sends to one other by this lane.
+pub(super) fn sending(peer: HostId, lane: Option<Lane>) -> Report {
+    let keys = [0, 1].map(|generation| TunnelKey { generation, public: [7; 32] }).into();
+    Report::Encryption(HostEncryption { lack: None, keys, tunnels: vec![TunnelEnd { peer, lane }] })
+}
+
+fn planned(cluster: &Cluster, addresses: [&str; 3]) -> Option<Encryption> {
+    let hosts = [ONE, TWO, THREE].into_iter().zip(addresses.map(|address| address.parse().unwrap()));
+    routing(cluster.state(), ONE, "one".to_owned(), hosts.collect()).encryption
+}
+
+fn encrypted_peers(cluster: &Cluster, addresses: [&str; 3]) -> Vec<HostId> {
+    planned(cluster, addresses).into_iter().flat_map(|plan| plan.peers).map(|peer| peer.host).collect()
+}
+
+#[test]
+fn tunnels_with_a_public_end_are_encrypted_and_the_others_on_request() {
+    let mut cluster = Cluster::new();
+    let private = ["10.0.0.1", "100.64.0.2", "203.0.113.3"];
+    assert_eq!(planned(&cluster, private), None);
+    assert_eq!(planned(&cluster, ["fd00::1", "2001:db8::2", "::1"]), None);
+    assert_eq!(encrypted_peers(&cluster, PUBLIC), [TWO, THREE]);
+    assert_eq!(encrypted_peers(&cluster, ["10.0.0.1", "10.0.0.2", "2002:c058:6301::3"]), [THREE]);
+    cluster.grant(choose(Encrypt::Always));
+    assert_eq!(encrypted_peers(&cluster, private), [TWO, THREE]);
+    cluster.grant(choose(Encrypt::Never));
+    assert_eq!(planned(&cluster, PUBLIC), None);
+}
+
+#[test]
+fn clear_text_is_refused_only_once_both_hosts_encrypt() {
+    let mut cluster = Cluster::new();
+    cluster.see(&[BridgeState::Missing; 3]);
+    let seen = |cluster: &Cluster| {
+        (cluster.state().tunnels()[0].1, planned(cluster, PUBLIC).unwrap().peers[0].refuses_clear)
+    };
+    assert_eq!(seen(&cluster), (TunnelState::Clear, false));
+    cluster.report(ONE, sending(TWO, Some(Lane::Odd)));
+    assert_eq!(seen(&cluster), (TunnelState::Exposed, false));
+    cluster.report(TWO, sending(ONE, Some(Lane::Odd)));
+    assert_eq!(seen(&cluster), (TunnelState::Encrypted, true));
+    assert!(cluster.report(TWO, sending(ONE, Some(Lane::Odd))).is_empty());
+
+    cluster.grant(ComputeCommand::Routing(RoutingCommand::SetEncryption { encrypt: None, rotates: true }));
+    assert_eq!(planned(&cluster, PUBLIC).unwrap().generation, 3);
+
+    let lack = Some(EncryptionLack::Kernel);
+    cluster.report(
+        TWO,
+        Report::Encryption(HostEncryption {
+            lack,
+            keys: Vec::new(),
+            tunnels: vec![TunnelEnd { peer: ONE, lane: None }],
+        }),
+    );
+    assert_eq!(seen(&cluster), (TunnelState::Exposed, false));
+}
+
+#[test]
+fn a_host_without_wireguard_stops_only_new_tunnels() {
+    let mut cluster = Cluster::new();
+    cluster.see(&[BridgeState::Missing; 3]);
+    let lack = Some(EncryptionLack::Kernel);
+    cluster.report(TWO, Report::Encryption(HostEncryption { lack, ..HostEncryption::default() }));
+    cluster.refuse(add_public(None), "cannot_encrypt", "has no WireGuard in its kernel; boot it with");
+    cluster.grant(span("lan", true));
+    cluster.grant(span("lan", false));
+    cluster.refuse(span("lan", true), "cannot_encrypt", "--encrypt never");
+    cluster.grant(choose(Encrypt::Never));
+    cluster.grant(span("lan", true));
+}

@@ -1,0 +1,342 @@
+//! The WireGuard devices below the tunnels, the routes into them, and the probes through them.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+
+use data_encoding::BASE64;
+use engine_protocol::tunnel_number;
+use ipnet::IpNet;
+use log_format::event::{Lane, Mac, NetworkRouting, Problem, TunnelKey};
+use log_format::ids::HostId;
+use serde::{Deserialize, Serialize};
+
+use super::tunnels::{DISCARD_PORT, FLOODED, Underlay, VNI_PREFIX, set};
+use crate::context::CallContext;
+use crate::network::netlink::{self, Link};
+use crate::network::{batch, ip, ports};
+use crate::problem::IoContext;
+use crate::program;
+
+/// Takes the largest packet of a tunnel, so that no guest has to learn a smaller MTU.
+const DEVICE_MTU: u32 = 1_570;
+/// The bytes that WireGuard adds over IPv4.
+const OVERHEAD: u32 = 60;
+/// WireGuard pads each packet to a multiple of this.
+const PADDING: u32 = 16;
+/// The reverse path filter drops all that a device without an address receives.
+const DEVICE_ADDRESS: &str = "169.254.1.3/32";
+/// The table that leads the tunnels' packets into their lanes.
+const LANES: u32 = 7_103;
+/// The table that splits long ones first, and the mark of the packets that it routes.
+const SPLIT: u32 = 7_104;
+/// This plus a lane's number is the table for its probes.
+const PROBES: u32 = 7_105;
+/// The priority of the first of the rules for these tables.
+const FIRST_RULE: u32 = 7_096;
+
+/// A host's key for one lane. It has no `Debug`, so that no log can show it.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct KeyPair {
+    pub(super) key: TunnelKey,
+    pub(super) private: [u8; 32],
+}
+
+/// Another host that can encrypt.
+#[derive(PartialEq, Eq)]
+pub(super) struct Peer {
+    pub(super) host: HostId,
+    pub(super) address: IpAddr,
+    pub(super) keys: Vec<TunnelKey>,
+    /// The lane by which this host sends to it.
+    pub(super) lane: Option<Lane>,
+    pub(super) refuses_clear: bool,
+}
+
+/// What the kernel should have. Without keys or peers, that is nothing.
+#[derive(PartialEq, Eq, Default)]
+pub(super) struct Layout {
+    pub(super) keys: Vec<KeyPair>,
+    pub(super) peers: Vec<Peer>,
+}
+
+/// What a probe through a lane has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Answer {
+    /// The peer has answered in the last seconds.
+    Fresh,
+    /// It was heard, and is being asked again.
+    Stale,
+    /// It does not answer.
+    Missing,
+}
+
+impl KeyPair {
+    pub(super) fn generate(generation: u32) -> Result<Self, Problem> {
+        let mut private = [0; 32];
+        getrandom::fill(&mut private)
+            .map_err(|error| io::Error::other(error.to_string()))
+            .doing("make a key")?;
+        let (input, mut writer) = io::pipe().doing("make a key")?;
+        writeln!(writer, "{}", BASE64.encode(&private)).doing("make a key")?;
+        drop(writer);
+        let printed =
+            program::run(program::command("wg").arg("pubkey").stdin(input), &CallContext::default())?;
+        let bytes = BASE64.decode(printed.trim().as_bytes()).unwrap_or_default();
+        let public =
+            <[u8; 32]>::try_from(bytes.as_slice()).map_err(io::Error::other).doing("read a new key")?;
+        Ok(Self { key: TunnelKey { generation, public }, private })
+    }
+
+    const fn lane(&self) -> Lane {
+        Lane::of(self.key.generation)
+    }
+}
+
+impl Layout {
+    fn is_empty(&self) -> bool {
+        self.keys.is_empty() || self.peers.is_empty()
+    }
+
+    /// The part of a lane's configuration that has no secret.
+    fn peers_of(&self, lane: Lane) -> String {
+        let section = |peer: &Peer| {
+            let key = peer.keys.iter().find(|key| Lane::of(key.generation) == lane)?;
+            let key = BASE64.encode(&key.public);
+            let endpoint = SocketAddr::new(peer.address, lane.port());
+            Some(format!("[Peer]\nPublicKey = {key}\nAllowedIPs = {}\nEndpoint = {endpoint}\n", peer.address))
+        };
+        self.peers.iter().filter_map(section).collect()
+    }
+
+    /// The alias of a lane's probe device. An answer counts only for the keys that this stands for.
+    fn fingerprint(&self, pair: &KeyPair, underlay: &Underlay) -> String {
+        let all = format!("{:?} {:?} {}", pair.key, underlay.local, self.peers_of(pair.lane()));
+        format!("{:.24}", blake3::hash(all.as_bytes()).to_hex())
+    }
+
+    /// The commands of nftables that add to the table of the tunnels.
+    pub(super) fn rules(&self, underlay: &Underlay) -> String {
+        if self.is_empty() {
+            return String::new();
+        }
+        let refused = |field: &str| {
+            let rule = |peer: &Peer| {
+                let family = if peer.address.is_ipv4() { "ip" } else { "ip6" };
+                format!("{family} {field} {} drop\n", peer.address)
+            };
+            String::from_iter(self.peers.iter().filter(|peer| peer.refuses_clear).map(rule))
+        };
+        include_str!("wireguard.nft")
+            .replace("$CLEAR_FROM_PEERS", &refused("saddr"))
+            .replace("$CLEAR_TO_PEERS", &refused("daddr"))
+            .replace("$PORTS", &format!("{}-{}", Lane::Even.port(), Lane::Odd.port()))
+            .replace("$LONGEST", &longest_packet(underlay).to_string())
+            .replace("$SPLIT", &SPLIT.to_string())
+    }
+}
+
+const fn number(lane: Lane) -> u8 {
+    match lane {
+        Lane::Even => 0,
+        Lane::Odd => 1,
+    }
+}
+
+fn device(lane: Lane) -> String {
+    format!("palisade-wg{}", number(lane))
+}
+
+/// A VXLAN device that sends only through one lane. Its packets meet the firewalls of both hosts as
+/// those of the tunnels would.
+fn probe_device(lane: Lane) -> String {
+    format!("palisade-try{}", number(lane))
+}
+
+/// A host's address on that device, in 169.254.80.0/20 or 169.254.96.0/20.
+fn probe_address(lane: Lane, host: HostId) -> IpAddr {
+    let [high, low] = tunnel_number(host).to_be_bytes();
+    Ipv4Addr::new(169, 254, 80 + 16 * number(lane) + high, low).into()
+}
+
+/// The longest packet over IPv4 that still fits the host's link once it is encrypted.
+const fn longest_packet(underlay: &Underlay) -> u32 {
+    underlay.link_mtu.saturating_sub(OVERHEAD) / PADDING * PADDING
+}
+
+fn has_devices(links: &[Link]) -> bool {
+    Lane::ALL.into_iter().any(|lane| ports::named(links, &device(lane)).is_some())
+}
+
+/// Only making a device shows it, since that loads the module.
+pub(super) fn is_in_kernel(links: &[Link]) -> bool {
+    if has_devices(links) {
+        return true;
+    }
+    let name = device(Lane::Even);
+    let is_made = ip(&format!("link add name {name} type wireguard")).is_ok();
+    let _there_may_be_none = ip(&format!("link delete dev {name}"));
+    is_made
+}
+
+/// The answers to ARP through each lane. A datagram to each peer makes the kernel ask again.
+pub(super) fn ask(
+    layout: &Layout,
+    underlay: &Underlay,
+    links: &[Link],
+) -> Result<BTreeMap<(HostId, Lane), Answer>, Problem> {
+    let mut answers = BTreeMap::new();
+    for pair in &layout.keys {
+        let lane = pair.lane();
+        let found = ports::named(links, &probe_device(lane));
+        let Some(link) = found.filter(|link| link.alias == layout.fingerprint(pair, underlay)) else {
+            continue;
+        };
+        let Ok(socket) = UdpSocket::bind((probe_address(lane, underlay.host), 0)) else { continue };
+        socket.set_nonblocking(true).doing("ask through WireGuard")?;
+        let known = netlink::neighbours_on(link.number).doing("list the host's neighbours")?;
+        for peer in &layout.peers {
+            let address = probe_address(lane, peer.host);
+            let _shows_as_no_answer = socket.send_to(&[], (address, DISCARD_PORT));
+            if let Some((_, is_confirmed)) = known.iter().find(|(neighbour, _)| *neighbour == address) {
+                answers.insert((peer.host, lane), if *is_confirmed { Answer::Fresh } else { Answer::Stale });
+            }
+        }
+    }
+    Ok(answers)
+}
+
+/// Makes or removes devices, routes and rules.
+pub(super) fn follow(layout: &Layout, underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
+    if layout.is_empty() {
+        return if has_devices(links) { remove(links) } else { Ok(()) };
+    }
+    let mut outcome = Ok(());
+    for pair in &layout.keys {
+        let provided = provide_device(layout, pair, links)
+            .and_then(|is_new| provide_probe(layout, pair, underlay, links, is_new));
+        outcome = outcome.and(provided);
+    }
+    outcome.and(follow_routes(layout, underlay))
+}
+
+/// Returns whether the device is new. One with another key is not reused, since its sessions would
+/// go on answering.
+fn provide_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<bool, Problem> {
+    let name = device(pair.lane());
+    let alias = BASE64.encode(&pair.key.public);
+    let is_new = !ports::named(links, &name).is_some_and(|link| link.is_up && link.alias == alias);
+    if is_new {
+        let _there_may_be_none = ip(&format!("link delete dev {name}"));
+        ip(&format!("link add name {name} mtu {DEVICE_MTU} type wireguard"))?;
+        ip(&format!("address add {DEVICE_ADDRESS} dev {name} scope link"))?;
+    }
+    // The route to a peer's address leads through the host's link, and not through this device.
+    set(&format!("ipv4/conf/{name}/rp_filter"), "2");
+    let mut command = program::command("wg");
+    program::write_to(
+        "wg",
+        command.args(["syncconf", &name, "/dev/stdin"]),
+        &CallContext::default(),
+        |input| {
+            let private = BASE64.encode(&pair.private);
+            let port = pair.lane().port();
+            let text = format!("[Interface]\nPrivateKey = {private}\nListenPort = {port}\n");
+            input.write_all((text + &layout.peers_of(pair.lane())).as_bytes())
+        },
+    )?;
+    if is_new {
+        ip(&format!("link set dev {name} alias {alias} up"))?;
+    }
+    Ok(is_new)
+}
+
+/// It is made again whenever a key changes, which forgets all earlier answers.
+fn provide_probe(
+    layout: &Layout,
+    pair: &KeyPair,
+    underlay: &Underlay,
+    links: &[Link],
+    is_lane_new: bool,
+) -> Result<(), Problem> {
+    let lane = pair.lane();
+    let name = probe_device(lane);
+    let alias = layout.fingerprint(pair, underlay);
+    if !is_lane_new && ports::named(links, &name).is_some_and(|link| link.is_up && link.alias == alias) {
+        return Ok(());
+    }
+    let _there_may_be_none = ip(&format!("link delete dev {name}"));
+    let [high, low] = tunnel_number(underlay.host).to_be_bytes();
+    let Mac([a, b, c, d, ..]) = NetworkRouting::GATEWAY_MAC;
+    let mac = Mac([a, b, c, d, high, low]);
+    let vni = VNI_PREFIX << 16 | (0xfff0 + u32::from(number(lane)));
+    let from = underlay.local.map(|local| format!(" local {local}")).unwrap_or_default();
+    let port = NetworkRouting::PORT;
+    ip(&format!(
+        "link add name {name} address {mac} type vxlan id {vni} dstport {port} dev {}{from}",
+        device(lane)
+    ))?;
+    ip(&format!("address add {}/20 dev {name} scope link", probe_address(lane, underlay.host)))?;
+    set(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
+    set(&format!("ipv4/neigh/{name}/base_reachable_time_ms"), "3000");
+    set(&format!("ipv4/neigh/{name}/delay_first_probe_time"), "1");
+    let entry = |peer: &Peer| format!("fdb append {FLOODED} dev {name} dst {}", peer.address);
+    batch("bridge", &Vec::from_iter(layout.peers.iter().map(entry)))?;
+    ip(&format!("link set dev {name} alias {alias} up")).map(drop)
+}
+
+/// Replacing a route moves a tunnel from one packet to the next.
+fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
+    let is_ipv4 = layout.peers.iter().any(|peer| peer.address.is_ipv4());
+    let everywhere = if is_ipv4 { "0.0.0.0/0" } else { "::/0" };
+    // No router splits a packet of IPv6, so there the encrypted one is split.
+    let limit = if is_ipv4 { format!(" mtu {}", longest_packet(underlay)) } else { String::new() };
+    let of_probes = |lane| {
+        format!("route replace {everywhere} dev {} table {}", device(lane), PROBES + u32::from(number(lane)))
+    };
+    let mut lines = Vec::from(Lane::ALL.map(of_probes));
+    let wanted = layout.peers.iter().filter_map(|peer| Some((IpNet::from(peer.address), peer.lane?)));
+    let wanted = BTreeMap::from_iter(wanted);
+    for (table, limit) in [(SPLIT, limit.as_str()), (LANES, "")] {
+        for (to, lane) in &wanted {
+            lines.push(format!("route replace {to} dev {}{limit} table {table}", device(*lane)));
+        }
+        let present = netlink::destinations(table).doing("read the host's routes")?;
+        let others = present.into_iter().filter(|to| !wanted.contains_key(to));
+        lines.extend(others.map(|to| format!("route delete {to} table {table}")));
+    }
+    follow_rules(if is_ipv4 { "-4" } else { "-6" }, true).and(batch("ip", &lines))
+}
+
+/// Each rule is known by its priority, since the versions of `ip` list them in different words.
+fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
+    let of_probes = |lane| (format!("oif {}", device(lane)), PROBES + u32::from(number(lane)));
+    let rules = [
+        of_probes(Lane::Even),
+        of_probes(Lane::Odd),
+        (format!("iif lo fwmark {SPLIT}"), SPLIT),
+        (format!("iif lo ipproto 17 dport {}", NetworkRouting::PORT), LANES),
+    ];
+    // A kernel without IPv6 has no rules of it.
+    let listed = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
+    for (priority, (test, table)) in (FIRST_RULE..).zip(rules) {
+        let is_there = listed.lines().any(|line| {
+            line.starts_with(&format!("{priority}:")) && line.contains(&format!("lookup {table}"))
+        });
+        if are_wanted && !is_there {
+            // systemd-networkd removes the rules of all other protocols.
+            ip(&format!("{family} rule add priority {priority} {test} lookup {table} protocol kernel"))?;
+        } else if is_there && !are_wanted {
+            ip(&format!("{family} rule delete priority {priority} lookup {table}"))?;
+        }
+    }
+    Ok(())
+}
+
+/// The routes and the probe device of a lane go with its device.
+fn remove(links: &[Link]) -> Result<(), Problem> {
+    follow_rules("-4", false)?;
+    follow_rules("-6", false)?;
+    let present = Lane::ALL.into_iter().filter_map(|lane| ports::named(links, &device(lane)));
+    batch("ip", &Vec::from_iter(present.map(|link| format!("link delete dev {}", link.name))))
+}
