@@ -324,6 +324,11 @@ test-networks: lab
 	scripts/setup.sh routing
 	tests/faults/networks.py --palisade $(PROGRAM) $(LABS)
 
+## no byte of a tunnelled call is on the wire, under Debian's kernel
+test-encryption: lab
+	scripts/packages.sh qemu-system-x86 busybox-static cpio wireguard-tools
+	tests/faults/encryption.py --palisade $(PROGRAM)
+
 # SCENARIOS='figures faults' chooses among those of tests/calls/README.md.
 ## real calls: their figures equal those of tshark, and 200 drawn ones get the right answer (SEED=2: others)
 test-calls: lab
