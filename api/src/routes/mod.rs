@@ -79,7 +79,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 73] = [
+const RESOURCES: [&[Route]; 74] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,

@@ -84,7 +84,7 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 81] = [
+const READS: [(&str, &str); 83] = [
     ("/outages", "OutageList"),
     ("/vps", "VpsList"),
     ("/vps-names", "VpsNameList"),

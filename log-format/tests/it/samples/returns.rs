@@ -34,8 +34,6 @@ pub(super) fn events() -> Vec<Event> {
         VpsOption::AlwaysCall(always_call.clone()),
     ];
     let restricted = VpsSpec { options, ..point.profile.clone() };
-    let reaches =
-        ["hosts:calls", "private", "10.0.0.0/24:3306"].map(|text| text.parse().expect("an opening"));
     let others = [
         PointKept { point }.into(),
         VpsKept { subject: subject(), point: id, until: AT }.into(),
@@ -48,42 +46,13 @@ pub(super) fn events() -> Vec<Event> {
         HostRenumbered { host, addresses: vec![new], peer, changed }.into(),
         RepositoryLocated { dataset: "vault".to_owned(), host, is_remote: true }.into(),
         WebhookTested { is_accepted: true }.into(),
-        NetworkReachSet { name: "LAN".to_owned(), reaches: reaches.into() }.into(),
-        PublicAddressesFound { host, addresses: vec![[203, 0, 113, 7].into()] }.into(),
-        PacketsFiltered { subject: subject(), packets: vec![Filtered::Host(new, 22)] }.into(),
-        PacketsFiltered { subject: subject(), packets: vec![Filtered::PrivateNetwork(old, 0)] }.into(),
-        UrlSealed {
-            feed: Some(Text::new(b"neighbours")),
-            shortened: Text::new(b"https://example.net/***"),
-            url: Sealed { key: SecretId::new([0x5e; 16]), bytes: vec![1, 2] },
-            by: Actor::System,
-        }
-        .into(),
         ReachabilityLost { subject: subject(), lost }.into(),
         ServerRemembered { vps: subject().id, profile: remembered }.into(),
         RenewalRescheduled { server: Some(subject()), names, serial: "3f".to_owned(), renew_at: AT }.into(),
-        CertificateNoted {
-            subject: subject(),
-            names: vec!["pbx.example.com".to_owned()],
-            directory: "https://ca.example.com/directory".to_owned(),
-            serial: "3f".to_owned(),
-            expires_at: AT,
-            certificate: vec![0x30, 0],
-        }
-        .into(),
-        KeysExposed { subject: subject(), has_new_owner: true }.into(),
-        CertificateRevoked {
-            subject: subject(),
-            names: vec!["pbx.example.com".to_owned()],
-            serial: "3f".to_owned(),
-            problem: Some("the authority says unauthorized".to_owned()),
-        }
-        .into(),
         HookLimitFound { host, hook: "switch".to_owned(), requests_an_hour: Some(50) }.into(),
         CallHabitsLearned { subject: subject(), habits }.into(),
         PartitionTollsSet { partition: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),
         ServerRemembered { vps: subject().id, profile: restricted }.into(),
-        ChoicesFound { has_block_scope: true, servers: vec![subject().id] }.into(),
         RecordCarried {
             part: 0,
             host_name: "host1".to_owned(),
@@ -106,6 +75,7 @@ pub(super) fn events() -> Vec<Event> {
         &outages,
         &updates(),
         &encryption(),
+        &closed_doors(),
         &[JobStepDone { job, step: Step::Unpack, output }.into()],
     ]
     .concat()
@@ -160,4 +130,42 @@ fn encryption() -> Vec<Event> {
     });
     let chosen = Encrypt::ALL.map(|encrypt| EncryptionSet { encrypt, generation: 5 }.into());
     [&[working.into()][..], &lacking, &chosen].concat()
+}
+
+fn closed_doors() -> Vec<Event> {
+    let host = HostId::new(4);
+    let [old, new] = ["10.0.0.3", "10.0.0.33"].map(|address| address.parse().expect("an address"));
+    let reaches =
+        ["hosts:calls", "private", "10.0.0.0/24:3306"].map(|text| text.parse().expect("an opening"));
+    vec![
+        NetworkReachSet { name: "LAN".to_owned(), reaches: reaches.into() }.into(),
+        PublicAddressesFound { host, addresses: vec![[203, 0, 113, 7].into()] }.into(),
+        PacketsFiltered { subject: subject(), packets: vec![Filtered::Host(new, 22)] }.into(),
+        PacketsFiltered { subject: subject(), packets: vec![Filtered::PrivateNetwork(old, 0)] }.into(),
+        UrlSealed {
+            feed: Some(Text::new(b"neighbours")),
+            shortened: Text::new(b"https://example.net/***"),
+            url: Sealed { key: SecretId::new([0x5e; 16]), bytes: vec![1, 2] },
+            by: Actor::System,
+        }
+        .into(),
+        CertificateNoted {
+            subject: subject(),
+            names: vec!["pbx.example.com".to_owned()],
+            directory: "https://ca.example.com/directory".to_owned(),
+            serial: "3f".to_owned(),
+            expires_at: AT,
+            certificate: vec![0x30, 0],
+        }
+        .into(),
+        ChoicesFound { has_block_scope: true, servers: vec![subject().id] }.into(),
+        KeysExposed { subject: subject(), has_new_owner: true }.into(),
+        CertificateRevoked {
+            subject: subject(),
+            names: vec!["pbx.example.com".to_owned()],
+            serial: "3f".to_owned(),
+            problem: Some("the authority says unauthorized".to_owned()),
+        }
+        .into(),
+    ]
 }

@@ -334,6 +334,10 @@ pub enum Report {
     Fraud(VpsId),
     /// The settings that any event has set. The leader reads the log for them once.
     EarlierChoices(BTreeSet<Choice>),
+    /// The public addresses of the reporting host's machine.
+    PublicAddresses(Vec<IpAddr>),
+    /// The keys of the reporting host, and which of its tunnels it encrypts.
+    Encryption(log_format::event::HostEncryption),
 }
 
 /// A setting whose value does not show whether it was chosen, since that may be the old default.
@@ -343,10 +347,6 @@ pub enum Choice {
     BlockScope,
     /// Whether this server is restarted when it is silent.
     Restart(VpsId),
-    /// The public addresses of the reporting host's machine.
-    PublicAddresses(Vec<IpAddr>),
-    /// The keys of the reporting host, and which of its tunnels it encrypts.
-    Encryption(log_format::event::HostEncryption),
 }
 
 /// A command about virtual servers.

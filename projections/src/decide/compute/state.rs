@@ -383,7 +383,7 @@ pub struct Compute {
 
 impl Compute {
     /// Whether the log's level has a feature.
-    pub(super) fn has(&self, feature: Feature) -> bool {
+    pub(crate) fn has(&self, feature: Feature) -> bool {
         feature.is_in(self.level)
     }
 

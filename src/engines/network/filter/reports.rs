@@ -86,6 +86,8 @@ fn still_counts(packet: Filtered, card: &Card, settings: &Settings, access: &Acc
         Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => is_watched,
         Filtered::PeerPort(port) | Filtered::ConsolePort(port) => access.closed_ports().contains(&port),
         Filtered::ClosedNetwork(target) => access.is_closed(target),
+        // The host's own table drops these, and reports them itself.
+        Filtered::Host(..) | Filtered::PrivateNetwork(..) => false,
     }
 }
 
