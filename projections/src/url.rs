@@ -48,7 +48,7 @@ impl WebUrl {
     }
 }
 
-/// What readers see of a web URL: its scheme and host, since services put keys into all other parts.
+/// What readers see of a web URL: its scheme and host, since services put keys into the rest.
 /// A URL without other parts stays as it is, and so does a text that is no web URL.
 pub fn shortened(url: &Text) -> Text {
     let whole = url.visible();

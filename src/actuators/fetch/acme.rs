@@ -129,8 +129,8 @@ impl Authority {
         .map(|(account, _)| account)
     }
 
-    /// Revokes a certificate, as DER, whose key others have. Returns the reason of a refusal that no
-    /// further attempt would change.
+    /// Revokes a certificate, as DER, whose key others have. Returns the reason of a refusal that
+    /// no further attempt would change.
     pub async fn revoke(&self, account_key: &[u8], certificate: &[u8]) -> anyhow::Result<Option<String>> {
         let account = self.account(account_key).await.map_err(explain)?;
         let certificate = CertificateDer::from(certificate);

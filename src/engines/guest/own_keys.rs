@@ -21,7 +21,7 @@ const KEY: &str = "etc/palisade/tls/key.pem";
 const CERTIFICATE: &str = "etc/palisade/tls/certificate.pem";
 /// What an interrupted renewal leaves.
 const NEXT_KEY: &str = "etc/palisade/tls/key.new";
-/// The folders in which the services of the templates make a self-signed certificate if they lack one.
+/// Where the services of the templates make a self-signed certificate if they lack one.
 const TEMPLATE_FOLDERS: [&str; 2] = ["etc/asterisk/tls", "etc/kamailio/tls"];
 /// Where a server's program for reloads may have put copies, besides `/etc`.
 const DATA_FOLDERS: [&str; 7] = ["usr/local", "opt", "srv", "root", "home", "var/lib", "var/www"];

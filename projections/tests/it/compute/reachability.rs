@@ -1,12 +1,11 @@
 //! Forwards and names through restores, imports, takeovers and drains, and the limits of hooks.
 
+use engine_protocol::EngineRequest;
 use log_format::ids::Level;
 use projections::plan::manifests::Manifests;
 use projections::readiness::GapKind;
 
 use super::routing::{PUBLIC, add_public, forward};
-use engine_protocol::EngineRequest;
-
 use super::*;
 
 const NAME: &str = "pbx.example.com";
