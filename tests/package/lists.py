@@ -27,8 +27,13 @@ MOVING = (
     ".service.recent_calls",
     ".service.failed_percent",
 )
+JOBS_ONLY_ADD = "a job no longer takes the automatic failover away"
 # The values that this version changes on purpose: the end of the path, the earlier value, a pattern of the later one, and why.
-INTENDED: list[tuple[str, Any, str, str]] = []
+INTENDED: list[tuple[str, Any, str, str]] = [
+    (".survival.fate", "needs_person", "fails_over", JOBS_ONLY_ADD),
+    (".survival.gap", "manual", "None", JOBS_ONLY_ADD),
+    (".survival.reason", "the failover is manual", "None", JOBS_ONLY_ADD),
+]
 
 
 def identity(row: Row) -> str:
