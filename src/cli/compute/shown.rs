@@ -349,7 +349,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(),
     println!("{}", format_location(&vps));
     vps.unreachable.iter().for_each(|own| println!("{}", plain(&own.detail)));
     if task.kind == TaskKind::Restore && vps.network.is_some() {
-        match [vps.replication_jobs, vps.backup_jobs].concat().join(",") {
+        match [&vps.replication_jobs[..], &vps.backup_jobs].concat().join(",") {
             none if none.is_empty() => {
                 println!("no job copies it; it takes the place of its original in jobs once that is deleted")
             }

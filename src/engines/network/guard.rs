@@ -26,6 +26,9 @@ const FAMILIES: [Family; 2] = [Family::Ipv4, Family::Ipv6];
 /// The most reports of each kind for one server, which leaves room for those of its port.
 const MAX_REPORTED: usize = PacketsFiltered::MAX / 4;
 
+/// Names a dropped packet by its target and port.
+type Describe = fn(IpAddr, u16) -> Filtered;
+
 /// This service's tables, one for each family.
 pub(crate) struct GuardTables {
     record: PathBuf,
@@ -105,7 +108,7 @@ impl GuardTables {
 
     fn reports(&self, guard: &Guard) -> io::Result<Vec<FilterReport>> {
         let servers = BTreeMap::from_iter(guard.servers.iter().copied());
-        let kinds: [(&str, fn(IpAddr, u16) -> Filtered); 2] =
+        let kinds: [(&str, Describe); 2] =
             [("dropped_hosts", Filtered::Host), ("dropped_private", Filtered::PrivateNetwork)];
         let mut reports = BTreeMap::<VpsId, Vec<Filtered>>::new();
         for (set, kind) in kinds {
