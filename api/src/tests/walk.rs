@@ -37,6 +37,7 @@ const JSON: &str = "application/json";
 const BYTES: &str = "application/octet-stream";
 
 /// Reads a file of this package when the test runs, so that a new row needs no build.
+#[expect(clippy::disallowed_methods, reason = "reads the document and the requests")]
 fn read(path: &str) -> Value {
     serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
 }
@@ -166,7 +167,9 @@ impl Scene {
         let (media_type, body) = match &step[2] {
             Value::Null => (JSON, Vec::new()),
             Value::String(name) => (BYTES, self.file_named(name)),
-            form => (JSON, self.filled(&form.to_string()).into_bytes()),
+            form @ (Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_)) => {
+                (JSON, self.filled(&form.to_string()).into_bytes())
+            }
         };
         let client = self.caller.clone().with("content-type", media_type);
         let answer = self.send(&client, step[0].as_str().unwrap(), step[1].as_str().unwrap(), body).await;

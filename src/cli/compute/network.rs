@@ -92,7 +92,7 @@ pub enum Command {
         #[arg(long, value_name = "A,B", value_delimiter = ',', group = "changes")]
         stop_reaching: Vec<Opening>,
         #[command(flatten)]
-        policy: Policy,
+        policy: Box<Policy>,
     },
     /// List the networks
     List(List),

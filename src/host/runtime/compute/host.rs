@@ -122,7 +122,7 @@ impl EngineHost {
             started: since_boot(),
             sensors: OnceLock::new(),
             own_ports: (config.cluster.listen.port(), config.console.listen.port()),
-            hep_port: config.sensor.hep.as_ref().map(|hep| hep.listen.port()),
+            hep_port: config.hep.as_ref().map(|hep| hep.listen.port()),
             incoming_transfers: Semaphore::new(MAX_INCOMING_TRANSFERS),
             customer_sessions: CustomerSessions::default(),
             progress: Mutex::default(),
