@@ -19,14 +19,23 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
 from checks import Checks, expect
 from debian_kernel import run_under_debian
 from providers import TUNNEL_PORT, tunnel_head, tunnels
-from rack import GATEWAY, Failure, Host, Rack, SetupError, exit_on_signals, inside, run, wait
+from rack import (
+    GATEWAY,
+    Failure,
+    Host,
+    Rack,
+    SetupError,
+    exit_on_signals,
+    inside,
+    run,
+    wait,
+)
 from span import MTU, Place, echoes
 
 # Once the range of the relays for 6to4: it is public, and no machine has it.
