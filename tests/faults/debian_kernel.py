@@ -1,6 +1,6 @@
 """Runs a command under Debian's kernel, in an emulated machine that has this machine's files and no network.
 
-The machine's writes stay in its memory, except those to one folder.
+The machine's writes stay in its memory, except those to one shared folder. Its subfolder `scratch` is a disk that ends with it.
 """
 
 import os
@@ -15,7 +15,7 @@ from rack import SetupError, run
 # The kernel for clouds has no 9p.
 PACKAGE = "linux-image-amd64"
 # Without udev, nothing loads `loop` on demand.
-BOOT_MODULES = ("virtio_pci", "9pnet_virtio", "9p", "overlay", "loop")
+BOOT_MODULES = ("virtio_pci", "9pnet_virtio", "9p", "overlay", "loop", "virtio_blk", "crc32c_generic", "ext4")
 INIT = """#!/bin/busybox sh
 /bin/busybox --install -s /bin
 for module in /modules/*; do insmod $module; done
@@ -24,10 +24,11 @@ mount -t tmpfs -o size=90% changes /changes
 mkdir /changes/upper /changes/work
 mount -t overlay -o lowerdir=/lower,upperdir=/changes/upper,workdir=/changes/work root /new
 mount -t 9p -o trans=virtio,msize=512000 shared /new{shared}
+mount -t devtmpfs dev /new/dev
+mount -t ext4 /new/dev/vda /new{shared}/scratch
 mount -t proc proc /new/proc
 mount -t sysfs sys /new/sys
 mount -t cgroup2 cgroup /new/sys/fs/cgroup
-mount -t devtmpfs dev /new/dev
 mkdir -p /new/dev/pts /new/dev/shm /new/usr/lib/modules
 ln -s /proc/self/fd /new/dev/fd
 ln -s /proc/self/fd/0 /new/dev/stdin
@@ -76,7 +77,9 @@ def pack_initramfs(modules: Path, shared: Path, script: str) -> Path:
 
 def run_under_debian(command: list[str], kernel: Path, shared: Path) -> int:
     """Prints the command's output, and returns its exit code. `kernel` is the folder that keeps the download."""
-    shared.mkdir(parents=True, exist_ok=True)
+    (shared / "scratch").mkdir(parents=True, exist_ok=True)
+    disk = shared / "scratch.ext4"
+    run("mkfs.ext4", "-q", "-F", disk, "8G")
     modules, code = fetch_kernel(kernel), shared / "exit-code"
     code.unlink(missing_ok=True)
     script = f"""export PATH=/usr/sbin:/usr/bin HOME=/root
@@ -90,10 +93,12 @@ def run_under_debian(command: list[str], kernel: Path, shared: Path) -> int:
         "-nodefaults", "-display", "none", "-serial", "stdio", "-nic", "none",
         "-kernel", str(kernel / f"boot/vmlinuz-{modules.name}"), "-initrd", str(packed),
         "-append", "console=ttyS0 quiet loglevel=1 panic=-1 mitigations=off apparmor=0",
+        "-drive", f"file={disk},format=raw,if=virtio,cache=unsafe",
         "-virtfs", "local,path=/,mount_tag=root,security_model=passthrough,readonly=on,multidevs=remap",
         "-virtfs", f"local,path={shared},mount_tag=shared,security_model=passthrough",
     ], stdin=subprocess.DEVNULL, check=False)
     packed.unlink()
+    disk.unlink()
     if not code.exists():
         raise SetupError("the emulated machine has ended before its command")
     return int(code.read_text())

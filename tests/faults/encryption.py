@@ -320,12 +320,13 @@ def has_wireguard() -> bool:
 def play(name: str, options: argparse.Namespace) -> int:
     checks = Checks()
     print(f"== {name}, under Linux {os.uname().release}", flush=True)
-    with Rack(options.palisade, options.dir) as rack:
+    logs = options.dir / "test-encryption"
+    with Rack(options.palisade, logs / "scratch") as rack:
         with checks.that(f"the lab {name} runs to its end"):
             {"lacking": lacking, "encrypted": encrypted}[name](rack, checks)
         if checks.failed:
-            rack.keep_logs(options.dir / "test-encryption")
-            print(f"  logs in {options.dir / 'test-encryption'}", flush=True)
+            rack.keep_logs(logs)
+            print(f"  logs in {logs}", flush=True)
     print(f"{checks.passed} checks passed, {len(checks.failed)} failed", flush=True)
     return 1 if checks.failed else 0
 
