@@ -18,7 +18,7 @@ pub use self::texts::{Place, Rewrite};
 /// Stands for a text that the reader may not see.
 pub const HIDDEN: &str = "***";
 /// Stands for the path and the query of a shortened URL.
-pub const LEFT_OUT: &str = "/...";
+pub const LEFT_OUT: &str = "/***";
 
 /// A kind of reader. Each sees all that those before it see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -185,11 +185,11 @@ mod tests {
     #[test]
     fn only_scheme_and_host_are_left_of_a_url() {
         for (url, shown) in [
-            ("https://chat.example.net/hooks/key", "https://chat.example.net/..."),
-            ("https://me:key@example.net:8443/a@key", "https://example.net:8443/..."),
-            ("https://me:k/ey@example.net", "https://example.net/..."),
-            ("https://example.net?key=a@key", "https://example.net/..."),
-            ("http://[2001:db8::1]:8080/#a@key", "http://[2001:db8::1]:8080/..."),
+            ("https://chat.example.net/hooks/key", "https://chat.example.net/***"),
+            ("https://me:key@example.net:8443/a@key", "https://example.net:8443/***"),
+            ("https://me:k/ey@example.net", "https://example.net/***"),
+            ("https://example.net?key=a@key", "https://example.net/***"),
+            ("http://[2001:db8::1]:8080/#a@key", "http://[2001:db8::1]:8080/***"),
             ("https://example.net/", "https://example.net/"),
             ("site:zagreb", "site:zagreb"),
         ] {
@@ -201,9 +201,9 @@ mod tests {
     #[test]
     fn a_reason_loses_the_path_of_its_url() {
         for (reason, shown) in [
-            ("fetch https://a.net/key: no answer", "fetch https://a.net/...: no answer"),
-            ("the server leads to https://b.net/key, which", "the server leads to https://b.net/..., which"),
-            ("the server leads to /key, which", "the server leads to /..., which"),
+            ("fetch https://a.net/key: no answer", "fetch https://a.net/***: no answer"),
+            ("the server leads to https://b.net/key, which", "the server leads to https://b.net/***, which"),
+            ("the server leads to /key, which", "the server leads to /***, which"),
             ("cannot write to /srv/pool", "cannot write to /srv/pool"),
         ] {
             assert_eq!(without_secrets(reason), shown);

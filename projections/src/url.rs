@@ -3,10 +3,9 @@
 
 use http::Uri;
 use log_format::event::Text;
+use log_format::readers::{self, LEFT_OUT};
 use thiserror::Error;
 
-/// Stands for the path and the query of a shortened URL.
-const LEFT_OUT: &str = "/***";
 /// A shorter word of a URL is no key.
 const SHORTEST_KEY: usize = 8;
 
@@ -48,21 +47,11 @@ impl WebUrl {
     }
 }
 
-/// What readers see of a web URL: its scheme and host, since services put keys into the rest.
-/// A URL without other parts stays as it is, and so does a text that is no web URL.
+/// What readers see of a web URL, as [`readers::shortened`] makes it.
 pub fn shortened(url: &Text) -> Text {
     let whole = url.visible();
-    let Some((scheme, mut rest)) = whole.split_once("://") else { return url.clone() };
-    // Old logs may hold a password.
-    let has_password = WebUrl::parse(url.as_bytes()) == Err(UrlError::HasPassword);
-    if has_password {
-        rest = rest.rsplit('@').next().unwrap_or_default();
-    }
-    let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-    if !has_password && matches!(path, "" | "/") {
-        return url.clone();
-    }
-    Text::new(format!("{scheme}://{host}{LEFT_OUT}").as_bytes())
+    let short = readers::shortened(&whole);
+    if short == whole { url.clone() } else { Text::new(short.as_bytes()) }
 }
 
 /// Whether a URL is only what [`shortened`] has left of another.

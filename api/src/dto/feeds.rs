@@ -3,6 +3,7 @@
 use api_types::Time;
 use api_types::protection::{Feed, FeedFailure, FeedFile};
 use log_format::event::Text;
+use log_format::readers::without_secrets;
 use log_format::time::Timestamp;
 use projections::decide;
 use projections::url::shortened;
@@ -18,8 +19,10 @@ pub(crate) fn feed((name, feed): (&Text, &decide::Feed), now: Timestamp) -> Feed
         until: feed.until(file).into(),
         holds: feed.live(now).is_some(),
     };
-    let failure =
-        |(since, reason): &(Timestamp, Text)| FeedFailure { since: (*since).into(), reason: shown(reason) };
+    let failure = |(since, reason): &(Timestamp, Text)| FeedFailure {
+        since: (*since).into(),
+        reason: without_secrets(&shown(reason)),
+    };
     Feed {
         name: shown(name),
         url: shown(&shortened(&feed.url)),

@@ -39,6 +39,11 @@ const FOR_CUSTOMERS: &[&str] = &[
     "CertificateIssued.serial",
     "CertificateNamesGiven.names",
     "CertificateNamesGiven.partition",
+    "CertificateNoted.names",
+    "CertificateNoted.serial",
+    "CertificateRevoked.names",
+    "CertificateRevoked.problem",
+    "CertificateRevoked.serial",
     "DefaultsFollowed.schedule",
     "Destination.Dataset",
     "Destination.Site",
@@ -70,6 +75,7 @@ const FOR_CUSTOMERS: &[&str] = &[
     "NetworkOffered.name",
     "NetworkOffered.partition",
     "NetworkPolicySet.name",
+    "NetworkReachSet.name",
     "NetworkRemoved.name",
     "NetworkRoutingSet.name",
     "NetworkServicesSet.name",
@@ -167,6 +173,7 @@ const FOR_VIEWERS: &[&str] = &[
     "CephPool.user",
     "CertificateFailed.hook_problem",
     "CertificateIssued.directory",
+    "CertificateNoted.directory",
     "Dataset.name",
     "DatasetRemoved.name",
     "DenyReason.Manual.note",
@@ -246,6 +253,7 @@ const FOR_VIEWERS: &[&str] = &[
     "Topic.ReplicationRecovered.server",
     "Topic.ReplicationRecovered.target",
     "Topic.TokenEnds.name",
+    "UrlSealed.feed",
     "Virtualization.SoftwareKvm",
     "VpsNetwork.bridge",
 ];
@@ -254,7 +262,7 @@ const FOR_VIEWERS: &[&str] = &[
 const FOR_ADMINISTRATORS: &[&str] = &["LicenseApplied.file"];
 
 /// Old events hold these in clear.
-const SECRET_URLS: &[&str] = &["FeedSubscribed.url", "SettingChange.Webhook"];
+const SECRET_URLS: &[&str] = &["FeedSubscribed.url", "SettingChange.Webhook", "UrlSealed.shortened"];
 
 /// Why a request to such a URL has failed.
 const QUOTING_URLS: &[&str] = &["FeedFailed.reason", "MessageDeferred.reason", "MessageFailed.reason"];

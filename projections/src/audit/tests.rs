@@ -110,8 +110,7 @@ fn no_record_has_a_secret() {
         feed.into(),
     ] {
         let record = format!("{:?}", last_record(vec![vec![event.clone()], vec![event]]));
-        let has_gap = record.contains("***") || record.contains("example.net/...");
-        assert!(has_gap && !record.contains("canary"), "{record}");
+        assert!(record.contains("***") && !record.contains("canary"), "{record}");
     }
 }
 

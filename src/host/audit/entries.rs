@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{ChapterEvent, Event, HostEvent, Text};
 use log_format::ids::{CommandId, HostId, LogIndex, Origin, Salt};
-use log_format::readers::{HIDDEN, Place, rewrite_entry, shortened};
+use log_format::readers::{HIDDEN, Place, rewrite_entry};
 use log_format::seal::hex;
 use log_format::time::Timestamp;
 use projections::audit::{Entry, Record, Values};
@@ -110,9 +110,6 @@ fn url_in_record(place: Place, url: &[u8]) -> Option<String> {
         _ => return None,
     };
     let text = Text::new(url).visible();
-    if shortened(&text) == text {
-        return None;
-    }
     let (scheme, rest) = text.split_once("://")?;
     let rest =
         rest.split_once('@').filter(|(user, _)| !user.contains(['/', '?'])).map_or(rest, |(_, rest)| rest);
@@ -132,6 +129,9 @@ mod tests {
         let url = b"https://example.net/list?key=1";
         assert_eq!(url_in_record(feed, url).as_deref(), Some("https://example.net/list?***"));
         assert_eq!(url_in_record(webhook, url).as_deref(), Some("https://example.net/***"));
-        assert_eq!(url_in_record(webhook, b"https://example.net/..."), None);
+        assert_eq!(
+            url_in_record(feed, b"https://example.net/***").as_deref(),
+            Some("https://example.net/***")
+        );
     }
 }
