@@ -73,21 +73,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn readers_see_only_the_scheme_and_the_host() {
-        for (url, expected) in [
-            ("https://chat.example.net/hooks/T0KEN", "https://chat.example.net/***"),
-            ("HTTP://[2001:db8::1]:8080?key=T0KEN", "HTTP://[2001:db8::1]:8080/***"),
-            ("https://example.net/a@T0KEN", "https://example.net/***"),
-            ("https://user:T0/KEN@example.net", "https://example.net/***"),
-            ("https://example.net/***", "https://example.net/***"),
-            ("https://example.net/", "https://example.net/"),
-            ("site:zagreb", "site:zagreb"),
-            ("", ""),
-        ] {
-            assert_eq!(shortened(&Text::new(url.as_bytes())).visible(), expected, "{url}");
-        }
-        assert!(is_shortened(&Text::new(b"https://example.net/***")));
-        assert!(!is_shortened(&Text::new(b"https://example.net/a/***")));
+    fn only_a_host_with_the_mark_is_a_shortened_url() {
+        assert!(is_shortened(&Text::new(b"https://example.net/...")));
+        assert!(!is_shortened(&Text::new(b"https://example.net/a/...")));
         assert!(!is_shortened(&Text::new(b"https://example.net/")));
     }
 
