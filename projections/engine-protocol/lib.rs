@@ -324,6 +324,9 @@ pub enum EngineRequest {
     Visits(VpsId),
     /// Keeps guests from hosts and private networks. Answered by [`EngineResponse::Filtered`].
     Guard(Guard),
+    /// Asks which open connections to hosts this guard would not let begin again. Answered by
+    /// [`EngineResponse::ServicesInUse`].
+    ServicesInUse(Guard),
     /// Sets the host's tunnels, routes, forwards and hooks. Answered by [`EngineResponse::Routed`].
     Route(Routing),
     /// Creates the volume of a virtual server. Fails if a volume of an earlier epoch still exists.
@@ -543,6 +546,8 @@ pub enum EngineResponse {
     Capacity(Capacity),
     /// The running servers whose filters have met something in the last hour.
     Filtered(Vec<FilterReport>),
+    /// Services of hosts, each after the address of a guest that is connected to it.
+    ServicesInUse(Vec<(IpAddr, std::net::SocketAddr)>),
     /// Who has reached the ports of a server; `None` if it does not run, or nothing notes that.
     Visits(Option<PortVisits>),
     /// The state of the host's routing.

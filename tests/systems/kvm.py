@@ -102,7 +102,7 @@ def expect_confined(host: Machine) -> None:
         cd /proc/{QEMU}; set -x
         [ $(ls -l fd | grep -cE '/dev/(kvm|vhost-net)$') = 2 ]
         [ -z "$(ls -A root/)" ]
-        [ "$(awk '/^Uid/ {{ print $3 }}' status)" = "$(cat /var/lib/palisade-engines/servers/*/user.json)" ]
+        [ "$(awk '/^Uid/ {{ print $3 }}' status)" = "$(cat "$(dirname /var/lib/palisade-engines/servers/*/qemu.pid)/user.json")" ]
         grep -q '^Seccomp:.2' status
         grep -q '^0::/qemu[.]palisade-' cgroup
         [ $(cat /sys/fs/cgroup/qemu.*/pids.max) = 2048 ]

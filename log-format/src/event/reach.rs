@@ -148,13 +148,15 @@ impl NetworkReachSet {
     }
 }
 
-/// A host has found other public addresses on its machine.
+/// A host has found other public addresses on its machine, or has closed itself to guests.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PublicAddressesFound {
     /// The host.
     pub host: HostId,
     /// The addresses, sorted.
     pub addresses: Vec<IpAddr>,
+    /// Whether it is closed to guests. After an upgrade it first opens the services that are in use.
+    pub is_guarded: bool,
 }
 
 impl PublicAddressesFound {
@@ -164,6 +166,7 @@ impl PublicAddressesFound {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.word("host", self.host);
         out.list("addresses", self.addresses.iter());
+        out.word("guarded", self.is_guarded);
     }
 }
 

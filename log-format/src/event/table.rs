@@ -640,7 +640,7 @@ events! {
         0x0c7f ChoicesFound(ChoicesFound), schema 1, Audit, level 18;
         /// A network's servers may reach other parts of the hosts and of private networks.
         0x0c84 NetworkReachSet(NetworkReachSet), schema 1, Audit, level 18;
-        /// A host has found other public addresses on its machine.
+        /// A host has found other public addresses on its machine, or has closed itself to guests.
         0x0c85 PublicAddressesFound(PublicAddressesFound), schema 1, Control, level 18;
         /// The log has the public part of a server's certificate.
         0x0c80 CertificateNoted(CertificateNoted), schema 1, Control, level 18;

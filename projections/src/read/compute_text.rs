@@ -105,7 +105,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The network {} reaches {reaches}.", named(&set.name))
         }
         ComputeEvent::PublicAddressesFound(found) => {
-            format!("The public addresses of {} have changed.", host(found.host))
+            let closed = if found.is_guarded { ", and is closed to guests" } else { "" };
+            format!("The host {} has listed its public addresses{closed}.", host(found.host))
         }
         ComputeEvent::NetworkFenceSet(set) => {
             format!("The network {} is fenced by its {}.", named(&set.name), set.fence.name())

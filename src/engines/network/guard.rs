@@ -5,16 +5,17 @@ mod rules;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use engine_protocol::{FilterReport, Guard};
-use log_format::event::{Filtered, Opening, PacketsFiltered, Problem};
+use log_format::event::{Filtered, Opening, PacketsFiltered, Problem, Protocol};
 use log_format::ids::VpsId;
 
-use super::name_servers;
 use super::nftables::{self, Family};
+use super::routing::flows;
+use super::{name_servers, sockets};
 use crate::context::CallContext;
 use crate::problem::IoContext;
 use crate::program;
@@ -28,6 +29,8 @@ const MAX_REPORTED: usize = PacketsFiltered::MAX / 4;
 
 /// Names a dropped packet by its target and port.
 type Describe = fn(IpAddr, u16) -> Filtered;
+/// The most services in use that one answer names.
+const MAX_IN_USE: usize = 1_024;
 
 /// This service's tables, one for each family.
 pub(crate) struct GuardTables {
@@ -127,6 +130,27 @@ impl GuardTables {
         }
         Ok(reports.into_iter().map(|(vps, packets)| FilterReport { vps, packets }).collect())
     }
+}
+
+/// The services of hosts to which guests are connected, unless they stay open anyway. The host's
+/// sockets show its own services, and connection tracking those that guests reach through NAT.
+pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
+    let guests = BTreeSet::from_iter(guard.servers.iter().map(|(address, _)| *address));
+    let is_forwarded = |to: &SocketAddr| {
+        let at_address = guard.forwards.iter().filter(|(_, outside)| outside.address == to.ip());
+        let mut forwards = at_address.flat_map(|(_, outside)| &outside.forwards);
+        forwards.any(|forward| forward.protocol == Protocol::Tcp && forward.ports.has(to.port()))
+    };
+    // A kernel without connection tracking has no NAT either.
+    let mut connections = flows::established().unwrap_or_default();
+    connections.retain(|(_, to)| guard.hosts.contains(&to.ip()) && !is_forwarded(to));
+    connections.extend(sockets::accepted_connections());
+    connections.retain(|(from, to)| {
+        let is_sip =
+            guard.sip_ports.iter().chain([&rules::USUAL_SIP_PORTS]).any(|ports| ports.has(to.port()));
+        guests.contains(from) && !is_sip && !guard.console_ports.contains(&to.port())
+    });
+    BTreeSet::from_iter(connections).into_iter().take(MAX_IN_USE).collect()
 }
 
 fn openings(guard: &Guard) -> Vec<&[Opening]> {

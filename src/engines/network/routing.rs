@@ -4,7 +4,7 @@
 pub(crate) mod announced;
 mod encryption;
 mod errors;
-mod flows;
+pub(super) mod flows;
 mod routes;
 mod rules;
 pub(crate) mod tunnels;

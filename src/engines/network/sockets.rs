@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::Protocol;
 
@@ -18,27 +18,40 @@ const LISTENING: &str = "0A";
 /// The ports on which programs of this machine listen to more than its loopback.
 pub fn listening_ports(protocol: Protocol) -> BTreeSet<u16> {
     sockets(protocol, if protocol == Protocol::Udp { UNCONNECTED } else { LISTENING })
-        .map(|[own, _]| own)
+        .map(|[own, _]| own.port())
         .collect()
 }
 
 pub(crate) fn has_bgp_session() -> bool {
-    sockets(Protocol::Tcp, ESTABLISHED).any(|ports| ports.contains(&BGP_PORT))
+    sockets(Protocol::Tcp, ESTABLISHED).any(|ends| ends.iter().any(|end| end.port() == BGP_PORT))
 }
 
-fn sockets(protocol: Protocol, state: &str) -> impl Iterator<Item = [u16; 2]> {
+/// The open connections of TCP to programs of this machine: who has begun each, and where it leads.
+pub(super) fn accepted_connections() -> Vec<(IpAddr, SocketAddr)> {
+    let listening = listening_ports(Protocol::Tcp);
+    let accepted = sockets(Protocol::Tcp, ESTABLISHED).filter(|[local, _]| listening.contains(&local.port()));
+    accepted.map(|[local, remote]| (remote.ip(), local)).collect()
+}
+
+fn sockets(protocol: Protocol, state: &str) -> impl Iterator<Item = [SocketAddr; 2]> {
     let tables = ["", "6"].map(|family| File::open(format!("/proc/net/{}{family}", protocol.name())));
     let lines = tables
         .into_iter()
         .flatten()
         .flat_map(|table| BufReader::new(table).lines().map_while(Result::ok).take(MAX_SOCKETS));
-    lines.filter_map(move |line| ports_in(&line, state))
+    lines.filter_map(move |line| ends_in(&line, state))
 }
 
-/// The ports of both ends, unless the socket is in another state or on the loopback.
-fn ports_in(line: &str, state: &str) -> Option<[u16; 2]> {
+/// Both ends, unless the socket is in another state or on the loopback.
+fn ends_in(line: &str, state: &str) -> Option<[SocketAddr; 2]> {
     let mut columns = line.split_whitespace().skip(1);
-    let ((address, own), (_, other)) = (columns.next()?.split_once(':')?, columns.next()?.split_once(':')?);
+    let local = end_in(columns.next()?)?;
+    let remote = end_in(columns.next()?)?;
+    (columns.next()? == state && !local.ip().is_loopback()).then_some([local, remote])
+}
+
+fn end_in(column: &str) -> Option<SocketAddr> {
+    let (address, port) = column.split_once(':')?;
     // An address is printed as numbers of four bytes, in the machine's order.
     let numbers = (0..4).filter_map(|at| u32::from_str_radix(address.get(8 * at..8 * at + 8)?, 16).ok());
     let bytes = Vec::from_iter(numbers.flat_map(u32::to_ne_bytes));
@@ -46,8 +59,7 @@ fn ports_in(line: &str, state: &str) -> Option<[u16; 2]> {
         .first_chunk::<16>()
         .map(|v6| IpAddr::from(*v6))
         .or(bytes.first_chunk::<4>().map(|v4| IpAddr::from(*v4)))?;
-    let ports = [u16::from_str_radix(own, 16).ok()?, u16::from_str_radix(other, 16).ok()?];
-    (columns.next()? == state && !address.to_canonical().is_loopback()).then_some(ports)
+    Some(SocketAddr::new(address.to_canonical(), u16::from_str_radix(port, 16).ok()?))
 }
 
 #[cfg(test)]
@@ -56,7 +68,10 @@ mod tests {
 
     #[test]
     fn a_port_of_the_loopback_is_not_in_the_way() {
-        let ports = |address| ports_in(&format!(" 0: {address}:13C4 00000000:0000 0A 0"), LISTENING);
+        let ports = |address| {
+            let ends = ends_in(&format!(" 0: {address}:13C4 00000000:0000 0A 0"), LISTENING)?;
+            Some(ends.map(|end| end.port()))
+        };
         assert_eq!(["00000000", "0100000A", "0100007F"].map(ports), [Some([5060, 0]), Some([5060, 0]), None]);
         assert_eq!(ports("00000000000000000000000001000000"), None);
     }

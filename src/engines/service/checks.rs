@@ -44,7 +44,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Probe(probe) => check_probe(probe),
         EngineRequest::HideResets(wanted) => check_hidden_resets(wanted),
         EngineRequest::Isolate(isolation) => ports::check_isolation(isolation),
-        EngineRequest::Guard(guard) => ports::check_guard(guard),
+        EngineRequest::Guard(guard) | EngineRequest::ServicesInUse(guard) => ports::check_guard(guard),
         EngineRequest::Route(wanted) => routing::check(wanted),
         EngineRequest::Watch(orders) => check_orders(orders),
         EngineRequest::Alone(AloneRequest::Prepare { changed, .. }) => {

@@ -19,6 +19,7 @@ use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, VolumeSource};
 use crate::images::catalogue;
 use crate::network::filter::PortFiles;
+use crate::network::guard::services_in_use;
 use crate::network::{bridges, neighbours, resets};
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::process::{since_boot, wait_for};
@@ -96,6 +97,7 @@ impl Service {
             EngineRequest::Isolate(rules) => self.filters.isolate(&rules).map(EngineResponse::Filtered),
             EngineRequest::Visits(vps) => self.filters.visits(vps).map(EngineResponse::Visits),
             EngineRequest::Guard(guard) => self.guard.follow(guard).map(EngineResponse::Filtered),
+            EngineRequest::ServicesInUse(guard) => Ok(EngineResponse::ServicesInUse(services_in_use(&guard))),
             EngineRequest::Route(wanted) => Ok(EngineResponse::Routed(self.router.route(wanted)?.into())),
             EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),

@@ -139,7 +139,7 @@ fn closed_doors() -> Vec<Event> {
         ["hosts:calls", "private", "10.0.0.0/24:3306"].map(|text| text.parse().expect("an opening"));
     vec![
         NetworkReachSet { name: "LAN".to_owned(), reaches: reaches.into() }.into(),
-        PublicAddressesFound { host, addresses: vec![[203, 0, 113, 7].into()] }.into(),
+        PublicAddressesFound { host, addresses: vec![[203, 0, 113, 7].into()], is_guarded: true }.into(),
         PacketsFiltered { subject: subject(), packets: vec![Filtered::Host(new, 22)] }.into(),
         PacketsFiltered { subject: subject(), packets: vec![Filtered::PrivateNetwork(old, 0)] }.into(),
         UrlSealed {

@@ -334,8 +334,9 @@ pub enum Report {
     Fraud(VpsId),
     /// The settings that any event has set. The leader reads the log for them once.
     EarlierChoices(BTreeSet<Choice>),
-    /// The public addresses of the reporting host's machine.
-    PublicAddresses(Vec<IpAddr>),
+    /// The public addresses of the reporting host's machine. Once after an upgrade, also the
+    /// services of hosts that are in use, each after the address of its guest.
+    PublicAddresses(Vec<IpAddr>, Option<Vec<(IpAddr, std::net::SocketAddr)>>),
     /// The keys of the reporting host, and which of its tunnels it encrypts.
     Encryption(log_format::event::HostEncryption),
 }

@@ -298,6 +298,9 @@ pub struct Compute {
     /// The public addresses that each host has found on its machine.
     #[serde(default)]
     pub(super) public_addresses: BTreeMap<HostId, Vec<IpAddr>>,
+    /// The hosts that have yet to say, after an upgrade, which services of hosts their guests use.
+    #[serde(default)]
+    pub(super) unguarded: BTreeSet<HostId>,
     pub(super) routes: Routes,
     pub(super) fencing: fencing::Fencing,
     pub(super) certificates: certificates::Certificates,

@@ -89,7 +89,7 @@ fn reports() -> Vec<Report> {
         Report::Habits(VPS, Box::default()),
         Report::Fraud(VPS),
         Report::EarlierChoices([Choice::BlockScope, Choice::Restart(VPS)].into()),
-        Report::PublicAddresses(Vec::new()),
+        Report::PublicAddresses(Vec::new(), None),
     ]
 }
 

@@ -120,6 +120,27 @@ fn the_hosts_close_with_level_18_and_networks_in_use_keep_the_paths_of_their_cal
 }
 
 #[test]
+fn a_host_closes_after_it_has_opened_the_services_in_use_and_opens_none_later() {
+    let mut cluster = began_at(17);
+    upgrade(&mut cluster);
+    let guest = cluster.state().addresses().next().unwrap();
+    let uses =
+        |service: &str| Report::PublicAddresses(Vec::new(), Some(vec![(guest, service.parse().unwrap())]));
+    for host in HOSTS {
+        assert!(!cluster.state().awaits_services_in_use(ONE), "the addresses of a host are unknown");
+        cluster.report(host, Report::PublicAddresses(Vec::new(), None));
+    }
+    assert!(cluster.state().awaits_services_in_use(ONE));
+
+    cluster.report(ONE, uses("10.1.0.101:3306"));
+    assert_eq!(HOSTS.map(|host| cluster.state().is_unguarded(host)), [false, true, true]);
+    cluster.report(TWO, uses("10.1.0.102:389"));
+    assert_eq!(cluster.report(ONE, uses("10.1.0.101:22")), []);
+    let open = cluster.state().reaches_of(cluster.state().network("lan").unwrap());
+    assert_eq!(Vec::from_iter(open.iter().map(ToString::to_string)), ["10.1.0.101:3306", "10.1.0.102:389"]);
+}
+
+#[test]
 fn what_a_person_chose_stays() {
     let mut cluster = began_at(15);
     raise(&mut cluster, 17);

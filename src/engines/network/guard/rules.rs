@@ -14,7 +14,7 @@ use crate::network::nftables::Family;
 const PRIVATE: [&str; 6] =
     ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7"];
 /// The ports of TCP that count as SIP besides those of the settings: 5080 and 5160 are common too.
-const USUAL_SIP_PORTS: PortRange = PortRange { first: 5_060, last: 5_199 };
+pub(super) const USUAL_SIP_PORTS: PortRange = PortRange { first: 5_060, last: 5_199 };
 /// How a SIP message can begin.
 const SIP_STARTS: [&[u8; 4]; 15] = [
     b"SIP/", b"INVI", b"ACK ", b"BYE ", b"CANC", b"OPTI", b"REGI", b"NOTI", b"SUBS", b"MESS", b"INFO",

@@ -1,5 +1,5 @@
 //! Ends the connections that NAT has bound before a forward was added or has moved. One that keeps
-//! sending would keep its address and port for ever.
+//! sending would keep its address and port for ever. Also lists the tracked connections.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -16,6 +16,11 @@ const CTA_TUPLE_ORIG: u16 = 1;
 const CTA_TUPLE_REPLY: u16 = 2;
 const CTA_TUPLE_IP: u16 = 1;
 const CTA_TUPLE_PROTO: u16 = 2;
+/// The way to the state of a connection of TCP, and that of an open one.
+const TCP_STATE: [u16; 3] = [4, 1, 1];
+const ESTABLISHED: u8 = 3;
+/// The attribute of an address of IPv6 is that of IPv4 plus this.
+const TO_IPV6: u16 = 2;
 /// The attributes for the address and the port of a tuple's source, and of its destination.
 const SOURCE: (u16, u16) = (1, 2);
 const DESTINATION: (u16, u16) = (2, 3);
@@ -41,8 +46,24 @@ pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
     Ok(())
 }
 
+/// The open connections of TCP that the kernel tracks: who has begun each, and where it leads.
+pub(in crate::network) fn established() -> io::Result<Vec<(IpAddr, SocketAddr)>> {
+    let all_families = [0; 4];
+    query(Some(NETFILTER), (IPCTNL_MSG_CT_GET, NLM_F_DUMP), &all_families, |body| {
+        let all = body.get(all_families.len()..)?;
+        let state = TCP_STATE.into_iter().try_fold(all, attribute)?;
+        let sent = attribute(all, CTA_TUPLE_ORIG)?;
+        let ends = (end_of(sent, SOURCE)?.ip(), end_of(sent, DESTINATION)?);
+        (state.first() == Some(&ESTABLISHED)).then_some(ends)
+    })
+}
+
 fn end_of(tuple: &[u8], (address, port): (u16, u16)) -> Option<SocketAddr> {
-    let address = IpAddr::from(*attribute(attribute(tuple, CTA_TUPLE_IP)?, address)?.first_chunk::<4>()?);
+    let addresses = attribute(tuple, CTA_TUPLE_IP)?;
+    let address = match attribute(addresses, address) {
+        Some(ipv4) => IpAddr::from(*ipv4.first_chunk::<4>()?),
+        None => IpAddr::from(*attribute(addresses, address + TO_IPV6)?.first_chunk::<16>()?),
+    };
     Some(SocketAddr::new(
         address,
         u16::from_be_bytes(*attribute(attribute(tuple, CTA_TUPLE_PROTO)?, port)?.first_chunk()?),

@@ -116,6 +116,7 @@ fn a_guest_reaches_hosts_and_private_networks_only_where_they_are_opened() {
     need_root!();
     let mut lab = Lab::new();
     lab.services().for_each(|(machine, to)| lab.is_open(machine, to));
+    services_in_use_are_found(&lab);
 
     lab.follow(opening(&[]));
     lab.services().for_each(|(machine, to)| lab.is_closed(machine, to));
@@ -147,6 +148,20 @@ fn a_guest_reaches_hosts_and_private_networks_only_where_they_are_opened() {
     let mut stop = lab.host.command(PROGRAM);
     output_of(stop.args(["engines", "--stop-servers", "--directory"]).arg(lab.host.client.directory()));
     assert_eq!(lab.host.run("nft list tables"), "");
+}
+
+/// Connections that have ended do not count, nor those to other machines than hosts.
+fn services_in_use_are_found(lab: &Lab) {
+    let at_hosts = ["10.9.0.254:3306", "198.51.100.2:3306", "[2001:db8::2]:3306"];
+    let _listeners =
+        [&lab.host, &lab.outside].map(|at| at.as_user(|| TcpListener::bind("[::]:3306").unwrap()));
+    let connect = |to: &&str| in_guest(&lab.host, 1, || TcpStream::connect(*to).unwrap());
+    let _open = Vec::from_iter(at_hosts.iter().chain(&["198.51.100.3:3306"]).map(connect));
+    wait_until("the open connections to hosts are found", || {
+        let answer = lab.host.ok(EngineRequest::ServicesInUse(opening(&[])));
+        let EngineResponse::ServicesInUse(found) = answer else { panic!() };
+        Vec::from_iter(found.iter().map(|(_, service)| service.to_string())) == at_hosts
+    });
 }
 
 fn calls_pass_only_where_they_must(lab: &Lab) {

@@ -1,7 +1,7 @@
 //! Tells the engine service what guests must not reach, and reports what their filters have met.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,10 +50,11 @@ impl BackgroundTask for IsolationTask {
             }
             self.answered = Some((revision, now));
         }
-        if self.next_listing <= now {
+        if self.next_listing <= now || host.views().compute.is_unguarded(host.identity.host) {
             self.next_listing = now + POLL_INTERVAL;
-            if let Err(problem) = self.report_addresses().await {
-                tracing::debug!("cannot tell the other hosts this machine's addresses: {problem}");
+            if let Err(problem) = self.report_addresses(has_service).await {
+                let problem = format!("guests of other hosts may reach this one: {problem}");
+                return TaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
             }
         }
         TaskOutcome::ok(next)
@@ -67,7 +68,9 @@ impl IsolationTask {
 
     async fn isolate_and_report(&mut self) -> Result<(), String> {
         let isolation = self.wanted();
-        let guard = self.guard(&isolation);
+        let host = Arc::clone(&self.engines.host);
+        let is_unguarded = host.views().compute.is_unguarded(host.identity.host);
+        let guard = if is_unguarded { Guard::default() } else { self.guard(&isolation) };
         let answer = self.engines.query(EngineRequest::Isolate(isolation)).await;
         let unguarded = |problem| format!("guests may reach the hosts and other customers: {problem}");
         let EngineResponse::Filtered(found) = answer.map_err(unguarded)? else { return Ok(()) };
@@ -79,8 +82,8 @@ impl IsolationTask {
     }
 
     /// Tells the cluster the addresses under which guests of other hosts could reach this one. The
-    /// private ones are closed to them anyway.
-    async fn report_addresses(&self) -> Result<(), String> {
+    /// private ones are closed to them anyway. After an upgrade it also tells what guests use.
+    async fn report_addresses(&self, has_service: bool) -> Result<(), String> {
         let host = &self.engines.host;
         if !host.views().compute.needs_public_addresses() {
             return Ok(());
@@ -90,14 +93,26 @@ impl IsolationTask {
         let public =
             all.filter(|address| is_routable(*address) && !FurtherAddresses::Private.allows(*address));
         let found = Vec::from_iter(BTreeSet::from_iter(public).into_iter().take(PublicAddressesFound::MAX));
-        let is_known = found == host.views().compute.public_addresses(host.identity.host);
-        if is_known { Ok(()) } else { self.engines.report(Report::PublicAddresses(found)).await }
+        let is_known = host.views().compute.public_addresses(host.identity.host) == Some(found.as_slice());
+        let is_awaited = has_service && host.views().compute.awaits_services_in_use(host.identity.host);
+        let in_use = if is_awaited { self.services_in_use().await? } else { None };
+        if is_known && in_use.is_none() {
+            return Ok(());
+        }
+        self.engines.report(Report::PublicAddresses(found, in_use)).await
+    }
+
+    async fn services_in_use(&self) -> Result<Option<Vec<(IpAddr, SocketAddr)>>, String> {
+        let request = EngineRequest::ServicesInUse(self.guard(&self.wanted()));
+        let answer = self.engines.query(request).await.map_err(|problem| problem.to_string())?;
+        let EngineResponse::ServicesInUse(in_use) = answer else { return Ok(None) };
+        Ok(Some(in_use))
     }
 
     fn public_addresses(&self) -> Vec<IpAddr> {
         let views = self.engines.host.views();
         let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
-        members.flat_map(|row| views.compute.public_addresses(row.host)).copied().collect()
+        members.filter_map(|row| views.compute.public_addresses(row.host)).flatten().copied().collect()
     }
 
     fn guard(&self, isolation: &Isolation) -> Guard {

@@ -514,7 +514,7 @@ export const events: Words['events'] = {
       `VLAN, Adressbereich oder Nachbarn des Netzes „${of('name')}“ wurden geändert.`,
     NetworkReachSet: ({ of }) =>
       `Was das Netz „${of('name')}“ von Hosts und privaten Netzen erreicht, wurde geändert.`,
-    PublicAddressesFound: ({ of, host }) => `${host(of('host'))} hat andere öffentliche Adressen.`,
+    PublicAddressesFound: ({ of, host }) => `${host(of('host'))} hat seine öffentlichen Adressen genannt.`,
     BridgeObserved: ({ of, host }) =>
       `${host(of('host'))} meldete den Zustand der Bridge des Netzes „${of('name')}“: ${of('bridge_state')}.`,
     NetworkRoutingSet: routing,

@@ -75,6 +75,7 @@ impl Compute {
         self.drains.remove(&host);
         self.faults.remove(&host);
         self.public_addresses.remove(&host);
+        self.unguarded.remove(&host);
         self.routes.limits.values_mut().for_each(|by_host| _ = by_host.remove(&host));
         self.fencing.forget_host(host);
         self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));

@@ -56,7 +56,7 @@ impl Rules<'_> {
             Report::PhonesBack(job, count) => self.record_phones_back(job, count),
             Report::Serves(vps, report) => self.record_service(vps, report),
             Report::Mounted(dataset, is_remote) => self.record_mount(dataset, is_remote),
-            Report::PublicAddresses(addresses) => self.record_public_addresses(addresses),
+            Report::PublicAddresses(addresses, in_use) => self.record_public_addresses(addresses, in_use),
             Report::Usage(report) => self.record_usage(report),
             Report::VolumeSize(vps, bytes) => self.record_volume_size(vps, bytes),
             Report::FirstDefaults => self.set_first_defaults(),

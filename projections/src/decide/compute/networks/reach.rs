@@ -1,7 +1,7 @@
 //! What the servers of a network may reach of the hosts and of private networks.
 
-use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::{
     Event, Feature, NetworkReachSet, OpenPorts, OpenTarget, Opening, Privilege, PublicAddressesFound,
@@ -30,14 +30,34 @@ impl Compute {
         self.networks_of(&vps.profile).flat_map(|network| self.reaches_of(network))
     }
 
-    /// The public addresses that a host has found on its machine.
-    pub fn public_addresses(&self, host: HostId) -> &[IpAddr] {
-        self.public_addresses.get(&host).map_or(&[], Vec::as_slice)
+    /// The public addresses that a host has found on its machine; `None` until it has said.
+    pub fn public_addresses(&self, host: HostId) -> Option<&[IpAddr]> {
+        self.public_addresses.get(&host).map(Vec::as_slice)
+    }
+
+    /// Whether a host drops nothing yet, since it has not said which services of hosts are in use.
+    pub fn is_unguarded(&self, host: HostId) -> bool {
+        self.unguarded.contains(&host)
+    }
+
+    /// Whether a host should say that now. It must know all addresses of the others to see it.
+    pub fn awaits_services_in_use(&self, host: HostId) -> bool {
+        let mut answering =
+            self.hosts.iter().filter(|(id, known)| known.is_answering && !self.silent.contains_key(id));
+        self.is_unguarded(host) && answering.all(|(other, _)| self.public_addresses.contains_key(other))
+    }
+
+    pub(in crate::decide::compute) fn apply_public_addresses(&mut self, found: &PublicAddressesFound) {
+        self.public_addresses.insert(found.host, found.addresses.clone());
+        if found.is_guarded {
+            self.unguarded.remove(&found.host);
+        }
     }
 
     /// Whether guests can get a host's address, so that the hosts must know all of each other's.
     pub fn needs_public_addresses(&self) -> bool {
-        self.guards_hosts() && self.networks().any(|network| self.is_translated(network))
+        let has_nat = || self.networks().any(|network| self.is_translated(network));
+        self.guards_hosts() && (!self.unguarded.is_empty() || has_nat())
     }
 
     /// Whether servers of a network send under another address than their own.
@@ -59,6 +79,9 @@ impl Compute {
         };
         let kept = Vec::from_iter(self.networks().filter_map(needs));
         self.reaches.extend(kept);
+        if self.servers().next().is_some() {
+            self.unguarded = self.engine_hosts().collect();
+        }
     }
 }
 
@@ -79,10 +102,42 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn record_public_addresses(
         &self,
         mut addresses: Vec<IpAddr>,
+        in_use: Option<Vec<(IpAddr, SocketAddr)>>,
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         addresses.truncate(PublicAddressesFound::MAX);
-        let is_news = self.compute.guards_hosts() && addresses != self.compute.public_addresses(host);
-        is_news.then(|| vec![PublicAddressesFound { host, addresses }.into()])
+        let was_guarded = !self.compute.is_unguarded(host);
+        // Only an upgrade opens what guests use: later, a guest could open anything by trying it.
+        let in_use = if was_guarded { None } else { in_use };
+        let is_news = in_use.is_some() || self.compute.public_addresses(host) != Some(addresses.as_slice());
+        if !is_news || !self.compute.guards_hosts() {
+            return None;
+        }
+        let is_guarded = was_guarded || in_use.is_some();
+        let mut events = self.open_services(&in_use.unwrap_or_default());
+        events.push(PublicAddressesFound { host, addresses, is_guarded }.into());
+        Some(events)
+    }
+
+    /// The events that open each service to the network of its guest. A network that would get too
+    /// many openings gets one for all hosts, so that no service is cut.
+    fn open_services(&self, in_use: &[(IpAddr, SocketAddr)]) -> Vec<Event> {
+        let mut wanted = BTreeMap::<&str, (&VpsNetwork, BTreeSet<Opening>)>::new();
+        for (guest, service) in in_use {
+            let Some(network) = self.compute.network_with(*guest) else { continue };
+            let (_, added) = wanted.entry(&network.name).or_insert_with(|| (network, BTreeSet::new()));
+            added.insert(Opening::of(service.ip(), service.port()));
+        }
+        let event = |(network, mut reaches): (&VpsNetwork, BTreeSet<Opening>)| {
+            let before = self.compute.reaches_of(network);
+            reaches.extend(before);
+            if Opening::MAX < reaches.len() {
+                reaches = BTreeSet::from_iter(before.iter().copied().take(Opening::MAX - 1));
+                reaches.insert(Opening { target: OpenTarget::Hosts, ports: OpenPorts::All });
+            }
+            let reaches = Vec::from_iter(reaches);
+            (reaches != before).then(|| NetworkReachSet { name: network.name.clone(), reaches }.into())
+        };
+        wanted.into_values().filter_map(event).collect()
     }
 }

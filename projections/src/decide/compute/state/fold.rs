@@ -242,9 +242,7 @@ impl Compute {
             ComputeEvent::NetworkReachSet(set) => {
                 self.reaches.insert(set.name.to_ascii_lowercase(), set.reaches.clone());
             }
-            ComputeEvent::PublicAddressesFound(found) => {
-                self.public_addresses.insert(found.host, found.addresses.clone());
-            }
+            ComputeEvent::PublicAddressesFound(found) => self.apply_public_addresses(found),
             ComputeEvent::NetworkPolicySet(set) => {
                 self.policies.insert(set.name.to_ascii_lowercase(), set.policy.clone());
             }
