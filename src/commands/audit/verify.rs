@@ -2,7 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "this shell reads the export")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::BufReader;
 use std::path::PathBuf;
@@ -53,10 +53,10 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
         print_records(&verified, recent);
     }
     if verified.redacted != 0 {
-        println!(
-            "{} events lack a secret, so NO seal proves their text: see the lines with \"leaf\"",
-            verified.redacted
-        );
+        let entries = Vec::from_iter(verified.redacted_entries.iter().map(u64::to_string)).join(", ");
+        println!("{} events have a hidden text and are NOT proven by a seal", verified.redacted);
+        println!("any event could have stood in their place; compare with an export of another host");
+        println!("their entries (1,000 at most): {entries}");
     }
     let Some(newest) = verified.seals.last() else {
         println!("no chapter was sealed yet");
@@ -120,6 +120,7 @@ struct Verdict<'a> {
     expired: u64,
     unproven: u64,
     redacted: u64,
+    redacted_entries: &'a BTreeSet<u64>,
     events: u64,
     records: u64,
     sealed_index: u64,
@@ -161,6 +162,7 @@ fn verdict(verified: &Verified) -> Verdict<'_> {
         expired: verified.expired,
         unproven: verified.unproven,
         redacted: verified.redacted,
+        redacted_entries: &verified.redacted_entries,
         events: events + recent.map_or(0, |recent| recent.events),
         records,
         sealed_index: verified.sealed,

@@ -1,6 +1,6 @@
 //! Verifies an export line by line.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::BufRead;
 
 use config::text_file::{self, NOT_UTF8};
@@ -19,6 +19,8 @@ use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, Wanted, 
 
 /// Maximum length of a line: the record of an import with a thousand different notes has 2 MiB.
 const MAX_LINE: u64 = 8 << 20;
+/// Entries with a hidden text that are named.
+const MAX_REDACTED: usize = 1_000;
 const NO_PROOF: &str = "these are records without their proof; take the file of `palisade audit export` without \
     filters, or of /audit/export?format=proof";
 
@@ -43,6 +45,8 @@ pub struct Verified {
     pub unproven: u64,
     /// Events with a hidden text. A seal proves that an event stands there, but not what it says.
     pub redacted: u64,
+    /// The entries of the first of these events, each once.
+    pub redacted_entries: BTreeSet<u64>,
     /// Valid signatures.
     pub witnessed: u64,
     /// The keys that signed, in hexadecimal digits, by host as the file claims.
@@ -329,7 +333,12 @@ impl<'a> Reader<'a> {
             tree.push(leaf);
             self.verified.events += 1;
         }
-        self.verified.redacted += u64::from(line.is_redacted());
+        if line.is_redacted() {
+            self.verified.redacted += 1;
+            if self.verified.redacted_entries.len() < MAX_REDACTED {
+                self.verified.redacted_entries.insert(line.index);
+            }
+        }
         if let Event::Membership(MembershipEvent::ClusterForced(forced)) = &event {
             self.passed.take_if(|passed| *passed == forced.previous);
         }

@@ -168,7 +168,8 @@ fn no_export_has_the_key_in_a_url_and_each_verifies() {
         for file in [with_records, String::from_utf8(exported(&disk, class, 1)).unwrap()] {
             assert!(!file.contains("T0KEN") && !file.contains(&hex(b"T0KEN")), "{file}");
             assert!(file.contains(&hex(b"chat.example.net")), "{file}");
-            assert_eq!(verify(file.as_bytes(), &witness::is_signed).unwrap().redacted, 1);
+            let verified = verify(file.as_bytes(), &witness::is_signed).unwrap();
+            assert_eq!((verified.redacted, verified.redacted_entries), (1, [7].into()));
         }
     }
 }
